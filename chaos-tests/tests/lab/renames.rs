@@ -174,8 +174,9 @@ fn a_director_carries_again_under_another_name() -> Result<()> {
         let lab = &mut scenario.lab;
         lab.kill(&home)?;
         lab.start(&home)?;
-        cli.wait_for_cluster(RETURNS_WITHIN, is_there)?;
-        let shown = lab.cli(&home)?.run("director show edge")?;
+        // The others may not have missed it.
+        let own = lab.cli(&home)?;
+        let shown = eventually(RETURNS_WITHIN, "it answers again", || Ok(own.run("director show edge").ok()))?;
         ensure!(shown.contains("write `name = \"edge\"`"), "nobody says what its configuration has: {shown}");
         scenario.wait_for_answers()
     })
