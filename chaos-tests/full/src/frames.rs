@@ -225,6 +225,9 @@ fn words(carried: &BTreeMap<u32, Carried>) -> String {
 
 /// A director's process is gone.
 pub fn stopped(record: &Record, director: u8) {
-    record.with(|seen| seen.homes.stopped(director));
+    record.with(|seen| {
+        seen.homes.stopped(director);
+        seen.one_leader.stopped(director, clock::now());
+    });
     record.note(|| format!("d{director} is gone at {}", clock::now()));
 }

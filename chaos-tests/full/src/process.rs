@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use tracing_subscriber::EnvFilter;
 use twinrail_chaos_tests::lab::preload;
 
 use super::faults;
@@ -100,6 +101,11 @@ impl Worlds {
 /// What a world's process does.
 pub fn answer(options: &Options) -> Result<()> {
     std::thread::spawn(end_in_time);
+    if options.lines {
+        // What directors log, where RUST_LOG asks for it.
+        let filter = EnvFilter::from_default_env();
+        tracing_subscriber::fmt().with_env_filter(filter).without_time().with_ansi(false).init();
+    }
     let outcome = super::run::run(options);
     println!("{OUTCOME}{}", serde_json::to_string(&outcome)?);
     Ok(())

@@ -56,6 +56,8 @@ pub struct Outcome {
     pub operations: u64,
     pub unknown: u64,
     pub terms: u64,
+    /// The longest time from the end of a leader's process to the next leader.
+    pub leaderless: Nanos,
     pub restarts: u64,
     pub snapshots_installed: u64,
     pub sent_again: u64,
@@ -306,6 +308,7 @@ impl Run<'_> {
             operations: seen.history.len() as u64,
             unknown: seen.history.iter().filter(|it| it.answer == Answer::Unknown).count() as u64,
             terms: seen.one_leader.terms() as u64,
+            leaderless: seen.one_leader.longest_vacancy,
             restarts: seen.counts.restarts,
             snapshots_installed: seen.counts.snapshots_installed,
             sent_again: seen.requests.count(),

@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::process::{Command, Output};
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use twinrail_sim_full::bugs::Bug;
 use twinrail_sim_full::faults;
@@ -76,6 +77,15 @@ fn a_seed_is_the_same_world_every_time() {
     let (one, other) = (run(&worlds, &options(7)), run(&worlds, &options(7)));
     assert_eq!(one, other);
     assert_ne!(one.trace, run(&worlds, &options(8)).trace, "another seed is another world");
+}
+
+/// d3 takes the leader for dead, and has stood for election in vain when it dies.
+#[test]
+fn a_candidate_that_cannot_win_delays_no_election() {
+    let schedule = Some(faults::parse("100 one-way d1 d3 for 1500; 1400 kill d1 for 500").unwrap());
+    let outcome = run(&worlds(), &Options { seed: 1, schedule, ..Options::default() });
+    let waited = Duration::from_nanos(outcome.leaderless);
+    assert!(outcome.terms > 1 && waited < Duration::from_millis(250), "{waited:?} without a leader");
 }
 
 #[test]

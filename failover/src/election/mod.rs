@@ -7,6 +7,8 @@
 //!     └──────────────────────────┴───────────────────────────────────────────────┘  └────┘ StandForElection
 //!       the leader is heard again, another one leads, or no majority is left
 //!
+//!   Stood ──refused by a candidate that cannot win──▶ Waiting
+//!
 //!   leads itself ──deposed, and the leader before it is still lost──▶ Stood: its next turn comes after a round
 //! ```
 //!
@@ -99,6 +101,11 @@ pub struct Candidacy {
 pub struct Courtesy(Option<Candidacy>);
 
 impl Courtesy {
+    /// Whoever has that vote cannot win.
+    pub fn ignore(&mut self, candidacy: Candidacy) {
+        self.0 = Some(candidacy);
+    }
+
     /// `given`: as Raft knows it when the turn has come, not when it was due.
     pub fn leaves_out(&mut self, given: Option<Candidacy>) -> bool {
         given.is_some() && std::mem::replace(&mut self.0, given) != given
@@ -138,6 +145,13 @@ impl Election {
         }
         self.armed = Some(armed);
         due.then_some(StandForElection)
+    }
+
+    /// Its candidacy has failed because of a candidate that cannot win either: there is nobody to wait for, and its turn comes as at first.
+    pub fn repeat(&mut self, now: Moment) {
+        if let Some(armed) = &mut self.armed {
+            *armed = Armed { leader: armed.leader.clone(), since: now, candidacies: 0, deadline: now };
+        }
     }
 
     /// When `step` should be called next, if nothing changes before.

@@ -114,6 +114,21 @@ fn who_stood_in_vain_stands_again_after_the_others_and_a_pause() {
     assert_eq!(election.next_deadline(), Some(at(6080)), "missed rounds are not made up for");
 }
 
+#[test]
+fn a_turn_comes_again_at_once_when_the_refusing_candidate_cannot_win() {
+    let mut election = Election::default();
+    election.repeat(at(900));
+    assert_eq!(election.next_deadline(), None, "nobody is lost");
+    assert!(step(&mut election, Leader::Lost, at(1000)).is_some());
+    election.repeat(at(1010));
+    assert!(step(&mut election, Leader::Lost, at(1010)).is_some());
+    assert_eq!(election.next_deadline(), Some(at(1550)));
+    let mut courtesy = Courtesy::default();
+    let hopeless = Candidacy { term: 5, candidate: DirectorId(3) };
+    courtesy.ignore(hopeless);
+    assert!(!courtesy.leaves_out(Some(hopeless)));
+}
+
 /// On a machine where a vote takes seconds the next candidacy must not end it.
 #[test]
 fn rounds_grow_until_a_slow_election_can_end() {

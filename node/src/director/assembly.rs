@@ -52,7 +52,7 @@ use super::raft::members::Members;
 use super::raft::membership;
 use super::raft::peers::Peers;
 use super::raft::peers_task::ask_for_stores;
-use super::raft::{self, HighWater, Network, RaftEndpoint, RaftSettings, Settled, watch_leader};
+use super::raft::{self, HighWater, Hopeless, Network, RaftEndpoint, RaftSettings, watch_leader};
 use super::restart;
 use super::servers::agents::AgentEndpoint;
 use super::servers::claims::ClaimBook;
@@ -109,7 +109,7 @@ impl Director {
         let links = Links::new(paths, if own.id.is_multiple_of(2) { Rail::A } else { Rail::B }, dial);
         links.set_peers(members.all().iter().map(|(name, it)| (name.clone(), it.rails)));
 
-        let (high_water, settled) = (Arc::<HighWater>::default(), Arc::<Settled>::default());
+        let (high_water, hopeless) = (Arc::<HighWater>::default(), Arc::<Hopeless>::default());
         let network = Network {
             own: own.id,
             links: links.clone(),
@@ -118,6 +118,7 @@ impl Director {
             state: store.view.clone(),
             told: Arc::default(),
             high_water: high_water.clone(),
+            hopeless: hopeless.clone(),
             cluster: config.cluster.as_str().into(),
         };
         let timing = Arc::new(TimingBook::new(&store.view.read(), &config.timing));
@@ -139,7 +140,7 @@ impl Director {
             vhbas,
             ended_leadership: Mutex::default(),
             liveness: Liveness::new(own.name.clone(), DetectorTiming { lost_after, ..DetectorTiming::default() }),
-            peers: Peers::new(high_water, settled),
+            peers: Peers::new(high_water, hopeless, Arc::default()),
             enforcement: Enforcement::default(),
             leases: LeaseBook::new(timing.clone()),
             timing,

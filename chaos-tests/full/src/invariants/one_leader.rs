@@ -13,6 +13,9 @@ const LATE: Nanos = 250 * MILLI;
 pub struct OneLeader {
     /// Who has led each term, and since when it says so, the newest last.
     leaders: BTreeMap<u64, Vec<(u8, Nanos)>>,
+    /// Since when the newest leader's process is gone.
+    vacant: Option<Nanos>,
+    pub longest_vacancy: Nanos,
 }
 
 impl Online for OneLeader {
@@ -30,7 +33,17 @@ impl OneLeader {
             return violated(format!("d{director} was elected in term {term} after d{newest}"));
         }
         leaders.push((director, now));
+        if let Some(since) = self.vacant.take() {
+            self.longest_vacancy = self.longest_vacancy.max(now - since);
+        }
         Ok(())
+    }
+
+    pub fn stopped(&mut self, director: u8, now: Nanos) {
+        let newest = self.leaders.values().next_back().and_then(|it| it.iter().map(|it| it.0).max());
+        if newest == Some(director) {
+            self.vacant.get_or_insert(now);
+        }
     }
 
     pub fn terms(&self) -> usize {
@@ -49,6 +62,11 @@ mod tests {
         assert!(it.leads(2, 5, 0).is_ok(), "those who knew of the first are gone");
         assert!(it.leads(1, 5, 10 * LATE).is_ok(), "it does not know yet");
         assert!(it.leads(1, 6, LATE).is_ok(), "it was elected first, and says so second");
+        it.stopped(1, 5);
+        assert_eq!((it.vacant, it.longest_vacancy), (None, 0), "another one leads");
+        it.stopped(2, 5);
+        it.stopped(2, 6);
+        assert!(it.leads(1, 8, 9).is_ok() && it.longest_vacancy == 4);
         assert!(it.leads(2, 7, 0).is_ok() && it.leads(1, 7, LATE + 1).is_err());
     }
 }

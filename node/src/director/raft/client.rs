@@ -23,6 +23,7 @@ use super::branch;
 use super::codec::{decode, encode};
 use super::high_water::{APPLIED_KEY, HighWater};
 use super::history::{has_parted, newest_change};
+use super::hopeless::Hopeless;
 use super::service::{MAX_MESSAGE, SNAPSHOT_PIECE, SnapshotHeader, position};
 use crate::clock;
 use crate::director::raft::members::Members;
@@ -48,6 +49,7 @@ pub struct Network {
     /// What was told of answers that count for nothing.
     pub told: Arc<LogThrottle>,
     pub high_water: Arc<HighWater>,
+    pub hopeless: Arc<Hopeless>,
     pub cluster: Arc<str>,
 }
 
@@ -236,13 +238,12 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
         self.may_stand(&rpc)?;
-        self.unary(
-            RPCTypes::Vote,
-            option.soft_ttl(),
-            &rpc,
-            |mut client, request| async move { client.vote(request).await },
-        )
-        .await
+        let asked = self.unary(RPCTypes::Vote, option.soft_ttl(), &rpc, |mut client, request| async move {
+            client.vote(request).await
+        });
+        let answer = asked.await?;
+        self.network.hopeless.hear(self.target, &rpc, &answer);
+        Ok(answer)
     }
 
     async fn pre_vote(
@@ -340,6 +341,7 @@ mod tests {
             state: store.view.clone(),
             told: Arc::default(),
             high_water: Arc::default(),
+            hopeless: Arc::default(),
             cluster: "lab".into(),
         };
         let mut away = network.new_client(2, &Peer::default()).await;

@@ -20,6 +20,11 @@ pub(crate) async fn watch_leader(core: SharedCore) {
     let mut last_leader = LastLeader::default();
     let mut courtesy = Courtesy::default();
     loop {
+        let vote = core.raft.server_metrics().borrow_watched().vote;
+        if let Some(candidacy) = core.peers.hopeless.take(vote) {
+            election.repeat(clock::now());
+            courtesy.ignore(candidacy);
+        }
         if let Some(lost) = stand_now(&core, &mut election, &mut last_leader) {
             stand(&core, lost, &mut courtesy).await;
         }

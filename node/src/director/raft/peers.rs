@@ -15,7 +15,7 @@ use twinrail_proto::grpc::internal::v1::StoredChange;
 use twinrail_raft_store::state::{Branch, Vocabulary};
 
 use crate::clock;
-use crate::director::raft::{Callers, HighWater, History, Settled};
+use crate::director::raft::{Callers, HighWater, History, Hopeless, Settled};
 
 /// What was said longer ago counts for nothing.
 const FRESH: Duration = Duration::from_secs(4);
@@ -45,6 +45,7 @@ pub struct Peers {
     pub history: Arc<History>,
     /// When others called this one.
     pub callers: Arc<Callers>,
+    pub hopeless: Arc<Hopeless>,
     /// They belong to another one, which this director should join.
     pub other_branch: Notify,
 }
@@ -94,10 +95,10 @@ pub(super) enum Answer {
 }
 
 impl Peers {
-    pub fn new(high_water: Arc<HighWater>, settled: Arc<Settled>) -> Self {
+    pub fn new(high_water: Arc<HighWater>, hopeless: Arc<Hopeless>, settled: Arc<Settled>) -> Self {
         let (told, compared, history) = (Mutex::default(), Mutex::default(), Arc::default());
         let (callers, other_branch) = (Arc::default(), Notify::new());
-        Self { told, compared, high_water, settled, history, callers, other_branch }
+        Self { told, compared, high_water, settled, history, callers, hopeless, other_branch }
     }
 }
 
@@ -241,7 +242,7 @@ mod tests {
     #[test]
     fn a_director_is_left_behind_by_most_and_not_by_one() {
         let (peers, now, voters) =
-            (Peers::new(Arc::default(), Arc::default()), Moment::from_millis(9), (1..4).collect());
+            (Peers::new(Arc::default(), Arc::default(), Arc::default()), Moment::from_millis(9), (1..4).collect());
         let say = |id, answer| peers.told.lock().entry(id).or_default().hear(answer, now);
         say(2, Answer::Elsewhere);
         say(3, Answer::At { applied: 1, last: 1 });
