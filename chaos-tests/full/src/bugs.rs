@@ -12,6 +12,7 @@ twinrail_chaos_tests::named! { Bug "bug" {
     WatchSkips "watch-skips" "a watch that goes on after an interruption skips one revision",
     TablesOnlyAdd "tables-only-add" "a datapath goes on carrying what a table took away",
     FoundsAlone "founds-alone" "a director that is installed anew has itself alone in its configuration",
+    Deaf "deaf-to-servers" "directors do not hear which servers are there",
     OldShow "old-show" "what directors say of each other is what was so some time ago",
 } }
 
@@ -23,6 +24,7 @@ impl Bug {
             Self::SnapshotForgetsAnswers => vec![Kind::Kill, Kind::Power, Kind::PowerAll],
             Self::TablesOnlyAdd => vec![Kind::ServersAway],
             Self::FoundsAlone => vec![Kind::Isolate, Kind::Reinstall],
+            Self::Deaf => vec![Kind::CopiedServer],
             Self::OldShow => vec![Kind::Power, Kind::Reinstall],
             Self::StaleReads | Self::NewIdEachTry | Self::WatchSkips => Vec::new(),
         }

@@ -30,6 +30,7 @@ twinrail_chaos_tests::named! { Kind "fault" {
     Restore "restore" "all stores are lost, and the cluster goes on from a backup, when nothing else is wrong",
     OtherTiming "other-timing" "a director is started with a much longer lease in its configuration, which must not count",
     ServersAway "servers-away" "the agents of all servers are away, and let nothing go",
+    CopiedServer "copied-server" "a machine that was copied from a server's asks for its name and its adapters",
     Jump "jump" "all wall clocks jump, and jump back",
 } }
 
@@ -43,6 +44,7 @@ impl Kind {
             | Self::Transfer
             | Self::Restore
             | Self::ServersAway
+            | Self::CopiedServer
             | Self::Jump => 0,
             Self::Cut | Self::OneWay | Self::Hold => 2,
             _ => 1,
@@ -53,7 +55,14 @@ impl Kind {
     pub fn disrupts(self) -> bool {
         !matches!(
             self,
-            Self::Slow | Self::Stall | Self::Transfer | Self::Drain | Self::SetBack | Self::ServersAway | Self::Jump
+            Self::Slow
+                | Self::Stall
+                | Self::Transfer
+                | Self::Drain
+                | Self::SetBack
+                | Self::ServersAway
+                | Self::CopiedServer
+                | Self::Jump
         )
     }
 }

@@ -21,10 +21,13 @@ use super::invariants::Carried;
 use super::record::Record;
 use super::wire::{host, rail_port};
 
-const HELLO_PORT: u16 = 7403;
+pub const HELLO_PORT: u16 = 7403;
 const HELLO_EVERY: Duration = Duration::from_millis(10);
 /// After so long without a word a path is down.
 const PATIENCE_NS: u64 = 30_000_000;
+const SERVER_PATIENCE_NS: u64 = 200_000_000;
+/// Before the number of a server that says hello. Directors begin with 1.
+const SERVER: u8 = 0;
 /// As long as a hello is, with who says it.
 const ROOM: usize = 128;
 
@@ -40,6 +43,8 @@ pub struct Frames {
 #[derive(Default)]
 struct Inner {
     paths: BTreeMap<(u8, Rail), Path>,
+    /// When servers were heard.
+    servers: BTreeMap<(u8, Rail), Spoken>,
     /// Which process of each director spoke last.
     processes: BTreeMap<u8, Incarnation>,
     lease_until: u64,
@@ -52,12 +57,26 @@ struct Path {
     sequence: u64,
 }
 
+struct Spoken {
+    since: u64,
+    last: u64,
+}
+
+/// What a server says on each rail.
+pub fn server_hello(server: u8) -> [u8; 2] {
+    [SERVER, server]
+}
+
 fn now() -> u64 {
     twinrail::clock::now().as_nanos()
 }
 
 fn name(director: u8) -> Name {
     Name::new(host(director)).expect("a letter and a number are a name")
+}
+
+fn server_named(server: u8) -> Machine {
+    Machine::Server(Name::new(format!("s{server}")).expect("a letter and a number are a name"))
 }
 
 /// The number in a director's name.
@@ -122,7 +141,23 @@ impl Frames {
         paths.map(hello).collect()
     }
 
+    fn hear_server(&self, server: u8, rail: Rail) {
+        if self.bug == Some(Bug::Deaf) {
+            return;
+        }
+        let (mut inner, now) = (self.inner.lock(), now());
+        let spoken = inner.servers.entry((server, rail)).or_insert(Spoken { since: 0, last: 0 });
+        let is_news = now - spoken.last >= SERVER_PATIENCE_NS;
+        *spoken = Spoken { since: if is_news { now } else { spoken.since }, last: now };
+        if is_news {
+            _ = self.news.try_send(Event::PathUp { peer: server_named(server), rail });
+        }
+    }
+
     fn hear(&self, rail: Rail, message: &[u8]) {
+        if let &[SERVER, server] = message {
+            return self.hear_server(server, rail);
+        }
         let Some((&[peer], rest)) = message.split_first_chunk::<1>() else { return };
         let Some((incarnation, body)) = rest.split_first_chunk::<8>() else { return };
         let Ok(hello) = Hello::parse(body) else { return };
@@ -206,7 +241,16 @@ impl FramePath for Frames {
             last_heard_ns: path.liveness.last_heard(),
             round_trip_ns: path.liveness.round_trip(),
         };
-        inner.paths.iter().map(state).collect()
+        let now = now();
+        let of_server = |(&(server, rail), it): (&(u8, Rail), &Spoken)| PathState {
+            peer: server_named(server),
+            rail,
+            up: now - it.last < SERVER_PATIENCE_NS,
+            since_ns: it.since,
+            last_heard_ns: it.last,
+            round_trip_ns: None,
+        };
+        inner.paths.iter().map(state).chain(inner.servers.iter().map(of_server)).collect()
     }
 
     fn counters(&self) -> Counters {

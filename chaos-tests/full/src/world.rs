@@ -1,7 +1,6 @@
 //! The world: directors' machines, users' machines, the network between them, and what is done to them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,8 +12,8 @@ use twinrail::config::TimingSettings;
 use twinrail::director::RaftSettings;
 
 use super::bugs::Bug;
-use super::clients::operator::{self, Order, SERVERS};
-use super::clients::{Common, Words, agent, profiles, registers, watcher};
+use super::clients::operator::Order;
+use super::clients::{Common, Words, add_users};
 use super::clock::{self, MILLI, Nanos};
 use super::faults::{Fault, Kind, USERS};
 use super::invariants::{DIRECTORS_RUN, FAILED_DISK_STOPS, Gone, Violation};
@@ -180,6 +179,7 @@ impl World<'_> {
             Kind::Slow => self.sim.set_max_message_latency(SLOW_LATENCY),
             Kind::Jump => clock::jump(JUMP_MILLIS),
             Kind::ServersAway => self.common.words.lock().servers_away = true,
+            Kind::CopiedServer => self.common.words.lock().copied = true,
             Kind::Transfer => _ = self.order(Order::Transfer),
             Kind::Drain => _ = self.order(Order::Drain(fault.directors[0])),
             Kind::Replace => step = Step::Removing(self.order(Order::Remove(fault.directors[0]))),
@@ -245,7 +245,10 @@ impl World<'_> {
         // One that is off has no state to look at.
         let knows_timing = |director: &u8| self.machines.get(director).is_some_and(Machine::has_timing);
         let too_soon = fault.kind == Kind::OtherTiming && !fault.directors.iter().all(knows_timing);
-        let refused = same || heavy || replacing || forgets || loses || too_soon;
+        // A server that is silent for long has moved to where the copy is.
+        let both = [Kind::ServersAway, Kind::CopiedServer];
+        let taken = both.contains(&fault.kind) && self.active.iter().any(|it| both.contains(&it.fault.kind));
+        let refused = taken || same || heavy || replacing || forgets || loses || too_soon;
         !refused && self.named_exist(fault)
     }
 
@@ -297,6 +300,7 @@ impl World<'_> {
             Kind::Slow => self.sim.set_max_message_latency(LATENCY.1),
             Kind::Jump => clock::jump(-JUMP_MILLIS),
             Kind::ServersAway => self.common.words.lock().servers_away = false,
+            Kind::CopiedServer => self.common.words.lock().copied = false,
             Kind::Drain => _ = self.order(Order::Resume(fault.directors[0])),
             _ => {}
         }
@@ -453,47 +457,4 @@ impl World<'_> {
             self.sim.hold(one, other);
         }
     }
-}
-
-fn add_users(sim: &mut Sim<'_>, common: &Common) {
-    let [api, work, servers] = USERS;
-    let it = common.clone();
-    sim.host(api, move || {
-        let it = it.clone();
-        async move {
-            for director in it.directors.clone() {
-                tokio::spawn(once_ready(it.clone(), move |it| registers::run(it, director)));
-            }
-            pending().await
-        }
-    });
-    let it = common.clone();
-    sim.host(work, move || {
-        let it = it.clone();
-        async move {
-            tokio::spawn(operator::run(it.clone()));
-            tokio::spawn(once_ready(it.clone(), profiles::run));
-            tokio::spawn(once_ready(it, watcher::run));
-            pending().await
-        }
-    });
-    let it = common.clone();
-    sim.host(servers, move || {
-        let it = it.clone();
-        async move {
-            for server in SERVERS {
-                for &director in &it.directors {
-                    tokio::spawn(agent::run(it.clone(), server, director));
-                }
-            }
-            pending().await
-        }
-    });
-}
-
-async fn once_ready<F: Future<Output = ()>>(common: Common, work: impl FnOnce(Common) -> F) {
-    while !common.words.lock().ready {
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    work(common).await;
 }

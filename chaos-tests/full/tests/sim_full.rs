@@ -14,7 +14,7 @@ use twinrail_sim_full::run::{Options, Outcome};
 const PROGRAM: &str = env!("CARGO_BIN_EXE_sim-full");
 /// Each takes many seconds in an unoptimised build; `make test-long` runs hundreds.
 const WORLDS: [&str; 2] = [
-    "500 stop-all for 900; 1600 set-back d2 for 500; 2600 reinstall d1 for 700; 4000 disk-full d3 for 900; 5500 other-timing d1 for 800",
+    "500 stop-all for 900; 1600 set-back d2 for 500; 2600 reinstall d1 for 700; 4000 disk-full d3 for 900; 5500 other-timing d1 for 800; 5600 copied-server for 900",
     "300 cut d2 d3 for 400; 900 power-all for 300; 1500 restore for 1; 1800 kill d1 for 400",
 ];
 const AT_A_TIME: usize = 2;
@@ -39,12 +39,13 @@ const FOUND: [(u64, &str, &str); 3] = [
     ),
 ];
 /// Where deliberate bugs show, and which invariant finds them. No faults: those that the seed draws.
-const BUGS: [(Bug, u64, &str, &str); 6] = [
+const BUGS: [(Bug, u64, &str, &str); 7] = [
     (Bug::AckBeforeFlush, 5, "", "applied-alike"),
     (Bug::Amnesia, 1, "", "applied-alike"),
     (Bug::NewIdEachTry, 1, "", "request-ids"),
     (Bug::TablesOnlyAdd, 4, "", "one-home"),
     (Bug::FoundsAlone, 1, "400 isolate d2 for 3500; 500 reinstall d2 for 3000", "applied-alike"),
+    (Bug::Deaf, 1, "100 copied-server for 15000", "one-machine"),
     (Bug::OldShow, 1, "500 kill d2 for 200", "shown-is-true"),
 ];
 

@@ -1,30 +1,38 @@
-//! A server's agent, as far as directors need one: it attaches to all of them, and says of every profile that is to be released
-//! that it has let go.
+//! A server's agent, as far as directors need one: it says hello on the rails, attaches to all directors, and says of every profile that is
+//! to be released that it has let go. And the agent of a machine that was copied from a server's.
 
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use futures::StreamExt;
 use futures::channel::mpsc;
-use tonic::Status;
+use tonic::{Status, Streaming};
+use turmoil::net::UdpSocket;
 use twinrail::link::Identity;
+use twinrail_proto::domain::Rail;
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::agent_service_client::AgentServiceClient;
-use twinrail_proto::grpc::internal::v1::{AgentMessage, AssignedProfile, AttachRequest, Released};
+use twinrail_proto::grpc::internal::v1::{AgentMessage, AssignedProfile, AttachRequest, DirectorMessage, Released};
 
-use super::{Common, REST_AFTER_ERROR};
+use super::{CALL_WITHIN, Common, REST_AFTER_ERROR};
+use crate::frames::{HELLO_PORT, server_hello};
+use crate::invariants::{ONE_MACHINE, Violation};
 use crate::machine::CLUSTER;
-use crate::wire::internal_of;
+use crate::wire::{host, internal_of, rail_port};
 
 /// A stream is made anew so often: one that was cut in the middle does not come back by itself.
 const STREAM_LASTS: Duration = Duration::from_secs(4);
 /// How often an agent looks at whether it is to be away.
 const LOOK_EVERY: Duration = Duration::from_millis(10);
+const HELLO_EVERY: Duration = Duration::from_millis(50);
+/// The addresses of a copy are so much higher.
+const COPY: u8 = 100;
 
 /// For as long as the task runs.
 pub(crate) async fn run(common: Common, server: u8, director: u8) {
     loop {
         until_away_is(&common, false).await;
-        let attached = tokio::time::timeout(STREAM_LASTS, attach(&common, server, director));
+        let attached = tokio::time::timeout(STREAM_LASTS, serve(&common, server, director));
         let rests = tokio::select! {
             biased;
             () = until_away_is(&common, true) => false,
@@ -42,26 +50,75 @@ async fn until_away_is(common: &Common, away: bool) {
     }
 }
 
-async fn attach(common: &Common, server: u8, director: u8) -> Result<(), Status> {
+/// On both rails, for as long as the task runs.
+pub(crate) async fn say_hello(common: Common, server: u8) {
+    let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, HELLO_PORT + u16::from(server))).await;
+    let socket = socket.expect("the port is free");
+    let mut every = tokio::time::interval(HELLO_EVERY);
+    loop {
+        every.tick().await;
+        if common.words.lock().servers_away {
+            continue;
+        }
+        for (&director, rail) in common.directors.iter().flat_map(|it| Rail::ALL.map(|rail| (it, rail))) {
+            // A director that is off does not hear it.
+            _ = socket.send_to(&server_hello(server), (host(director).as_str(), rail_port(HELLO_PORT, rail))).await;
+        }
+    }
+}
+
+/// While a copy is to be there, it asks this director again and again. The server itself speaks all the time, and stays who it is.
+pub(crate) async fn run_copy(common: Common, server: u8, director: u8) {
+    loop {
+        tokio::time::sleep(REST_AFTER_ERROR).await;
+        if !common.words.lock().copied {
+            continue;
+        }
+        let (_says, said) = said(server, COPY + server);
+        let attached = tokio::time::timeout(CALL_WITHIN, attach(director, said)).await;
+        if let Ok(Ok(_)) = attached {
+            let what = format!("d{director} takes a copy of s{server} for that server, which is there");
+            common.record.find(ONE_MACHINE, Violation(what));
+        }
+    }
+}
+
+type Says = mpsc::UnboundedSender<AgentMessage>;
+
+/// What an agent says, beginning with who it is. `address`: the last number of its addresses.
+fn said(server: u8, address: u8) -> (Says, mpsc::UnboundedReceiver<AgentMessage>) {
     let (says, said) = mpsc::unbounded();
-    let say = |message| _ = says.unbounded_send(AgentMessage { message: Some(message) });
-    say(Message::Attach(AttachRequest {
+    let attach = AttachRequest {
         server: format!("s{server}"),
         machine_id: format!("machine-{server}"),
-        rail_a: format!("10.1.1.{server}"),
-        rail_b: format!("10.2.1.{server}"),
+        rail_a: format!("10.1.1.{address}"),
+        rail_b: format!("10.2.1.{address}"),
         founded: 0,
         remembers: 0,
         copy: false,
         has: Vec::new(),
-    }));
+    };
+    _ = says.unbounded_send(AgentMessage { message: Some(Message::Attach(attach)) });
+    (says, said)
+}
+
+async fn attach(
+    director: u8,
+    said: mpsc::UnboundedReceiver<AgentMessage>,
+) -> Result<Streaming<DirectorMessage>, Status> {
     let identity = Identity::agent(CLUSTER).ok_or_else(|| Status::internal("the cluster's name"))?;
     let mut client = AgentServiceClient::new(internal_of(director));
-    let mut told = client.attach(identity.request(said)).await?.into_inner();
+    Ok(client.attach(identity.request(said)).await?.into_inner())
+}
+
+async fn serve(common: &Common, server: u8, director: u8) -> Result<(), Status> {
+    let (says, said) = said(server, server);
+    let mut told = attach(director, said).await?;
     while let Some(message) = told.next().await {
         for it in message?.profiles.into_iter().filter(|it| it.releasing) {
             note(common, server, &it);
-            say(Message::Released(Released { profile: it.name, revision: it.revision }));
+            let released = Message::Released(Released { profile: it.name, revision: it.revision });
+            _ = says.unbounded_send(AgentMessage { message: Some(released) });
         }
     }
     Ok(())

@@ -7,6 +7,7 @@ pub mod registers;
 pub mod watcher;
 
 use std::collections::VecDeque;
+use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,8 +15,11 @@ use parking_lot::Mutex;
 use rand::Rng;
 use rand::rngs::SmallRng;
 use tonic::{Code, Status};
+use turmoil::Sim;
 
+use self::operator::SERVERS;
 use super::bugs::Bug;
+use super::faults::USERS;
 use super::record::Record;
 
 /// A call that takes longer has an unknown outcome.
@@ -48,6 +52,8 @@ pub struct Words {
     pub ended: usize,
     /// The servers' agents are to be away.
     pub servers_away: bool,
+    /// A copy of a server's machine is to ask for its name.
+    pub copied: bool,
     pub orders: VecDeque<operator::Order>,
     /// The operator has carried out so many orders.
     pub obeyed: u64,
@@ -90,4 +96,52 @@ fn is_refusal(status: &Status) -> bool {
             | Code::InvalidArgument
             | Code::OutOfRange
     )
+}
+
+/// On machines of their own.
+pub fn add_users(sim: &mut Sim<'_>, common: &Common) {
+    let [api, work, servers] = USERS;
+    let it = common.clone();
+    sim.host(api, move || {
+        let it = it.clone();
+        async move {
+            for director in it.directors.clone() {
+                tokio::spawn(once_ready(it.clone(), move |it| registers::run(it, director)));
+            }
+            pending().await
+        }
+    });
+    let it = common.clone();
+    sim.host(work, move || {
+        let it = it.clone();
+        async move {
+            tokio::spawn(operator::run(it.clone()));
+            tokio::spawn(once_ready(it.clone(), profiles::run));
+            tokio::spawn(once_ready(it, watcher::run));
+            pending().await
+        }
+    });
+    let it = common.clone();
+    sim.host(servers, move || {
+        let it = it.clone();
+        async move {
+            for server in SERVERS {
+                for &director in &it.directors {
+                    tokio::spawn(agent::run(it.clone(), server, director));
+                }
+                tokio::spawn(agent::say_hello(it.clone(), server));
+            }
+            for director in it.directors.clone() {
+                tokio::spawn(once_ready(it.clone(), move |it| agent::run_copy(it, SERVERS[0], director)));
+            }
+            pending().await
+        }
+    });
+}
+
+async fn once_ready<F: Future<Output = ()>>(common: Common, work: impl FnOnce(Common) -> F) {
+    while !common.words.lock().ready {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    work(common).await;
 }

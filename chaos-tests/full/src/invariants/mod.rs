@@ -32,6 +32,7 @@ pub const NO_PANIC: &str = "no-panic";
 pub const FAILED_DISK_STOPS: &str = "failed-disk-stops";
 pub const DIRECTORS_RUN: &str = "directors-run";
 pub const SERVES_AGAIN: &str = "serves-again";
+pub const ONE_MACHINE: &str = "one-machine";
 pub const CONVERGENCE: &str = "convergence";
 
 fn violated(what: String) -> Result<(), Violation> {
