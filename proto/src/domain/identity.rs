@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 #[serde(try_from = "String", into = "String")]
 pub struct MacAddress([u8; 6]);
 
-/// A Fibre Channel world-wide name of NAA format 1, 2 or 5 (FC-FS-3, clause 14): 64 bits, not zero.
+/// A Fibre Channel world-wide name of 64 bits (FC-FS-3, clause 14): NAA 1, 2, 3 or 5, or a mapped EUI-64, which begins with C to F.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Wwn(u64);
@@ -23,7 +23,7 @@ pub enum IdentityError {
     MacZero,
     #[error("{0:?} is not a world-wide name; write sixteen hex digits, as 50:01:43:80:00:00:00:01")]
     WwnSyntax(String),
-    #[error("{0} has NAA {1:x}; a world-wide name starts with NAA 1, 2 or 5")]
+    #[error("{0} has NAA {1:x}; a world-wide name starts with 1, 2, 3, 5, or C to F")]
     WwnNaa(String, u8),
 }
 
@@ -59,13 +59,18 @@ impl Wwn {
     pub fn new(number: u64) -> Result<Self, IdentityError> {
         let naa = (number >> 60) as u8;
         match naa {
-            1 | 2 | 5 => Ok(Self(number)),
+            1..=3 | 5 | 0xc..=0xf => Ok(Self(number)),
             _ => Err(IdentityError::WwnNaa(colons(&number.to_be_bytes()), naa)),
         }
     }
 
     pub fn to_u64(self) -> u64 {
         self.0
+    }
+
+    /// Whether the first release can read it.
+    pub fn is_of_first_release(self) -> bool {
+        matches!(self.0 >> 60, 1 | 2 | 5)
     }
 }
 
@@ -180,6 +185,9 @@ mod tests {
             assert_eq!(text.parse::<Wwn>().unwrap().to_string(), "50:01:43:80:00:00:00:01", "{text}");
         }
         assert_eq!("0254.5701.00ff".parse::<MacAddress>().unwrap().to_string(), "02:54:57:01:00:ff");
+        for text in ["30:00:00:00:00:00:00:01", "c0:03:ff:00:00:00:00:01", "f0:03:ff:00:00:00:00:01"] {
+            assert_eq!(text.parse::<Wwn>().unwrap().to_string(), text);
+        }
         assert!(matches!("60:01:43:80:00:00:00:01".parse::<Wwn>(), Err(IdentityError::WwnNaa(_, 6))));
         assert!(matches!("50:01".parse::<Wwn>(), Err(IdentityError::WwnSyntax(_))));
     }

@@ -3,8 +3,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
     AdapterId, AdapterKind, AdminState, Director, DirectorId, Epoch, FailoverCause, FailoverReceipt, HomeMove, Lan,
-    LunChoice, MacAddress, MacSource, Name, PhaseTime, Pool, QosPolicy, RailAddresses, ResourceKey, ResourceKind,
-    Revision, San, SanPort, Server, Template, Timing, UnixMillis, VnicSettings, Wwn, WwnSource,
+    LunChoice, MacAddress, MacSource, Name, PhaseTime, Pool, PoolRanges, QosPolicy, RailAddresses, ResourceKey,
+    ResourceKind, Revision, San, SanPort, Server, Template, Timing, UnixMillis, VnicSettings, Wwn, WwnSource,
 };
 
 use super::Former;
@@ -332,6 +332,7 @@ impl Vocabulary {
     /// The rules 3, and homes that change since a director does not reach a SAN.
     pub const RULES_3: Self = Self(6);
     /// The rules 4. What servers have and nobody knows rests. Directors get other names. SANs have more than one portal for a director, and name their initiators.
+    /// World-wide names begin with 3, or with C to F, too.
     pub const RESTS: Self = Self(7);
     pub const NEWEST: Self = Self::RESTS;
 }
@@ -354,10 +355,18 @@ fn has_more(san: &San) -> bool {
     san.initiator_prefix.is_some() || san.uplinks.values().any(several)
 }
 
+fn fixed(source: &WwnSource) -> Vec<Wwn> {
+    match source {
+        WwnSource::Fixed { wwpn, wwnn } => vec![*wwpn, *wwnn],
+        WwnSource::Pool(_) => Vec::new(),
+    }
+}
+
 impl Operation {
     /// Directors that know less cannot read it: it is proposed when all know as much.
     pub fn vocabulary(&self) -> Vocabulary {
         match self {
+            _ if self.wwns().into_iter().any(|it| !it.is_of_first_release()) => Vocabulary::RESTS,
             Self::Rest { .. } => Vocabulary::RESTS,
             Self::CreateSan(san) | Self::UpdateSan { san, .. } if has_more(san) => Vocabulary::RESTS,
             Self::Outrun { .. } => Vocabulary::BRANCHES,
@@ -384,6 +393,26 @@ impl Operation {
                 Vocabulary::TAKES_BACK
             }
             _ => Vocabulary::FIRST_RELEASE,
+        }
+    }
+
+    fn wwns(&self) -> Vec<Wwn> {
+        match self {
+            Self::TakeBack { operation, wwns, .. } => {
+                operation.wwns().into_iter().chain(wwns.iter().map(|it| it.0)).collect()
+            }
+            Self::Rest { wwns, .. } => wwns.iter().map(|it| it.0).collect(),
+            Self::CreatePool(pool) | Self::UpdatePool { pool, .. } => match &pool.ranges {
+                PoolRanges::Wwn(ranges) => ranges.iter().flat_map(|it| [it.0, it.1]).collect(),
+                PoolRanges::Mac(_) => Vec::new(),
+            },
+            Self::CreateSan(san) | Self::UpdateSan { san, .. } => san.masks.keys().copied().collect(),
+            Self::CreateVhba { spec, .. } | Self::UpdateVhba { spec, .. } => fixed(&spec.wwn),
+            Self::CreateProfile { spec, .. } => {
+                let of_template = spec.template_wwns.values().flat_map(|it| [it.0, it.1]);
+                spec.vhbas.values().flat_map(|it| fixed(&it.wwn)).chain(of_template).collect()
+            }
+            _ => Vec::new(),
         }
     }
 }

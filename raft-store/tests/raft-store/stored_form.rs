@@ -1,6 +1,9 @@
 //! What is on disks stays readable, and directors of neighbouring releases compare their states: so a state is written octet by octet as
 //! before. A new field that has a value changes the number, nothing else may.
 
+use twinrail_proto::domain::{Name, Pool, PoolRanges, Wwn};
+use twinrail_raft_store::state::{Operation, Vocabulary};
+
 use super::state_support::{CLUSTER, Cluster};
 
 #[test]
@@ -14,4 +17,15 @@ fn a_state_is_written_as_before() {
         cluster.tell(line).expect(line);
     }
     assert_eq!(format!("{:016x}", cluster.state.hash()), "889b6d5775ec05bf");
+}
+
+#[test]
+fn names_that_an_older_director_cannot_read_wait_for_its_upgrade() {
+    let needed = |wwn: &str| {
+        let (name, wwn): (Name, Wwn) = ("wwns".parse().unwrap(), wwn.parse().unwrap());
+        let ranges = PoolRanges::Wwn(vec![(wwn, wwn)]);
+        Operation::CreatePool(Pool { name, ranges, quarantine_seconds: 0 }).vocabulary()
+    };
+    assert_eq!(needed("50:01:43:80:00:00:00:01"), Vocabulary::FIRST_RELEASE);
+    assert_eq!(needed("c0:03:ff:00:00:00:00:01"), Vocabulary::RESTS);
 }
