@@ -66,13 +66,15 @@ pub struct Connection {
     network: Network,
     /// Its store was compared with this one, and it has answered ever since.
     same_history: bool,
+    /// The newest committed entry that it has acknowledged. A store that lacks it is told so before it is caught up.
+    seen: u64,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = Connection;
 
     async fn new_client(&mut self, target: u64, _node: &Peer) -> Connection {
-        Connection { target, network: self.clone(), same_history: false }
+        Connection { target, network: self.clone(), same_history: false, seen: 0 }
     }
 }
 
@@ -141,7 +143,7 @@ impl Connection {
         let branch = self.network.state.read().branch();
         let asked = self.network.links.call(&peer, APPEND_TIMEOUT, |channel| {
             let newest = newest_change(&self.network.state);
-            let request = self.request(DescribeStoreRequest { branch, newest, ..Default::default() });
+            let request = self.request(DescribeStoreRequest { seen: self.seen, branch, newest, ..Default::default() });
             async move { client(channel).describe_store(request).await }
         });
         let answer = match asked.await {
@@ -205,6 +207,12 @@ impl Connection {
     }
 }
 
+/// The newest committed entry that a log has when it has taken this append. Later ones may still be taken back.
+fn committed_by(rpc: &AppendEntriesRequest<TypeConfig>) -> u64 {
+    let last = rpc.entries.last().map(|it| it.log_id).or(rpc.prev_log_id);
+    last.min(rpc.leader_commit).map_or(0, |it| it.index)
+}
+
 fn unreachable(error: &(impl std::error::Error + 'static)) -> RPCError<TypeConfig> {
     RPCError::Unreachable(Unreachable::new(error))
 }
@@ -227,8 +235,13 @@ impl RaftNetworkV2<TypeConfig> for Connection {
             client.append_entries(request).await
         });
         let answer = answer.await;
-        // It may come back with another store.
-        self.same_history &= answer.is_ok();
+        match &answer {
+            Ok(AppendEntriesResponse::Success) => self.seen = self.seen.max(committed_by(&rpc)),
+            // It has come back with another store, or it may.
+            Ok(AppendEntriesResponse::Conflict) if self.seen > 0 => self.same_history = false,
+            Err(_) => self.same_history = false,
+            Ok(_) => {}
+        }
         answer
     }
 

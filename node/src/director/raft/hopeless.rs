@@ -1,3 +1,5 @@
+//! Candidates that cannot win an election, and that would make this director wait for them.
+
 use openraft::raft::{VoteRequest, VoteResponse};
 use parking_lot::Mutex;
 use twinrail_failover::election::Candidacy;
