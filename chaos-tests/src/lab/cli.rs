@@ -44,6 +44,19 @@ impl Cli {
         shell::run(&mut self.namespace.command(&self.program, &words))
     }
 
+    /// Runs a change that is rightly refused for a while, with these words. Every other failure is one at once.
+    pub fn run_past_refusal(&self, line: &str, refusal: &str, patience: Duration) -> Result<String> {
+        let end = Instant::now() + setting::patience(patience);
+        loop {
+            match self.run(line) {
+                Err(error) if format!("{error:#}").contains(refusal) && Instant::now() < end => {
+                    std::thread::sleep(setting::pace(RETRY));
+                }
+                outcome => return outcome,
+            }
+        }
+    }
+
     /// The newest entry of the audit trail that people made: machines change something by themselves at any time.
     pub fn last_change_of_people(&self) -> Result<Value> {
         let audit = self.json("cluster audit --limit 1000")?;

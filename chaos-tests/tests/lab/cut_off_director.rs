@@ -96,7 +96,7 @@ fn a_leader_whose_firewall_drops_calls_gives_the_leadership_away() -> Result<()>
         cli.run(&format!("director transfer-leadership {walled}"))?;
         scenario.lab.drop_connections(walled, &["input"])?;
         eventually(Duration::from_secs(40), "a change through another director", || {
-            Ok(cli.run("lan create later --port lan0").ok())
+            Ok(cli.run("lan create later --port lan0 --request-id later").ok())
         })?;
         scenario.wait_for_answers()?;
         scenario.lab.admit_connections(walled)?;

@@ -103,9 +103,7 @@ fn a_director_that_starts_on_a_full_disk_has_its_state_when_there_is_room() -> R
 
 /// As the error says, step by step, for a director that is off.
 pub fn replace(lab: &mut Lab, cli: &Cli, name: &str, id: u8) -> Result<()> {
-    eventually(DONE_WITHIN, "it is the home of nobody, and removed", || {
-        Ok(cli.run(&format!("director remove {name}")).ok())
-    })?;
+    cli.run_past_refusal(&format!("director remove {name}"), "is the home of", DONE_WITHIN)?;
     let data = lab.run_dir().join(name);
     std::fs::rename(&data, data.with_extension(format!("before-{id}")))?;
     let kind = lab.machine(name)?.kind;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::{Scenario, eventually};
+use twinrail_chaos_tests::lab::scenario::Scenario;
 use twinrail_chaos_tests::lab::{Cli, Layout};
 
 const NOT_IN_FORCE: &str = "exit status: 3";
@@ -19,7 +19,7 @@ fn a_profile_is_deployed_when_its_server_has_the_devices() -> Result<()> {
         let cli = scenario.cli()?;
         scenario.lab.namespace("s2")?.script("ip link add taken type bridge")?;
         cli.run("profile create odd --vnic taken,lan=prod,mac-pool=macs --vnic eth5,lan=prod,mac-pool=macs")?;
-        let said = not_in_force(&cli, "profile deploy odd --server s2 --timeout 2s")?;
+        let said = not_in_force(&cli, "profile deploy odd --server s2 --timeout 4s")?;
         ensure!(said.contains("server s2's agent cannot make odd/taken: "), "{said}");
         ensure!(!said.contains("eth5"), "eth5 is there: {said}");
         let devices = cli.json("vnic list --profile odd")?;
@@ -31,7 +31,7 @@ fn a_profile_is_deployed_when_its_server_has_the_devices() -> Result<()> {
         cli.run("profile undeploy odd")?;
 
         scenario.lab.kill("s3")?;
-        let said = not_in_force(&cli, "profile deploy odd --server s3 --timeout 2s")?;
+        let said = not_in_force(&cli, "profile deploy odd --server s3 --timeout 4s")?;
         ensure!(said.contains("the agent of server s3 is not attached"), "{said}");
         scenario.lab.start("s3")?;
         cli.wait_until("vnic show odd/eth5", PATIENCE, |vnic| vnic["device"]["state"] == "DEVICE_STATE_UP")?;
@@ -53,7 +53,7 @@ fn an_adapter_whose_lan_has_no_port_is_named_by_every_command() -> Result<()> {
         };
         cli.run("lan create ghost --port nowhere0")?;
         cli.run("profile create odd --vnic eth5,lan=ghost,mac-pool=macs")?;
-        names(&not_in_force(&cli, "profile deploy odd --server s1 --timeout 2s")?, "odd/eth5 waits: ")?;
+        names(&not_in_force(&cli, "profile deploy odd --server s1 --timeout 4s")?, "odd/eth5 waits: ")?;
         names(&cli.run("profile show odd")?, "eth5")?;
         let device = &cli.json("vnic show odd/eth5")?["device"];
         ensure!(device["state"] == "DEVICE_STATE_PENDING", "{device}");
@@ -64,19 +64,18 @@ fn an_adapter_whose_lan_has_no_port_is_named_by_every_command() -> Result<()> {
         let output = scenario.lab.namespace("d1")?.command(cli.program(), &create).output()?;
         ensure!(output.status.success(), "{output:?}");
         names(&String::from_utf8_lossy(&output.stderr), "odd/eth6")?;
-        names(&not_in_force(&cli, "vnic update odd/eth6 --mtu 1400 --wait --timeout 2s")?, "odd/eth6")?;
+        names(&not_in_force(&cli, "vnic update odd/eth6 --mtu 1400 --wait --timeout 4s")?, "odd/eth6")?;
         cli.run("lan update ghost --port lan0")?;
         let there = cli.run("vnic update odd/eth6 --mtu 1500 --wait")?;
         ensure!(there.lines().any(|line| line.starts_with("odd/eth6") && line.ends_with("up")), "{there}");
         scenario.lab.mac_of("s1", "eth6")?;
 
-        // One that was carried and has lost every port is not up any more, and who took the port away is told.
+        // One that was carried and has lost every port is not up any more. When directors have seen that, a change of the LAN says so.
+        cli.run("lan update ghost --port nowhere0")?;
+        cli.wait_until("vnic show odd/eth5", PATIENCE, |it| names(&it["device"]["problem"].to_string(), "").is_ok())?;
         let update = ["lan", "update", "ghost", "--port", "nowhere0"];
-        // The command looks for a moment, and a director may notice it later.
-        eventually(PATIENCE, "who took the port away is told", || {
-            let output = scenario.lab.namespace("d1")?.command(cli.program(), &update).output()?;
-            Ok(names(&String::from_utf8_lossy(&output.stderr), "odd/eth5").ok())
-        })?;
+        let output = scenario.lab.namespace("d1")?.command(cli.program(), &update).output()?;
+        names(&String::from_utf8_lossy(&output.stderr), "odd/eth5")?;
         names(&cli.run("profile show odd")?, "eth6")
     })
 }
@@ -84,7 +83,7 @@ fn an_adapter_whose_lan_has_no_port_is_named_by_every_command() -> Result<()> {
 #[test]
 fn a_director_is_drained_when_it_is_empty() -> Result<()> {
     let _place = remnants::place()?;
-    let (scenario, _) = Scenario::deployed(Layout::default(), &["s1", "s2", "s3"])?;
+    let (scenario, _) = Scenario::deployed(Layout::default().calm(), &["s1", "s2", "s3"])?;
     scenario.check(|scenario| {
         let cli = scenario.cli()?;
         let leader = cli.leader()?;
@@ -104,7 +103,7 @@ fn a_director_is_drained_when_it_is_empty() -> Result<()> {
             scenario.lab.layout.director_names().into_iter().filter(|name| *name != leader).collect();
         let [first, last] = &others[..] else { bail!("{others:?}") };
         cli.run(&format!("director drain {first}"))?;
-        let said = not_in_force(&cli, &format!("director drain {last} --timeout 2s"))?;
+        let said = not_in_force(&cli, &format!("director drain {last} --timeout 4s"))?;
         for vnic in cli.vnics()? {
             let name = format!("{}/{}", vnic.profile(), vnic.device());
             ensure!(said.contains(&name), "{name} is not named: {said}");

@@ -33,7 +33,7 @@ fn directors_are_removed_down_to_the_last() -> Result<()> {
         }
         cli.run("lan create one --port lan0")?;
 
-        cli.run("director remove d3")?;
+        cli.run_past_refusal("director remove d3", "is the home of", NOTICED_WITHIN)?;
         cli.run("director remove d2")?;
         a_removed_one_does_not_stand_in_for_another(scenario, &cli)?;
         scenario.lab.power_cut("d2")?;
@@ -60,7 +60,7 @@ fn a_director_without_its_store_is_no_reason_to_let_another_one_go() -> Result<(
         let refused = cli.run("director remove d3").err().context("no majority would be left")?;
         ensure!(format!("{refused:#}").contains("first start or remove d2"), "another error: {refused:#}");
         cli.run("lan create one --port lan0")?;
-        cli.run("director remove d2")?;
+        cli.run_past_refusal("director remove d2", "is the home of", NOTICED_WITHIN)?;
         cli.run("director remove d3")?;
         cli.run("lan create other --port lan0").map(drop)
     })

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use twinrail_chaos_tests::lab::cluster::{APPEARS_WITHIN, ELECTS_WITHIN};
-use twinrail_chaos_tests::lab::scenario::{AFTERMATH, RETURNS_WITHIN, Scenario, eventually, flowed_on};
+use twinrail_chaos_tests::lab::scenario::{AFTERMATH, RETURNS_WITHIN, Scenario, flowed_on};
 use twinrail_chaos_tests::lab::{Layout, remnants};
 use twinrail_chaos_tests::measure::clock;
 
@@ -28,7 +28,7 @@ fn a_longer_lease_in_one_file_gives_no_mac_to_two_servers() -> Result<()> {
         for watched in &scenario.watched {
             // Refused as long as it has only just come back.
             let line = format!("vnic move {} --to {odd}", watched.card.short_name());
-            eventually(RETURNS_WITHIN, "a home on it", || Ok(cli.run(&line).ok()))?;
+            cli.run_past_refusal(&line, "cannot be moved there", RETURNS_WITHIN)?;
         }
         cli.wait_for_homes(APPEARS_WITHIN)?;
         scenario.wait_for_answers()?;

@@ -9,12 +9,13 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, Scenario, eventually};
+use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, Scenario};
 use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants, shell};
 use twinrail_proto::domain::Rail;
 use twinrail_proto::rail::{Header, Hello, Incarnation, Message, UDP_RAIL_PORT, parse};
 
 use super::damaged_store::{everything_is_there, same_state, write_pools};
+use super::whole_cluster::says;
 
 /// Some changes, one after another.
 const WRITES_FOR: Duration = Duration::from_millis(500);
@@ -25,7 +26,7 @@ const LOOKS_WITHIN: Duration = Duration::from_millis(2_500);
 #[test]
 fn a_director_that_was_set_back_is_caught_up_and_may_lead() -> Result<()> {
     let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
+    Scenario::watched(Layout::with_servers(1).calm(), &["s1"])?.check(|scenario| {
         let lab = &mut scenario.lab;
         let (cli, set_back) = bystander(lab)?;
         let data = lab.run_dir().join(&set_back);
@@ -38,19 +39,13 @@ fn a_director_that_was_set_back_is_caught_up_and_may_lead() -> Result<()> {
         written.extend(write_pools(&cli, "meanwhile")?);
         same_state(&cli, &lab.cli(&set_back)?)?;
 
-        for turn in 1.. {
-            lab.kill(&set_back)?;
-            std::fs::remove_dir_all(&data)?;
-            shell::run(Command::new("cp").arg("-a").args([&older, &data]))?;
-            lab.start(&set_back)?;
-            cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(&set_back))?;
-            same_state(&cli, &lab.cli(&set_back)?)?;
-            // The leader may have caught it up before anybody could tell it.
-            if lab.log(&set_back)?.contains("older than what the others have seen of it") {
-                break;
-            }
-            ensure!(turn < 5, "it does not say that it had forgotten");
-        }
+        lab.kill(&set_back)?;
+        std::fs::remove_dir_all(&data)?;
+        std::fs::rename(&older, &data)?;
+        lab.start(&set_back)?;
+        cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(&set_back))?;
+        same_state(&cli, &lab.cli(&set_back)?)?;
+        says(lab, &set_back, "older than what the others have seen of it")?;
         cli.run(&format!("director transfer-leadership {set_back}"))?;
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| cluster.leader() == set_back)?;
         everything_is_there(&lab.cli(&set_back)?, &written)?;
@@ -72,9 +67,7 @@ fn a_director_whose_memory_was_set_back_starts_anew() -> Result<()> {
         let (own, director) = (address(peer)?, address(&set_back)?);
         lab.kill(peer)?;
         lab.namespace(peer)?.run(|| remember_more(own, director))?;
-        eventually(RETURNS_WITHIN, "it says that it was set back", || {
-            Ok(lab.log(&set_back)?.contains("was set back to a snapshot with its memory").then_some(()))
-        })?;
+        says(lab, &set_back, "was set back to a snapshot with its memory")?;
         lab.start(peer)?;
         cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(&set_back) && cluster.is_alive(peer))?;
         same_state(&cli, &lab.cli(&set_back)?)?;
@@ -156,22 +149,15 @@ fn a_leader_whose_heir_does_not_take_over_leads_on() -> Result<()> {
     let _place = remnants::place()?;
     // So that the successor is asked before anybody notices that it hangs.
     let slow: toml::Table =
-        "timing = { hello_interval_ms = 100, director_lost_after_ms = 500, lease_ms = 5000 }".parse()?;
+        "timing = { hello_interval_ms = 250, missed_hellos = 10, director_lost_after_ms = 2500, lease_ms = 25000 }"
+            .parse()?;
     let layout = Layout { director_extra: slow.clone(), server_extra: slow, ..Layout::with_servers(1) };
     Scenario::watched(layout, &["s1"])?.check(|scenario| {
         let (cli, successor) = bystander(&scenario.lab)?;
         let leader = cli.leader()?;
-        let refused = loop {
-            scenario.lab.pause(&successor)?;
-            let refused = cli.run(&format!("director transfer-leadership {successor}")).err();
-            let refused = format!("{:#}", refused.context("a stopped director leads")?);
-            if !refused.contains("is not reached") {
-                break refused;
-            }
-            // A slow machine: it was missed before it was asked.
-            scenario.lab.resume(&successor)?;
-            cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(&successor))?;
-        };
+        scenario.lab.pause(&successor)?;
+        let refused = cli.run(&format!("director transfer-leadership {successor}")).err();
+        let refused = format!("{:#}", refused.context("a stopped director leads")?);
         ensure!(refused.contains("did not take the leadership"), "refused for another reason: {refused}");
         write_pools(&cli, "before")?;
         let leads = cli.leader()?;

@@ -10,6 +10,8 @@ use twinrail_chaos_tests::lab::{Lab, Layout, Segment};
 use twinrail_proto::domain::Rail;
 
 const SETTLES_WITHIN: Duration = Duration::from_secs(1);
+/// By then a calm cluster has given a silent director up.
+const MISSED_WITHIN: Duration = Duration::from_millis(1_600);
 
 #[test]
 fn a_rail_may_go_and_come_back() -> Result<()> {
@@ -50,7 +52,7 @@ fn both_cables_of_a_director_may_go() -> Result<()> {
 #[test]
 fn a_server_and_the_leader_may_lose_each_other() -> Result<()> {
     let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(3), &["s1", "s2", "s3"])?.check(|scenario| {
+    Scenario::watched(Layout::with_servers(3).calm(), &["s1", "s2", "s3"])?.check(|scenario| {
         let leader = scenario.cli()?.leader()?;
         let homes = scenario.homes()?;
         let at_leader = scenario.watched.iter().zip(&homes).find(|(_, home)| **home == leader);
@@ -98,9 +100,10 @@ fn each_rail(
     restore: impl Fn(&Lab, Rail) -> Result<()>,
 ) -> Result<()> {
     let _place = remnants::place()?;
-    Scenario::watched(layout, &["s1", "s2"])?.check(|scenario| {
+    Scenario::watched(layout.calm(), &["s1", "s2"])?.check(|scenario| {
         for rail in Rail::ALL {
-            let windows = scenario.without(|lab| cut(lab, rail), |lab| restore(lab, rail))?;
+            let cut = |lab: &Lab| cut(lab, rail).map(|()| std::thread::sleep(MISSED_WITHIN));
+            let windows = scenario.without(cut, |lab| restore(lab, rail))?;
             flowed_on(&format!("rail {rail} cut"), &windows)?;
         }
         for seen in scenario.finish()? {

@@ -3,13 +3,14 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
 use twinrail_chaos_tests::lab::scenario::{Scenario, eventually};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants};
+use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants, setting};
 
 use crate::damaged_store::replace;
 use crate::whole_cluster::says;
@@ -163,7 +164,7 @@ fn start_at_once(recovered: &[&str]) -> Result<()> {
         recovered.iter().try_for_each(|name| recover(lab, name))?;
         // The recovered one last: the others have looked for it already.
         NAMES.iter().rev().try_for_each(|name| lab.start(name))?;
-        let acknowledged = work_on_each(lab)?;
+        let acknowledged = work_on_each(lab, &NAMES)?;
         ensure!(!acknowledged.is_empty(), "nothing could be changed");
         for name in NAMES {
             all_vote(&lab.cli(name)?)?;
@@ -225,7 +226,7 @@ fn a_recovered_director_gives_way_before_a_majority_of_which_it_hears_one() -> R
         lab.partition(&["d1"], &["d3"])?;
         lab.start("d2")?;
         lab.start("d3")?;
-        let acknowledged = work_on_each(lab)?;
+        let acknowledged = work_on_each(lab, &["d2", "d3"])?;
         let by_d1 = |it: &&(String, Instant)| it.0.starts_with("d1-");
         let last = acknowledged.iter().filter(by_d1).map(|it| it.1).max();
         let first = acknowledged.iter().filter(|it| !by_d1(it)).map(|it| it.1).min();
@@ -235,14 +236,20 @@ fn a_recovered_director_gives_way_before_a_majority_of_which_it_hears_one() -> R
     })
 }
 
-/// Creates LANs on each director until its cluster has lived for a while. Answers those that were acknowledged, and when.
-fn work_on_each(lab: &Lab) -> Result<Vec<(String, Instant)>> {
+/// Creates LANs on each director until its cluster has lived for a while, and one of the `awaited` has acknowledged one. Answers those that were
+/// acknowledged, and when.
+fn work_on_each(lab: &Lab, awaited: &[&str]) -> Result<Vec<(String, Instant)>> {
     let clis = NAMES.iter().map(|name| Ok((*name, lab.cli(name)?))).collect::<Result<Vec<_>>>()?;
-    let end = Instant::now() + BOTH_SIDES_WOULD_LEAD;
+    let (start, served) = (Instant::now(), AtomicBool::new(false));
+    let lasts =
+        || if served.load(Ordering::Relaxed) { BOTH_SIDES_WOULD_LEAD } else { setting::patience(ELECTS_WITHIN) };
     let work = |name: &str, cli: &Cli| {
-        let lans = (0..).map(|number| format!("{name}-{number}-end")).take_while(|_| Instant::now() < end);
-        let done =
-            |lan: String| cli.run(&format!("lan create {lan} --port lan0")).is_ok().then(|| (lan, Instant::now()));
+        let lans = (0..).map(|number| format!("{name}-{number}-end")).take_while(|_| start.elapsed() < lasts());
+        let done = |lan: String| {
+            cli.run(&format!("lan create {lan} --port lan0")).ok()?;
+            served.fetch_or(awaited.contains(&name), Ordering::Relaxed);
+            Some((lan, Instant::now()))
+        };
         lans.filter_map(done).collect::<Vec<_>>()
     };
     let work = &work;
@@ -353,9 +360,11 @@ fn two_set_back((late, others): (usize, usize), choose: impl FnOnce(&mut Lab, &C
         lab.start("d3")?;
         all_vote(&cli)?;
         (0..late).try_for_each(|number| cli.run(&format!("lan create late-{number} --port lan0")).map(drop))?;
-        // It has the newest one in its log, and hears a moment later that it is committed.
-        let (third, newest) = (lab.cli("d3")?, format!("lan show late-{} --stale", late - 1));
-        eventually(ELECTS_WITHIN, "the newest change at d3", || Ok(third.run(&newest).ok()))?;
+        // That an entry is committed reaches its disk with a later entry.
+        for number in 0..2 {
+            cli.run(&format!("qos create later-{number} --max-mbps 1"))?;
+            lab.cli("d3")?.wait_until(&format!("qos show later-{number} --stale"), ELECTS_WITHIN, |_| true)?;
+        }
         NAMES.iter().try_for_each(|name| lab.kill(name))?;
 
         ["d1", "d2"].into_iter().zip(&copies).try_for_each(|(name, copy)| set_back(lab, name, copy))?;
@@ -435,7 +444,7 @@ fn old_stores_wait_beside_a_cluster_that_others_had_joined() -> Result<()> {
         let others = ["d2", "d3"];
         lab.kill("d1")?;
         let cli = lab.cli("d2")?;
-        cli.wait_until("lan create late --port lan0", ELECTS_WITHIN, |_| true)?;
+        cli.wait_until("lan create late --port lan0 --request-id late", ELECTS_WITHIN, |_| true)?;
         others.iter().try_for_each(|name| lab.kill(name))?;
         let keep = |lab: &Lab, name: &str, from: &str, to: &str| {
             let folder = |which: &str| lab.run_dir().join(format!("{name}{which}"));

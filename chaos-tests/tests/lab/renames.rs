@@ -16,7 +16,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 #[test]
 fn a_renamed_profile_goes_on_and_its_devices_follow_with_the_next_deploy() -> Result<()> {
     let _place = remnants::place()?;
-    let (scenario, _) = Scenario::deployed(Layout::with_servers(1), &["s1"])?;
+    let (scenario, _) = Scenario::deployed(Layout::with_servers(1).calm(), &["s1"])?;
     scenario.check(|scenario| {
         let cli = scenario.cli()?;
         let server = scenario.lab.namespace("s1")?;
@@ -108,7 +108,7 @@ fn a_renamed_server_is_the_same_machine_whatever_its_configuration_calls_it() ->
 #[test]
 fn a_renamed_lan_keeps_its_ports() -> Result<()> {
     let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
+    Scenario::watched(Layout::with_servers(1).calm(), &["s1"])?.check(|scenario| {
         let cli = scenario.cli()?;
         let home = scenario.homes()?.first().context("nothing is watched")?.clone();
         let sockets = |scenario: &Scenario| {
@@ -131,7 +131,7 @@ fn a_renamed_lan_keeps_its_ports() -> Result<()> {
 #[test]
 fn a_disk_goes_on_under_other_names_of_its_server_and_its_san() -> Result<()> {
     let _place = remnants::place()?;
-    Storage::deployed(Layout::with_servers(1), None, &[(1, 16)])?.check(|storage| {
+    Storage::deployed(Layout::with_servers(1).calm(), None, &[(1, 16)])?.check(|storage| {
         let cli = storage.cli()?;
         let lab = &mut storage.lab;
         let socket = lab.export(&cli, 1)?;
@@ -166,8 +166,8 @@ fn a_director_carries_again_under_another_name() -> Result<()> {
         cli.run("director resume edge")?;
         let is_there = |cluster: &ClusterView| cluster.is_alive("edge");
         cli.wait_for_cluster(RETURNS_WITHIN, is_there)?;
-        let moved = || Ok(cli.run("vnic move web-1/eth0 --to edge").ok());
-        eventually(RETURNS_WITHIN, "its process has started anew, and carries", moved)?;
+        // Its process starts anew first.
+        cli.run_past_refusal("vnic move web-1/eth0 --to edge", "cannot be moved there", RETURNS_WITHIN)?;
         scenario.wait_for_answers()?;
 
         // Its process is started again, with the old name.

@@ -184,10 +184,7 @@ fn what_a_server_remembers_hinders_a_founding_or_the_server() -> Result<()> {
                 .find(|line| line.contains("remembers another one") && line.contains("delete epochs.json"))
                 .map(drop))
         })?;
-        ensure!(
-            cli.json("server list")?["servers"].as_array().is_none_or(Vec::is_empty),
-            "it is registered all the same"
-        );
+        ensure!(cli.json("server list")?.as_array().is_some_and(Vec::is_empty), "it is registered all the same");
 
         lab.stop("s1")?;
         std::fs::remove_file(lab.run_dir().join("s1/epochs.json"))?;

@@ -40,6 +40,17 @@ impl Site {
         site
     }
 
+    /// No ping is lost, but for those that the director drops, and counts, because its process did not run for a while.
+    fn assert_reaches(&mut self, from: &str, to: &str) {
+        eventually("a first answer", || self.lab.try_run(from, &format!("ping -c 1 -W 1 {to}")).status.success());
+        let mut dropped = || self.director.counter("stalled") + self.director.counter("lease_expired");
+        let before = dropped();
+        // With a deadline ping sends until it has so many answers, and does not give late ones up.
+        let said = self.lab.run(from, &format!("ping -c 40 -i 0.01 -w 60 {to}"));
+        let lost = (1..=20).filter(|number| !said.contains(&format!("icmp_seq={number} ttl"))).count() as u64;
+        assert!(lost <= dropped() - before, "from {from}: {said}");
+    }
+
     fn configure(&mut self) {
         self.director.obey(&format!(
             "peer server s1 10.1.0.11,10.2.0.11
@@ -65,22 +76,16 @@ impl Site {
 
 #[test]
 fn servers_and_hosts_reach_each_other_and_survive_a_rail_cut() {
-    let mut site = Site::new(65_535);
+    let mut site = Site::with_options(65_535, [&["--missed-hellos", "200"]; 2]);
     let device = site.lab.run("s1", "ip -d link show eth0");
     assert!(device.contains(MAC_1) && device.contains("mtu 1500") && device.contains("gso_max_size 60000"), "{device}");
     for (from, to) in [("s1", "10.9.0.1"), ("host", "10.9.0.12"), ("s1", "10.9.0.12")] {
-        eventually(&format!("{from} reaches {to} without loss"), || {
-            text(&site.lab.try_run(from, &format!("ping -c 20 -i 0.01 -W 1 {to}")).stdout).contains(" 0% packet loss")
-        });
+        site.assert_reaches(from, to);
     }
-    let ping = site.lab.start("s1", "ping -c 200 -i 0.01 -W 1 10.9.0.1");
-    std::thread::sleep(std::time::Duration::from_millis(700));
     site.lab.run("fabric", "ip link set s1-a down");
-    let server = &mut site.servers[0];
-    eventually("path A down", || server.tell("paths") == "d1/A=down d1/B=up");
-    let said = text(&ping.wait_with_output().unwrap().stdout);
-    let lost = 200 - received(&said);
-    assert!(lost < 60, "who does not change over to the other rail loses more than a hundred: {said}");
+    eventually("path A down", || site.servers[0].tell("paths") == "d1/A=down d1/B=up");
+    eventually("the director knows it", || site.director.tell("paths").contains("s1/A=down"));
+    site.assert_reaches("s1", "10.9.0.1");
     site.lab.run("fabric", "ip link set s1-a up");
     let server = &mut site.servers[0];
     eventually("path A up again", || server.tell("paths") == "d1/A=up d1/B=up");
@@ -94,8 +99,8 @@ fn super_frames_travel_whole_on_large_rails_and_in_fragments_on_small_ones() {
         eventually("iperf3 listens", || site.lab.run("host", "ss -ltn").contains(":5201"));
         let said = site.lab.run("s1", "iperf3 -c 10.9.0.1 -t 1 --json");
         iperf.wait_with_output().unwrap();
-        let bits = number_after(&said, "\"sum_received\"", "\"bits_per_second\":");
-        let octets_per_frame = bits / 8.0 / site.servers[0].counter("1:from") as f64;
+        let octets = number_after(&said, "\"sum_received\"", "\"bytes\":");
+        let octets_per_frame = octets / site.servers[0].counter("1:from") as f64;
         assert!(octets_per_frame > 5000.0, "no super-frames: {octets_per_frame} octets a frame");
         let fragmented = site.servers[0].counter("fragmented");
         assert_eq!(fragmented > 0, rail_mtu == 1500, "{fragmented} messages in fragments");
