@@ -1,5 +1,5 @@
-//! Compiles every `.proto` under `proto/proto` with protox (no `protoc` needed), and writes the descriptor set of the
-//! public package for gRPC reflection and for JSON.
+//! The build script. It compiles every `.proto` under `proto/proto` with protox (no `protoc` needed), and writes the
+//! public package's descriptor set for gRPC reflection and JSON.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};

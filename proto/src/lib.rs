@@ -1,4 +1,4 @@
-//! Words and wire: the vocabulary that every other crate shares, the gRPC API, and the rail messages.
+//! The vocabulary that all other crates share, the gRPC API, and the rail messages.
 //!
 //! ```text
 //!   domain   checked types: names, MACs, WWNs, epochs, and the resources made of them

@@ -1,4 +1,4 @@
-//! Any bytes as an Ethernet frame: refused, or its header lies within the frame.
+//! Fuzz target for Ethernet frames: the input is refused, or its header lies within the frame.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

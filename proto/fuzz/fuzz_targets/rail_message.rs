@@ -1,4 +1,4 @@
-//! Any bytes as a rail message, and as the body of one: refused or parsed, and every record lies within the message.
+//! Fuzz target for rail messages and their bodies: the input is refused, or every record lies within the message.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

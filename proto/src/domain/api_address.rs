@@ -1,11 +1,11 @@
-//! Where a director's public API is reached, as people write it: `d1.example`, `192.0.2.1:7400`, `2001:db8::1`.
+//! The address of a director's public API, as people write it: `d1.example`, `192.0.2.1:7400`, `2001:db8::1`.
 
 use std::net::{IpAddr, SocketAddr};
 
 /// The TCP port of the public API where none is named.
 pub const API_PORT: u16 = 7400;
 
-/// The address as `host:port`, also of a URL, and with blanks around it; None: it is none.
+/// The address as `host:port`. Accepts a URL and surrounding blanks. None: the text is not an address.
 pub fn with_port(text: &str) -> Option<String> {
     let text = text.trim();
     let text = text.strip_prefix("http://").map_or(text, |rest| rest.trim_end_matches('/'));

@@ -1,5 +1,5 @@
-//! The domain types: what a name, an identity, a number or a resource *is*. A value that exists is valid;
-//! the checks are in the constructors and run again when a value is read back from disk or the wire.
+//! The domain types: names, identities, numbers and resources. Every value is valid: the constructors check it, also
+//! when it is read from disk or the wire.
 
 mod adapter;
 pub mod api_address;

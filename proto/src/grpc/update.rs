@@ -1,4 +1,4 @@
-//! What an update makes of a resource: all that was sent, or what the update's mask names of it (AIP-134).
+//! The merge of an update into a resource: all fields that were sent, or those that the mask names (AIP-134).
 //!
 //! ```text
 //!   the resource as it is ─┐
@@ -6,10 +6,10 @@
 //!   update_mask ───────────┘
 //! ```
 //!
-//! Clients are older than directors. One that does not know a field does not send it, and does not mean to clear it: a field
-//! that is not among those of the first release (`FIRST_RELEASE`) keeps its value unless it is sent, or named by the mask.
-//! Whoever adds a field has nothing to do for that. Which fields no client may change is what the .proto files say: their
-//! comments begin with "Output" or "Immutable".
+//! Clients may be older than directors. A client that does not know a field omits it, but does not mean to clear it. So
+//! a field added after the first release (`FIRST_RELEASE`) keeps its value unless it is sent or named by the mask; a
+//! new field needs no code for this. The .proto files mark the fields that no client may change: their comments begin
+//! with "Output" or "Immutable".
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -424,7 +424,7 @@ mod tests {
         (pool, fields)
     }
 
-    /// All in JSON; `mask` None: the client sent none.
+    /// All in JSON; `mask` None: the client sent no mask.
     fn merged(message: &str, present: &str, sent: &str, mask: Option<&str>) -> String {
         let (pool, fields) = grown();
         let message = pool.get_message_by_name(&format!("{PACKAGE}.{message}")).unwrap();

@@ -8,7 +8,7 @@ pub const RECORD_HEADER_LENGTH: usize = 16;
 /// Largest offload header and frame together: an IP packet of 64 KiB, as segmentation offload makes them, with a tag.
 pub const MAX_BODY: usize = OFFLOAD_LENGTH + ETHERNET_HEADER_LENGTH + TAG_LENGTH + u16::MAX as usize;
 
-/// A frame shorter than its Ethernet header is none.
+/// A frame is at least as long as its Ethernet header.
 const MIN_BODY: usize = OFFLOAD_LENGTH + ETHERNET_HEADER_LENGTH;
 
 /// The server has the adapter's device and takes its frames with this epoch. Such a record has no body.

@@ -20,7 +20,7 @@ pub struct Hello {
     pub director: bool,
     /// The sender's monotonic clock as it sent this, in ns. Means something only to the sender.
     pub sent: u64,
-    /// `sent` of the last hello that the sender received on this path, 0 when there was none.
+    /// `sent` of the last hello that the sender received on this path; 0 before the first one.
     pub echo: u64,
     /// How long ago it received that one, in µs.
     pub held_us: u32,

@@ -12,9 +12,9 @@
 //!
 //! Numbers are big-endian, except within `virtio_net_hdr`, which stays as the kernel gives it (little-endian).
 //!
-//! Guarantees: a parser never panics and never reads past the message; whatever is cut short or lies about a length is
-//! refused with a [`ParseError`] that names the cause. Nothing here says *who* sent a message: that is decided by the
-//! rail and the source address, never by what a message claims.
+//! Guarantees: a parser never panics and never reads past the message. A message that is truncated or has a wrong
+//! length is refused with a [`ParseError`] that names the cause. The rail and the source address identify the sender;
+//! the content of a message never does.
 //!
 //! Storage commands have streams of their own: [`command`].
 

@@ -1,4 +1,4 @@
-//! Bad input: every wrong field of a message is named, with its path, in one answer.
+//! Tests of bad input: one response names every wrong field of a message, with its path.
 
 use prost::Message as _;
 use twinrail_proto::domain::Name;

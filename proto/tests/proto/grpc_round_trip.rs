@@ -1,4 +1,4 @@
-//! Every domain value that clients can write comes back unchanged from its message, whatever its stamp.
+//! Round trips: every domain value that clients can write returns unchanged from its message, whatever its stamp.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

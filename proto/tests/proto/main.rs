@@ -1,4 +1,4 @@
-//! The messages that clients see, and what they become.
+//! Tests of the public messages and their conversions.
 
 mod grpc_golden;
 mod grpc_refusals;

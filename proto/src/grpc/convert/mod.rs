@@ -1,4 +1,4 @@
-//! Between the messages of `twinrail.v1` and the domain types: wire types stop here.
+//! Conversions between the messages of `twinrail.v1` and the domain types. Wire types stop here.
 //!
 //! ```text
 //!   message ──read_*(message, name, at, problems)──▶ Option<domain value>     None: `problems` says why
@@ -8,7 +8,7 @@
 //! * Every field of both sides is named in a destructuring without `..`: a new one does not compile until it is handled here.
 //! * All wrong fields of a message are reported at once, each with its full path (`template.vnics[eth0].vlan.access`).
 //! * Output fields are written, and ignored when read.
-//! * Only what can be said without the state is checked here; the state machine checks the rest.
+//! * Only checks that need no state are made here; the state machine makes the rest.
 
 mod adapter;
 mod director;

@@ -1,4 +1,4 @@
-//! SANs, and what vHBAs take of them.
+//! Conversions of SANs, and of the parts of them that vHBAs use.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +10,7 @@ use crate::grpc::v1;
 use super::network::read_uplinks;
 use super::{Path, Problems, Stamp, etag, parse_name, read_map, resource_name, timestamp};
 
-/// The block length of a disk that names none.
+/// The default block length of a disk.
 const DEFAULT_BLOCK_LENGTH: u32 = 512;
 
 /// The secret stays here.

@@ -33,7 +33,7 @@ pub struct Answer {
     /// SAM-5, table 42.
     pub status: u8,
     pub residual: Residual,
-    /// Sense data as the SAN gave it, either form (SPC-4, 4.5); empty: none.
+    /// Sense data as the SAN gave it, either form (SPC-4, 4.5); may be empty.
     pub sense: Vec<u8>,
     /// Octets of the message's data.
     pub data_in_length: u32,

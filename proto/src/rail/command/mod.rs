@@ -31,15 +31,14 @@
 //!
 //! Numbers are big-endian; reserved octets are written as zero and ignored when read.
 //!
-//! **Data stands apart.** A [`Head`] is the prefix with the body and knows the length of the data, but has none of it. A
-//! rail that streams sends head and data by one vectored write, and reads the data straight into the buffer that it was
-//! told the length of. On an RDMA rail a [`Place`] goes before the head, and the data's receiver reads them from there; both ends
-//! have told each other their queue pairs by a [`Meeting`] before anything else. These messages are the connection's own: their
-//! adapter and their epoch are 0.
+//! **Data is separate.** A [`Head`] is the prefix and the body: it holds the length of the data, but not the data. A
+//! streaming rail sends head and data in one vectored write, and reads the data straight into a buffer of that length.
+//! On an RDMA rail a [`Place`] precedes the head, and the receiver reads the data from there; both ends first exchange
+//! their queue pairs in a [`Meeting`]. These messages belong to the connection: their adapter and epoch are 0.
 //!
-//! Guarantees: a parser never panics and never reads past what it is given; what is cut short, lies about a length, passes
-//! a limit or has no meaning is refused with a [`CommandError`] that names the field. A body has exactly the octets of its
-//! kind. Nothing here says *who* sent a message: the source address of the connection does.
+//! Guarantees: a parser never panics and never reads past its input. A message that is truncated, has a wrong length,
+//! exceeds a limit or has no meaning is refused with a [`CommandError`] that names the field. A body has exactly the
+//! octets of its kind. The connection's source address identifies the sender; no message does.
 
 mod attachment;
 mod error;
