@@ -1,5 +1,5 @@
-//! Decisions: who carries what, who is lost, who may act. No clock, no sockets, no tasks, no randomness: time is an
-//! argument, and every decision returns what is to be done as a value. The same code runs in the director, in the
+//! Failover logic: placement of adapters, failure detection and fencing. It has no clock, sockets, tasks or randomness:
+//! time is an argument, and every decision returns its effects as values. The same code runs in the director, in the
 //! server agent and on the simulator's virtual clock.
 //!
 //! ```text
@@ -18,8 +18,8 @@
 //!
 //! | module | decides | rule of the design |
 //! |---|---|---|
-//! | [`detector`] | which director is lost, which server has lost its paths | 5 (liveness) |
-//! | [`placement`] | where adapters live, and who succeeds | 2, 4 |
+//! | [`detector`] | which director has failed, which server has lost its paths | 5 (liveness) |
+//! | [`placement`] | the homes and successors of adapters | 2, 4 |
 //! | [`lease`] | how long a director may carry, and when it has certainly stopped | 3 |
 //! | [`release`] | when a profile that leaves a server may start on another | 5 |
 //! | [`agent`] | which home a server's adapters follow | 2, 4, 5 |

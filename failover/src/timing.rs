@@ -1,7 +1,7 @@
-//! The cluster's timing on one machine, while it changes too.
+//! The cluster's timing on one machine, also during a change.
 //!
-//! Machines learn of a change one after the other, and one that is cut off does not. So for a while both the old and the new timing
-//! may be in force somewhere, and each machine acts by whichever is safe with either:
+//! Machines learn of a change one after the other, and one that is cut off does not learn of it. So for a while both
+//! timings may be in force, and each machine uses the value that is safe with both:
 //!
 //! ```text
 //!   what it does itself        (hellos, own lease, own pauses)      the shorter one
@@ -9,8 +9,8 @@
 //!                                                 ├── change ── overlap ──▶ then the new one alone
 //! ```
 //!
-//! The overlap lasts until every lease of the old length has certainly ended: whoever has not learnt of the change by then
-//! carries nothing.
+//! The overlap lasts until every lease of the old length has certainly ended. A director that has missed the change
+//! carries nothing by then.
 
 use std::time::Duration;
 

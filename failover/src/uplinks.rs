@@ -1,6 +1,6 @@
-//! Which of a director's ports on LANs and SANs can be relied upon. What is good again counts only when it has lasted, so that a port that
-//! comes and goes does not make adapters hop. On a LAN what is bad counts at once. On a SAN it counts when it has lasted
-//! ([`san_lost_after`]): an array that restarts is away for all directors, and by then they have all said so.
+//! The health of a director's ports on LANs and SANs. A recovered port counts as up only after a delay, so that a
+//! flapping port does not make adapters move. A LAN port counts as down at once, a SAN port after [`san_lost_after`]:
+//! an array that restarts is away for all directors, and by then they have all reported it.
 //!
 //! ```text
 //!          seen bad (a SAN: for a while)                      seen up            up for UP_AFTER
@@ -37,8 +37,8 @@ pub struct Port<'a> {
     pub state: UplinkState,
 }
 
-/// The ports (director, LAN) that adapters are not given to: those that do not work, and those that settle, unless no fit
-/// director has one that is relied upon. A port that only just came back is better than none.
+/// The ports (director, LAN) that adapters are not given to: those that do not work, and those that settle, unless no
+/// fit director has one that is relied upon. A port that only just came back is better than no port.
 pub fn avoided<'a>(ports: &[Port<'a>]) -> BTreeSet<(&'a Name, &'a Name)> {
     let reliable = |it: &&Port<'a>| it.fit && it.state == UplinkState::Up;
     let served: BTreeSet<&Name> = ports.iter().filter(reliable).map(|it| it.lan).collect();

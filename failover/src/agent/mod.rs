@@ -1,4 +1,4 @@
-//! The server agent's decisions: which adapters this server has, and which home each of them follows.
+//! The server agent's decision logic: it tracks the adapters of this server and the home that each one follows.
 //!
 //! ```text
 //!              named              a newer route, told by another than its home
@@ -11,14 +11,15 @@
 //!           released, or named no more
 //! ```
 //!
-//! Every director pushes the server's assignment, each when *it* has applied a change; so the same news comes several times,
-//! and from the new home and the old one in any order. Switching too early sends frames to a home that refuses them; too
-//! late, to one that has stopped. The new home's own word is the right moment; the grace bounds the wait for it.
+//! Each director sends the server's assignment when *it* has applied a change, so an update arrives several times, from
+//! the new and the old home in any order. An early switch sends frames to a home that refuses them; a late one, to a
+//! home that has stopped. So the agent waits for the new home's own report, at most for the grace period.
 //!
 //! Guarantees:
-//! * A cluster that was founded anew has epochs of its own: its assignments are refused as long as there is one to remember from before.
-//! * An assignment older than the newest accepted one is refused, an epoch older than the newest seen of its adapter too: also
-//!   after a restart, from [`Memory`].
+//! * A newly founded cluster has its own epochs: the agent refuses its assignments while it remembers an earlier
+//!   cluster.
+//! * The agent refuses an assignment older than the newest that it accepted, and an epoch older than the newest that it
+//!   saw for that adapter. [`Memory`] keeps this true after a restart.
 //! * A release is acknowledged after its devices were removed and that was written down ([`Effect::Persist`] comes between), and
 //!   again on every assignment that still asks for it: an acknowledgement may be lost.
 //! * Traffic never waits for the disk: [`Effect::Persist`] comes after every switch.
@@ -138,7 +139,7 @@ pub enum Effect {
         profile: Name,
         revision: Revision,
     },
-    /// Something came that must not be followed. To be counted and logged, nothing else.
+    /// A message that must not be followed. Only counted and logged.
     Refuse(Refusal),
 }
 

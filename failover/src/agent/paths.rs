@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{Name, Rail};
 
-/// Which paths of this server are up. Directors never heard of have none.
+/// The paths of this server that are up. An unknown director has no path up.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Paths(BTreeMap<Name, [bool; 2]>);
 

@@ -1,4 +1,4 @@
-//! The detector: which director is lost, and which server has lost all paths to a director that lives.
+//! The failure detector: it finds failed directors, and servers that have lost all paths to an alive director.
 //!
 //! ```text
 //!   datapath: PathUp, PathDown ──▶ one `Watched` per director ──▶ Lost, Returned
@@ -8,17 +8,16 @@
 //!
 //! | what | after | default |
 //! |---|---|---|
-//! | a director is lost | both its paths have been down for `lost_after` | 80 ms |
-//! | a lost director is back | a path has been up for `hold_down` | 300 ms |
+//! | a director has failed | both its paths have been down for `lost_after` | 80 ms |
+//! | a failed director is back | a path has been up for `hold_down` | 300 ms |
 //! | a director was never there | nothing was heard of it for `never_heard` | 3 s |
 //! | less than a majority has a path up: nobody's adapters are given away | at once | |
 //! | after less than a majority was heard of, the others are waited for | at most `gathering`, until all are alive or a leader that does not wait has served this one | 1.5 s |
 //! | a server has lost its paths | both its paths to an *alive* director have been down for `lost_after` | 80 ms |
 //!
-//! Guarantees: a director is reported lost once, and returned once after it; a pair is reported once for each time that its
-//! paths were lost; while a director is suspect or lost, its servers' reports wait, so that the death of a director makes
-//! one plan and not one for each of its servers. The detector only believes: nothing depends on its being right but
-//! speed (the safety is in epochs and leases).
+//! Guarantees: a failed director is reported once, and so is its return. A pair is reported once for each loss of its
+//! paths. While a director is suspect or failed, its servers' reports wait, so that its failure causes one plan, not
+//! one per server. The detector may be wrong: that costs only speed, because epochs and leases give the safety.
 
 mod director;
 mod pairs;
@@ -107,7 +106,7 @@ impl Detector {
         self.timing.lost_after = lost_after;
     }
 
-    /// Whom to watch from now on, as the state names them. What is known of those that stay is kept.
+    /// Sets the directors to watch, as the state names them. Those that stay keep their history.
     pub fn set_directors(&mut self, names: impl IntoIterator<Item = Name>, now: Moment) {
         let names: BTreeSet<Name> = names.into_iter().filter(|it| *it != self.me).collect();
         self.directors.retain(|it, _| names.contains(it));
@@ -117,7 +116,8 @@ impl Detector {
         }
     }
 
-    /// Of whom a majority decides. One that was added and never started is watched and has no vote. Until this is called, all vote.
+    /// Sets the voters. A director that was added and never started is watched but has no vote. Before this call, all
+    /// vote.
     pub fn set_voters(&mut self, names: BTreeSet<Name>) {
         self.voters = names;
     }

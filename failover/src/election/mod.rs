@@ -1,4 +1,4 @@
-//! When this director should stand for election: at once when the leader is lost, one survivor after the other.
+//! Election timing: when the leader fails, the survivors stand for election at once, one after the other.
 //!
 //! ```text
 //!            leader lost               rank × STAGGER later: StandForElection
@@ -19,12 +19,12 @@
 //! |---|---|
 //! | first | active directors, by id |
 //! | then | spares, by id |
-//! | last | witnesses: they vote, and lead only when nobody else does |
+//! | last | witnesses: they vote, and lead only as a last resort |
 //!
-//! Guarantees: two directors that see the same survivors do not stand at the same time; a director that cannot win (no
-//! majority is heard of, or it is no voter) does not disturb the others; one whose candidate fails (its log may
-//! be too short) is followed by the next within [`STAGGER`]; an election that takes long gets the time that it needs, up to
-//! some seconds. Safety is Raft's alone: this only chooses the moment.
+//! Guarantees: two directors that see the same survivors do not stand at the same time. A director that cannot win (it
+//! reaches no majority, or is not a voter) does not disturb the others. If a candidate fails (its log may be too
+//! short), the next one follows within [`STAGGER`]. A slow election gets the time that it needs, up to some seconds.
+//! Raft alone gives safety: this module only chooses the moment.
 
 use std::time::Duration;
 
@@ -74,12 +74,12 @@ pub struct Election {
     led: bool,
 }
 
-/// Whom an election is about: the leader that Raft knew last beside this director itself, while Raft knows of none.
+/// The leader that an election is about: while Raft knows no leader, the last one other than this director.
 #[derive(Debug, Default)]
 pub struct LastLeader(Option<Name>);
 
 impl LastLeader {
-    /// `leader`: whom Raft knows to lead now.
+    /// `leader`: the current leader, as Raft knows it.
     pub fn of<'a>(&'a mut self, me: &Name, leader: Option<&'a Name>) -> Option<&'a Name> {
         if let Some(other) = leader.filter(|it| *it != me) {
             self.0 = Some(other.clone());
@@ -160,7 +160,7 @@ impl Election {
     }
 }
 
-/// Nothing is known here of a leader that is no voter in this director's log: that log is older than the leader's vote.
+/// A leader that is not a voter in this director's log is ignored: the log is older than that leader's vote.
 fn lost_leader<'a>(view: &ElectionView<'a>) -> Option<&'a Name> {
     let leader = view.leader.filter(|it| *it != view.me)?;
     let lost = view.voters.iter().any(|it| it.name == leader && it.health == Health::Failed);
@@ -174,7 +174,7 @@ struct Turn {
 }
 
 impl Turn {
-    /// None: it is no voter, or the survivors are no majority.
+    /// None: it is not a voter, or the survivors are not a majority.
     fn of(view: &ElectionView) -> Option<Self> {
         let is_live = |it: &&Voter| it.id == view.my_id || it.health != Health::Failed;
         let mut live: Vec<&Voter> = view.voters.iter().filter(is_live).collect();

@@ -1,4 +1,4 @@
-//! The lease: for how long a director may carry its adapters without hearing from a quorum, seen from both sides.
+//! The lease, for holder and grantor: the time for which a director may carry its adapters without contact to a quorum.
 //!
 //! ```text
 //!   holder (its clock)                                      grantor = the leader (its clock)
@@ -11,9 +11,9 @@
 //! ```
 //!
 //! Guarantees:
-//! * A holder stops at `t0 + lease`, where t0 is when it *asked*: how long request, quorum round and answer took, and
-//!   how long any of them was stuck, only shortens what it gets.
-//! * [`Grantor::certainly_ended`] says yes only when every lease that this leader, or any leader before it, can have
+//! * A holder stops at `t0 + lease`, where t0 is when it *sent the request*. Any delay of the request, the quorum round
+//!   or the response only shortens its lease.
+//! * [`Grantor::certainly_ended`] is true only when every lease that this leader, or any leader before it, can have
 //!   given to that director is over, as long as no clock runs more than [`DRIFT_MARGIN_PERCENT`] faster than another.
 //! * An older leader cannot spoil this. It grants only what a quorum round confirmed *after* the request came, and that
 //!   round ended before a quorum elected the new leader; so the request was sent before the election, and a full wait

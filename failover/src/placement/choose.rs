@@ -1,11 +1,11 @@
-//! Where a piece goes, how loads are evened out, and who succeeds.
+//! The choice of homes and successors for pieces, and load balancing.
 
 use twinrail_proto::domain::{AdapterId, Name};
 
 use super::load_table::{DirectorSet, LoadTable, Piece, Place};
 
-/// Gives each piece a new home among its candidates. Those for whom there is none go back to where they were: their
-/// adapters are returned. All are lifted before the first is seated, so that none counts as load twice.
+/// Gives each piece a new home among its candidates. A piece without a candidate stays where it was, and its adapters
+/// are returned. All are lifted before the first is seated, so that none counts as load twice.
 pub(super) fn settle(table: &mut LoadTable, pieces: &mut [Piece]) -> Vec<AdapterId> {
     let before: Vec<Option<Place>> = pieces.iter().map(|it| it.home).collect();
     for piece in pieces.iter_mut() {

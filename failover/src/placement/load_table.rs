@@ -47,7 +47,7 @@ struct Network {
 pub(super) struct Piece<'v> {
     pub adapter: &'v AdapterView<'v>,
     pub server: usize,
-    /// Whom it may be given to now.
+    /// The directors that may get it now.
     pub candidates: DirectorSet,
     /// Who may have it at all at this time: its home and its successors are of these.
     pub able: DirectorSet,

@@ -1,4 +1,4 @@
-//! The plans: one function for each occasion.
+//! Placement plans: one function for each occasion.
 
 use twinrail_proto::domain::{AdapterId, HomeMove, Name};
 

@@ -1,4 +1,4 @@
-//! The planned move of a profile between servers, as the leader drives it: when has the old server certainly let go?
+//! The planned move of a profile between servers. The leader drives it, and decides when the old server has let go.
 //!
 //! ```text
 //!   ReleaseProfile committed            let go                       CompleteRelease committed
@@ -15,16 +15,17 @@
 //! Guarantees (rule 5):
 //! * The new server is never activated while the old one may still send or be sent to: either the old server's agent has
 //!   removed the devices, or no director carries for them.
-//! * *Every* director counts, and not only the present homes. A home that was lost a moment ago still
-//!   carries under its lease, if it is only cut off from us; its adapters have a new home since, but to the old
-//!   server it still is the old one.
-//! * A director that is heard of but does not apply the release does not block the move for ever: after [`WITHHOLD_AFTER`]
-//!   the leader grants it no further lease ([`Releases::withholds_from`]), which then certainly ends.
-//! * Late acknowledgements do nothing: they name a revision, and one from before this release is too low. When the profile
-//!   changes while it is in release (another target), the release starts again: agents and directors say so again.
+//! * *Every* director counts, not only the present homes. A home that just failed may only be cut off from us, and then
+//!   it still carries under its lease. Its adapters have a new home, but the old server still uses the old one.
+//! * A director that is reachable but does not apply the release does not block the move for ever: after
+//!   [`WITHHOLD_AFTER`] the leader grants it no further lease ([`Releases::withholds_from`]), which then certainly
+//!   ends.
+//! * Late acknowledgements have no effect: they name a revision, and one from before this release is too low. If the
+//!   profile changes during the release (another target), the release starts again, and agents and directors report
+//!   again.
 //!
-//! A new leader starts with nothing and hears all of it again: [`Releases::sync`] from the state, revisions from the
-//! directors, acknowledgements from the agents (they acknowledge on every assignment that asks them to release).
+//! A new leader starts empty and collects everything again: [`Releases::sync`] from the state, revisions from the
+//! directors, acknowledgements from the agents (they acknowledge every assignment that requests a release).
 
 mod machine;
 

@@ -47,7 +47,7 @@ pub enum Effect {
     LogOut,
     /// Say that this director has let go of the vHBA: it sends nothing any more.
     Released(Epoch),
-    /// To be logged, counted and shown; nothing else.
+    /// Only logged, counted and shown.
     Report(Report),
 }
 

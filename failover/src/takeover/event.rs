@@ -97,8 +97,8 @@ pub enum Heard {
     LunsChanged,
     /// TEST UNIT READY, or a registration, ended with a unit attention.
     UnitAttention(Lun),
-    /// TEST UNIT READY ended with GOOD, or with anything that is no unit attention: none is pending any more. Whether the unit
-    /// is ready is between it and the initiator.
+    /// TEST UNIT READY ended with GOOD or any other result except a unit attention, so no attention is pending. Whether
+    /// the unit is ready concerns only the initiator.
     Ready(Lun),
     /// It answers that it is busy, and has done so for some time. It is not asked again by itself.
     Busy(Lun),

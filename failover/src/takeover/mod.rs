@@ -1,5 +1,4 @@
-//! The fence and takeover of one vHBA at one SAN, at the director that becomes its home: what has to be done, and in which
-//! order, before a command goes out.
+//! The fence and takeover of one vHBA at one SAN: the ordered steps that its new home takes before it sends a command.
 //!
 //! ```text
 //!                    assigned, lease live                 accepted
@@ -64,20 +63,20 @@
 //! | any phase, Away | SLOW_AFTER, again and again | Report | |
 //!
 //! Guarantees (rule 6):
-//! * Nothing that the initiator asked for goes out before every command of the homes before is dead at the target: LUN RESET
-//!   has been answered, in *this* session, for each LUN that is admitted; or the SAN is declared to fence by its login, and the
-//!   LUN was shown from the beginning.
+//! * No command of the initiator goes out before every command of earlier homes is dead at the target. Either LUN RESET
+//!   has been answered in *this* session for each admitted LUN, or the SAN is declared to fence by its login and showed
+//!   the LUN from the beginning.
 //! * An array that blocks the login until old commands have ended is waited for, and fenced like any other: what blocks
 //!   today may not tomorrow. A slow array is reported and waited for. No phase is skipped because it takes long.
-//! * **A home that does not know yet that it is none any more does no harm either.** Its login may arrive after that of its
-//!   successor, and then it ends *its* session: a login is no proof of being the home. So each session replays and admits only
-//!   after a quorum round that began when its login had been answered ([`Effect::Confirm`]). If the successor's epoch was committed
-//!   by then, the round shows it; if not, the successor's login is yet to come, ends this session, and its resets end what
-//!   this session has sent. The round runs beside the fence and costs no time. Another one comes before each login
-//!   after a loss, so that two homes do not go on ending each other's sessions.
+//! * **A replaced home that does not know it yet does no harm.** Its login may arrive late and end the *successor's*
+//!   session: a login does not prove that a director is the home. So each session replays and admits only after a
+//!   quorum round that began when its login had been answered ([`Effect::Confirm`]). If the successor's epoch was
+//!   committed by then, the round shows it; if not, the successor's login is yet to come, ends this session, and its
+//!   resets end what this session has sent. The round runs beside the fence and costs no time. Another one comes before
+//!   each login after a loss, so that two homes do not go on ending each other's sessions.
 //! * A session that is lost in any phase starts the fence again from the login; only what is still unanswered then is
-//!   replayed. The agent knows the new session, if it is in the same epoch, by the instance of the target that admits it
-//!   (`rail::command::Attached`). What is heard of an earlier session, or was not asked for, changes nothing.
+//!   replayed. The agent knows the new session, if it is in the same epoch, by the instance of the target that admits
+//!   it (`rail::command::Attached`). Events of an earlier session and unrequested responses are ignored.
 //! * After [`Effect::Stop`] nothing goes out. The datapath stops by itself when the lease runs out; the event only makes it known.
 
 mod effect;

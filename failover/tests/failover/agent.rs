@@ -1,6 +1,6 @@
-//! A server's agent under three directors that apply the same history at different speeds, while paths come and go and the
-//! agent restarts with what it wrote down. Epochs never go back, devices are what the effects made them, a release is
-//! acknowledged only when its devices are gone for good, and in the end the agent has what the newest state says.
+//! Property test of a server's agent. Three directors apply the same history at different speeds, paths come and go,
+//! and the agent restarts from its memory. Epochs never go back, devices match the effects, a release is acknowledged
+//! only when its devices are gone for good, and in the end the agent matches the newest state.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

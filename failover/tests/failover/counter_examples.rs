@@ -1,5 +1,5 @@
-//! The deciding code in those stories that its model tells when a rule is switched off (`chaos-tests/sim/src/model`): each attempt, step by step,
-//! with the rule in force.
+//! The counterexamples that the model (`chaos-tests/sim/src/model`) finds when a rule is switched off, replayed step by
+//! step against the real code with the rule in force.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,6 +1,6 @@
-//! Three directors with clocks that drift against each other by up to the margin, messages that take as long as
-//! they like, leaders that come and go and do not know yet that they went. Never may one director say that a lease has
-//! certainly ended while its holder may still carry.
+//! Property test of leases. The clocks of three directors drift by up to the margin, messages take any time, and
+//! deposed leaders do not know it yet. No director may conclude that a lease has certainly ended while its holder may
+//! still carry.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

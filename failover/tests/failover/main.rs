@@ -1,4 +1,4 @@
-//! What the deciding code promises, tried from outside: as properties over random worlds, and as stories.
+//! Tests of the failover crate's guarantees, from outside: properties over random worlds, and scenarios.
 
 mod agent;
 mod counter_examples;

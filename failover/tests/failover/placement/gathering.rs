@@ -1,4 +1,4 @@
-//! After an outage of everything directors come back one by one: whoever leads first must not take all.
+//! Placement after a total outage: directors return one by one, and the first leader must not take all adapters.
 
 use std::time::Duration;
 

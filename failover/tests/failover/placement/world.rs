@@ -1,4 +1,4 @@
-//! A world that owns what a view borrows, and that plans can be applied to in the way that the replicated state does.
+//! A test world that owns the data of a view, and applies plans as the replicated state does.
 
 use std::collections::{BTreeMap, BTreeSet};
 

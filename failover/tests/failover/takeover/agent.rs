@@ -1,5 +1,5 @@
-//! The initiator and its agent: one write at a time to each block, each kept until it is answered by the home that the agent
-//! follows.
+//! The initiator and its agent. They send one write at a time to each block, and keep it until the agent's current home
+//! responds.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! A home: the machine under test, and what a director does with its effects.
+//! A home: the state machine under test, and a director that executes its effects.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -46,7 +46,7 @@ pub struct Home {
     said_drained: bool,
     admitted: BTreeSet<Lun>,
     replaying: Option<Replaying>,
-    /// What is to be told to the machine before anything else.
+    /// Events that the machine gets first.
     local: VecDeque<Event>,
 }
 

@@ -1,4 +1,4 @@
-//! Two homes of one vHBA and an array with slow writes, in every order of events that chance finds: what the fence is for.
+//! Property tests of the fence: two homes of one vHBA and an array with slow writes, with events in random order.
 
 mod agent;
 mod array;

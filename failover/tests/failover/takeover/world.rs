@@ -1,4 +1,4 @@
-//! All of it together. Each step is chosen by one number among what can happen; now and then something goes wrong.
+//! The whole test world. One number chooses each step among the possible ones; some steps are faults.
 
 use std::collections::BTreeMap;
 
