@@ -1,4 +1,4 @@
-//! How fast the replicated state is, alone: no log, no disk, no network.
+//! Benchmark of the replicated state alone: no log, no disk, no network.
 //!
 //! `cargo run --release -p twinrail-raft-store --example state_speed`
 

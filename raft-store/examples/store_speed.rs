@@ -1,4 +1,4 @@
-//! How fast the store is: `cargo run --release -p twinrail-raft-store --example store_speed [directory]`.
+//! Benchmark of the store: `cargo run --release -p twinrail-raft-store --example store_speed [directory]`.
 //!
 //! ```text
 //!   disk         batches of so many records, one after the other: what the disk gives at best

@@ -1,4 +1,4 @@
-//! Raft on this store, with what it needs to be safe.
+//! The start of Raft on this store, with the settings that safety needs.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The openraft type configuration: what a log entry is, who takes part, what applying an entry answers.
+//! The openraft type configuration: log entries, members, and the response to an applied entry.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -1,8 +1,8 @@
-//! Values as octets: MessagePack with named fields, so that a field that is added later leaves older records readable and neighbouring
-//! builds understand each other. On the disk, in the log and between directors.
+//! The encoding of values on disk, in the log and between directors: MessagePack with named fields. So older records
+//! stay readable when a field is added, and neighbouring builds understand each other.
 //!
-//! `rmp_serde` writes. The reader is our own: `rmp_serde`'s takes what comes, and so makes all of itself anew for each type that is
-//! read, which was a third of this crate's code and of the time to build it. Ours takes what the type asks for.
+//! `rmp_serde` writes; our own reader reads only what the type requests. The reader of `rmp_serde` accepts any input,
+//! so all of it is compiled again for each type, which costs a third of this crate's code and build time.
 
 mod reader;
 

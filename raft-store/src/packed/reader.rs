@@ -1,5 +1,5 @@
-//! Reads what the type asks for (the format: github.com/msgpack/msgpack/blob/master/spec.md). What does not depend on the type is in functions
-//! that do not either.
+//! A MessagePack reader that the target type drives (format: github.com/msgpack/msgpack/blob/master/spec.md). Code that
+//! does not depend on the type is not generic.
 
 use std::fmt::Display;
 

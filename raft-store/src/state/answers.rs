@@ -1,4 +1,4 @@
-//! Exactly-once retries: the answers to request ids, remembered as long as there is room ([`MAX_ANSWERS`]).
+//! Exactly-once retries: the responses to request ids, kept while there is room ([`MAX_ANSWERS`]).
 
 use twinrail_proto::domain::{
     Director, FailoverReceipt, Lan, Pool, Profile, QosPolicy, ResourceKey, ResourceKind, Revision, San, Server,

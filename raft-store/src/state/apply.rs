@@ -1,4 +1,4 @@
-//! The one way to change a state: plan on a draft, commit what it found.
+//! The only way to change a state: plan on a draft, then commit its changes.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -1,6 +1,6 @@
-//! The audit trail: who changed what, newest last, the oldest forgotten ([`MAX_AUDIT_ENTRIES`]).
-//! What changed nothing is not in it, and neither are the measurements that complete a receipt. What no
-//! resource shows is: who was given the leadership, that the time was corrected, and what rests though no adapter had it.
+//! The audit trail: who changed what, newest last; the oldest entries are dropped ([`MAX_AUDIT_ENTRIES`]). It omits
+//! commands that changed nothing and the measurements that complete a receipt. It includes changes that no resource
+//! shows: leadership transfers, time corrections, and the quarantine of identities that no adapter had.
 
 use twinrail_proto::domain::{AdapterKind, AdminState, Name, ResourceKey, ResourceKind};
 

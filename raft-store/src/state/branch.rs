@@ -1,12 +1,13 @@
-//! Clusters that were made of one store, while its director was stopped: `twinrail cluster recover` and `restore`.
+//! Branches: clusters made from the store of one stopped director by `twinrail cluster recover` and `restore`.
 //!
 //! ```text
 //!   ──1──2──3──4──5──6──7──▶      the former cluster, if enough of its directors are left to go on
 //!            └──recover──▶ …      a branch: from the state 3
 //! ```
 //!
-//! Directors of two branches are of two clusters: none votes for, follows or fills the other one's log. A director changes to another branch
-//! by taking its whole state, and only where nothing is lost by it that people have changed ([`State::would_lose`]).
+//! Two branches are two clusters: their directors never vote for, follow or replicate to each other. A director changes
+//! to another branch by taking its whole state, and only if that loses no change made by people
+//! ([`State::would_lose`]).
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Revision, UnixMillis};

@@ -113,8 +113,9 @@ pub enum Operation {
         wwns: Vec<(Wwn, Former)>,
     },
 
-    /// All machines go by it from now on. `if_unset`: only where the cluster has none; so a leader writes down what its configuration says.
-    /// `before`: only where the cluster has that, of which this one was made.
+    /// Sets the timing of all machines. `if_unset`: only if the cluster has no timing yet; a leader records its
+    /// configured timing this way. `before`: only if the cluster still has that timing, from which the new one was
+    /// made.
     SetTiming {
         timing: Timing,
         if_unset: bool,
@@ -123,7 +124,7 @@ pub enum Operation {
     },
 
     CreateDirector(Director),
-    /// Role, admin state and addresses may change; the id may not. `store_id` is kept when the new value has none.
+    /// Role, admin state and addresses may change; the id may not. An unset `store_id` keeps the old one.
     UpdateDirector {
         director: Director,
         if_match: Option<Revision>,

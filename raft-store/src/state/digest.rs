@@ -1,4 +1,4 @@
-//! A short number for a value, the same on every director, to compare their states.
+//! A short hash of a value, the same on every director, to compare their states.
 
 use serde::Serialize;
 

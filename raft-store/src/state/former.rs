@@ -1,5 +1,5 @@
-//! What a deleted adapter let go comes back when an adapter of its profile and name is made again, or one of its profile asks for it, while
-//! nobody else may have it.
+//! The return of a deleted adapter's identities. While they are in quarantine, a new adapter of the same profile and
+//! name gets them back, and any adapter of that profile may request them.
 
 use std::collections::BTreeMap;
 

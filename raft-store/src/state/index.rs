@@ -1,4 +1,4 @@
-//! What is derived from the record, to answer in logarithmic time. Never stored: built again when a state is read back.
+//! Indexes derived from the record, for lookups in logarithmic time. They are never stored, but rebuilt on load.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 

@@ -1,6 +1,6 @@
-//! How large the replicated state may grow. Every director holds all of it in memory and sends it whole as a snapshot,
-//! so each part has a bound. Where nothing else is said, the command that would pass a limit is refused
-//! with [`super::Rejection::LimitReached`]; rings forget their oldest entry.
+//! Size limits of the replicated state. Every director holds all of it in memory and sends it whole as a snapshot, so
+//! each part has a bound. By default, a command that would exceed a limit is refused with
+//! [`super::Rejection::LimitReached`]; rings drop their oldest entry.
 
 /// Servers of a cluster: each director pushes assignments to each of them over a stream of its own.
 pub const MAX_SERVERS: usize = 1_000;

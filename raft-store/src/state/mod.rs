@@ -1,4 +1,4 @@
-//! What the cluster knows, and the only way to change it.
+//! The replicated state of the cluster, and the only way to change it.
 //!
 //! ```text
 //!   Command ──▶ operations on a Draft ──▶ Changes ──commit──▶ Record (stored, replicated)

@@ -1,4 +1,4 @@
-//! What applying a command answers.
+//! The result of applying a command.
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{Resource, ResourceKey, Revision, UnixMillis};

@@ -1,4 +1,4 @@
-//! What is stored and replicated, as plain data. Everything else in a state is derived from it.
+//! The stored and replicated part of the state, as plain data. The rest is derived from it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -1,5 +1,5 @@
-//! The state of a backup, or of the one store that is left: it does not know what was given away after it. What its pools would give next rests,
-//! and so does what servers have of which it does not know.
+//! Quarantine after a restore or a recovery. Such a state does not know which identities were assigned later, so it
+//! quarantines the next ones of each pool, and unknown ones that servers hold.
 
 use std::collections::BTreeMap;
 

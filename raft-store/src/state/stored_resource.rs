@@ -1,4 +1,4 @@
-//! What the nine kinds of resource have in common: a table in the record, and a place among a draft's changes.
+//! The trait of the nine kinds of resource: each has a table in the record and a place in a draft's changes.
 
 use std::collections::BTreeMap;
 

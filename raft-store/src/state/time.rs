@@ -1,5 +1,5 @@
-//! Time in the state never goes back, so that what rests does so for long enough. A leader whose clock was years ahead leaves a state in
-//! which nothing that rests comes back any more. This is the one way out.
+//! Correction of the state's time. This time normally never goes back, so that quarantines last long enough. After a
+//! leader whose clock was years ahead, only a correction lets them end.
 
 use std::collections::BTreeMap;
 

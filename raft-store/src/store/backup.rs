@@ -1,4 +1,4 @@
-//! A backup: the whole state in one file, from which one director becomes a cluster again.
+//! A backup: the whole state in one file, from which one director can restore the cluster.
 //!
 //! ```text
 //!   twinrail backup of cluster lab at revision 4711 ⏎      for people
@@ -103,8 +103,8 @@ impl Backup {
         Ok(Restored { revision: survivor.revision, resting })
     }
 
-    /// Makes it the store of a stopped director that belongs to this cluster, in place of the one that it has. None: that has changes of people
-    /// that are not in it. Blocks.
+    /// Replaces the store of a stopped director of this cluster by the backup. None: the store has changes by people
+    /// that the backup lacks. Blocks.
     pub fn adopt(&self, path: &Path) -> Result<Option<Survivor>, StoreError> {
         replace_by(path, &self.image)
     }

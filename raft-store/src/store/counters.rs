@@ -1,4 +1,4 @@
-//! What the store counts, beside what it does: for `/metrics`, and for the benchmarks.
+//! The store's counters, for `/metrics` and the benchmarks.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;

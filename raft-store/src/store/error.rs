@@ -1,4 +1,4 @@
-//! What can go wrong between the store and its disk.
+//! Errors of the store and its disk.
 
 use std::io;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! What happened, for those who watch: the events of each revision, live and for a while afterwards.
+//! The event feed for watchers: the events of each revision, live and from a short history.
 //!
 //! ```text
 //!                 ┌──▶ broadcast ──▶ subscribers       each may fall behind by SUBSCRIBER_LAG notices
@@ -6,9 +6,9 @@
 //!                 └──▶ watch: the last applied revision
 //! ```
 //!
-//! A watcher that fell behind, or comes back, asks for everything after the revision that it saw last; when that is
-//! forgotten it is told so, and reads the state anew. There is no gap and no repetition between what
-//! [`Feed::resume`] answers and what its receiver gets.
+//! A watcher that fell behind or reconnects requests all events after the last revision that it saw. If the history no
+//! longer has them, the watcher learns this and reads the state again. There is no gap and no repetition between the
+//! result of [`Feed::resume`] and what its receiver gets.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -69,7 +69,7 @@ impl Feed {
             let events = Arc::new(RevisionEvents { revision, events });
             let mut history = self.history.lock();
             history.add(events.clone());
-            // Nobody subscribed is no error.
+            // Having no subscriber is not an error.
             let _ = self.notices.send(Notice::Changed(events));
         }
         self.applied.send_replace(revision);

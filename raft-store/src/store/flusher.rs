@@ -1,4 +1,4 @@
-//! The one thread that writes the log: it takes all that waits, makes it durable with one sync, and answers.
+//! The only thread that writes the log. It takes all queued writes, makes them durable with one sync, and responds.
 //!
 //! ```text
 //!   Raft ──append, vote, truncate, purge──▶ queue ──take all──▶ flusher ──one commit──▶ disk
@@ -9,8 +9,7 @@
 //! While the disk syncs one batch, Raft fills the next: so many writers share a sync, and a lone writer waits for none
 //! but its own. After the first failure nothing more is written: nobody knows what is on the disk.
 //!
-//! The changes of a batch are in such an order that every beginning of them is a log without holes: a power cut may leave
-//! any of them.
+//! A batch is ordered so that every prefix of it is a log without holes: a power cut may leave any prefix.
 
 use std::sync::Arc;
 use std::time::Instant;

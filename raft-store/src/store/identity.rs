@@ -1,5 +1,5 @@
-//! Whose store this is. The record is written when the store is made and never again; it is also the sign that the
-//! store was made: where it is missing beside other records, the store is damaged, not new.
+//! The record that names the store's owner. It is written once, at creation, and so also proves that the store was
+//! created: a store with other records but without this one is damaged, not new.
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::DirectorId;

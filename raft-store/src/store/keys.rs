@@ -1,4 +1,4 @@
-//! Where each record is.
+//! The keys of the records.
 //!
 //! ```text
 //!   c          the last committed log id that was saved

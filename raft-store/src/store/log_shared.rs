@@ -1,4 +1,4 @@
-//! What the handles of the log, its readers and the flusher share.
+//! The state that the log's handles, its readers and the flusher share.
 
 use std::sync::{Arc, OnceLock};
 

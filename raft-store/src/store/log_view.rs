@@ -98,7 +98,7 @@ impl LogView {
         Ok(())
     }
 
-    /// Answers the range of indexes that go; None: there are none.
+    /// Returns the range of removed indexes; None: nothing is removed.
     pub fn truncate_after(&mut self, keep: Option<LogId>) -> Option<std::ops::Range<u64>> {
         let from = keep.map_or(0, |keep| keep.index() + 1).max(self.first);
         if from >= self.next {

@@ -12,10 +12,10 @@
 //!
 //! Guarantees:
 //!
-//! * What Raft was told is durable, is: on the disk, after fsync. A power cut at any write loses none of it.
+//! * A write that is reported to Raft as durable is on the disk, after fsync. No power cut loses it.
 //! * Many writers share a sync (`flusher`).
-//! * Every record has a checksum; a store that lost something says so and refuses to open ([`StoreError::Damaged`]). It
-//!   is never silently emptied: a director that forgot its vote could elect two leaders.
+//! * Every record has a checksum; a store that lost data refuses to open ([`StoreError::Damaged`]). It is never
+//!   silently emptied: a director that forgot its vote could elect two leaders.
 //! * One directory serves one director of one cluster, and one process at a time.
 
 mod backup;

@@ -1,8 +1,8 @@
 //! The writes that wait for the flusher, in the order in which Raft made them.
 //!
-//! Bounded: who pushes waits for room ([`QUEUE_LIMIT`]), and Raft with it. A saved `committed` alone is not worth a
-//! sync: it takes no room, replaces the one before it, and wakes the flusher only when it has waited for
-//! [`COMMITTED_DELAY`] without any other write to travel with.
+//! The queue is bounded: a writer waits for room ([`QUEUE_LIMIT`]), and so does Raft. A saved `committed` alone is not
+//! worth a sync: it takes no room, replaces the previous one, and wakes the flusher only after [`COMMITTED_DELAY`]
+//! without another write.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! How a value is framed on the disk, so that damage is noticed whatever the disk below says.
+//! The framing of values on disk. It detects damage that the disk itself does not report.
 //!
 //! ```text
 //!   version 1 │ length 4 │ crc32 4 │ payload …        (little endian)

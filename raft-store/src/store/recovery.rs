@@ -1,14 +1,14 @@
-//! Opening a store that was used before: everything is read and checked once, and what does not fit together is damage.
+//! The checks on opening an existing store. Everything is read once, and any inconsistency counts as damage.
 //!
-//! A director whose store lost something must not vote again with what is left: its voice may have been the one that made
-//! a command durable, or a leader elected. So these are checked, and none is repaired:
+//! A director whose store lost data must not vote again: it may have been decisive for a commit or an election. So
+//! these conditions are checked, and nothing is repaired:
 //!
 //! * every record has its checksum, and decodes;
 //! * the log has no hole: it begins right after what was purged, ids grow, and it reaches what was known as committed;
 //! * a snapshot reaches at least as far as the log was purged;
 //! * the vote is at least as new as the newest entry.
 //!
-//! That records at the end of the log are missing is not visible in the records: the disk knows (see `disk::mark`).
+//! The records cannot show that the end of the log is missing; the disk detects that (see `disk::mark`).
 
 use std::sync::Arc;
 

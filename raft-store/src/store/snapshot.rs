@@ -45,7 +45,7 @@ pub fn encode(meta: &SnapshotMeta, state: &State) -> Result<Vec<u8>, StoreError>
     record::seal("a snapshot", PLACE, &ImageRef { meta, state })
 }
 
-/// Of bytes that came from another director: unusable ones are no damage of this store.
+/// Decodes bytes from another director. Bad ones do not mean that this store is damaged.
 pub fn decode_received(bytes: &[u8]) -> Result<Image, StoreError> {
     decode(bytes, Path::new(MESSAGE)).map_err(of_message)
 }

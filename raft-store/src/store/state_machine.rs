@@ -1,7 +1,8 @@
-//! The replicated state behind openraft: committed entries go in, one by one; answers, events and snapshots come out.
+//! The replicated state behind openraft: it applies committed entries in order, and produces responses, events and
+//! snapshots.
 //!
-//! The state is in memory. After a restart it is that of the newest snapshot, and openraft applies the committed entries
-//! after it again. A rejection is an answer like any other: every director gives the same one.
+//! The state is in memory. After a restart it is that of the newest snapshot, and openraft applies the committed
+//! entries after it again. A rejection is an ordinary response: every director gives the same one.
 
 use std::io;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
-//! The one store that is left of a cluster is made a cluster of its own, while its director is stopped; a backup likewise.
+//! Recovery of a new cluster from the last surviving store, or from a backup, while the director is stopped.
 //!
-//! What it knows is kept, also what it never learned to be committed. Term, log index and epochs jump ahead, so that nothing that a lost
-//! director had said counts any more. The others join again by themselves: one that has a store takes the new cluster's state in its place
-//! ([`Backup::adopt`](super::Backup::adopt)).
+//! All entries are kept, even those not known to be committed. Term, log index and epochs jump ahead, so that no
+//! message of a lost director counts any more. The other directors rejoin by themselves: one that has a store replaces
+//! it with the new cluster's state ([`Backup::adopt`](super::Backup::adopt)).
 //!
 //! ```text
 //!   <directory>/sled, mark, files      the new store: a snapshot, and an empty log behind it
@@ -74,8 +74,8 @@ pub fn go_on_alone(path: &Path, now: UnixMillis) -> Result<Survivor, StoreError>
     }
 }
 
-/// A stopped director gives its own state up, and has this one of its cluster in its place. None: it has changes that would be lost, if only at
-/// the end of its log. Blocks.
+/// Replaces a stopped director's state by this one of its cluster. None: that would lose changes, if only at the end of
+/// its log. Blocks.
 pub(super) fn replace_by(path: &Path, image: &Image) -> Result<Option<Survivor>, StoreError> {
     let disk = Arc::new(SledDisk::open(path)?);
     let identity = identity_of(&*disk, path)?;

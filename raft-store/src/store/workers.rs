@@ -1,9 +1,9 @@
-//! Who does the store's blocking work.
+//! The threads or tasks that do the store's blocking work.
 //!
-//! A real disk blocks, so a thread of its own flushes the log, and the runtime's blocking threads read and write files. A
-//! simulated disk is in memory and has no time of its own: there the same work is done on the spot by tasks, which then wait
-//! for as long as the simulation says that the disk took. What is written becomes durable *during* that wait, and is
-//! acknowledged after it: a power cut in between may leave any beginning of it.
+//! A real disk blocks, so a thread of its own flushes the log, and the runtime's blocking threads read and write files.
+//! A simulated disk is in memory and has no time of its own: there the same work is done on the spot by tasks, which
+//! then wait for as long as the simulation says that the disk took. What is written becomes durable *during* that wait,
+//! and is acknowledged after it: a power cut in between may leave any prefix of it.
 
 use std::sync::Arc;
 

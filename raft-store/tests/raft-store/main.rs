@@ -1,4 +1,4 @@
-//! The replicated state and its store, tried from outside.
+//! Tests of the replicated state and its store, from outside.
 
 mod state_golden;
 mod state_limits;

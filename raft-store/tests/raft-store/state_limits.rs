@@ -1,4 +1,4 @@
-//! Every limit of the state, reached: refused by name, or the oldest one is forgotten.
+//! Tests that reach every limit of the state: the rejection names the limit, or the oldest entry is dropped.
 
 use super::state_support::{CLUSTER, Cluster};
 use twinrail_proto::domain::Revision;

@@ -1,6 +1,6 @@
-//! Random sequences of commands, sensible and not, against a model that knows nothing of the implementation: it looks at the
-//! state before and after each command. (The invariants, unchanged states after rejections and previews that tell the truth are
-//! checked after every line by `state_support`. `PROPTEST_CASES` sets how many sequences are tried: 64 by `make test`, 2,000 by `make test-long`.)
+//! Random sequences of valid and invalid commands, checked by an independent model that compares the state before and
+//! after each command. (`state_support` checks after every line that invariants hold, rejections change nothing and
+//! previews are true. `PROPTEST_CASES` sets the number of sequences: 64 in `make test`, 2,000 in `make test-long`.)
 
 use std::collections::BTreeMap;
 
@@ -146,7 +146,7 @@ fn releasing(state: &State) -> usize {
     bindings.filter(|binding| matches!(binding.phase, BindingPhase::Releasing { .. })).count()
 }
 
-/// Also as leaders propose it: what rests may be taken back by whom it was.
+/// Also as leaders propose it: a former owner may take back a quarantined identity.
 fn proposed() -> impl Strategy<Value = String> {
     (random::line(), any::<bool>()).prop_map(|(line, back)| if back { line + BACK } else { line })
 }

@@ -1,5 +1,5 @@
-//! Every rejection: its reason, its kind, the field and the resource it blames, and a part of what it says. That the state is
-//! unchanged, and that a preview says the same, is checked for each line by `state_support`.
+//! Tests of every rejection: its reason, kind, field, resource and part of its text. `state_support` checks for each
+//! line that the state is unchanged and that a preview gives the same result.
 
 use std::collections::BTreeSet;
 

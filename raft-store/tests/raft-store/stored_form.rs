@@ -1,5 +1,5 @@
-//! What is on disks stays readable, and directors of neighbouring releases compare their states: so a state is written octet by octet as
-//! before. A new field that has a value changes the number, nothing else may.
+//! Tests that the stored form of a state stays the same, octet by octet: disks must stay readable, and directors of
+//! neighbouring releases compare their states. Only a new field that has a value may change the hash.
 
 use twinrail_proto::domain::{Name, Pool, PoolRanges, Wwn};
 use twinrail_raft_store::state::{Operation, Vocabulary};

@@ -1,4 +1,4 @@
-//! From a draft to what is committed or shown: what really changed, and what follows from it.
+//! The last step of a draft: it finds the real changes and their consequences, for a commit or a preview.
 
 use std::collections::BTreeMap;
 

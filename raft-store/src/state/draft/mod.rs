@@ -1,4 +1,4 @@
-//! A command's changes while they are worked out, on top of a state that stays as it is.
+//! The draft: a command's pending changes, on top of an unchanged state.
 //!
 //! ```text
 //!   state ──▶ Draft ──operation──▶ Draft ──finish──▶ Changes ──commit──▶ state

@@ -1,4 +1,4 @@
-//! What a server has room for, checked over everything that a command changed, whatever the operation was.
+//! The check of servers' capacity. It covers all changes of a command, whatever the operation.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! What a command changes, in words: one line for each field of each resource, before and after.
+//! The changes of a command as text: one line for each field of each resource, before and after.
 
 mod fields;
 pub(super) mod parts;

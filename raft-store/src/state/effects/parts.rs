@@ -1,4 +1,4 @@
-//! The parts of a resource that people think of as things of their own: a profile's adapters, a template's.
+//! The parts of a resource that are shown separately: the adapters of a profile or a template.
 
 use twinrail_proto::domain::{
     Director, FailoverReceipt, Lan, Name, Pool, Profile, QosPolicy, San, Server, Template, Vhba, VhbaTemplate, Vnic,

@@ -1,4 +1,4 @@
-//! What one command takes of the identities of one kind. Nothing is taken from the state before the command is accepted.
+//! The identities of one kind that one command takes. The state changes only when the command is accepted.
 
 use std::collections::{BTreeMap, BTreeSet};
 

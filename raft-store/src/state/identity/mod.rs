@@ -1,4 +1,4 @@
-//! Who has which MAC and WWN, which rest in quarantine, and which is free.
+//! The allocation of MACs and WWNs: each one is free, in use or in quarantine.
 //!
 //! ```text
 //!            draw / fixed                adapter gone, or gets another
@@ -6,9 +6,9 @@
 //!                                                                          until a time
 //! ```
 //!
-//! In use is what the profiles say; it is not stored a second time. [`Ledger`] is the derived index by which a free
-//! identity is found in logarithmic time; [`Drawing`] is what one command takes, before it is accepted.
-//! What a command lets go of can be taken by a later command only.
+//! The profiles define which identities are in use; this is not stored twice. [`Ledger`] is the derived index that
+//! finds a free identity in logarithmic time. [`Drawing`] holds what one command takes before it is accepted. Only a
+//! later command can take an identity that a command releases.
 
 mod drawing;
 mod ledger;

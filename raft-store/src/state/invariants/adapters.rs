@@ -1,4 +1,4 @@
-//! Adapter ids are unique and were all given; an adapter's name is its key.
+//! Invariant: adapter ids are unique and were all issued; an adapter's name is its key.
 
 use std::collections::BTreeSet;
 

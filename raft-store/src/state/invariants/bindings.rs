@@ -1,4 +1,4 @@
-//! No server has more than it has room for, counting what is on its way to it, and no two devices of one name there.
+//! Invariant: no server exceeds its capacity or has two devices of one name, counting profiles on their way to it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! Who is on no server has no home. A home and its successors can carry the adapter, and are different directors.
+//! Invariant: an adapter without a server has no home. A home and its successors are different directors that can carry
+//! the adapter.
 
 use std::collections::BTreeSet;
 

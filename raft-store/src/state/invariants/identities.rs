@@ -1,4 +1,4 @@
-//! Rule 1: no two adapters hold the same MAC or WWN, and nobody holds one that rests in quarantine.
+//! Invariant (rule 1): no two adapters hold the same MAC or WWN, and no adapter holds one that is in quarantine.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What is derived is what would be derived anew.
+//! Invariant: the index equals a newly built one.
 
 use crate::state::State;
 use crate::state::index::Index;

@@ -1,4 +1,4 @@
-//! Nothing is larger than its limit.
+//! Invariant: nothing exceeds its limit.
 
 use twinrail_proto::domain::{MAX_ADAPTERS_PER_PROFILE, MAX_DIRECTORS, PoolRanges};
 

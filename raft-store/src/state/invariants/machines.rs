@@ -1,5 +1,5 @@
-//! No two directors share an id, a store or an address, no two servers an address or a name that a machine has in its configuration; removed directors' ids stay unused;
-//! and once there was a director that can carry, there is one.
+//! Invariant: directors share no id, store or address; servers share no address or name (a configured former name
+//! counts too). Ids of removed directors stay unused. The last director that can carry is never removed.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

@@ -1,4 +1,4 @@
-//! What is true of every state, one file for each. A violation is a programming error: nothing a client sends can cause one.
+//! The invariants of the state, one file each. A violation is a programming error: no client input can cause one.
 
 mod adapters;
 mod bindings;

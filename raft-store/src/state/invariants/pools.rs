@@ -1,4 +1,4 @@
-//! Pools of one kind do not overlap, and hold every identity that was drawn from them.
+//! Invariant: pools of one kind do not overlap, and contain every identity drawn from them.
 
 use twinrail_proto::domain::{MacSource, Name, PoolRanges, WwnSource};
 

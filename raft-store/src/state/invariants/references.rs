@@ -1,4 +1,4 @@
-//! Whatever is named exists. (Directors of homes: see `homes`; pools of identities: see `pools`.)
+//! Invariant: every referenced resource exists. (For homes see `homes`; for the pools of identities, `pools`.)
 
 use twinrail_proto::domain::{Lan, Name, Pool, QosPolicy, ResourceKey, San, Server, Template};
 

@@ -1,4 +1,4 @@
-//! Revisions and times are in order, and everything is under its own name.
+//! Invariant: revisions and times are in order, and every resource is under its own name.
 
 use twinrail_proto::domain::{Director, FailoverReceipt, Lan, Pool, Profile, QosPolicy, San, Server, Template};
 

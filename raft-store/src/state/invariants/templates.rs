@@ -1,4 +1,4 @@
-//! A profile of an updating template has what the template says. (Its identities may be from an earlier pool.)
+//! Invariant: a profile of an updating template matches the template. (Its identities may be from an earlier pool.)
 
 use twinrail_proto::domain::{Profile, Template, TemplateMode};
 

@@ -1,4 +1,4 @@
-//! Deleting what others refer to: refused while anything does.
+//! Deletion of resources that others can refer to. It is refused while a reference exists.
 
 use twinrail_proto::domain::{
     AdapterKind, Lan, MacSource, Name, Pool, Profile, QosPolicy, ResourceKey, ResourceKind, Revision, San, Template,

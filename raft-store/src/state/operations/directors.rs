@@ -1,4 +1,4 @@
-//! Directors: who is one, and that none disappears while something hangs on it.
+//! Operations on directors. A director cannot be removed while something depends on it.
 
 use twinrail_proto::domain::{AdminState, Director, DirectorId, DirectorRole, Lan, Name, Profile, Revision, San};
 

@@ -1,4 +1,4 @@
-//! Homes: plans of the failover crate, and what keeps homes and successors fit.
+//! Operations on homes: they apply the failover crate's plans, and keep homes and successors valid.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use crate::state::draft::{Draft, adapter_path};
 use crate::state::rejection::Unfitness;
 use crate::state::stored_resource::StoredResource;
 
-/// All moves or none. The epoch of an adapter grows when its home changes; where only its successors do, it stays.
+/// Applies the moves atomically. An adapter's epoch grows when its home changes, not when only its successors do.
 pub(super) fn change(
     draft: &mut Draft<'_>,
     moves: &[HomeMove],
@@ -199,7 +199,7 @@ pub(super) fn paths_of_homes(
     at_home.map(|adapter| path(profile, &adapter))
 }
 
-/// Takes these directors out of all lists of successors. Such a change is no change of home: epochs stay.
+/// Takes these directors out of all lists of successors. Homes do not change, so epochs stay.
 pub(super) fn drop_successors(
     draft: &mut Draft<'_>,
     unwanted: impl Fn(&Adapter<'_>, &Name) -> bool,

@@ -1,5 +1,4 @@
-//! What each operation does, on a draft. One file for each kind of resource; no operation looks at what is in another's file
-//! except through the draft and the shared checks.
+//! The operations on a draft, one file for each kind of resource. The files share only the draft and the common checks.
 
 mod bindings;
 mod checks;

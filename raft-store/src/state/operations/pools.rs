@@ -1,4 +1,4 @@
-//! Pools: ranges of identities, none of which overlap, and which keep what was drawn from them.
+//! Pools: ranges of identities. They never overlap, and keep the identities drawn from them.
 
 use std::fmt::Display;
 

@@ -1,4 +1,4 @@
-//! Other names for what is there. What refers to it follows in the same command; nothing else of it changes.
+//! Renaming of resources. The same command updates all references, and makes no other change.
 
 use twinrail_proto::domain::{
     AdapterKind, BindingPhase, Director, Lan, MacSource, Name, Pool, Profile, QosPolicy, ResourceKey, ResourceKind,

@@ -1,4 +1,4 @@
-//! What a template asks for, as a client would.
+//! Conversion of a template's adapters into the specs that a client would send.
 
 use twinrail_proto::domain::{AdapterKind, MacSource, Name, VhbaTemplate, VnicTemplate, WwnSource};
 

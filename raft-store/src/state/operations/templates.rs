@@ -1,4 +1,4 @@
-//! Templates, and how an updating one reaches its profiles: all of them in one command, or none.
+//! Templates. An updating template changes all its profiles atomically, in one command.
 
 use std::collections::BTreeSet;
 

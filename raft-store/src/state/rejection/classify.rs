@@ -1,5 +1,5 @@
-//! The same rejections for programs: kind and reason, of which every variant has its own, and where one is to blame the field
-//! of the request and the resource in the way.
+//! The classification of rejections for programs: a kind, a reason unique to each variant, and, where they apply, the
+//! request's wrong field and the conflicting resource.
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{Name, ResourceKey, ResourceKind};

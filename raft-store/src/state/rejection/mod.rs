@@ -1,4 +1,4 @@
-//! Why a command is refused. One variant for each meaning; the text says what was wrong, where, and what to do.
+//! Rejections of commands, one variant for each meaning. The text says what was wrong, where, and what to do.
 //! `classify` sorts the variants for the API.
 
 mod classify;

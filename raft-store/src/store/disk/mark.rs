@@ -1,16 +1,16 @@
-//! The mark: how far sled's database must reach, kept outside of it.
+//! The mark: a batch number, kept outside sled's database, that the database must reach.
 //!
 //! sled cuts its log at the first thing that it cannot read and opens as if nothing had come after: records that were
-//! durable, and acknowledged, would be gone without a word. So every batch has a number; sled keeps the newest one with
-//! the batch, and the mark names a number that is certainly durable. A database that is behind its mark has lost something.
+//! durable, and acknowledged, would vanish silently. So every batch has a number; sled keeps the newest one with the
+//! batch, and the mark names a number that is certainly durable. A database that is behind its mark has lost something.
 //!
 //! ```text
 //!   slot 0 (offset 0)        slot 1 (offset 4096)       written in turns, so that a torn write leaves the other one
 //!   number 8 │ crc32 4       number 8 │ crc32 4         (little endian)
 //! ```
 //!
-//! The mark is written after each batch and synced only now and then: it may be behind (then it says less than it
-//! could), never ahead.
+//! The mark is written after each batch and synced only now and then: it may be behind (then it detects less), never
+//! ahead.
 
 use std::fs::{File, OpenOptions};
 use std::os::unix::fs::FileExt;

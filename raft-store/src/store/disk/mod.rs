@@ -1,4 +1,4 @@
-//! The edge to the disk, and its twins.
+//! The disk interface and its two implementations.
 //!
 //! ```text
 //!              Disk: ordered records, changed durably; whole files beside them
@@ -8,11 +8,11 @@
 //!      made durable and reopened, can be damaged, can begin to fail
 //! ```
 //!
-//! What each twin guarantees, and what the rest of the store relies on:
+//! Both give these guarantees, and the rest of the store relies on them:
 //!
 //! * `commit` and `put_file` are durable when they return.
-//! * They are ordered: after a power cut a beginning of all changes is there, in the order in which they were made. Each
-//!   single change is there whole or not at all; a commit of many may be cut between two of them.
+//! * They are ordered: a power cut leaves a prefix of all changes. Each single change is atomic; a commit of many may
+//!   be cut between two of them.
 //! * Anything less is reported as [`StoreError::Damaged`] when the disk is opened, as far as the disk can know.
 
 mod chaos;

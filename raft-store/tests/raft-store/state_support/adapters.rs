@@ -29,7 +29,7 @@ pub fn vnic(text: &str) -> VnicSpec {
     VnicSpec { settings, mac }
 }
 
-/// `10+20`; `-` is none.
+/// `10+20`; `-` is the empty list.
 fn trunk(text: &str) -> VlanMode {
     let ids = text.split('+').filter(|id| *id != "-");
     VlanMode::Trunk(ids.map(|id| VlanId::new(parse(id)).unwrap()).collect())

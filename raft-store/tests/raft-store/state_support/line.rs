@@ -1,4 +1,4 @@
-//! The words of a line: what stands alone, and `key=value`. A line with a word that nobody asked for is an error of the test.
+//! The parser of a line: plain words and `key=value`. An unused word is an error in the test.
 
 use std::str::FromStr;
 
@@ -21,7 +21,7 @@ impl<'a> Line<'a> {
         self.words.remove(0)
     }
 
-    /// The next word, unless it is a `key=value` or there is none.
+    /// The next word, if there is one and it is not a `key=value`.
     pub fn next_plain(&mut self) -> Option<&'a str> {
         self.words.first().filter(|word| !word.contains('='))?;
         Some(self.words.remove(0))

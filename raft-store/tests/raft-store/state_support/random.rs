@@ -1,4 +1,5 @@
-//! Random lines over few names, so that they meet: most are sensible in some state, many are refused in the present one.
+//! Random lines over few names, so that names collide. Most lines are valid in some state; many are refused in the
+//! present one.
 
 use proptest::prelude::*;
 use proptest::sample::select;

@@ -1,7 +1,8 @@
-//! A real process writes to a real disk, says what was acknowledged, and is killed at a random moment, again and again.
+//! Crash test: a real process writes to a real disk, reports what was acknowledged, and is killed at random,
+//! repeatedly.
 //!
-//! SIGKILL leaves the page cache, so this shows that nothing is acknowledged before it was handed over whole; that it is
-//! synced, too, strace shows (`every_batch_is_synced`) and, byte by byte, on the chaos twin (`power_cut`).
+//! SIGKILL leaves the page cache, so this shows only that a write is complete before it is acknowledged.
+//! `every_batch_is_synced` (strace) and `power_cut` (chaos twin, byte by byte) show that it is also synced.
 
 use std::collections::VecDeque;
 use std::io::{BufRead, BufReader, Read, Write};

@@ -1,4 +1,4 @@
-//! Damage that no power cut makes: the store says so, and how to go on; it never opens with less than it had.
+//! Tests of damage that no power cut causes. The store reports it and the remedy, and never opens with less data.
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::FileExt;

@@ -1,4 +1,4 @@
-//! A Raft group of three that lives on the store: powers go, disks are found as they were, and nothing acknowledged is lost.
+//! A Raft group of three on the store. Members lose power and reopen their disks; nothing acknowledged is lost.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -202,7 +202,7 @@ async fn nothing_acknowledged_is_lost_when_all_lose_power_at_once() {
     }
 }
 
-/// A rejection is an answer, the same request again is no new one, and watchers see what happened, once and in order.
+/// A rejection is a response, a repeated request is not a new one, and watchers see events once and in order.
 #[tokio::test(flavor = "multi_thread")]
 async fn answers_and_events() {
     let group = Group::start().await;

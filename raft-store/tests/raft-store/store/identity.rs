@@ -1,4 +1,4 @@
-//! Whose store it is, and who may open it.
+//! Tests of a store's owner, and of who may open it.
 
 use std::sync::Arc;
 

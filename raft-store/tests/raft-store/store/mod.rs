@@ -1,5 +1,5 @@
-//! The store under everything that may happen to it: openraft's own suite, power cuts at every byte, killed processes,
-//! damaged files, full disks, and a Raft group that lives on it.
+//! Tests of the store: openraft's own suite, power cuts at every byte, killed processes, damaged files, full disks, and
+//! a Raft group.
 
 mod crash;
 mod damage;

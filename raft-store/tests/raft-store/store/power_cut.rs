@@ -1,4 +1,4 @@
-//! The power goes at every byte of a sequence of writes; nothing that was acknowledged before may be missing after.
+//! Power cuts at every byte of a sequence of writes. No acknowledged write may be missing afterwards.
 
 use openraft::RaftSnapshotBuilder;
 use openraft::entry::RaftEntry;

@@ -1,4 +1,4 @@
-//! What the real disk adds to sled: long values in parts, and nothing left outside of what is synced.
+//! Tests of the real disk's additions to sled: long values are split, and all data is in synced files.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! The one store that is left: what it had is in the new one, nobody else votes, and all numbers are ahead of what the lost ones had.
+//! Tests of recovery from the last store: its data is kept, it votes alone, and its numbers are ahead of the lost
+//! stores'.
 
 use std::net::Ipv4Addr;
 

@@ -1,5 +1,5 @@
-//! The network of a Raft group in one process: calls go straight to the other member, as long as it is plugged in. An
-//! answer that comes after either side was unplugged is lost: nobody hears from a member whose power is gone.
+//! The network of a Raft group in one process. Calls go straight to the other member while it is plugged in. A response
+//! is lost if either side was unplugged before it: a member without power sends nothing.
 
 use std::collections::BTreeMap;
 use std::future::Future;
