@@ -1,4 +1,5 @@
-//! Before adapters go whose profile is on a server, somebody at a terminal is asked. Scripts are not: what they say is done.
+//! The confirmation prompt before adapters of a bound profile are removed. It appears only at a terminal, not in
+//! scripts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead, IsTerminal, Write};

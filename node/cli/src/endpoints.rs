@@ -1,4 +1,4 @@
-//! The directors that may be asked, as one channel: when one does not answer, the next is asked.
+//! One channel over several directors: if one does not respond, the request goes to the next.
 //!
 //! ```text
 //!   call ──▶ the endpoint that answered last ──▶ answer
@@ -7,7 +7,7 @@
 //!            the next one, with the same request id ──▶ … ──▶ the last one has all the time that is left
 //! ```
 //!
-//! A change that is asked for twice is made once: both calls carry the same request id.
+//! A change that is sent twice is made once: both calls carry the same request id.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -235,7 +235,7 @@ impl Known {
 }
 
 impl Call {
-    /// As it is sent to one endpoint, which has this time; a call without an end keeps none.
+    /// The request for one endpoint, with this timeout. A call without a deadline gets no timeout.
     fn request(&self, time: Duration) -> Request<Body> {
         let mut head = self.head.clone();
         if let Some(timeout) = head.headers.get_mut("grpc-timeout")

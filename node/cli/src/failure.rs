@@ -1,4 +1,4 @@
-//! What went wrong, in words.
+//! Error messages for people.
 
 use std::process::ExitCode;
 

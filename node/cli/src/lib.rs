@@ -15,10 +15,10 @@
 //! * Every method of the API has a command.
 //! * Exit code 0: done; 1: refused or failed; 2: the command line was wrong (nothing was sent);
 //!   3: the change is committed, but is not in force within the time.
-//! * Standard output has the answer alone; everything else goes to standard error.
-//! * Updates read the resource, change what was named, and send it back with its etag and the mask of what changed: nobody's
-//!   change is lost, and no field that this program does not know. All of it is sent, since directors that are older than masks
-//!   take what is missing for cleared.
+//! * Standard output has only the result; all other text goes to standard error.
+//! * An update reads the resource, changes the named fields, and sends it back with its etag and a mask. So no
+//!   concurrent change and no unknown field is lost. It sends the whole resource, because directors that predate masks
+//!   clear missing fields.
 
 mod cluster_file;
 mod confirm;

@@ -1,4 +1,4 @@
-//! Answers on standard output: tables for people, JSON for programs.
+//! Results on standard output: tables for people, JSON for programs.
 
 use std::fmt::Display;
 use std::io::Write;

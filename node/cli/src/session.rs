@@ -1,4 +1,4 @@
-//! What every call carries.
+//! The session: data that every call carries.
 
 use std::os::unix::fs::MetadataExt;
 use std::time::Duration;

@@ -44,7 +44,7 @@ pub fn vhba_words(text: &str) -> Result<VhbaWords, String> {
     Ok(VhbaWords(words))
 }
 
-/// An MTU, for clap. None to be given is the default; 0 is none.
+/// Parses an MTU for clap. 0 is refused: omit the option to get the default.
 pub fn mtu(text: &str) -> Result<u32, String> {
     match text.parse() {
         Ok(0) => Err("an MTU of 0; 1280 to 9000 octets are allowed, and without one a new vNIC gets 1500".to_owned()),

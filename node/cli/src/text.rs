@@ -1,4 +1,4 @@
-//! Words for people: names without their collections, ages, durations, and the way back for names.
+//! Text for people: short names (without their collection) and back, ages, durations.
 
 use std::time::{Duration, SystemTime};
 
@@ -39,7 +39,7 @@ pub fn yes(it: bool) -> String {
     if it { "yes" } else { "no" }.to_owned()
 }
 
-/// A limit of 0 is none.
+/// 0 means no limit.
 pub fn or_none(number: u32) -> String {
     if number == 0 { NOTHING.to_owned() } else { number.to_string() }
 }

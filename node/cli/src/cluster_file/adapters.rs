@@ -1,4 +1,4 @@
-//! What vNICs and vHBAs have in common where a profile is compared with the file.
+//! Code that vNICs and vHBAs share for comparing a profile with the file.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! `apply`: brings the cluster to what a file says.
+//! `apply`: makes the cluster match a file.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
@@ -112,7 +112,7 @@ fn steps(file: &ClusterFile, present: &Present, described: &ClusterFile) -> Resu
     }
 }
 
-/// Of the CHAP user; empty where the cluster knows it, or where there is none.
+/// The CHAP user's secret; empty if the cluster knows it, or if there is no user.
 fn secret(san: &San, before: Option<&San>) -> Result<String, String> {
     let known = before.is_some_and(|before| before.chap_user == san.chap_user);
     match (&san.chap_user, &san.chap_secret_file) {

@@ -1,4 +1,4 @@
-//! The calls of the API by which a cluster is brought to what the file says.
+//! The API calls that make a cluster match the file.
 
 use tonic::Status;
 use twinrail_proto::grpc::update::changes;

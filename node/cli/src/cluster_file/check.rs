@@ -1,5 +1,4 @@
-//! What can be said of a file before any director is asked: whether all that it refers to is there, and whether an identity stands
-//! there twice.
+//! Checks of a file that need no director: all references resolve, and no identity appears twice.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! What stands in the file, with the words of the command line: `--mac-pool` is `mac_pool` here. What has its default is left out.
+//! The entries of the file, named as on the command line: `--mac-pool` is `mac_pool`. Defaults are left out.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

@@ -1,5 +1,5 @@
-//! The file as text. Written by hand rather than by a library: one adapter, uplink or disk a line, so that a change of one is a
-//! change of one line, and always in the same order.
+//! The file's text format. It is written without a library, to keep a fixed order and one adapter, uplink or disk per
+//! line: a change of one changes one line.
 
 use std::fmt::Write;
 

@@ -8,7 +8,7 @@
 //!
 //! * The same state gives the same text, octet by octet.
 //! * Applying a text twice changes nothing the second time.
-//! * A resource, an adapter, an uplink or a disk that does not stand in the file stays. A section that stands there is whole.
+//! * A resource, adapter, uplink or disk that is not in the file stays. A section that is in the file is complete.
 
 mod adapters;
 mod apply;

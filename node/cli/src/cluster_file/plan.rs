@@ -1,4 +1,5 @@
-//! From the file and the cluster as it is to what is to be done, in an order in which every reference finds what it names. Pure.
+//! The planner: a pure function from the file and the present cluster to steps, ordered so that every reference
+//! resolves.
 //!
 //! ```text
 //!   LANs, SANs, pools, QoS policies, new templates ─▶ profiles that get given identities ─▶ changed templates ─▶ all other profiles

@@ -1,4 +1,4 @@
-//! Profiles: a new one is made with the identities that the file gives; of one that is there what differs is changed.
+//! Steps for profiles: a new profile gets the file's identities; an existing one is changed where it differs.
 
 use std::collections::BTreeMap;
 
@@ -43,8 +43,8 @@ fn updating<'t>(profile: &Profile, templates: &'t Templates) -> Option<&'t Templ
     template.filter(|it| it.mode == TemplateMode::Updating)
 }
 
-/// Of a template that is copied it has the adapters that the file lists, or all of them where it lists none; an updating one gives its own,
-/// with the identities of the file.
+/// From a copied template the profile gets the adapters that the file lists, or all if there is no list. An updating
+/// template gives its own adapters, with the file's identities.
 pub fn create(name: &Name, profile: &Profile, templates: &Templates) -> Result<Step, Vec<String>> {
     let (mut own, mut ruled, mut problems) = (profile.clone(), Profile::default(), Vec::new());
     let updating = updating(profile, templates);

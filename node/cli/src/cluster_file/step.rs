@@ -1,4 +1,4 @@
-//! What is done to one resource, and what that changes.
+//! A step: the calls for one resource, and the changes they make.
 
 use std::collections::BTreeMap;
 

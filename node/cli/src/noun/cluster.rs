@@ -1,4 +1,4 @@
-//! `cluster`: all of it.
+//! `cluster`: the cluster as a whole.
 
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
@@ -197,7 +197,7 @@ fn network_of(uplink: &v1::Uplink) -> String {
     short(if uplink.lan.is_empty() { &uplink.san } else { &uplink.lan })
 }
 
-/// A director's ports, one a line; None: it has none.
+/// A director's ports, one a line; None: it has no ports.
 pub fn uplink_table(director: &v1::DirectorStatus) -> Option<Table> {
     let uplinks = director.uplinks.iter().chain(&director.san_uplinks);
     let rows: Vec<Vec<String>> = uplinks.map(|it| vec![network_of(it), it.port.clone(), uplink_state(it)]).collect();

@@ -166,7 +166,7 @@ impl DirectorCommand {
     }
 }
 
-/// How its ports on LANs are is no part of the replicated director; programs find it in `cluster show`.
+/// The state of its LAN ports is not part of the replicated director; programs find it in `cluster show`.
 async fn print_uplinks(session: &Session, director: &str) -> Result<(), Failure> {
     if session.format() == Format::Table {
         let cluster = session.cluster().get_cluster(session.ask(v1::GetClusterRequest::default())).await?.into_inner();

@@ -1,4 +1,4 @@
-//! `director drain`: the API answers when the wish is recorded, people want to know when the director is empty.
+//! `director drain`: waits until the director is empty, because the API responds as soon as the request is recorded.
 //!
 //! ```text
 //!   what it carries ──▶ drain ──▶ look until it carries nothing and does not lead ──▶ what went where

@@ -1,4 +1,4 @@
-//! `event watch`: changes as they happen, over lost connections.
+//! `event watch`: changes as they happen, also across lost connections.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What people see of the resources with tables in tables.
+//! Golden tests of the output for resources with nested tables.
 
 use std::time::{Duration, SystemTime};
 

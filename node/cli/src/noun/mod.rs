@@ -1,4 +1,4 @@
-//! The nouns: for each its verbs as clap reads them, what they ask of the API, and how its resources look to people.
+//! The nouns. Each has its verbs for clap, their API requests, and the display of its resources.
 
 mod adapter;
 mod cluster;

@@ -1,4 +1,4 @@
-//! What `san` has beside the verbs of all networks, and how a SAN looks to people.
+//! The verbs that only `san` has, and the display of a SAN.
 
 use std::path::PathBuf;
 use std::time::SystemTime;

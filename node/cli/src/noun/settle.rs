@@ -1,5 +1,5 @@
-//! Waiting until a profile is where it was sent: the API answers when the wish is recorded, people want to know when it is
-//! so: when every adapter has a home, and the server has its device.
+//! The wait for a profile to arrive: every adapter has a home, and the server has its device. The API responds earlier,
+//! as soon as the request is recorded.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

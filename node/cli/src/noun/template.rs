@@ -1,4 +1,4 @@
-//! `template`: what profiles are made from.
+//! `template`: the templates of profiles.
 
 use std::collections::BTreeMap;
 use std::time::SystemTime;

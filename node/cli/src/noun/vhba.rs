@@ -1,4 +1,4 @@
-//! What `vhba` has beside the verbs of all adapters, and how a vHBA looks to people.
+//! The verbs that only `vhba` has, and the display of a vHBA.
 
 use std::time::{Duration, SystemTime};
 

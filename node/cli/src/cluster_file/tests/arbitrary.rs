@@ -1,4 +1,4 @@
-//! Files by chance.
+//! Random cluster files.
 
 use std::collections::BTreeMap;
 

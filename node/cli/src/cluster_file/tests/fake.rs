@@ -1,4 +1,4 @@
-//! A cluster of maps that does what the calls say, as a director would: adapters of templates are drawn, the lowest free address first.
+//! A fake cluster of maps that executes calls as a director would. Adapters of templates draw the lowest free address.
 
 use std::collections::{BTreeMap, BTreeSet};
 

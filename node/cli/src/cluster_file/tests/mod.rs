@@ -1,4 +1,4 @@
-//! The file as people read it, what they are told when it is wrong, and that a cluster gets what it says.
+//! Tests of the file's text, of its error messages, and of applying it to a cluster.
 
 mod arbitrary;
 mod fake;
