@@ -1,5 +1,5 @@
-//! The clocks that deciding code is fed with: the datapath's, so that a lease means the same to both, and the machine's wall
-//! clock for the record. A simulation puts its own in their place before anything is started.
+//! The clocks for the decision logic: the datapath's clock, so that a lease means the same to both, and the wall clock
+//! for the record. A simulation replaces them before anything starts.
 
 use std::sync::OnceLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -54,7 +54,7 @@ pub fn deadline(at: Moment) -> tokio::time::Instant {
     tokio::time::Instant::now() + at.since(now())
 }
 
-/// Fires at this moment; never, when there is none.
+/// Fires at this moment, or never if it is None.
 pub(crate) async fn sleep_until(at: Option<Moment>) {
     match at {
         // Timers round down to the millisecond: a hair later, so that the moment has certainly come.

@@ -1,7 +1,7 @@
 //! The program that runs on every machine: director and server agent; the client commands are `node/cli`.
 //!
-//! What others call is no `pub async fn` but gives a boxed future: the former is compiled into every program made of this crate, called or
-//! not, and the unit tests would have all of a director in them.
+//! Entry points return a boxed future. A `pub async fn` is compiled into every program built from this crate, called or
+//! not, so the unit tests would contain a whole director.
 
 pub mod agent;
 pub mod api;

@@ -1,4 +1,4 @@
-//! A problem that comes back many times a second is worth a line in the log when it is new, and now and then afterwards.
+//! A rate limit for log lines: a frequent problem is logged when it is new, and now and then afterwards.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

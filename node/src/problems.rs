@@ -1,5 +1,5 @@
-//! Problems of the datapath as they come and go. Each table that is published brings all problems of that moment: one that
-//! lasts is worth one line when it appears and one when it is gone, not a line for each table.
+//! Logging of datapath problems. Each published table brings all current problems; a lasting one is logged when it
+//! appears and when it ends, not for each table.
 
 use std::collections::BTreeSet;
 

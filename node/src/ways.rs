@@ -1,5 +1,5 @@
-//! Whether this machine's rails are those of the directors: where `a` and `b` are swapped in `[rails]`, packets of both rails pass by
-//! the other's device, and all goes well until one cable is lost. It is told and not refused: a rail may be routed.
+//! The check that this machine's rails match the directors'. If `a` and `b` are swapped in `[rails]`, each rail uses
+//! the other's device, which works until one cable fails. This is only a warning, because a rail may be routed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -27,7 +27,7 @@ impl Ways {
 
     /// Looks at the ways as they are, and logs what is new. Gives all that is wrong.
     pub fn look(&mut self, directors: &BTreeMap<Name, RailAddresses>) -> Vec<String> {
-        // What the kernel does not say is no problem of the rails.
+        // A failed route lookup is not a problem of the rails.
         let problems = problems(self.own, directors, |from, to| detour(from, to).unwrap_or_default());
         let (appeared, gone) = self.known.update(problems.clone());
         appeared.iter().for_each(|problem| tracing::warn!(problem, "look at the rails"));

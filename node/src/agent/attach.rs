@@ -1,4 +1,4 @@
-//! The stream to one director: attached whenever a path to it is up, by whichever rail works.
+//! The stream to one director. It is attached whenever a path is up, on any rail that works.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

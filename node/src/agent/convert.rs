@@ -1,4 +1,4 @@
-//! From the messages of directors to the types of the agent's deciding code, every field checked.
+//! Conversion of directors' messages into the types of the agent's decision logic. Every field is checked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

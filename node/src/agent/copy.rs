@@ -1,5 +1,5 @@
-//! That this machine is a copy of its server: a director said so, because the other one was there too. It is kept in the state
-//! folder, and directors are told: a copy must not get the name when the other one is silent for a while.
+//! The mark that this machine is a copy of its server, set when a director sees both. The agent keeps it in the state
+//! folder and reports it, so that a copy does not get the name while the original is silent.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,5 +1,5 @@
-//! What this server follows, for directors that are behind it. It has followed a cluster that was made of a recovered store, say, and has
-//! ended, while the former one lives: all that it is told looks old.
+//! The revision and epoch that this server follows, reported to directors that are behind. Example: the server followed
+//! a recovered cluster that has ended, and all assignments of the surviving former cluster look old.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

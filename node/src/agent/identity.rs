@@ -1,5 +1,5 @@
-//! Which machine this is: drawn once, kept in the state folder, so that a restarted agent is known again and a second
-//! machine with the same server name is not.
+//! The machine's id, drawn once and kept in the state folder. It distinguishes a restarted agent from a second machine
+//! with the same server name.
 
 use std::path::{Path, PathBuf};
 

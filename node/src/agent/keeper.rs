@@ -1,5 +1,5 @@
-//! Writes the agent's memory to disk beside its work: a disk that stalls, or is full, must not hold up a switch. What relies on the
-//! memory being durable, the acknowledgement of a release, comes back when it is.
+//! The background writer of the agent's memory: a stalled or full disk must not delay a switch. The acknowledgement of
+//! a release needs durable memory, so it comes back after the write.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! One agent at a time has a state folder: two of them are one machine to the directors, and take each other's adapters.
+//! The lock on the state folder. Two agents in one folder would look like one machine and take each other's adapters.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io;

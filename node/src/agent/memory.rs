@@ -1,5 +1,5 @@
-//! What the agent must remember over a restart: the cluster, its newest revision and the highest epochs, so that an old director
-//! cannot lead it back. A small JSON file, replaced as a whole.
+//! The agent's persistent memory: the cluster, its newest revision and the highest epochs, so that an outdated director
+//! cannot set the agent back. It is a small JSON file, replaced as a whole.
 
 use std::collections::BTreeMap;
 use std::io::Write;

@@ -1,4 +1,4 @@
-//! From what the agent follows to what this server's datapath enforces.
+//! The table that this server's datapath enforces, built from what the agent follows.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! The cluster's timing on this server: by its configuration until a director says what the cluster goes by.
+//! The cluster's timing on this server. The configured timing applies until a director sends the cluster's.
 
 use twinrail_datapath::ServerDatapath;
 use twinrail_failover::timing::InForce;

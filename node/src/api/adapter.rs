@@ -42,7 +42,7 @@ pub trait AdapterResource: Sized {
     fn update(at: Address, spec: Self::Spec) -> Operation;
     fn delete(at: Address) -> Operation;
     fn parts(message: &mut Self::Message) -> Parts<'_>;
-    /// None: it is no vHBA.
+    /// None: it is not a vHBA.
     fn as_vhba(message: &mut Self::Message) -> Option<&mut v1::Vhba>;
     /// Its resource name and etag, as the client gave them.
     fn addressed(message: &Self::Message) -> (&str, &str);

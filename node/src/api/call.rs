@@ -1,4 +1,4 @@
-//! What every call has: who calls, until when, and for changes the request id and whether they are meant.
+//! The data common to all calls: caller and deadline, and for changes the request id and the preview flag.
 
 use std::time::Duration;
 
@@ -12,10 +12,11 @@ use twinrail_raft_store::state::{Applied, Change, Effect, RequestId, State};
 use super::{Api, status};
 use crate::director::{Call, Intent, StateRef};
 
-/// The deadline of a call that names none: longer than an election, short enough that nobody waits for ever.
+/// The default deadline of a call: longer than an election, short enough that nobody waits for ever.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
-/// How much earlier than the caller's deadline we answer: a tenth of the time, at most this. The caller's clock started when
-/// it sent the call, ours when we read it; on a busy machine there are 100 ms between them, and a late answer is none.
+/// How much earlier than the caller's deadline we answer: a tenth of the time, at most this. The caller's clock started
+/// when it sent the call, ours when we read it; on a busy machine there are 100 ms between them, and a late response is
+/// useless.
 const MAX_MARGIN: Duration = Duration::from_millis(200);
 /// The longest timeout we wait for; a longer one counts as this. It keeps the sum of clock and timeout in range.
 const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
@@ -124,7 +125,8 @@ fn actor<T>(request: &Request<T>) -> String {
     }
 }
 
-/// The `grpc-timeout` header: one to eight digits and a unit (gRPC over HTTP/2, "Requests"). None: none, or not so.
+/// The `grpc-timeout` header: one to eight digits and a unit (gRPC over HTTP/2, "Requests"). None: missing or
+/// malformed.
 fn grpc_timeout(metadata: &MetadataMap) -> Option<Duration> {
     let text = metadata.get("grpc-timeout")?.to_str().ok()?;
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;

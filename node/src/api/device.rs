@@ -1,5 +1,5 @@
-//! Devices of adapters on servers: what the answering director was told by the agents, and by the homes of vHBAs, beside
-//! what is replicated.
+//! The devices of adapters on servers: the replicated state, plus the reports that this director has from agents and
+//! from the homes of vHBAs.
 
 use twinrail_proto::domain::{AdapterId, Name, Profile, Rail, ResourceKey, ResourceKind};
 use twinrail_proto::grpc::convert::{Path, Problems, parse_reference};

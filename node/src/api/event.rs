@@ -13,8 +13,8 @@ use twinrail_raft_store::state::Event;
 
 use super::call::change_type;
 
-/// A watcher to whom nothing else is told is told at least so often how far it came: often enough that the revision from which it
-/// would resume is not compacted, and that it notices a director that is gone.
+/// An idle watcher gets a progress report at this interval: often enough that its resume revision is not compacted, and
+/// that it notices a director that is gone.
 const PROGRESS_EVERY: Duration = Duration::from_secs(5);
 
 /// What one watcher wants of the changes.

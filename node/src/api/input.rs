@@ -1,4 +1,4 @@
-//! Profiles and adapters as clients give them, made into what the state machine takes.
+//! Conversion of clients' profiles and adapters into the state machine's input.
 
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::convert::{

@@ -20,8 +20,8 @@
 //! ```
 //!
 //! * A handler parses, calls one function, and maps the error; it decides nothing.
-//! * Any director answers any call; where the leader is, and what an election takes, is [`Cluster`]'s affair.
-//! * A call ends with an answer of ours a little before the caller's deadline, not with a bare timeout.
+//! * Any director serves any call; [`Cluster`] finds the leader and waits for elections.
+//! * A call ends with our response shortly before the caller's deadline, not with a bare timeout.
 
 mod adapter;
 mod call;

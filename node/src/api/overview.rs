@@ -1,4 +1,4 @@
-//! How the cluster is, from what the answering director sees and what is replicated.
+//! The cluster's status, from this director's view and the replicated state.
 
 use twinrail_proto::domain::{Rail, ResourceKind, Revision, UplinkState};
 use twinrail_proto::grpc::convert::{

@@ -143,8 +143,8 @@ pub fn stamp<T>(versioned: &Versioned<T>) -> Stamp {
     Stamp { modified: *modified, created_at: *created_at, modified_at: *modified_at }
 }
 
-/// What a change left of a resource: None if it did not touch it, a value of None if it is no more (a call was
-/// repeated, and somebody deleted the resource in between).
+/// The resource after a change. None: it was not touched. An inner None: it is gone (a call was repeated, and the
+/// resource was deleted in between).
 pub fn event_of<'a, T: ReadableResource>(applied: &'a Applied, name: &Name) -> Option<(Option<&'a T>, Stamp)> {
     let found = applied.events.iter().find(|event| event.key.kind == T::KIND && event.key.name == *name)?;
     Some((found.resource.as_ref().and_then(T::of), event::stamp(found)))

@@ -1,4 +1,4 @@
-//! The targets of an iSCSI array, as one of its portals shows them to whoever asks.
+//! The targets of an iSCSI array, as one of its portals lists them.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

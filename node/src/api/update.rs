@@ -1,4 +1,4 @@
-//! Updates of what is there already: where a mask leaves a part of it as it is, the part comes from the newest state.
+//! Partial updates: fields that the mask does not name come from the newest state.
 
 use prost::{Message, Name};
 use prost_types::FieldMask;

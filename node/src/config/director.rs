@@ -30,7 +30,7 @@ pub struct DirectorConfig {
     /// The directors that found the cluster, this one among them: the same list on all of them. A director that joins a
     /// running cluster lists those that are there, and itself.
     pub directors: Vec<InitialDirector>,
-    /// This director joins a cluster that runs already (`twinrail director add` was called there): it founds none.
+    /// This director joins a running cluster (after `twinrail director add` there) and does not found one.
     #[serde(default)]
     pub join: bool,
     #[serde(default)]

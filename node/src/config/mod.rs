@@ -1,5 +1,5 @@
-//! The configuration: one TOML file for a director, one for a server. What is not set has a default that is written
-//! here; a key that is not known is an error, so that a typo never passes for a setting.
+//! The configuration: one TOML file for a director, one for a server. The defaults are defined here. An unknown key is
+//! an error, so that a typo never passes for a setting.
 
 mod director;
 mod rail;
@@ -91,7 +91,7 @@ impl TimingSettings {
         self.over(&Timing::default())
     }
 
-    /// Why the file is not followed; None: it says nothing else than the cluster does.
+    /// Why the file is not followed; None: it agrees with the cluster.
     pub fn overruled_by(&self, cluster: &Timing) -> Option<String> {
         (self.over(cluster) != *cluster).then(|| {
             format!(

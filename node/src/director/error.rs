@@ -1,4 +1,4 @@
-//! Why a director ends.
+//! The errors that end a director.
 
 use std::net::SocketAddr;
 

@@ -1,4 +1,4 @@
-//! The process starts anew, as the same one to whoever started it.
+//! The restart of the process in place: its parent still sees the same process.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -19,7 +19,7 @@ static STRANGERS: LazyLock<Mutex<BTreeMap<IpAddr, bool>>> = LazyLock::new(|| {
     Mutex::new(before.split(',').filter_map(|it| Some((it.parse().ok()?, false))).collect())
 });
 
-/// Returns only when it cannot. Of this process its number is left in the next one, and whom it has met.
+/// Returns only on failure. The new process keeps the process id and the addresses that this one has met.
 pub fn again() -> io::Error {
     let program = std::env::current_exe().ok().filter(|it| it.exists()).unwrap_or_else(|| "/proc/self/exe".into());
     let met: Vec<String> = met().iter().map(IpAddr::to_string).collect();
@@ -33,7 +33,7 @@ pub fn times() -> u32 {
     std::env::var(STARTS).ok().and_then(|it| it.parse().ok()).unwrap_or(0)
 }
 
-/// Somebody of this cluster speaks there whom this director does not know.
+/// Notes the address of a machine of this cluster that this director does not know.
 pub fn meet(address: IpAddr, director: bool) {
     note(&mut STRANGERS.lock(), address, director);
 }
@@ -49,7 +49,7 @@ fn note(strangers: &mut BTreeMap<IpAddr, bool>, address: IpAddr, director: bool)
     }
 }
 
-/// It is no director.
+/// The machine is not a director.
 pub fn forget(address: IpAddr) {
     STRANGERS.lock().remove(&address);
 }

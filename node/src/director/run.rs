@@ -1,4 +1,4 @@
-//! A director on a machine: its disk, its sockets and its threads are opened, and it runs on them until a signal comes.
+//! A director on a real machine: it opens its disk, sockets and threads, and runs until a signal arrives.
 
 use std::io;
 use std::net::SocketAddr;

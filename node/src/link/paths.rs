@@ -1,5 +1,5 @@
-//! Which paths are up, for everybody in this process who wants to know: the datapath's threads say when something
-//! changed, and the newest whole picture is in a watch channel.
+//! The state of all paths, shared within the process. The datapath's threads report changes, and a watch channel holds
+//! the newest complete picture.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The client commands as a program: what can be said of them without a cluster.
+//! Tests of the client commands as a program, without a cluster.
 
 use std::net::TcpListener;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The samples are what people copy: they must parse, and what is wrong must be named.
+//! Tests of the configuration: the samples that people copy must parse, and errors must name what is wrong.
 
 use std::path::Path;
 

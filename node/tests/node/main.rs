@@ -1,4 +1,4 @@
-//! The program and its configuration, as far as they can be tried without a cluster.
+//! Tests of the program and its configuration that need no cluster.
 
 mod cli;
 mod config;

@@ -1,4 +1,5 @@
-//! How a director ends that cannot use its store: by itself, with the cause, whatever sled does with damaged files.
+//! Tests of a director with an unusable store: it exits by itself and names the cause, whatever sled does with damaged
+//! files.
 
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;

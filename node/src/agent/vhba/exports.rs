@@ -1,4 +1,4 @@
-//! The exports of one vHBA: each LUN that is known has one, and none has one that is not known any more.
+//! The exports of one vHBA: exactly one for each LUN that is currently known.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! One vHBA's thread for what takes time: sockets, files, devices.
+//! One vHBA's thread for slow work: sockets, files, devices.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

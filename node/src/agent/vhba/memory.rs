@@ -1,6 +1,6 @@
-//! What an agent remembers of its vHBAs over a restart: which there are, and what their LUNs said of themselves. So exports
-//! are there again before any director is. One small JSON file for each vHBA; one that cannot be read is only noted, since
-//! the next discovery writes it anew.
+//! The persistent memory of an agent's vHBAs and their LUNs' descriptions. With it, exports return after a restart
+//! before any director does. Each vHBA has one small JSON file; an unreadable file is only noted, because the next
+//! discovery rewrites it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

@@ -7,8 +7,8 @@
 //! ```
 //!
 //! * Exports are there from the start of the agent on, as they were before ([`memory`]); their I/O waits for a home.
-//! * A vHBA that is no longer assigned ends what it has begun, then its exports go, then [`Vhbas::has`] says so: what relies
-//!   on it, the acknowledgement of a release, comes after.
+//! * A vHBA that is no longer assigned finishes its work, then its exports go, then [`Vhbas::has`] reports that it is
+//!   gone. Only then is a release acknowledged.
 //! * When the agent stops, exports go and the memory of them stays.
 
 mod exports;

@@ -6,7 +6,7 @@
 //!
 //! A link beside the sockets has the same name each time: `FOLDER/lunM` to `/dev/loopN`.
 //!
-//! Names of files and mounts carry this machine's id, so that what a killed agent left is found, and nothing else is.
+//! Names of files and mounts carry this machine's id, so that exactly the leftovers of a killed agent are found.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;

@@ -1,4 +1,4 @@
-//! Where a vHBA's exports are.
+//! The file paths of a vHBA's exports.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,4 @@
-//! What directors are told of a vHBA.
+//! A vHBA's report to the directors.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! Failovers: receipts, newest first. Nobody writes them but the cluster itself.
+//! Failovers: receipts, newest first. Only the cluster itself writes them.
 
 use std::cmp::Reverse;
 

@@ -1,4 +1,4 @@
-//! The services: one file each, but for those that have the five standard methods and no other.
+//! The services, one file each. Those with only the standard methods share a file.
 
 mod adapter;
 mod cluster;

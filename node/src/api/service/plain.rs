@@ -1,4 +1,4 @@
-//! Servers, LANs, SANs, pools, QoS policies and templates: the standard methods, and other names.
+//! Servers, LANs, SANs, pools, QoS policies and templates: the standard methods, and rename.
 
 use tonic::{Request, Response, Status};
 use twinrail_proto::domain::{Lan, Pool, QosPolicy, ResourceKind, San, Server, Template};

@@ -1,5 +1,5 @@
-//! The five standard methods (AIP-131 to 135) and other names, written once: services differ in the names of their messages, and in what the
-//! answering director adds to what is replicated.
+//! The five standard methods (AIP-131 to 135) and rename, written once. Services differ in their message names, and in
+//! what the responding director adds to the replicated state.
 
 /// Implements a service whose resource has the standard methods. `Message + method`: that method of `Api` adds to each message that
 /// is read. What follows `also` is put into the same `impl`.

@@ -1,5 +1,5 @@
-//! `twinrail cluster backup`: the director's side, and the command's on the same machine. The internal API has it and not the public one,
-//! because the secrets of the SANs are in it.
+//! `twinrail cluster backup`: the director's side, and the command that runs on the same machine. It uses the internal
+//! API, not the public one, because a backup contains the SANs' secrets.
 
 use std::fs::OpenOptions;
 use std::io::{self, Write};
@@ -106,7 +106,7 @@ pub fn back_up(config: DirectorConfig, file: &Path, dry_run: bool) -> LocalBoxFu
     })
 }
 
-/// Standard output, a pipe or a device: what is no file cannot be replaced.
+/// Standard output, a pipe or a device: only a regular file can be replaced.
 fn is_stream(file: &Path) -> bool {
     file == Path::new("-") || std::fs::metadata(file).is_ok_and(|it| !it.is_file() && !it.is_dir())
 }

@@ -1,5 +1,5 @@
-//! The first minutes of a cluster, and of each director's life in it: the leader writes down who is there, and every
-//! director claims its id for its store, so that no second machine can.
+//! The bootstrap of a cluster and of each new director. The leader records the directors, and each director claims its
+//! id for its store, so that no second machine can.
 
 use std::convert::Infallible;
 use std::time::Duration;

@@ -1,7 +1,8 @@
-//! How a cluster begins: the first of its founders waits until all others are there with new stores, and writes them down as members.
+//! The founding of a cluster: the first founder waits until all others are there with new stores, and records them as
+//! members.
 //!
-//! Some of them are not enough. Where two of three machines were installed anew, these two would found a second cluster, and the third one,
-//! which has everything, would be the stranger.
+//! A subset is not enough. If two of three machines were reinstalled, they would found a second cluster and exclude the
+//! third, which has all the data.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! What the other directors say to somebody who does not belong to their cluster: whether one lives already, before a store is made a cluster
-//! of its own; and which one, before a director starts.
+//! Probes of the other directors from outside their cluster. Before a store becomes a cluster of its own, they show
+//! whether a cluster is alive; before a director starts, which one.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -48,7 +48,7 @@ pub struct Answer {
     pub address: IpAddr,
     /// It has a majority behind it.
     pub leads: bool,
-    /// Of the cluster to which it has belonged for some seconds; 0: none.
+    /// The leader of the cluster to which it has belonged for some seconds; 0: no leader.
     pub leader: u64,
     pub applied: u64,
     pub branches: Vec<Branch>,

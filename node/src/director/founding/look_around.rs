@@ -1,5 +1,6 @@
-//! A director that has started stands for no election before it has asked the others once more, now that they can hear it as well. Two clusters of
-//! one name that begin at the same moment, of an old majority and of a recovered store, say, would acknowledge changes beside each other else.
+//! A last probe of the other directors before a started director stands for election, now that they can reach it too.
+//! Without it, two clusters of one name that start together (say, an old majority and a recovered store) could both
+//! acknowledge changes.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -25,7 +26,7 @@ const SILENT: u32 = 6;
 pub(crate) async fn look_around(core: &Core) {
     let (mut unsure, mut told) = (0, false);
     if core.founded() && core.votes_alone() {
-        // Somebody may speak whom it does not know any more.
+        // A director that this one no longer knows may send hellos.
         tokio::time::sleep(LOOK_AGAIN).await;
     }
     for turn in 0.. {

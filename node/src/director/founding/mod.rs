@@ -1,4 +1,4 @@
-//! How a cluster begins, and how it goes on when its stores were lost, copied or set back.
+//! The founding of a cluster, and its recovery after stores were lost, copied or set back.
 //!
 //! ```text
 //!   founders     waits until all founders are there, with new stores

@@ -1,5 +1,5 @@
-//! `twinrail cluster recover` and `restore`: a director that is stopped becomes a cluster of its own, from its store
-//! ([`twinrail_raft_store::store::go_on_alone`]) or from a backup. Here are the questions before it.
+//! `twinrail cluster recover` and `restore`, and the checks before them. A stopped director becomes a cluster of its
+//! own, from its store ([`twinrail_raft_store::store::go_on_alone`]) or from a backup.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufRead, IsTerminal, Write};

@@ -1,5 +1,5 @@
-//! Before a director starts with its store: whether its cluster has gone on as another one meanwhile, from a store that was recovered or
-//! restored. Then it takes that one's state in place of its own, unless people have changed something here that would be lost.
+//! The check at a director's start for a newer cluster, made from a recovered or restored store. The director replaces
+//! its state by that cluster's, unless this would lose changes that people made here.
 //!
 //! | this store | who leads elsewhere | then |
 //! |---|---|---|
@@ -8,7 +8,7 @@
 //! | the same | another one that lacks some | it starts as what it is, and says what to do |
 //! | votes alone, since it was recovered | a cluster that lives | as above; with changes of its own it does not start |
 //! | has lost nothing | its own cluster, which has removed it | it does not start |
-//! | votes alone, in a copy of then | nobody, and the only other one that votes is ahead | it takes the state from there |
+//! | votes alone, as an old copy | nobody, and the only other one that votes is ahead | it takes the state from there |
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};

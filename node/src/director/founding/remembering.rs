@@ -1,5 +1,5 @@
-//! Servers that remember a cluster, while this director belongs to none: somebody has set another `data_dir` everywhere, say, or its disk is not
-//! mounted.
+//! Servers that remember a cluster while this director has no cluster: for example, `data_dir` was changed everywhere,
+//! or its disk is not mounted.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

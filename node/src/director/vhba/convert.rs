@@ -1,4 +1,4 @@
-//! Between what the takeover decides with and what SANs speak.
+//! Conversions between the takeover's types and the SANs' types.
 
 use twinrail_failover::takeover::{Lun, ResetAnswer};
 use twinrail_storage::scsi::{Lun as ScsiLun, TaskAnswer};

@@ -1,4 +1,5 @@
-//! One vHBA at its home: what `failover::takeover` decides, done in a session at the SAN, and what comes of it told back.
+//! One vHBA at its home: it executes the effects of `failover::takeover` in a SAN session, and reports the results
+//! back.
 //!
 //! ```text
 //!   table, lease, rounds ─▶ Takeover ── LogIn ──▶ San::log_in ──▶ a Target in TcpTargets (nobody is admitted yet)

@@ -1,4 +1,4 @@
-//! All vHBAs of which a director is the home. Only those to which something happened are asked what follows: most rest.
+//! All vHBAs whose home is this director. Most are idle, so only those with new events are polled.
 
 use std::collections::{BTreeMap, BTreeSet};
 

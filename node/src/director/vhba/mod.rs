@@ -1,5 +1,5 @@
-//! The vHBAs of which this director is the home: one thread carries them all, and what it may carry comes from the applied
-//! state, as with the frames of vNICs.
+//! The vHBA service of a home director. One thread carries all vHBAs; as for vNICs, the applied state decides what it
+//! may carry.
 //!
 //! ```text
 //!   applied state ─▶ table ─┐                                  ┌─▶ carrying, phases ─▶ agents, receipts

@@ -1,7 +1,7 @@
-//! The SANs that a director has in use: one object each, made of what the state says of it, and kept while that is the same.
+//! The SANs that a director uses: one object each, built from the SAN's record and kept while that is unchanged.
 //!
-//! A SAN of files is opened apart from the thread that carries and from the task that puts tables into force: a disk may be
-//! slow. Until it is open, and while it cannot be, its port is unusable, and says why.
+//! A disk may be slow, so a SAN of files is opened outside the carrying thread and the task that enforces tables. While
+//! it is not open, its port is unusable and reports why.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -56,8 +56,8 @@ struct Used {
 }
 
 impl Sans {
-    /// The ports by which `own` reaches these SANs; one without an uplink here has none. `renew` is called when there is
-    /// something new to be had.
+    /// The ports by which `own` reaches these SANs; a SAN without an uplink here has no port. `renew` is called when
+    /// there is something new to be had.
     pub fn ports(&self, sans: &[&San], own: &Name, renew: &Renew) -> BTreeMap<Name, Port> {
         let mut inner = self.inner.lock();
         let Inner { used, closing, .. } = &mut *inner;

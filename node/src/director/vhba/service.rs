@@ -1,4 +1,4 @@
-//! What other directors ask the home of vHBAs.
+//! The service that a home of vHBAs offers to other directors.
 
 use std::time::Duration;
 

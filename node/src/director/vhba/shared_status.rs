@@ -1,5 +1,5 @@
-//! What the thread of the vHBAs and the rest of the director leave for each other. Nobody waits here: a lock is held for as
-//! long as it takes to put something down.
+//! Data shared between the vHBA thread and the rest of the director. Nobody waits here: a lock is held only to store a
+//! value.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,4 +1,4 @@
-//! From the replicated state to the vHBAs of which a director is the home.
+//! The table of a home director's vHBAs, built from the replicated state.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;

@@ -7,11 +7,11 @@
 //!    └──────────────────────────────── what changed is written into it ◀────────────────────────────────────────────┘
 //! ```
 //!
-//! **The one that wakes up.** A director that was stopped for a while and goes on has commands in its connections that it must
-//! not carry any more. So each turn begins with the clock. Past the end of the lease all sessions are dropped before anything
-//! is read. After the thread was away for longer than others need to replace it, nothing is read, from servers or from SANs, before a lease is
-//! granted that was asked for after that: by then the table says who the home is. What the thread had handed to its kernel,
-//! or was just handing over when it was stopped, meets the fence of the next home at the target.
+//! **Resuming after a pause.** A director that was paused may have commands in its connections that it must no longer
+//! carry. So each turn first reads the clock. If the lease has ended, all sessions are dropped before any read. If the
+//! pause was long enough for others to replace it, the thread reads nothing from servers or SANs until it gets a lease
+//! that it requested after the pause: by then the table names the true home. Commands that it had handed to the kernel,
+//! or was just handing over, meet the next home's fence at the target.
 
 use std::io;
 use std::sync::Arc;
@@ -186,7 +186,7 @@ impl Carrier {
         }
     }
 
-    /// Times that have come, then connections and sessions, then their news. False: there were none.
+    /// Handles due timers, then connections and sessions, then their events. False: there were no events.
     fn carry(&mut self) -> io::Result<bool> {
         let now = self.place.clock.now();
         for adapter in self.homes.due(now) {

@@ -1,4 +1,4 @@
-//! What a home does and does not do, whatever befalls it.
+//! Tests of a home's behaviour, also under faults.
 
 mod world;
 

@@ -1,5 +1,5 @@
-//! Directors with their carriers, a server's agent that speaks to them over loopback, and an array that misbehaves. Time is what
-//! the test says it is; only the disk's thread and the sockets take their own.
+//! A test world: directors with their carriers, an agent that reaches them over loopback, and a misbehaving array. The
+//! test controls time; only the disk's thread and the sockets run in real time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
@@ -172,7 +172,7 @@ impl World {
         }
     }
 
-    /// The director applies a state in which its vHBA is this, or in which it has none.
+    /// The director applies a state with this vHBA, or without a vHBA.
     pub fn apply(&mut self, director: u64, homed: Option<HomedVhba>) {
         let agent = addresses(self.test, 7);
         let servers = [(agent.a, name("s1")), (agent.b, name("s1"))].into();
