@@ -1,4 +1,4 @@
-//! Rust's view of `infiniband/verbs.h`, in the shape that the crate `ibverbs` asks for.
+//! The generator of Rust bindings for `infiniband/verbs.h`, in the form that the crate `ibverbs` expects.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! libibverbs as C has it: made by `build.rs` from the installed header. `twinrail-datapath-sys` wraps what Twinrail uses.
+//! Raw libibverbs bindings, made by `build.rs` from the installed header. `twinrail-datapath-sys` wraps those in use.
 
 #![allow(non_upper_case_globals, non_camel_case_types, non_snake_case, clippy::all, rustdoc::all)]
 
