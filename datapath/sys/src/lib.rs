@@ -12,8 +12,8 @@
 //!   route    by which device packets leave
 //! ```
 //!
-//! Guarantees: every wrapper owns its descriptor and closes it; every public function is safe whatever its arguments
-//! are; errors are the kernel's own (`std::io::Error`), and the caller adds what was being done.
+//! Guarantees: every wrapper owns its descriptor and closes it. Every public function is safe with any arguments.
+//! Errors are the kernel's own (`std::io::Error`); the caller adds the context.
 
 mod batch;
 mod clock;

@@ -63,7 +63,7 @@ impl Tap {
         set(OFFLOADS).or_else(|_| set(OLDER_OFFLOADS)).map(drop)
     }
 
-    /// One frame; `WouldBlock`: there is none. One that is longer than the buffer is cut.
+    /// One frame; `WouldBlock`: no frame is waiting. A frame that is longer than the buffer is cut.
     pub fn read(&self, buffer: &mut [u8]) -> io::Result<usize> {
         (&self.file).read(buffer)
     }

@@ -14,7 +14,7 @@ impl TimerFd {
     pub fn every(interval: Duration) -> io::Result<Self> {
         // SAFETY: no pointers are passed.
         let fd = check(unsafe { libc::timerfd_create(libc::CLOCK_MONOTONIC, libc::TFD_CLOEXEC | libc::TFD_NONBLOCK) })?;
-        // SAFETY: the descriptor was just made and belongs to nobody else.
+        // SAFETY: the descriptor was just made and has no other owner.
         let timer = Self { fd: unsafe { OwnedFd::from_raw_fd(fd) } };
         timer.set(interval)?;
         Ok(timer)

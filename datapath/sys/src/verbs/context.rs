@@ -60,7 +60,7 @@ pub struct GidEntry {
     pub index: u8,
     pub gid: [u8; 16],
     pub kind: GidKind,
-    /// The kernel's number of the net device that it belongs to; 0: none.
+    /// The kernel's number of the net device that it belongs to; 0: no device.
     pub interface: u32,
 }
 

@@ -7,14 +7,14 @@
 //!      └── CompletionQueue ◀────────────────┴── QueuePair        WorkList: what is posted to one, many at a time
 //! ```
 //!
-//! An arrow is an `Arc`: nothing is destroyed before what was made of it.
+//! An arrow is an `Arc`: an object outlives the objects that were made from it.
 //!
 //! Guarantees, whatever a caller does:
-//! * Memory that the hardware may write is owned by the wrapper while it may: a buffer that is posted for a receive or an RDMA
-//!   read comes back with its [`Completion`], which nobody can make up. No memory can be written by a peer.
-//! * Memory that the hardware may read stays mapped and registered as long as the [`Region`] that names it. A segment that
-//!   outlives its region is refused by the hardware.
-//! * Work requests carry the caller's token; those of the wrappers' own are told apart by [`OWNED`].
+//! * The wrapper owns memory while the hardware may write it. A buffer posted for a receive or an RDMA read comes back
+//!   with its [`Completion`], which cannot be forged. A peer cannot write any memory.
+//! * Memory that the hardware may read stays mapped and registered as long as its [`Region`] lives. The hardware
+//!   refuses a segment that outlives its region.
+//! * Work requests carry the caller's token; [`OWNED`] marks the wrappers' own requests.
 
 mod completion;
 mod context;

@@ -230,7 +230,7 @@ impl QueuePair {
         result.map_err(|(_, error)| (reading.take(id).expect("it was just put there"), error))
     }
 
-    /// The buffer of a read that ended; None: this was no read of this queue pair, or was shown before.
+    /// The buffer of a read that ended; None: this was not a read of this queue pair, or was shown before.
     pub fn finish_read(&self, completion: &Completion) -> Option<Buffer> {
         self.reading().take(completion.id())
     }

@@ -54,7 +54,7 @@ impl SharedReceives {
         result.map_err(|error| (posted.take(id).expect("it was just put there"), error))
     }
 
-    /// The buffer of a receive that ended; None: this was no receive of this queue, or was shown before.
+    /// The buffer of a receive that ended; None: this was not a receive of this queue, or was shown before.
     pub fn take(&self, completion: &Completion) -> Option<Buffer> {
         self.posted().take(completion.id())
     }
