@@ -1,11 +1,11 @@
-//! Serves a disk in memory, to try clients on and to measure the export alone:
+//! An NBD server for an in-memory disk, to try clients and to measure the export alone:
 //!
 //! ```sh
 //! cargo run -p twinrail-storage --example nbd-serve -- /run/disk.sock 256 &
 //! fio --name=r --ioengine=nbd --uri='nbd+unix:///disk?socket=/run/disk.sock' --rw=randread --bs=4k --iodepth=32
 //! ```
 //!
-//! It ends with its standard input.
+//! It exits when its standard input ends.
 
 use std::io::Read;
 use std::process::ExitCode;

@@ -1,4 +1,4 @@
-//! When each of many wants its turn, ordered: to find those whose time has come costs as much as there are of them, however many wait.
+//! An ordered set of deadlines. The cost of finding the due ones depends on their number, not on the size of the set.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +18,7 @@ impl<K> Default for Deadlines<K> {
 }
 
 impl<K: Copy + Ord> Deadlines<K> {
-    /// Takes the place of its former one; None: it has none any more.
+    /// Replaces the key's deadline; None removes it.
     pub fn set(&mut self, key: K, deadline: Option<Nanos>) {
         let former = match deadline {
             Some(at) => self.by_key.insert(key, at),

@@ -5,8 +5,8 @@
 //!   program ─▶ nbd ─▶ disks ─▶ commands (initiator) ══ rail A/B ══▶ commands (target) ─▶ san ─▶ array
 //! ```
 //!
-//! * [`scsi`] is the language of vHBAs and SANs, [`san`] is where vHBAs log in, [`commands`] carries SCSI commands from servers to there,
-//!   [`nbd`] is how a server's programs attach disks, [`disks`] puts these together there.
+//! * [`scsi`] has the types of vHBAs and SANs. vHBAs log in through [`san`], and [`commands`] carries SCSI commands
+//!   there from servers. A server's programs attach disks through [`nbd`]; [`disks`] joins these there.
 //! * Nothing here touches frames. Time, priorities and rails over RDMA come from [`twinrail_datapath`].
 
 pub mod commands;

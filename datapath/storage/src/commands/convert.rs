@@ -1,4 +1,4 @@
-//! Between the words of the wire and those of SCSI. The wire's stop here.
+//! Conversions between wire types and SCSI types. Wire types stop here.
 
 use bytes::Bytes;
 use twinrail_proto::rail::command as wire;
@@ -51,7 +51,7 @@ pub(super) fn answer_to_wire(number: CommandNumber, response: &Response) -> wire
     wire::Answer { number, status: status.to_u8(), residual, sense, data_in_length: data_in.len() as u32 }
 }
 
-/// None: no device server says this (an unknown status, sense data that are none, or more data than there is `room` for).
+/// None: no device server sends this (an unknown status, invalid sense data, or more data than there is `room` for).
 pub(super) fn answer_from_wire(answer: &wire::Answer, data_in: Bytes, room: u32) -> Option<Response> {
     let wire::Answer { number: _, status, residual, sense, data_in_length } = answer;
     let residual = match *residual {

@@ -1,6 +1,6 @@
-//! SCSI commands over the rails: from a server's agent ([`Initiator`]) to the vHBA's home director ([`Target`]), which has
-//! the vHBA's login to the SAN. Both are engines without I/O; [`tcp`] moves their messages, and [`rdma`] the data of these where
-//! the rail is over verbs.
+//! SCSI commands over the rails, from a server's agent ([`Initiator`]) to the vHBA's home director ([`Target`]), which
+//! has the vHBA's login to the SAN. Both are engines without I/O. [`tcp`] moves their messages; on a verbs rail,
+//! [`rdma`] moves the data.
 //!
 //! ```text
 //!   exports ── submit, manage ─▶ Initiator ══ rail A or B ══▶ Target ── submit, manage ─▶ san::Session
@@ -9,28 +9,27 @@
 //!                           again until answered        keeps answers until acknowledged
 //! ```
 //!
-//! **Order.** An agent numbers the commands of a vHBA as they are submitted, and sends them in that order. A home hands them
-//! to the SAN in that order, whatever connections they come by: so commands of one LUN reach the SAN's session as they were
-//! submitted. Which of several commands in flight the array executes first is the array's choice, as their task attributes
-//! allow (SAM-5, clause 8).
+//! **Order.** An agent numbers a vHBA's commands as they are submitted, and sends them in that order. The home keeps
+//! that order across connections, so the commands of one LUN reach the SAN's session as they were submitted. The array
+//! chooses which command in flight it executes first, as the task attributes allow (SAM-5, clause 8).
 //!
-//! **Replay.** The same epoch, another connection: everything that has no answer is sent again under its number, and the
-//! home executes each number of an (epoch, agent's incarnation) at most once; an answer that was lost on its way is given
-//! again, not made again. A higher epoch, or another *instance* of the home in the same epoch (it has another session at the
-//! SAN: the former one was lost, its lease had lapsed, or its process was started again), after the fence: what [`crate::scsi::replay`] calls safe is sent again in the old
-//! order, before anything new; what is not, and was sent before, is not sent again: it ends with
-//! [`initiator::outcome_unknown`]. What was never sent goes to the new home, whatever it is.
+//! **Replay.** On a new connection in the same epoch, the agent resends every unanswered command under its number. The
+//! home executes each number of an (epoch, agent's incarnation) at most once, and resends a lost response from memory.
+//! A higher epoch is different, and so is another *instance* of the home in the same epoch (it has a new SAN session
+//! after a lost session, a lapsed lease or a restart). After the fence, the agent resends the commands that
+//! [`crate::scsi::replay`] calls safe, in the old order and before anything new. An unsafe command that was already
+//! sent ends with [`initiator::outcome_unknown`]. A command that was never sent always goes to the new home.
 //!
-//! **Answers.** Each submitted command is answered exactly once, or named as ended by a task management function. An answer
-//! of another epoch than the present one, or of a connection that was given up, reaches nobody.
+//! **Responses.** Each submitted command is answered exactly once, or reported as ended by a task management function.
+//! A response from another epoch or from an abandoned connection is discarded.
 //!
-//! **Who may.** A target serves one (adapter, epoch): the server that the adapter is bound to, its newest agent, that agent's
-//! newest connection. It stops when it is told to, and for good when its session at the SAN ends, since nobody knows then
-//! what became of the commands in flight: their outcome is decided by a fence, and another target.
+//! **Access.** A target serves one (adapter, epoch), and only the newest connection of the bound server's newest agent.
+//! It stops on request, and permanently when its SAN session ends. The outcome of the commands in flight is then
+//! unknown; a fence and another target decide it.
 //!
-//! **Memory.** A director holds for a vHBA no more than the highest [`Credits`] that it gave to the agent, whatever that
-//! wants and however slow the SAN is: what is received counts until its answer is acknowledged. Credits that are lowered
-//! bind what was never sent before.
+//! **Memory.** A director holds no more for a vHBA than the highest [`Credits`] that it gave the agent, whatever the
+//! agent wants and however slow the SAN is. A received command counts until its response is acknowledged. Lowered
+//! credits apply to commands that were never sent before.
 //!
 //! [`Credits`]: twinrail_proto::rail::command::Credits
 

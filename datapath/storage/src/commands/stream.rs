@@ -1,12 +1,12 @@
-//! Parcels in a stream of octets, and out of it.
+//! The framing of parcels in a stream of octets.
 //!
 //! ```text
 //!   parcels ─▶ Outbox ─ vectored writes ─▶ ═══ octets ═══ ─ vectored reads ─▶ Inbox ─▶ parcels
 //!              head | data | head | …                      data's own buffer, then room for heads
 //! ```
 //!
-//! Data is never gathered: it is written from where it lies, and read into a buffer of its own, which the receiver then
-//! hands on. Only what comes in one read with its head, [`ROOM`] octets at most, is copied once. What follows a
+//! Data is never gathered: it is written in place, and read into its own buffer, which the receiver passes on. Only
+//! data that arrives in the same read as its head, at most [`ROOM`] octets, is copied once. The parcel after a
 //! [`Place`](twinrail_proto::rail::command::Place) comes without its data.
 
 use std::collections::VecDeque;

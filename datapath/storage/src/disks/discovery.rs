@@ -1,4 +1,4 @@
-//! Which logical units a vHBA sees, and what they are: REPORT LUNS, then each unit is asked, all at the same time.
+//! Discovery of a vHBA's logical units: it sends REPORT LUNS, then queries all units in parallel.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! The disks of one vHBA without sockets and threads: which request becomes which command, and what is done with its answer.
+//! The engine of one vHBA's disks, without sockets or threads. It turns requests into commands and handles responses.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! How much a vHBA has, and what happens beyond.
+//! The limits of a vHBA, and what happens when one is reached.
 
 use twinrail_datapath::Nanos;
 

@@ -1,4 +1,4 @@
-//! The disks of a vHBA on its server: finds out which logical units there are, and carries the requests of their clients.
+//! The disks of a vHBA on its server. This module discovers the logical units and carries their clients' requests.
 //!
 //! ```text
 //!   clients of exports ── BlockDevice ──▶ queue ──▶ one thread for the vHBA ═══ rails ═══▶ home director
@@ -7,13 +7,14 @@
 //!                                                   commands::TcpInitiator
 //! ```
 //!
-//! * **I/O waits, whatever becomes of directors**, and goes on where one carries the vHBA. A request fails when no home had
-//!   it for its time ([`Timeouts`](crate::commands::initiator::Timeouts)), counted from when it came or from when the home was lost, whichever is later.
-//! * **Nothing goes to a unit that was not seen.** A disk that is remembered from before a restart takes requests at once,
-//!   and holds them until its unit has said the same of itself as then.
-//! * **A disk is never another one under its clients.** When another unit takes a LUN, that is a new generation; requests of the former one
-//!   fail. A unit that grows stays the same disk.
-//! * **The thread is woken only when it sleeps**; all that has come by then is done in one go.
+//! * **I/O waits, whatever happens to directors**, and resumes when one carries the vHBA. A request fails when no home
+//!   had it for its time ([`Timeouts`](crate::commands::initiator::Timeouts)), counted from its arrival or from the
+//!   loss of the home, whichever is later.
+//! * **Nothing goes to an unverified unit.** A disk remembered from before a restart accepts requests at once, and
+//!   holds them until its unit describes itself as it did before.
+//! * **A disk never changes identity under its clients.** Another unit at the same LUN is a new generation, and
+//!   requests for the former one fail. A unit that grows stays the same disk.
+//! * **The thread is woken only when it sleeps**; it then handles all waiting work in one batch.
 
 mod discovery;
 mod disk;

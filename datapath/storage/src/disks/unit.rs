@@ -1,4 +1,4 @@
-//! What one logical unit says of itself, question by question.
+//! The identity and properties of one logical unit, and the queries that read them.
 
 use std::fmt::Write;
 
@@ -10,7 +10,7 @@ use crate::scsi::{Cdb, Command, Lun, Response, SenseKey, Status};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unit {
     pub facts: UnitFacts,
-    /// What tells this unit from all others, wherever it is shown: its world-wide name (page 83h). Empty: it has none.
+    /// The unit's world-wide name (page 83h), which identifies it wherever it is shown. Empty: it has no name.
     pub identity: String,
     /// Vendor and product, for people.
     pub product: String,
@@ -164,7 +164,7 @@ impl Inquiry {
 }
 
 /// The best designator of the logical unit itself (SPC-4, 7.8.6): NAA, then EUI-64, then the vendor's own, as
-/// `naa.6001405…`. Empty: none.
+/// `naa.6001405…`. Empty: the unit has no designator.
 fn identity(page: &[u8]) -> String {
     let mut rest = if page.get(1) == Some(&IDENTIFICATION) { page.get(4..).unwrap_or_default() } else { &[] };
     let mut best = (0, String::new());

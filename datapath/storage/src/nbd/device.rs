@@ -34,8 +34,8 @@ impl Ticket {
         Self { to: Some(To::Caller(Box::new(answer))) }
     }
 
-    /// A READ is answered with exactly the octets that it asked for, all others with none. Never waits. When the client
-    /// is gone, nothing happens.
+    /// A READ is answered with exactly the octets that it asked for, other requests without data. Never waits. When the
+    /// client is gone, nothing happens.
     pub fn complete(mut self, result: Result<Bytes, Errno>) {
         self.answer(result);
     }

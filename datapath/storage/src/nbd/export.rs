@@ -6,7 +6,7 @@ use super::wire::can;
 pub struct Export {
     /// Up to 4096 octets of UTF-8.
     pub name: String,
-    /// For people, up to 4096 octets; empty: none.
+    /// For people, up to 4096 octets; may be empty.
     pub description: String,
     /// In octets; a multiple of `block`.
     pub size: u64,

@@ -1,4 +1,4 @@
-//! How much a client may ask for, and what happens beyond.
+//! The limits on a client's requests, and what happens when one is reached.
 
 /// READ and WRITE: octets in one request, as "Size constraints" wants it. A longer READ is refused; the data of a longer
 /// WRITE is thrown away as it comes, and the request refused.

@@ -1,4 +1,4 @@
-//! Disks as NBD exports on a unix socket: what fio, QEMU, nbdcopy and the kernel's nbd client attach. The protocol is
+//! Disks as NBD exports on a unix socket, for fio, QEMU, nbdcopy and the kernel's nbd client. The protocol is
 //! `doc/proto.md` of NetworkBlockDevice/nbd: fixed newstyle, simple and structured replies.
 //!
 //! ```text
@@ -7,12 +7,12 @@
 //!   client ══ socket ══    └──── Ticket::complete ◀──┘
 //! ```
 //!
-//! * **A device may hold a request for as long as it likes**: while directors change, say. The socket stays up, and the
+//! * **A device may hold a request for any time**, for example while directors change. The socket stays up, and the
 //!   client waits.
-//! * **Every request is answered once.** A ticket that is dropped answers with an input/output error.
-//! * **Several clients at once**, each with a thread of its own; what one sends never delays another.
-//! * [`Engine`] is the protocol without I/O; [`Server`] is the socket and the threads; [`scsi`] makes requests into commands
-//!   for a LUN.
+//! * **Every request is answered once.** A dropped ticket answers with an input/output error.
+//! * **Each client has its own thread**, so one client never delays another.
+//! * [`Engine`] is the protocol without I/O; [`Server`] is the socket and the threads; [`scsi`] turns requests into
+//!   commands for a LUN.
 
 mod device;
 mod engine;

@@ -1,5 +1,4 @@
-//! Storage area networks, as one thread of a director uses them: a [`San`] is where a vHBA logs in, a [`Session`] is the
-//! vHBA logged in there.
+//! Storage area networks, as one thread of a director uses them. A vHBA logs in to a [`San`] and gets a [`Session`].
 //!
 //! ```text
 //!            log_in            submit, manage
@@ -13,18 +12,18 @@
 //! **No call waits.** The thread waits on [`Session::fd`] (readable: there is something to poll) until
 //! [`Session::next_deadline`], then polls. A session has no other clock than the `now` that it is given.
 //!
-//! **Buffers.** A command belongs to the session from `submit` on, until its report; then to nobody. Its data is shared
-//! ([`bytes::Bytes`]): who may have to send it again keeps a clone, which copies nothing. Data that came in belongs to
-//! whoever took the report.
+//! **Buffers.** The session owns a command from `submit` until its report. The data is shared ([`bytes::Bytes`]): a
+//! caller that may have to resend it keeps a clone, which copies nothing. Received data belongs to the report's
+//! receiver.
 //!
-//! **Every command ends in one of three ways.** It is reported as `Completed`. Or a task management function of the same
-//! session ends it: when that is reported as [`TaskAnswer::Complete`], or an ABORT TASK of it as [`TaskAnswer::NoSuchTask`], it is dead or
-//! finished, and gets no report of its own any more. Or the session ends: then nobody knows whether it was executed, *or will be executed later*, since a target may
-//! still hold it. A session never sends anything twice, and never logs in again by itself: what may be done after a loss
-//! is decided above it (`scsi::replay`, after the fence).
+//! **Every command ends in one of three ways.** It is reported as `Completed`. Or a task management function of the
+//! same session ends it: after [`TaskAnswer::Complete`], or [`TaskAnswer::NoSuchTask`] for its ABORT TASK, the command
+//! is dead or finished and gets no report of its own. Or the session ends: then it is unknown whether the command was
+//! executed, *or will be executed later*, since the target may still hold it. A session never sends anything twice and
+//! never logs in again by itself; the layer above decides what follows a loss (`scsi::replay`, after the fence).
 //!
-//! **Unit attentions** are not swallowed: the command that met one is `Completed` with it. One that says that the LUNs
-//! have changed is reported as [`Report::LunsChanged`] as well.
+//! **Unit attentions** are not swallowed: the command that met one is `Completed` with it. A unit attention for changed
+//! LUNs is also reported as [`Report::LunsChanged`].
 
 pub mod chaos;
 pub mod file;
@@ -92,7 +91,7 @@ fn array_named(name: &[u8]) -> u32 {
 
 /// A vHBA at a SAN. Dropping it cuts the connection without a word, as the death of a director does.
 pub trait Session: Send {
-    /// Hands a command over. The tag must be none of those in flight.
+    /// Hands a command over. The tag must differ from all tags in flight.
     fn submit(&mut self, tag: Tag, command: Command, now: Nanos) -> Result<(), Refused>;
     /// Asks for a task management function. Its tag is of the same numbers as those of commands.
     fn manage(&mut self, tag: Tag, request: TaskManagement, now: Nanos) -> Result<(), NotTaken>;

@@ -1,4 +1,4 @@
-//! The CDBs that initiators of ours send.
+//! The CDBs that our initiators send.
 
 use super::{Cdb, Opcode};
 
@@ -51,7 +51,7 @@ impl Cdb {
         Fields::<6>::new(Opcode::MODE_SENSE_6).put(1, [0x08, page & 0x3f]).put(4, [allocation]).build()
     }
 
-    /// SPC-4, 6.33, of all logical units that are no well-known ones.
+    /// SPC-4, 6.33, for all logical units except the well-known ones.
     pub fn report_luns(allocation: u32) -> Self {
         Fields::<12>::new(Opcode::REPORT_LUNS).put(6, allocation.to_be_bytes()).build()
     }

@@ -35,7 +35,7 @@ impl Command {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Response {
     pub status: Status,
-    /// With CHECK CONDITION, unless the device sent none.
+    /// With CHECK CONDITION, if the device sent sense data.
     pub sense: Option<Sense>,
     /// What came from the device: never more than the command's `data_in_length`.
     pub data_in: Bytes,

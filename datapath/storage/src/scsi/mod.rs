@@ -1,5 +1,5 @@
-//! The words of SCSI that vHBAs, rails and SANs speak: SAM-5 (commands, LUNs, status, task management), SPC-4 and SBC-3
-//! (CDBs, sense data). No I/O, and nothing in here panics, whatever it is given.
+//! The SCSI types that vHBAs, rails and SANs share: SAM-5 (commands, LUNs, status, task management), SPC-4 and SBC-3
+//! (CDBs, sense data). No I/O, and no input causes a panic.
 //!
 //! ```text
 //!   initiator ── Command { lun, cdb, attribute, data_out, data_in_length } ──▶ device server
@@ -7,7 +7,7 @@
 //!             ── TaskManagement { lun, function } ──▶      ◀── TaskAnswer ────
 //! ```
 //!
-//! [`replay`] says which commands may be sent a second time when nobody knows whether the first one was executed.
+//! [`replay`] decides which commands may be sent again when their outcome is unknown.
 
 mod attribute;
 mod build;

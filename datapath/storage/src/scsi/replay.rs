@@ -1,13 +1,12 @@
-//! Which commands may be sent a second time, when a takeover lost their answers and nobody knows whether the first
-//! sending was executed.
+//! The rule for replaying commands whose responses a takeover has lost, so that their outcome is unknown.
 //!
-//! A command may be replayed when executing it twice in a row leaves the same medium, the same device state and the same
-//! answer as executing it once. The replayed one goes out after the fence (the first sending is dead or finished at the
-//! target) and before any new command of its vHBA, so nothing of the same initiator comes in between; only commands that
-//! were never acknowledged are replayed, so the initiator has built on none of them. What another initiator of a shared
-//! LUN does in between is ordered by its own means, reservations above all: they are in force again before the replay.
+//! A command may be replayed if executing it twice in a row leaves the same medium, device state and response as
+//! executing it once. The replay goes out after the fence (the first copy is dead or finished at the target) and before
+//! any new command of its vHBA, so nothing from the same initiator comes in between. Only unacknowledged commands are
+//! replayed, so the initiator has not relied on them. Other initiators of a shared LUN order their commands by their
+//! own means, mainly reservations, which are in force again before the replay.
 //!
-//! Everything that is not known to be harmless is never replayed: its initiator gets the status that makes it decide.
+//! A command that is not known to be harmless is never replayed: its initiator gets a status that makes it decide.
 
 use super::{Cdb, Opcode};
 

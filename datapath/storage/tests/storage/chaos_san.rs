@@ -1,5 +1,5 @@
-//! The SAN that misbehaves: what a takeover must be able to deal with really happens, and happens again with the same seed.
-//! Time is what the test says it is; only the disks' threads of the SAN inside take their own.
+//! The chaos SAN: the faults that a takeover must survive really occur, and repeat with the same seed. The test
+//! controls time; only the disk threads of the inner SAN run in real time.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

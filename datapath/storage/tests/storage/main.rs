@@ -1,4 +1,4 @@
-//! What disks are made of, one test program: each of several would link everything again. One module runs by itself with
+//! The storage tests, in one program so that they link only once. Run a single module with
 //! `cargo test --workspace --test storage MODULE::`.
 
 mod chaos_san;

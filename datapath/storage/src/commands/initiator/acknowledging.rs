@@ -1,4 +1,4 @@
-//! Tells the home which answers need not be kept, so that it has room for other commands.
+//! Acknowledgements of responses. They let the home discard those responses and make room for other commands.
 
 use twinrail_proto::rail::command::{Acknowledge, Body, CommandNumber, Released};
 

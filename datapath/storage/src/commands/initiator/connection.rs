@@ -173,7 +173,7 @@ impl Connection {
         Some(self.attempts)
     }
 
-    /// The home has admitted this attempt; false: that is none of ours.
+    /// The home has admitted this attempt; false: it is not our current attempt.
     pub fn attach(&mut self, attempt: u64) -> bool {
         let State::Attaching { link, rail, .. } = self.state else { return false };
         if attempt != self.attempts {

@@ -1,4 +1,4 @@
-//! The agent's side of a vHBA: takes commands, sees to it that each is answered, whatever becomes of paths and homes.
+//! The agent's side of a vHBA. It accepts commands and ensures a response to each, whatever happens to paths and homes.
 //!
 //! ```text
 //!   submit ─▶ held ── home attached, credit ──▶ sent ── Answer ──▶ Completed
@@ -12,13 +12,13 @@
 //!
 //! Guarantees, beside those of [`crate::commands`]:
 //! * Messages go out only within the credits of the home, in the order of the commands' numbers.
-//! * A home with a lower epoch than the highest that was heard of is never followed.
-//! * A command is *held* while no attached home has it. One that was held for its time ([`Timeouts`]) without a break
-//!   ends with an error. If its home may still execute it, nothing new goes to that home before it has said what became of it: a late
+//! * The initiator never follows a home whose epoch is below the highest that it has seen.
+//! * A command is *held* while no attached home has it. It fails when it was held for its time ([`Timeouts`]) without a
+//!   break. If its home may still execute it, nothing new goes to that home until the home reports the outcome: a late
 //!   write never overtakes a newer one.
-//! * A command that is with an attached home is that home's business, however long the array takes.
+//! * An attached home is responsible for the commands that it has, however long the array takes.
 //!
-//! The caller does what [`Initiator::effects`] says, tells what came of it, and calls [`Initiator::tick`] at the deadline.
+//! The caller executes [`Initiator::effects`], reports the results, and calls [`Initiator::tick`] at the deadline.
 
 mod acknowledging;
 mod connection;

@@ -1,4 +1,4 @@
-//! The statuses that the agent itself gives, where no device server can.
+//! The statuses that the agent itself returns when no device server can.
 
 use crate::scsi::{Response, Sense, SenseCode, SenseKey};
 

@@ -130,7 +130,7 @@ impl Table {
         }
     }
 
-    /// From which to which commands all have answers, of those sent up to `sent`, where one before has none.
+    /// The ranges of answered commands that follow an unanswered one, among the commands sent up to `sent`.
     pub fn answered_between(&self, sent: CommandNumber) -> Vec<(CommandNumber, CommandNumber)> {
         let unanswered: Vec<u64> = self.commands.range(..=sent).map(|(it, _)| it.0).chain([sent.0 + 1]).collect();
         let between = unanswered.windows(2).filter(|it| it[1] - it[0] > 1);

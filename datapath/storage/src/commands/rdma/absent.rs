@@ -1,4 +1,4 @@
-//! In place of what needs RDMA, where the program was built without the feature `verbs`: there is never any of it.
+//! Stand-ins for the RDMA types in a build without the feature `verbs`. They can never be constructed.
 
 use std::io;
 use std::net::IpAddr;

@@ -1,5 +1,5 @@
-//! The data of commands by RDMA, on rails over verbs. Heads go by the connection's TCP stream as on any rail; data of a block or
-//! more are read by their receiver, out of the sender's registered memory into its own.
+//! RDMA transfer of command data on verbs rails. Heads use the connection's TCP stream, as on any rail. The receiver
+//! reads data of a block or more from the sender's registered memory into its own.
 //!
 //! ```text
 //!   sender                                                           receiver
@@ -10,15 +10,15 @@
 //! ```
 //!
 //! Guarantees:
-//! * **No peer writes anybody's memory.** Both directions are reads. A director that was stopped, and goes on after another one
-//!   took over, changes nothing at the server: its queue pair there is gone, and a key is good for its connection alone.
-//! * Each connection has a queue pair and a protection domain of its own: a server reaches what is meant for it, and nothing else.
-//!   A false or stale key ends the connection of who used it.
-//! * Parcels are given in the order of the stream. Credits bound what is under way, as on any rail; beyond that each end reads
-//!   no more than [`MAX_DATA`](twinrail_proto::rail::command::MAX_DATA) octets at a time and lends no more than `MOST_LENT`.
-//! * A peer that dies ends the stream, or a read of ours; either ends the connection, and what has no answer is sent again.
+//! * **No peer writes another's memory.** Both directions are reads. A stopped director that resumes after a takeover
+//!   changes nothing at the server: its queue pair there is gone, and a key is valid only for its connection.
+//! * Each connection has its own queue pair and protection domain, so a server reaches only the data meant for it. A
+//!   false or stale key ends the connection that used it.
+//! * Parcels are delivered in stream order. Credits bound the data in flight, as on any rail. Each end also reads at
+//!   most [`MAX_DATA`](twinrail_proto::rail::command::MAX_DATA) octets at a time and lends at most `MOST_LENT`.
+//! * When a peer dies, the stream or a read fails. Either ends the connection, and unanswered commands are sent again.
 //!
-//! Both ends copy once, between registered memory and the command's own: to register that would cost more.
+//! Both ends copy once, between registered memory and the command's buffer: registering that buffer would cost more.
 
 #[cfg(feature = "verbs")]
 use twinrail_datapath::rail::verbs::{LinkState, LocalPort};

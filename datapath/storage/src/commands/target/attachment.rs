@@ -1,4 +1,4 @@
-//! Who is heard: the newest attachment of the bound server's newest agent.
+//! The attachment that a target serves: the newest one of the bound server's newest agent.
 
 use bytes::Bytes;
 use twinrail_datapath::Nanos;

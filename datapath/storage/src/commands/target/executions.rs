@@ -97,7 +97,7 @@ impl Executions {
         }
     }
 
-    /// The answers of these are had. False: there is one that has none.
+    /// The agent has received the responses to these commands. False: one of them is still unanswered.
     pub fn release(&mut self, released: Released) -> bool {
         let Released { first, last } = released;
         if self.all.range(first..=last).any(|(_, it)| it.is_unfinished()) {
@@ -120,7 +120,7 @@ impl Executions {
         self.all.iter().filter(|(_, it)| going(it)).map(|(&number, _)| number).collect()
     }
 
-    /// Whether any has no answer yet. The newest was sent last, and mostly has none.
+    /// Whether any command is unanswered. The search starts at the newest, which is the most likely one.
     pub fn are_unfinished(&self) -> bool {
         self.all.values().rev().any(Execution::is_unfinished)
     }

@@ -1,5 +1,5 @@
-//! What the home does by itself in the session: it reads what is shown, clears unit attentions, resets LUNs before it
-//! admits commands to them, holds, and logs out. What comes of it is [`News`].
+//! The home's own operations in the session. It lists the LUNs, clears unit attentions, resets LUNs before it admits
+//! commands to them, holds commands back, and logs out. It reports the results as [`News`].
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::commands::initiator::outcome_unknown;
 use crate::san::{NoSession, SessionEnd, Tag};
 use crate::scsi::{Lun, Response, TaskAnswer, TaskFunction, TaskManagement};
 
-/// After so long without an answer to LUN RESET it is said that there is none. It is waited for all the same.
+/// A LUN RESET that is unanswered for this long is reported. The target still waits for the response.
 pub const RESET_WITHIN: Nanos = 5_000_000_000;
 
 /// Whether the server of a vHBA with this mask gets the LUN.

@@ -1,4 +1,4 @@
-//! Task management at the home: a function acts on what the agent sent before it, whether the SAN has it or not.
+//! Task management at the home. A function acts on the agent's earlier commands, whether or not they reached the SAN.
 
 use bytes::Bytes;
 use twinrail_datapath::Nanos;

@@ -1,4 +1,4 @@
-//! What the director holds for the agent, and how much that may be.
+//! The memory that the director holds for the agent, and its limit.
 
 use bytes::Bytes;
 use twinrail_proto::rail::command::{Body, Credits};

@@ -1,5 +1,5 @@
-//! The home director's side of a vHBA, in one session at the SAN: does there what the fence asks for, then admits the agent,
-//! has each command executed once, keeps its answer.
+//! The home director's side of a vHBA, in one SAN session. It performs the steps of the fence, then admits the agent,
+//! has each command executed once, and keeps the response.
 //!
 //! ```text
 //!              admit                     resume        ┌────────────────── stop, the SAN's session ended ──▶ stopped
@@ -10,21 +10,20 @@
 //! ```
 //!
 //! Guarantees, beside those of [`crate::commands`]:
-//! * Only the newest attachment of the bound server is heard, and only while serving. What an older connection still
-//!   brings is passed over.
-//! * A command goes to the SAN when its LUN is admitted. To one that is shown and not admitted it waits, or is answered with BUSY if the
-//!   fence of that LUN takes long; one that is not shown
-//!   is said to be absent, and the array is asked only what changes nothing. Nothing to one LUN waits for another LUN.
-//! * Before a new agent's first command goes to the SAN, all commands of its predecessor have ended there: a restarted
-//!   agent cannot be overtaken by what it does not remember.
-//! * From the return of [`Target::hold`], [`Target::pause`] and [`Target::stop`] on, nothing of the agent goes to the SAN; after
-//!   the latter two no answer to the agent.
-//!   A pause ends with the same epoch, after a lease that nobody else can have used; nothing is lost by it.
+//! * The target accepts messages only from the bound server's newest attachment, and only while serving. It ignores
+//!   older connections.
+//! * A command goes to the SAN when its LUN is admitted. If the LUN is shown but not admitted, the command waits, or
+//!   gets BUSY when the LUN's fence takes long. A LUN that is not shown is reported as absent, and the array gets only
+//!   requests that change nothing. One LUN never waits for another.
+//! * Before a new agent's first command goes to the SAN, all commands of its predecessor have ended there: commands
+//!   that a restarted agent does not remember cannot overtake it.
+//! * After [`Target::hold`], [`Target::pause`] or [`Target::stop`] returns, nothing from the agent goes to the SAN.
+//!   After the last two, no response goes to the agent. A pause loses nothing: it ends in the same epoch, after a lease
+//!   that no other director can have used.
 //!
-//! A target has its session from the beginning of the login on. What the order of the fence is, and when it is over, is
-//! decided by its owner (`failover::takeover`), who hears of it by [`News`].
-//! Whoever runs a target asks [`Target::poll`] when the session's descriptor is readable and at the deadline, and does
-//! what [`Target::effects`] says.
+//! A target owns its session from the start of the login. The target's owner (`failover::takeover`) receives [`News`]
+//! and decides the order of the fence and when it is over. The caller calls [`Target::poll`] when the session's
+//! descriptor is readable and at the deadline, and executes [`Target::effects`].
 
 mod admission;
 mod attachment;

@@ -1,5 +1,5 @@
-//! Commands whose answer does not come. An array may end a command without a word: a LUN RESET of another host does that where the unit's
-//! control mode page has TAS = 0 (SPC-4, 7.5.8), and the fence of another vHBA is such a reset.
+//! Commands whose response is overdue. An array may end a command silently. Another host's LUN RESET does that if the
+//! unit's control mode page has TAS = 0 (SPC-4, 7.5.8), and the fence of another vHBA is such a reset.
 //!
 //! ```text
 //!   at the SAN ── its time is over; sooner, if a unit attention says that commands were ended ──▶ ABORT TASK

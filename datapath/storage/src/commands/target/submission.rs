@@ -1,4 +1,4 @@
-//! What goes to the SAN, and when: functions first, then commands in their order, as far as their LUNs are admitted.
+//! Submission to the SAN: task management functions first, then commands in order, if their LUNs are admitted.
 
 use twinrail_datapath::Nanos;
 use twinrail_proto::rail::command::CommandNumber;

@@ -6,8 +6,8 @@
 //!        └─ one epoll: connections                                 └─ one epoll: listeners, connections, SAN sessions
 //! ```
 //!
-//! Both are used by one thread and never wait by themselves: the thread waits on their descriptor until their deadline, and
-//! calls `turn`. Who connects is known by the source address, which the rail's fabric vouches for.
+//! One thread uses each, and neither blocks: the thread waits on the descriptor until the deadline, then calls `turn`.
+//! The source address identifies a peer; the rail's fabric vouches for it.
 
 mod agent;
 mod director;

@@ -1,5 +1,5 @@
-//! One client of NBD, without its socket: octets in, octets and requests out. The protocol is `doc/proto.md` of
-//! NetworkBlockDevice/nbd, whose sections are cited by name.
+//! The NBD protocol engine for one client, without its socket: octets in, octets and requests out. The protocol is
+//! `doc/proto.md` of NetworkBlockDevice/nbd; comments cite its sections by name.
 //!
 //! ```text
 //!   Flags ──client flags──▶ Options ──GO, EXPORT_NAME──▶ Transmission ──DISC──▶ Draining
@@ -8,10 +8,10 @@
 //!     └──────────── violation ───────────────┴──────────────┴─ shut_down ──────▶ Over
 //! ```
 //!
-//! * It may be fed in pieces of any size: the same octets give the same answers.
-//! * Nothing is allocated for what a client claims, only for what it has sent; every limit is in [`super::limits`].
-//! * Requests are answered in the order in which they are completed, which need not be theirs.
-//! * A request that breaks a rule of the export is answered with its error and never seen by the device.
+//! * Input may come in pieces of any size: the same octets give the same replies.
+//! * Memory is allocated for what a client has sent, never for what it claims. All limits are in [`super::limits`].
+//! * Replies go out in the order of completion, which may differ from the order of the requests.
+//! * A request that breaks a rule of the export gets its error and never reaches the device.
 
 mod negotiate;
 mod output;
@@ -155,8 +155,8 @@ impl Engine {
         }
     }
 
-    /// The device has done with a request: a READ with its data, all others with none. A request that is not in flight
-    /// any more, since the connection is over, is let go.
+    /// The device has finished a request: a READ with its data, other requests without data. A request that is no
+    /// longer in flight, because the connection is over, is ignored.
     pub fn complete(&mut self, tag: Tag, result: Result<Bytes, Errno>) {
         let Some(request) = self.in_flight.remove(&tag) else { return };
         self.held -= request.held;

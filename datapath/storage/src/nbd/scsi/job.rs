@@ -98,7 +98,7 @@ impl<T> Job<T> {
         Self { token, kind, first, next: first, end, pieces: 0, error: None, sync: fua, gathered }
     }
 
-    /// The next command; None: there is none, or none is of use any more.
+    /// The next command; None: no command is left, or the job has failed.
     pub fn cut(&mut self, id: u64, facts: &UnitFacts) -> Option<Piece> {
         let left = self.end - self.next;
         if left == 0 || self.error.is_some() {

@@ -1,5 +1,5 @@
-//! NBD requests as SCSI commands for one logical unit (SBC-3). No I/O, no threads and no clock: whoever drives it carries
-//! commands to the unit and answers back.
+//! Translation of NBD requests into SCSI commands for one logical unit (SBC-3). No I/O, threads or clock: the caller
+//! carries commands to the unit and responses back.
 //!
 //! ```text
 //!             submit(request, token)                 next_command
@@ -17,11 +17,11 @@
 //! | WRITE_ZEROES | WRITE SAME(16), which may unmap unless NO_HOLE; where the unit refuses that, without unmapping; then WRITE(16) |
 //! | WRITE_ZEROES with FAST_ZERO | only where WRITE SAME(16) may unmap; else `NotSupported` |
 //!
-//! **Blocks are whole.** What is not aligned to the unit's blocks is refused. Reading a block, changing a part and writing
-//! it back would put old octets over what another initiator of a shared unit, or another client, wrote in between: an
-//! acknowledged write overwritten by a stale one. The export says its block size, and clients keep to it.
+//! **Only whole blocks.** A request that is not aligned to the unit's blocks is refused. A read-modify-write could put
+//! stale octets over an acknowledged write that another client, or another initiator of a shared unit, made in between.
+//! The export advertises its block size, and clients keep to it.
 //!
-//! How answers are judged is the table of [`judge`].
+//! The table at [`judge`] shows how responses are judged.
 
 mod facts;
 mod job;

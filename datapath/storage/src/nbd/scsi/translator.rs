@@ -195,7 +195,7 @@ impl<T> Translator<T> {
         None
     }
 
-    /// GOOD, but with less data than was asked for or given, is no success.
+    /// GOOD with less data than was requested or given is not a success.
     fn done(&mut self, piece: &Piece, response: &Response) {
         self.pause = PAUSE;
         self.unable_since = None;

@@ -66,7 +66,7 @@ impl Connection {
         self.lock().engine.update(Arc::clone(exports));
     }
 
-    /// By whom a request was completed.
+    /// Called by the thread that completed the request.
     pub fn complete(&self, tag: Tag, result: Result<Bytes, Errno>) {
         let mut state = self.lock();
         let wanted = state.engine.wants_input();

@@ -65,7 +65,7 @@ impl Branch {
         self.abandoned && self.held.is_empty() && self.late.is_empty()
     }
 
-    /// Until when it may have writes that are held, or on their way; None: it has none.
+    /// Until when it may have writes that are held or in flight; None: it has no such writes.
     pub fn busy_until(&self, now: Nanos) -> Option<Nanos> {
         let late = (!self.late.is_empty()).then_some(now + LATE_WRITE);
         self.held.iter().map(|it| it.due.max(now)).chain(late).max()

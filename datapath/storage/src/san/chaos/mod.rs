@@ -1,18 +1,18 @@
-//! Wraps another SAN and makes of it the array that a takeover must be able to deal with; seeded, and the faults may change
-//! while it runs.
+//! A SAN that wraps another and injects the array faults that a takeover must survive. The faults are seeded, and may
+//! change while it runs.
 //!
 //! ```text
 //!   login 1 ─▶ branch 1: inner session 1 ── held: WRITE … WRITE        still executed when login 1 is long over,
 //!   login 2 ─▶ branch 2: inner session 2                                unless a LUN RESET comes first
 //! ```
 //!
-//! A slow array has taken a write, holds it up, and executes it late, whoever has logged in since. So each login is one of its
-//! own inside (another session id), and the inner session lives on until what is held is executed. As on an array without
-//! a fence, logging in again ends the former session and none of its held commands; ABORT TASK (SET) reaches those of its
-//! own session; CLEAR TASK SET and LOGICAL UNIT RESET reach all of them. Persistent registrations that the inner SAN ties
-//! to a session are lost with it.
+//! A slow array accepts a write, holds it, and executes it late, even after another login. So each login gets its own
+//! inner session (with another session id), which lives until its held commands are executed. As on an array without a
+//! fence, a new login ends the former session but not its held commands. ABORT TASK (SET) reaches the held commands of
+//! its own session; CLEAR TASK SET and LOGICAL UNIT RESET reach all of them. Persistent registrations that the inner
+//! SAN ties to a session are lost with it.
 //!
-//! What is due is executed by the poll of any session, or by [`ChaosSan::drive`].
+//! A poll of any session, or [`ChaosSan::drive`], executes the commands that are due.
 
 mod branch;
 mod session;
@@ -75,7 +75,7 @@ impl ChaosSan {
 }
 
 impl San for ChaosSan {
-    /// A login is no fence here, whatever the inner SAN promises.
+    /// A login is not a fence here, whatever the inner SAN promises.
     fn character(&self) -> Character {
         let inner = self.inner.character();
         let description = format!("{}; spoilt for tests", inner.description);

@@ -1,4 +1,4 @@
-//! What a target answers for itself: the list of its LUNs, and commands to a LUN that it does not show.
+//! The target's own responses: the list of its LUNs, and responses to commands for a LUN that it does not show.
 
 use bytes::Bytes;
 

@@ -3,7 +3,7 @@ use std::path::PathBuf;
 
 use twinrail_proto::domain::Wwn;
 
-/// What a SAN of files has, and to whom it shows it.
+/// The disks of a SAN of files, and the initiators that see them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FileSanConfig {
     pub disks: Vec<DiskConfig>,

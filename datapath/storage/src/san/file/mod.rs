@@ -7,15 +7,15 @@
 //!           └──── reports, eventfd ────────────┘
 //! ```
 //!
-//! * **Not shared between machines**, nor between processes of one: each file is locked (`flock`) by the process that has it
-//!   open, and a second one is refused. Who needs takeovers between directors needs a SAN that outlives them.
-//! * **Each disk has one thread**, which executes its commands one after the other in their order: every task attribute is
+//! * **Not shared between machines** or processes. The process that opens a file locks it (`flock`), and a second
+//!   process is refused. Takeovers between directors need a SAN that outlives them.
+//! * **Each disk has one thread**, which executes its commands one at a time, in order. So every task attribute is
 //!   honoured, and COMPARE AND WRITE and reservations are atomic without a lock.
-//! * **Durable as claimed.** The write cache is the kernel's, and the caching mode page says that it is on. FUA, WRITE AND
-//!   VERIFY and SYNCHRONIZE CACHE are answered after `fdatasync`; those that wait in the queue together share one. After a
-//!   failed `fdatasync` nobody knows what is on the disk: the logical unit then fails every command until it is reopened.
-//! * **A login fences.** The same identity again ends the former login first: each disk's thread drops what of it still
-//!   waits, finishes what it executes, and only then is the new login answered.
+//! * **Durable as claimed.** The write cache is the kernel's, and the caching mode page reports it as on. FUA, WRITE
+//!   AND VERIFY and SYNCHRONIZE CACHE are answered after `fdatasync`; commands queued together share one. After a
+//!   failed `fdatasync` the disk's content is unknown, so the logical unit fails every command until it is reopened.
+//! * **A login fences.** A new login of the same identity ends the former one. It is answered only after each disk's
+//!   thread has dropped the former login's queued commands and finished the running one.
 //! * **Persistent reservations** belong to the identity, not to the login, and survive power loss when the initiator asks
 //!   for it (APTPL).
 

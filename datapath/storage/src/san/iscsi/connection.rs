@@ -18,7 +18,7 @@ const MOST_PIECES: usize = 64;
 /// The one socket in its epoll.
 const TOKEN: u64 = 0;
 
-/// Where and as whom a session logs in.
+/// The address and the identity of a session's login.
 #[derive(Clone, Debug)]
 pub struct Endpoint {
     pub portal: SocketAddr,

@@ -1,6 +1,6 @@
-//! A session that begins after those of the same identity have ended at other portal groups: a login there ends them, a logout ends that one.
-//! Where such a group cannot be reached from here, a former home may have a session there and send what it still holds until its lease has ended,
-//! and the array may still execute what it has received: that time is waited for.
+//! A session that first ends the same identity's sessions at other portal groups, by a login and a logout at each. If a
+//! group is unreachable, the session waits: a former home may be logged in there and send its remaining commands until
+//! its lease ends, and the array may still execute the commands that it has received.
 
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd};

@@ -9,11 +9,10 @@
 //!                           └────────────── pdu: octets ─────────────┘
 //! ```
 //!
-//! Everything below `connection` is without I/O and without a clock. A vHBA is `naa.` and its WWPN for the target, and its
-//! ISID is given: the same again, at the same portal group, is the same I_T nexus, whose older session the target ends; those at other groups
-//! are ended first ([`Portals`]). That is no fence: commands of
-//! the older session may still be executed after the new login was answered, so a takeover needs a LUN RESET besides
-//! ([`IscsiSan::login_fences`]).
+//! Everything below `connection` has no I/O and no clock. The target knows a vHBA as `naa.` plus its WWPN, with a given
+//! ISID. The same pair at the same portal group is the same I_T nexus, so the target ends its older session; sessions
+//! at other groups are ended first ([`Portals`]). This is not a fence: the target may still execute the older session's
+//! commands after it answers the new login, so a takeover also needs a LUN RESET ([`IscsiSan::login_fences`]).
 //!
 //! Not here: more than one connection a session, error recovery above level 0, data in both directions of one command,
 //! CDBs of more than 16 octets.

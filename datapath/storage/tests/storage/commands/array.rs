@@ -1,4 +1,4 @@
-//! An array that remembers what it was given and what it executed, by which login.
+//! An array that records the commands that it received and executed, and the login of each.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::os::fd::BorrowedFd;

@@ -1,4 +1,4 @@
-//! What a home does in the session beside the agent's commands, and which of those it holds back meanwhile.
+//! A home's own operations in the session, and the agent's commands that it holds back meanwhile.
 
 use std::collections::BTreeSet;
 

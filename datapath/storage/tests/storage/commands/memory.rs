@@ -1,4 +1,4 @@
-//! What a home holds for servers: little for a vHBA that rests, and no more than the director has room for.
+//! A home's memory for servers: little for an idle vHBA, and never more than the director has room for.
 
 use twinrail_proto::rail::command::Body;
 use twinrail_storage::scsi::{Cdb, Command, Lun, Status};

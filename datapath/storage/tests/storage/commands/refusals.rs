@@ -1,4 +1,4 @@
-//! Whom a home admits.
+//! Admission and refusal of agents at a home.
 
 use bytes::Bytes;
 use twinrail_proto::domain::{AdapterId, Epoch};

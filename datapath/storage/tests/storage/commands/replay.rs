@@ -1,4 +1,4 @@
-//! Lost answers, and what a new home is sent.
+//! Lost responses, and replay to a new home.
 
 use twinrail_proto::rail::command::{CommandNumber, RefusalCause};
 use twinrail_storage::commands::initiator::Effect;

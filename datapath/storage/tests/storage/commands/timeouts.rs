@@ -1,4 +1,4 @@
-//! What is held for too long, and an array that is slow.
+//! Timeouts of held commands, and slow arrays.
 
 use twinrail_proto::rail::command::{Body, Credits, MAX_DATA, Notice, RefusalCause};
 use twinrail_storage::commands::initiator::{NotTaken, Timeouts, nobody_took_it, outcome_unknown, timed_out};

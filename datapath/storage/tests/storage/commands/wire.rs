@@ -1,4 +1,4 @@
-//! A connection whose octets come in any pieces, late, and not all of them.
+//! A connection that splits, delays and loses octets.
 
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};

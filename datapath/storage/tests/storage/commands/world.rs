@@ -1,4 +1,4 @@
-//! Seeds, faults, and what must hold whatever they do.
+//! A simulation with seeded faults, and its invariants.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -96,7 +96,7 @@ impl Served {
         (output.status.success() && !text.contains("failed"), text)
     }
 
-    /// Sends so many reads in one go, and says with which errors they are answered; 0: none.
+    /// Sends so many reads in one go, and returns the error of each reply; 0: success.
     pub fn errors_of_reads(&self, count: u64) -> Vec<u32> {
         errors_of_reads(&mut self.connect(), 0, count)
     }

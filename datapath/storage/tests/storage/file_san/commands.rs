@@ -1,4 +1,4 @@
-//! What a logical unit says of itself, and what its commands do.
+//! A logical unit's description of itself, and the effects of its commands.
 
 use twinrail_storage::scsi::{Residual, SenseCode, SenseKey, Status};
 

@@ -1,4 +1,4 @@
-//! The SAN of files: what its logical units answer, what they leave on the disk, and who is kept from it.
+//! The SAN of files: the responses of its logical units, their effects on the disk, and access control.
 
 mod commands;
 mod model;

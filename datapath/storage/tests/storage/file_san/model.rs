@@ -1,4 +1,4 @@
-//! The content of a logical unit against a plain array of octets, and random commands.
+//! A model test: random commands on a logical unit, compared with a plain array of octets.
 
 use proptest::prelude::*;
 use twinrail_storage::scsi::{Cdb, SenseCode};

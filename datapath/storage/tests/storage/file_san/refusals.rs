@@ -1,4 +1,4 @@
-//! Bad CDBs, LBAs and lengths end with the right sense, and change nothing.
+//! Bad CDBs, LBAs and lengths. Each ends with the right sense and changes nothing.
 
 use twinrail_storage::scsi::{Residual, SenseCode, SenseKey, Status};
 

@@ -1,4 +1,4 @@
-//! What is left of a SAN of files after it was closed, or cut off from power.
+//! The state of a SAN of files after a close or a power cut.
 
 use twinrail_storage::san::file::{DiskConfig, FileSanError, LogicalUnit};
 use twinrail_storage::scsi::Cdb;

@@ -1,4 +1,4 @@
-//! Persistent reservations: who may do what (SPC-4, tables 68 and 69; SBC-3, table 13), and how they change.
+//! Persistent reservations: the access rules (SPC-4, tables 68 and 69; SBC-3, table 13) and the state changes.
 
 use twinrail_storage::san::file::Outcome;
 use twinrail_storage::scsi::{Cdb, SenseCode, Status};

@@ -156,7 +156,7 @@ fn data_of_every_size_comes_back_with_32_in_flight() {
     });
 }
 
-/// Submits 32 writes and, while they run, a LUN RESET, and waits for its answer. Returns how many writes got none.
+/// Submits 32 writes and, while they run, a LUN RESET, and waits for its response. Counts the unanswered writes.
 fn reset_while_writing(client: &mut Client, octets: usize) -> usize {
     // Where this process had to wait, all may have been answered already.
     loop {

@@ -1,5 +1,5 @@
-//! A tgtd of a test's own, in namespaces of its own: network, mounts (tgtd's control socket is a path) and processes. They
-//! and all that runs in them end with the test.
+//! A private tgtd for one test, in its own network, mount (tgtd's control socket is a path) and process namespaces. The
+//! namespaces and their processes end with the test.
 
 use std::fs::File;
 use std::net::{SocketAddr, TcpStream};

@@ -1,4 +1,4 @@
-//! What holds for every stream of octets.
+//! Properties that hold for every stream of octets.
 
 use proptest::collection::vec;
 use proptest::prelude::*;

@@ -1,4 +1,4 @@
-//! What breaks a rule of the export or of the protocol.
+//! Requests that break a rule of the export or of the protocol.
 
 use bytes::Bytes;
 use twinrail_storage::nbd::{End, Engine, Errno, Export, limits};

@@ -1,4 +1,4 @@
-//! NBD over SCSI to the end: a model, and real clients on a LUN of the file SAN.
+//! NBD over SCSI, end to end: a model, and real clients on a LUN of the file SAN.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};

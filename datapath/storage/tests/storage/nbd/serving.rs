@@ -1,4 +1,4 @@
-//! The server: its socket's file, its threads, and devices that take their time.
+//! The server: its socket file, its threads, and slow devices.
 
 use std::io::{Read, Write};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};

@@ -1,4 +1,4 @@
-//! The words of SCSI, against tables from the standards.
+//! The SCSI types, checked against tables from the standards.
 
 mod cdbs;
 mod replays;

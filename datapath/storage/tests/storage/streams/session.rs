@@ -1,4 +1,4 @@
-//! Who speaks in tests of command streams: addresses, and a session of the vHBA with the SAN.
+//! Fixtures for tests of command streams: addresses, and a session of the vHBA with the SAN.
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::time::{Duration, Instant};

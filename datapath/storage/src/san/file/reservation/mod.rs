@@ -8,8 +8,8 @@
 //!        └── CLEAR and PREEMPT by a registered one ───────────┘
 //! ```
 //!
-//! An error changes nothing. Who has to be told by a unit attention, and whose commands are to be ended, is in the
-//! [`Change`] that an accepted service action returns.
+//! An error changes nothing. An accepted service action returns a [`Change`], which lists the initiators that get a
+//! unit attention and those whose commands must end.
 
 mod access;
 mod kind;

@@ -1,5 +1,5 @@
-//! PREEMPT and PREEMPT AND ABORT (SPC-4, 5.13.11.2.3 to 5.13.11.2.6): taking the registrations of others away, and with
-//! them perhaps the reservation.
+//! PREEMPT and PREEMPT AND ABORT (SPC-4, 5.13.11.2.3 to 5.13.11.2.6). They remove the registrations of other
+//! initiators, and perhaps the reservation too.
 
 use super::{Change, Kind, Refusal, Reservation, Reservations};
 use crate::san::Identity;

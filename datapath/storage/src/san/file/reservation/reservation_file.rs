@@ -3,7 +3,7 @@
 //! ```text
 //!   twinrail reservations 1
 //!   registered 50:01:43:80:00:00:00:01 000000000001 00000000deadbeef      WWPN, session id, key
-//!   reserved 50:01:43:80:00:00:00:01 000000000001 5                       by whom, type
+//!   reserved 50:01:43:80:00:00:00:01 000000000001 5                       holder, type
 //!   crc 1234abcd                                                          CRC-32 of all above
 //! ```
 //!

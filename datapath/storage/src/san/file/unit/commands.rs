@@ -1,5 +1,5 @@
-//! The commands that a logical unit has: which bits of their CDBs mean something, and what a reservation says to them.
-//! REPORT SUPPORTED OPERATION CODES tells this table, and every CDB is checked against it.
+//! The table of a logical unit's commands: the valid bits of each CDB, and how a reservation affects the command.
+//! REPORT SUPPORTED OPERATION CODES returns this table, and every CDB is checked against it.
 
 use super::super::reservation::Access;
 use crate::scsi::{Cdb, Opcode, Sense, SenseCode};

@@ -1,5 +1,5 @@
-//! How much one command may ask for. The block limits page (SBC-3, 6.5.3) tells them; a command beyond ends in CHECK
-//! CONDITION and changes nothing.
+//! The limits of one command, as the block limits page (SBC-3, 6.5.3) reports them. A command that exceeds them ends in
+//! CHECK CONDITION and changes nothing.
 
 /// READ, WRITE, VERIFY: octets that are held in memory for one command.
 pub const TRANSFER: u64 = 8 << 20;

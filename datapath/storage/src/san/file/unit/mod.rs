@@ -1,5 +1,5 @@
-//! One logical unit: a direct-access block device (SPC-4, SBC-3) over a disk. Commands go in one after the other; what is
-//! refused has changed nothing.
+//! One logical unit: a direct-access block device (SPC-4, SBC-3) over a disk. It takes one command at a time; a refused
+//! command changes nothing.
 //!
 //! ```text
 //!   command ─▶ unit attention? ─▶ known? ─▶ reserved by others? ─▶ well formed? ─▶ execute

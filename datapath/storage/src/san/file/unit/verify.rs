@@ -1,4 +1,4 @@
-//! VERIFY and WRITE AND VERIFY (SBC-3, 5.29 and 5.36): what is on the disk, compared with what the initiator has.
+//! VERIFY and WRITE AND VERIFY (SBC-3, 5.29 and 5.36), which compare the disk's content with the initiator's data.
 
 use super::{Answer, Done, LogicalUnit, Refusal};
 use crate::scsi::{Command, Sense, SenseCode, SenseKey};

@@ -1,4 +1,4 @@
-//! What comes in once the session is open.
+//! Incoming PDUs of an open session.
 
 use bytes::Bytes;
 
@@ -220,8 +220,8 @@ fn check_received(task: &CommandTask, residual: PduResidual) -> Result<(), Viola
     if complete { Ok(()) } else { Err(Violation::Residual { received: task.received, expected }) }
 }
 
-/// The sense data of a segment: SenseLength, then that many octets (RFC 7143, 11.4.7). Sense in a form that no standard
-/// knows counts as none.
+/// The sense data of a segment: SenseLength, then that many octets (RFC 7143, 11.4.7). Sense data in an unknown format
+/// is ignored.
 fn sense(segment: &[u8]) -> Result<Option<Sense>, Violation> {
     let Some((length, rest)) = segment.split_first_chunk() else { return Ok(None) };
     let said = u16::from_be_bytes(*length);

@@ -1,4 +1,4 @@
-//! What goes out: commands, their data, task management.
+//! Outgoing PDUs: commands, their data, task management.
 
 use super::failure::Violation;
 use super::tasks::{CommandTask, ManagementTask, Task};

@@ -1,4 +1,4 @@
-//! One session with its one connection, decided without I/O: octets and time go in, octets and events come out.
+//! The engine of one session with its one connection, without I/O: octets and time go in, octets and events come out.
 //!
 //! ```text
 //!   submit, manage ──▶ waiting ──window──▶ tasks ──▶ outbox ──▶ fill, wrote ══▶ socket
@@ -15,8 +15,8 @@
 //! | Leaving | no | the logout is answered, or not in time; the connection ends |
 //! | Ended | no | never |
 //!
-//! Error recovery level 0 (RFC 7143, 7.1): whatever goes wrong ends the session, and what was in flight has an unknown
-//! outcome. Nothing is ever sent twice, and nobody logs in again in here.
+//! Error recovery level 0 (RFC 7143, 7.1): any error ends the session, and commands in flight have an unknown outcome.
+//! The engine never sends anything twice and never logs in again.
 
 mod answers;
 mod commands;

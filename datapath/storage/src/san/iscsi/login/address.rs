@@ -3,7 +3,7 @@ use std::net::{IpAddr, Ipv6Addr, SocketAddr};
 
 use super::text::{TextError, bad};
 
-/// The port of iSCSI, when an address names none.
+/// The default port of iSCSI, for an address without a port.
 pub const ISCSI_PORT: u16 = 3260;
 
 /// A portal as targets name it: `host[:port][,group]`, IPv6 in brackets (RFC 7143, 13.8).

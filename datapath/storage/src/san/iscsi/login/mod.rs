@@ -1,7 +1,7 @@
-//! The login, decided without I/O (RFC 7143, section 6): each response goes in, the next request comes out.
+//! The login state machine, without I/O (RFC 7143, section 6): each response goes in, the next request comes out.
 //!
-//! It always starts in the security stage, with no session handle (TSIH 0): that is what makes a target end an older session of
-//! the same initiator name and ISID (RFC 7143, 6.3.5). A login that starts in the operational stage may skip this.
+//! It always starts in the security stage, with no session handle (TSIH 0). That makes the target end an older session
+//! of the same initiator name and ISID (RFC 7143, 6.3.5); a login that starts in the operational stage may not.
 //!
 //! ```text
 //!             AuthMethod=None

@@ -1,4 +1,4 @@
-//! The operational keys (RFC 7143, section 13): what this initiator offers, and what comes of the target's answers.
+//! The operational keys (RFC 7143, section 13): this initiator's offer, and the result of the target's responses.
 
 use std::collections::BTreeSet;
 

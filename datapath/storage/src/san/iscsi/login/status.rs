@@ -1,4 +1,4 @@
-//! What a login response's status means (RFC 7143, 11.13.5).
+//! The status codes of a login response (RFC 7143, 11.13.5).
 
 use std::fmt;
 

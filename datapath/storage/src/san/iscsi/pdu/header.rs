@@ -80,7 +80,7 @@ impl Header {
     }
 }
 
-/// A flag's bit, or none.
+/// A flag's bit, or 0.
 pub(super) fn bit(set: bool, mask: u8) -> u8 {
     if set { mask } else { 0 }
 }

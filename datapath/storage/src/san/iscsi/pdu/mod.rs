@@ -7,9 +7,8 @@
 //!   └────────────────┴─────────┴────────────────┴──────────────┴───────────┴─────────────┘
 //! ```
 //!
-//! [`FromInitiator`] and [`FromTarget`] are the headers by meaning; [`Header`] is the 48 octets; [`digest`] counts CRC32C.
-//! The data segment is not here: where it is put is the reader's business. Numbers are big-endian on the wire, digests
-//! little-endian.
+//! [`FromInitiator`] and [`FromTarget`] are the decoded headers; [`Header`] is the 48 octets; [`digest`] computes
+//! CRC32C. The reader decides where the data segment goes. Numbers are big-endian on the wire, digests little-endian.
 
 pub mod digest;
 mod from_initiator;

@@ -149,7 +149,7 @@ fn a_reset_ends_what_was_submitted_before_it() {
     let said = events(&mut engine);
     assert_eq!(said[0], Event::Managed { tag: Tag(50), answer: TaskAnswer::Complete });
     assert!(matches!(said[1..], [Event::Completed { tag: Tag(60), .. }]), "the younger one goes on: {said:?}");
-    // An answer that comes late is no answer, and no violation; asking for data of a dead command is one.
+    // A late response is ignored and is not a violation; a request for the data of a dead command is a violation.
     let late = data_in(&mut peer, sent[3]);
     assert_eq!(end_after(&mut engine, &mut peer, FromTarget::DataIn(late), &[0; BLOCK]), None);
     let late = data_in(&mut peer, sent[0]);

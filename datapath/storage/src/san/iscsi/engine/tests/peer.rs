@@ -1,4 +1,4 @@
-//! A target in memory: one disk, honest unless a test speaks in its name.
+//! An in-memory target with one disk. It behaves correctly unless a test sends PDUs in its name.
 
 use std::collections::BTreeMap;
 use std::io::IoSlice;
