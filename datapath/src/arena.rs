@@ -1,11 +1,10 @@
-//! The buffers of one thread: made once, lent and given back, never allocated per frame.
+//! The buffer pool of one thread. Its buffers are allocated once and reused, never per frame.
 //!
-//! A slot is counted by who holds it: whoever received or filled it, and every message that was posted from it and not
-//! yet sent. A rail that sends by itself later (RDMA) keeps its hold until the completion; one that copies at the system
-//! call lets go at once.
+//! A slot counts its holders: the code that received or filled it, and each unsent message posted from it. A rail that
+//! sends later (RDMA) holds the slot until the completion; a rail that copies in the system call releases it at once.
 //!
-//! The memory of a slot never moves, so that a rail can register it with its hardware; but a slot may be given another
-//! memory in exchange, when something was received into that. Which memory a buffer belongs to, the buffer says.
+//! A buffer never moves, so a rail can register it with its hardware. A slot may swap its buffer for one that has just
+//! received a message. Each buffer knows the memory that it belongs to.
 
 use std::ops::Range;
 use std::sync::Arc;

@@ -38,7 +38,7 @@ causes! {
     BadConnection => "bad_connection",
     /// A message of another cluster on the same rails.
     OtherCluster => "other_cluster",
-    /// Nobody whom we know has this address on this rail.
+    /// No known peer has this address on this rail.
     UnknownPeer => "unknown_peer",
     /// Frames from a director at a director, or from a server at a server.
     WrongRole => "wrong_role",
@@ -94,7 +94,7 @@ causes! {
     TooLarge => "too_large",
     /// The peer takes this rail for one of another kind: `udp` at one end, `verbs` at the other.
     OtherRail => "other_rail",
-    /// A path over verbs was closed: the peer's process is gone, has no path with us, or is no peer any more.
+    /// A path over verbs was closed: the peer's process is gone, has no path with us, or is no longer a peer.
     RailClosed => "rail_closed",
     /// A path over verbs was closed: the peer's hardware does not answer.
     RailUnanswered => "rail_unanswered",

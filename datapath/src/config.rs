@@ -38,7 +38,7 @@ impl RailsConfig {
 #[derive(Clone, Debug)]
 pub struct DirectorConfig {
     pub rails: RailsConfig,
-    /// Where to keep the flight recorder; None: none is kept.
+    /// Where to keep the flight recorder; None: nothing is recorded.
     pub recorder: Option<PathBuf>,
 }
 

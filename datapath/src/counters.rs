@@ -1,4 +1,4 @@
-//! What is counted: drops by cause, in all and by adapter, and what went each way. The threads add, anybody reads.
+//! Counters of traffic in each direction and of drops by cause, in total and per adapter. Any thread may read them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! The thread around an engine: wait, one turn, and again. Two threads a machine: one for what comes from the rails, one
-//! for what comes from the edges.
+//! The thread that drives an engine: it waits, runs one turn, and repeats. A machine has two: one receives from the
+//! rails, the other from the edges.
 //!
 //! ```text
 //!   wait ──▶ begin(now) ──▶ ready(token) … ──▶ tick ──▶ finish ──┐

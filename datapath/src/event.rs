@@ -57,7 +57,8 @@ pub enum Event {
         from: IpAddr,
         rail: Rail,
     },
-    /// Somebody of this cluster speaks on a rail whom the table does not have. Its messages are dropped and counted; this is said now and then.
+    /// A machine of this cluster that is not in the table sends on a rail. Its messages are dropped and counted; this
+    /// event repeats now and then.
     Stranger {
         from: IpAddr,
         rail: Rail,

@@ -1,5 +1,5 @@
-//! How a new table gets to the threads: swapped in, and acknowledged by both. When [`Exchange::wait_adopted`] has returned, no
-//! thread uses the older table any more, and whatever only that one held (devices, sockets) can be closed.
+//! The handover of a new table to the two threads, which both acknowledge it. After [`Exchange::wait_adopted`] returns,
+//! no thread uses the old table, so devices and sockets that only it held can be closed.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};

@@ -1,5 +1,5 @@
-//! Maps for look-ups per frame. Their keys come from the committed state, not from the wire, so a hash that an attacker
-//! could guess is no danger; and it is several times as fast as the standard one.
+//! Hash maps for per-frame look-ups, with a hash several times as fast as the standard one. The hash is predictable.
+//! That is safe because the keys come from the committed state, not from the wire.
 
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hasher};

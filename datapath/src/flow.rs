@@ -1,4 +1,4 @@
-//! Which rail a flow takes: the same for all its frames, so that they stay in order, and different flows on both rails.
+//! The choice of a rail for each flow. One flow's frames share a rail and so stay in order; flows spread over both.
 
 const IPV4: u16 = 0x0800;
 const IPV6: u16 = 0x86dd;

@@ -1,5 +1,5 @@
-//! A frame as the datapath sees it: its parts, wherever its octets are. The VLAN tag is kept beside the frame, so that
-//! each target gets the frame with the tag that it wants, and nothing is moved in memory.
+//! A view of a frame's parts, wherever its octets are stored. The VLAN tag is kept beside the frame, so each
+//! destination gets the tag that it needs and no octets move in memory.
 
 use twinrail_proto::rail::{EthernetHeader, OFFLOAD_LENGTH, OffloadHeader, ParseError, VlanTag};
 

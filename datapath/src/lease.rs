@@ -1,8 +1,8 @@
-//! The right to carry, and the guard against a process that was stopped.
+//! The lease to carry traffic, and the guard that detects a stopped process.
 //!
-//! A director carries only while its lease lives; the threads compare one deadline once a batch. A thread that finds that
-//! it did not run for longer than others need to replace it must assume that the world moved on meanwhile: what its sockets had
-//! queued is dropped, and nothing is carried until a lease is granted that was *asked for* after that.
+//! A director carries only under a live lease; its threads check one deadline per batch. If a thread was stopped for
+//! long enough that others could replace the director, it drops what its sockets have queued. Nothing is carried until
+//! a lease is granted that was *requested* after the stop.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

@@ -9,11 +9,11 @@
 //!
 //! * [`DirectorDatapath`] and [`ServerDatapath`] run on threads; [`SteppedDirector`] and [`SteppedServer`] are the same engines
 //!   for a simulation.
-//! * What decides is apart from what does: [`liveness`], `lease`, `director::switch`, `director::hold` and
-//!   [`Pace`] know no socket and no clock.
+//! * Decisions are separate from I/O: [`liveness`], `lease`, `director::switch`, `director::hold` and [`Pace`] use no
+//!   socket and no clock.
 //! * Every drop has a [`Cause`], and is counted.
 //!
-//! Disks have a crate of their own, `twinrail-storage`, which takes time, priorities and rails over RDMA from here.
+//! Disks have their own crate, `twinrail-storage`, which takes time, priorities and RDMA rails from this one.
 
 #[cfg(target_endian = "big")]
 compile_error!("offload headers travel as the kernel writes them, and the rails want them little-endian");

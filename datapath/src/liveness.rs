@@ -1,4 +1,4 @@
-//! Whether one path works: decided from what is heard on it. No clock and no socket here: time is an argument.
+//! The liveness of one path, judged by the messages received on it. No clock and no socket: time is an argument.
 //!
 //! ```text
 //!             anything heard                  hello: "I hear you"
@@ -10,8 +10,8 @@
 //!     └─────────────────────────────────────────────────────────────┘
 //! ```
 //!
-//! Guarantees: a path is up only when both directions worked a moment ago, with the process that runs there now; it is
-//! down at the first tick after `patience` of silence, counted from the last message of any kind.
+//! Guarantees: a path is up only if both directions worked a moment ago, with the peer's current process. It goes down
+//! at the first tick after `patience` of silence, counted from the last message of any kind.
 
 use twinrail_proto::rail::{Hello, Incarnation};
 
@@ -133,7 +133,7 @@ impl Liveness {
         matches!(self.state, State::Up { .. })
     }
 
-    /// Whom we hear on this path: what hellos tell the peer.
+    /// The incarnation that we hear on this path. Our hellos report it to the peer.
     pub fn hears(&self) -> Option<Incarnation> {
         match self.state {
             State::Silent => None,

@@ -1,5 +1,5 @@
-//! What one thread sends to the rails in one turn. Small frames for the same path are packed into one message; large ones
-//! go by themselves, from where they were received.
+//! The messages that one thread sends to the rails in one turn. Small frames for the same path are packed into one
+//! message; a large frame is sent alone, from the buffer that received it.
 //!
 //! ```text
 //!   frame ≤ PACK_LIMIT ──copy──▶ open message of the path ──full, or the turn ends──▶ posted
@@ -22,8 +22,8 @@ use crate::rail::{Nanos, Outgoing, RailSender, SendReport};
 /// Records up to this size are copied into a common message: copying costs less than a datagram of their own.
 const PACK_LIMIT: usize = 4096;
 
-/// Common messages grow to this size. Larger ones save nothing more, and whoever receives one would work on it for long
-/// before it looks at anything else.
+/// Common messages grow to this size. Larger ones save nothing more, and would keep the receiver from other work for
+/// too long.
 const PACKED_MESSAGE: usize = 16 << 10;
 
 pub(crate) struct Outbox {
@@ -93,7 +93,7 @@ impl Outbox {
         Ok(())
     }
 
-    /// Posts a message that is no frames: a hello.
+    /// Posts a message without frames: a hello.
     pub fn post(&mut self, arena: &mut Arena, rail: Rail, message: Outgoing) {
         self.senders[rail.index()].post(arena, message);
     }

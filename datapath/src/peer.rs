@@ -1,4 +1,4 @@
-//! The other machines, and the paths to them as all threads see them.
+//! The peer machines and the paths to them, shared by all threads.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -1,5 +1,5 @@
-//! Who of this machine's threads goes first. Where frames and commands wait for a thread, ordinary programs must not keep it
-//! from running; nor those that decide where they go, as a failover or a planned move waits for them.
+//! Thread priorities. Ordinary programs must not delay the threads that carry frames and commands, or the threads that
+//! decide their routes: failovers and planned moves wait for those.
 
 use twinrail_datapath_sys::set_nice;
 

@@ -1,4 +1,4 @@
-//! Hellos on every path, and what is learnt from them. Part of the thread that receives from the rails.
+//! The prober, which sends and evaluates hellos on every path. It runs in the thread that receives from the rails.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

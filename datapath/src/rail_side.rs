@@ -1,5 +1,5 @@
-//! The half of an engine that faces the rails: receives, sorts hellos from frames, sends. The same on directors and
-//! servers.
+//! The half of an engine that faces the rails, on directors and servers alike. It receives, separates hellos from
+//! frames, and sends.
 
 use std::net::IpAddr;
 use std::sync::Arc;

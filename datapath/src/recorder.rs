@@ -1,13 +1,13 @@
-//! The flight recorder: which frames of which epoch went where, and when first and last. It is a file in shared memory, so
-//! it survives the death of the process by any signal.
+//! The flight recorder. It records which frames of which epoch went where, with the first and the last time. It is a
+//! file in shared memory, so it survives any signal that kills the process.
 //!
 //! ```text
 //!   word 0 magic   1 capacity   2 records in use   3.. 7 reserved
 //!   record: word 0 adapter | what << 32   1 epoch   2 first ns   3 last ns   4 frames   5.. 7 reserved
 //! ```
 //!
-//! Times are of the monotonic clock, which all processes of a machine share, read right before the system call that sends:
-//! a process that is stopped within that call has sent before it was stopped.
+//! Times come from the monotonic clock, which all processes of a machine share. It is read just before the system call
+//! that sends: a process that is stopped within that call has already sent.
 
 use std::collections::BTreeMap;
 use std::path::Path;

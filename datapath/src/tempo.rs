@@ -1,4 +1,4 @@
-//! How fast a machine says hello and judges others. It may change while the threads run.
+//! The timing of hellos and of failure detection. It may change while the threads run.
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;

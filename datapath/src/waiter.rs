@@ -1,4 +1,4 @@
-//! How a thread of its own waits: for one descriptor, for a bell that others ring, and for a time.
+//! A thread's wait for one descriptor, for a bell that other threads ring, or for a deadline.
 
 use std::io;
 use std::os::fd::AsFd;

@@ -1,4 +1,4 @@
-//! By which device packets on a rail leave, and whether that is the one with the rail's address.
+//! A check that a rail's packets leave by the device that has the rail's address.
 
 use std::io;
 use std::net::IpAddr;

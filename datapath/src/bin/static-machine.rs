@@ -1,11 +1,11 @@
-//! A director's or a server's datapath with a table given by hand: for the tests and measurements of this crate, which
-//! need real processes in network namespaces. It grants itself its lease.
+//! The datapath of a director or a server with a hand-written table, for tests and measurements that need real
+//! processes in network namespaces. It grants itself its lease.
 //!
 //! ```text
 //!   static-machine director|server NAME A,B [--recorder FILE] [--missed-hellos N]
 //! ```
 //!
-//! Reads commands from its standard input, a line each, and answers each with one line; ends at the input's end.
+//! It reads one command per line from standard input, answers each with one line, and exits when the input ends.
 //!
 //! ```text
 //!   peer director|server NAME A,B          lan NAME DEVICE

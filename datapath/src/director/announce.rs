@@ -1,7 +1,7 @@
-//! Announcements: a new home tells the switches of the LAN where its adapters are now. A RARP request (RFC 903), as
-//! hypervisors send it when they move a machine: every switch learns the address from its source, and no host minds it.
+//! Announcements, by which a new home shows the LAN's switches where its adapters are now. Each is a RARP request (RFC
+//! 903), as hypervisors send after a migration: switches learn the source address, and hosts ignore it.
 //!
-//! When they go out: [`Pace`].
+//! [`Pace`] decides when they go out.
 
 use twinrail_proto::domain::{AdapterId, Epoch, MacAddress};
 use twinrail_proto::rail::{OffloadHeader, VlanTag};

@@ -1,4 +1,4 @@
-//! The way of a frame from a director to the server of an adapter; both threads use it.
+//! Delivery of a frame from a director to the adapter's server. Both threads use it.
 
 use std::sync::Arc;
 

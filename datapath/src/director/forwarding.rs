@@ -1,4 +1,4 @@
-//! The table as the threads use it: made by the control plane, never changed, swapped as a whole.
+//! The director's forwarding table. The control plane builds it and replaces it as a whole; it is immutable.
 
 use std::sync::Arc;
 

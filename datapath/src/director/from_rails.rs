@@ -1,4 +1,4 @@
-//! A director's thread for what comes from the rails: to the LAN, or to other servers.
+//! The director's thread that forwards frames from the rails to the LAN or to other servers.
 
 use std::sync::Arc;
 

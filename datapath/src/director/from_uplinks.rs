@@ -1,4 +1,4 @@
-//! A director's thread for what comes from the LANs: to the servers. It also announces.
+//! The director's thread that forwards frames from the LANs to the servers. It also sends the announcements.
 
 use std::sync::Arc;
 

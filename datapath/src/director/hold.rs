@@ -1,5 +1,5 @@
-//! Frames towards a server that cannot take them yet: its profile is moving, or it has not said that it is ready for the
-//! adapter's epoch. They wait in a bounded buffer, and go out in order when it is.
+//! A bounded buffer of frames for a server that is not ready: its profile is moving, or it has not reported that it is
+//! ready for the adapter's epoch. The frames go out in order when the server is ready.
 //!
 //! ```text
 //!            frames wait                  server ready for the epoch          frames pass
@@ -8,7 +8,7 @@
 //!      └──────────────────────────────────────────────────────────────────┘
 //! ```
 //!
-//! While it is open nothing is locked: the threads look at one number.
+//! An open buffer needs no lock: the threads read one number.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -35,7 +35,7 @@ pub(crate) struct HoldBudget {
 
 #[derive(Debug)]
 pub(crate) struct Hold {
-    /// The epoch for which the server is ready; [`CLOSED`]: for none.
+    /// The epoch for which the server is ready; [`CLOSED`]: it is not ready.
     open_for: AtomicU64,
     /// When the server said last that it is ready.
     heard: AtomicU64,

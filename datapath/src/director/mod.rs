@@ -9,12 +9,12 @@
 //! ```
 //!
 //! Guarantees:
-//! * A frame goes out only as an adapter of this table: sent by the server that it is bound to, with its epoch, its MAC and
-//!   a VLAN of its own. Everything else is dropped and counted by its cause.
-//! * Nothing is carried without a live lease, nor after the process was stopped until a lease was asked for anew.
+//! * A frame goes out only if its adapter is in the table, its sender is the bound server, and it has the adapter's
+//!   epoch, MAC and one of its VLANs. Other frames are dropped and counted by cause.
+//! * Nothing is carried without a live lease. A process that was stopped must request a new lease first.
 //! * When [`DirectorDatapath::publish`] returns, no thread forwards by an older table.
-//! * Every adapter is announced on its LAN with every new epoch, from when there is a lease, for longer than a former home's
-//!   lease may last.
+//! * Each new epoch of an adapter is announced on its LAN. The announcements start when there is a lease, and outlast
+//!   the lease of any former home.
 
 mod announce;
 mod delivery;

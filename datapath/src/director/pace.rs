@@ -1,17 +1,17 @@
-//! When the announcements of one adapter go out.
+//! The schedule of one adapter's announcements.
 //!
 //! ```text
 //!   taken up ── the server follows the epoch, or 50 ms ──▶ first ── 5 ms, and the server follows ──▶ second ── 15 ms … ▶ ninth
 //! ```
 //!
-//! The first one waits until the server follows the epoch: the server is the only source of the adapter's frames, so from
-//! then on no frame of an older epoch sets out for the former home. It waits for [`PATIENCE`] at most, since a server may be
-//! slow, and whoever is on the LAN must find the adapter all the same.
+//! The first announcement waits until the server follows the epoch. The server is the only source of the adapter's
+//! frames, so it then sends no frame of an older epoch to the former home. The wait ends after [`PATIENCE`], because
+//! hosts on the LAN must find the adapter even if the server is slow.
 //!
-//! Repeated, because a switch may lose one, or may relearn the old port from a frame that was under way; and to the end, which
-//! is later than the end of any lease that a former home may have. Each waits until the server has just been heard: a home that
-//! was cut off may still have its lease and its LAN port, and one that was drained may not know it yet; what it announced would
-//! take the LAN away from the next home.
+//! Announcements are repeated until any former home's lease has ended: a switch may lose one, or relearn the old port
+//! from a frame in flight. Each repetition waits for a fresh report from the server. A home that was cut off may still
+//! have its lease and LAN port, and a drained home may not know that it is drained; their announcements would take the
+//! traffic away from the next home.
 
 use crate::rail::Nanos;
 

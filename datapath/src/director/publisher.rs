@@ -1,4 +1,4 @@
-//! Makes the forwarding table out of the state's, and puts it in force. Runs in the control plane's thread.
+//! The publisher, which builds the forwarding table from the state's and installs it, in the control plane's thread.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -1,5 +1,5 @@
-//! The decisions on a frame at a director: whether its server may send it, and where it goes. Pure: a table in, a verdict
-//! out.
+//! The director's switching decisions: whether a server may send a frame, and where the frame goes. Pure functions from
+//! a table to a verdict.
 
 use twinrail_proto::rail::{RecordHeader, is_group};
 

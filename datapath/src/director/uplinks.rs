@@ -1,4 +1,4 @@
-//! Frames on their way out to the LANs, gathered over one turn of a thread.
+//! Outgoing frames for the LANs, batched over one turn of a thread.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Edges in memory, for tests and simulation: what the datapath sends can be taken out, and frames can be put in.
+//! In-memory edges for tests and simulation. The caller can inject frames and collect the frames that were sent.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::io;

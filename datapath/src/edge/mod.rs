@@ -60,7 +60,7 @@ pub trait Uplink: Send + Sync {
 
 /// An adapter's network device on the server. One thread reads, another one writes.
 pub trait Device: Send + Sync {
-    /// One frame with its offload header; `WouldBlock`: there is none.
+    /// One frame with its offload header; `WouldBlock`: no frame is waiting.
     fn read(&self, buffer: &mut [u8]) -> io::Result<usize>;
     fn write(&self, frame: &[u8]) -> io::Result<()>;
     fn fd(&self) -> Option<BorrowedFd<'_>>;

@@ -1,5 +1,5 @@
-//! Wraps another rail and spoils what comes through it: drops, duplicates, delays, reorders and cuts, seeded. It works in
-//! the simulator and in a real process alike; rules may change while it runs.
+//! A rail that wraps another and injects seeded faults: drops, duplicates, delays, reordering and cuts. It works in the
+//! simulator and in a real process, and its rules may change while it runs.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;

@@ -5,12 +5,12 @@
 //!   thread ─────────────▶ queue ─────▶ ═══ the fabric ═══ ─────────▶ a batch of messages, in the arena
 //! ```
 //!
-//! Messages, not streams; buffers of the thread's [`Arena`], which a rail may register with its hardware; a batch of sends
-//! is posted and a batch of receives is polled. Delivery is best effort: a message arrives whole, or not at all, perhaps
-//! twice, perhaps out of order.
+//! A rail carries messages, not streams, in buffers of the thread's [`Arena`], which it may register with its hardware.
+//! Sends are posted and receives are polled in batches. Delivery is best effort: a message arrives whole or not at all,
+//! perhaps twice, perhaps out of order.
 //!
-//! Twins: [`udp`] (the kernel's sockets), [`verbs`] (RDMA), [`sim`] (in memory, seeded, on the time that is passed in), and [`chaos`], which
-//! wraps another one and spoils what comes through it.
+//! Twins: [`udp`] (kernel sockets), [`verbs`] (RDMA), [`sim`] (in memory, seeded, on the caller's time), and [`chaos`]
+//! (injects faults into another rail).
 
 use std::net::IpAddr;
 use std::os::fd::BorrowedFd;
@@ -69,7 +69,7 @@ pub struct SendReport {
 pub struct ReceiveReport {
     /// There may be more: the batch was full.
     pub more: bool,
-    /// From a port that is no rail's.
+    /// From a port that does not belong to a rail.
     pub strangers: u64,
     pub bad_fragments: u64,
     pub incomplete: u64,
@@ -99,7 +99,7 @@ pub trait RailReceiver: Send {
     fn receive(&mut self, arena: &mut Arena, now: Nanos, into: &mut Vec<Incoming>) -> ReceiveReport;
     /// The next peer that is known to have closed its end, if any.
     fn next_refusal(&mut self) -> Option<IpAddr>;
-    /// Why the rail closed a path, or dropped what was no message, and whose it was where that is known; None: nothing more to be counted.
+    /// Why the rail closed a path or dropped an invalid message, and the peer if known; None: nothing more to count.
     fn next_cause(&mut self) -> Option<(Cause, Option<IpAddr>)>;
     /// What to wait on; None: nothing to wait on, look again at the deadline.
     fn fd(&self) -> Option<BorrowedFd<'_>>;

@@ -1,5 +1,5 @@
-//! A rail in memory: seeded, on the time that is passed in, so that a run can be repeated exactly. Frames take a random
-//! time within a range; those of one sender to one receiver stay in order, as on a real fabric.
+//! An in-memory rail. It is seeded and takes time as an argument, so a run can be repeated exactly. Each frame has a
+//! random delay within a range; frames from one sender to one receiver stay in order, as on a real fabric.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};

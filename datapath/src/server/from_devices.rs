@@ -1,4 +1,4 @@
-//! A server's thread for what comes from the devices: to the homes of their adapters.
+//! The server's thread that forwards frames from the devices to the homes of their adapters.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! A server's thread for what comes from the rails: into the devices.
+//! The server's thread that delivers frames from the rails to the devices.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Makes and removes devices, makes the forwarding table, and puts it in force. Runs in the control plane's thread.
+//! The publisher, which creates and removes devices and installs the forwarding table, in the control plane's thread.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};

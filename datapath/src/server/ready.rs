@@ -1,8 +1,8 @@
-//! When a server says that it is ready for an adapter's epoch. The home lets frames wait until it has heard that.
+//! The schedule of a server's reports that it is ready for an adapter's epoch. The home holds frames until it has one.
 //!
-//! Said every 10 ms for a while after the epoch or the home changed and after the home was found again, because the home
-//! may learn of the epoch later than the server; and now and then at other times, because a home may have restarted. How often
-//! the machines say hello makes no difference.
+//! After the epoch or the home changes, or the home is reachable again, the server reports every 10 ms for a while: the
+//! home may learn the epoch later than the server. Otherwise it reports now and then, because the home may have
+//! restarted. The hello interval has no effect on this.
 
 use twinrail_proto::domain::AdapterId;
 

@@ -1,5 +1,5 @@
-//! The end of devices. The kernel takes tens of milliseconds to remove one, and nobody should wait for that: by then no
-//! table names the device, and no frame passes it. Only a new device waits, because it may have the same name.
+//! Background removal of devices. The kernel takes tens of milliseconds to remove one, and by then no table names it
+//! and no frame passes it. So only a new device waits for the removal, because it may have the same name.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{JoinHandle, spawn};

@@ -1,4 +1,4 @@
-//! The frame path's tests, one program: each of several would link everything again. One module runs by itself with
+//! The frame path's tests, in one program so that they link only once. Run a single module with
 //! `cargo test --workspace --test datapath MODULE::`.
 
 mod engines;

@@ -4,7 +4,7 @@ pub struct VerbsConfig {
     /// The RDMA device; None: the one that the rail's address belongs to.
     pub device: Option<String>,
     pub port: Option<u8>,
-    /// Which of the port's GIDs packets come from; None: the one of the rail's address, on InfiniBand none (LIDs alone).
+    /// The port's GID that packets come from; None: the GID of the rail's address, or only LIDs on InfiniBand.
     pub gid_index: Option<u8>,
     pub service_level: u8,
     pub traffic_class: u8,

@@ -1,4 +1,4 @@
-//! The thread that makes and ends the paths of a rail: what takes its time, so that the datapath's threads never wait for it.
+//! The thread that opens and closes a rail's paths. This work is slow, so the datapath's threads never wait for it.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -52,7 +52,7 @@ pub(super) struct Connector {
     /// Paths that the completion queues have room for.
     pub paths_left: usize,
     pub exchange: Arc<Exchange>,
-    /// Everybody whom something was to be sent to: nobody else gets a path.
+    /// The peers that this machine has tried to send to. Only they get a path.
     pub peers: BTreeMap<IpAddr, Stage>,
     /// Whose queue pairs they are, by number.
     pub numbers: BTreeMap<u32, IpAddr>,

@@ -1,4 +1,4 @@
-//! How many messages may be under way: decided from numbers alone, without hardware.
+//! Credit-based flow control, which limits the messages in flight. It only counts, and needs no hardware.
 //!
 //! ```text
 //!   sender                                                       receiver
@@ -7,8 +7,8 @@
 //!              is owed more; one without octets is sent when half a window was taken and nothing else went
 //! ```
 //!
-//! Either queue pair carries the counts of both, and one may be half a second slower than the other: counts have 31 bits, so
-//! that an old one never looks like a new one.
+//! Either queue pair carries the counts of both, and one may lag half a second behind the other. Counts have 31 bits,
+//! so that an old count never looks like a new one.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 

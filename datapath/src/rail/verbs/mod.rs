@@ -7,28 +7,29 @@
 //!   connector ── the rail's UDP address: connect, accept; makes and destroys queue pairs, hears of their failures
 //! ```
 //!
-//! A path is set up by datagrams at the address and port that the rail has anyway ([`Connection`]): a machine stays known by
-//! the addresses of its rails, subnets of LIDs and of GIDs are reached alike, a peer whose process is gone is refused by its
-//! kernel, and a director in a network namespace of its own can use a device of the first one, which rdma_cm cannot. The lower
-//! address asks, when the higher one has called: for a peer that is not there nothing is made. Whoever posts a hello and has no path
-//! calls.
+//! Datagrams to the rail's existing address and port set a path up ([`Connection`]). So a machine is still known by its
+//! rail addresses, LID and GID subnets work alike, the kernel of a dead peer process refuses the request, and a
+//! director in its own network namespace can use a device of the initial one, which rdma_cm cannot. A machine that
+//! posts a hello and has no path calls the peer. The lower address connects after the higher one has called, so nothing
+//! is created for an absent peer.
 //!
 //! Guarantees:
-//! * Messages go whole, up to 64 KiB, from where they are: the arena's memory is registered, and a slot is held until the
-//!   hardware is done with it. They are received into registered buffers that take the place of an arena's slot: no copy.
-//! * A receiver that is slow never breaks a path: no more is under way than it has promised to take (`credits`); what
-//!   does not go is counted as `rail_full`. Where receives were promised twice, the sender's hardware waits.
-//! * A path that fails is closed with a counted cause, told as a refusal, and made anew by the next hello. Others do not notice.
-//! * No thread of the datapath waits for the kernel: making and destroying queue pairs is the connector's.
+//! * Messages of up to 64 KiB go whole and without a copy. The arena's memory is registered, and a slot is held until
+//!   the hardware is done with it. A registered buffer receives a message and then replaces the buffer of a slot.
+//! * A slow receiver never breaks a path: no more is in flight than it has promised to take (`credits`); the rest is
+//!   counted as `rail_full`. If receives were promised twice, the sender's hardware waits.
+//! * A failed path is closed with a counted cause, reported as a refusal, and reopened by the next hello. Other paths
+//!   are not affected.
+//! * No thread of the datapath waits for the kernel: the connector creates and destroys queue pairs.
 //!
 //! # Memory
 //!
-//! All buffers of a machine are one memory ([`Memory`]), which each rail registers: it is locked (RLIMIT_MEMLOCK, or the right
-//! CAP_IPC_LOCK), and counted once for each rail. A rail has `receives` buffers of 68 KiB for all its peers together: 1024 of
-//! them, the default, are 68 MiB; the two threads have 512 buffers each. A machine with two rails over verbs so locks 204 MiB and
-//! is charged with 408, *whether it has three peers or 300*. With 300 servers 2 × 300 × (32 + 4) = 21,600 receives are promised
-//! and 1,024 are there: the others' hardware waits while so many messages are unread. A path costs two queue pairs of 40 requests
-//! beside that: 300 of them some 10 MiB. Buffers of their own for 300 servers would be 2 × 300 × 36 × 68 KiB = 1.4 GiB.
+//! All buffers of a machine form one [`Memory`], which each rail registers. It is locked (RLIMIT_MEMLOCK, or
+//! CAP_IPC_LOCK) and charged once per rail. A rail has `receives` buffers of 68 KiB for all its peers: 1024 by default,
+//! or 68 MiB. The two threads have 512 buffers each. So a machine with two verbs rails locks 204 MiB and is charged
+//! 408, *whether it has three peers or 300*. With 300 servers, 2 × 300 × (32 + 4) = 21,600 receives are promised and
+//! 1,024 exist: the peers' hardware waits while that many messages are unread. A path also costs two queue pairs of 40
+//! requests, some 10 MiB for 300 paths. Separate buffers for 300 servers would take 2 × 300 × 36 × 68 KiB = 1.4 GiB.
 //!
 //! [`Memory`]: crate::arena::Memory
 //! [`Connection`]: twinrail_proto::rail::Connection

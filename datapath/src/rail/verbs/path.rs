@@ -91,7 +91,7 @@ pub(super) enum Request {
     Connect(IpAddr),
     /// The peer was not heard for a while: is there anybody?
     Probe(IpAddr),
-    /// This peer is no peer any more.
+    /// This machine is no longer a peer.
     Forget(IpAddr),
 }
 
@@ -109,7 +109,7 @@ pub(super) struct Exchange {
     pub for_receiver: ArrayQueue<Arc<Path>>,
     /// Peers that are known to have closed their end.
     pub refused: ArrayQueue<IpAddr>,
-    /// What the rail itself dropped or closed, and from whom where that is known.
+    /// The causes of the rail's own drops and closed paths, each with the peer if it is known.
     pub causes: ArrayQueue<(Cause, Option<IpAddr>)>,
     /// Wakes the receiver.
     pub receiver: EventFd,

@@ -1,4 +1,4 @@
-//! Which device, port and GID a rail uses: what the configuration says, and for the rest what belongs to the rail's address.
+//! The choice of a rail's device, port and GID. The rail's address determines what the configuration leaves open.
 
 use std::cmp::Reverse;
 use std::io;

@@ -197,7 +197,7 @@ impl VerbsSender {
                     lane.queue.push(message);
                     continue;
                 }
-                // A hello that does not go is no frame that is lost: the path is down, or will be.
+                // An unsent hello does not count as a lost frame: the path is down, or will be.
                 Some((false, lane)) => {
                     report.full += u64::from(!is_hello);
                     if lane.window.is_overdrawn(lane.taken_by_peer()) {

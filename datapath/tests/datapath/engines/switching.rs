@@ -1,4 +1,4 @@
-//! The engines over rails and edges in memory: what goes in comes out, as it was, once, and only where it may.
+//! Switching over in-memory rails and edges: each frame arrives unchanged, once, and only where it is allowed.
 
 use super::world::{MS, World, carried, frame, frame_with, trunk, used, vlan};
 use proptest::prelude::*;

@@ -92,7 +92,7 @@ impl World {
         self.servers.push(Node { datapath, edges, events, stopped: false });
     }
 
-    /// The ends of a machine that is none of ours: for messages that no engine would send.
+    /// The ends of a foreign machine, for messages that no engine would send.
     pub fn attach(&self, address: IpAddr) -> twinrail_datapath::rail::RailEnds {
         self.fabric.attach(address, 65_507)
     }

@@ -1,5 +1,5 @@
-//! A small laboratory: one namespace as the fabric (bridges for two rails and a LAN), one for each machine. Everything in it
-//! has a name of its own and goes when the value is dropped.
+//! A small lab: one namespace for the fabric (bridges for two rails and a LAN) and one for each machine. Everything in
+//! it has a unique name and is removed when the value is dropped.
 
 use std::io::{BufRead, BufReader, Write};
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Peers that do what they must not: their path is closed and counted, and a good peer's is not touched.
+//! Peers that break the protocol. Their paths are closed and counted; a good peer's path is not affected.
 
 use twinrail_datapath::Cause;
 use twinrail_proto::rail::{Connection, HEADER_LENGTH, Kind, Offer, QueuePairOffer};

@@ -1,4 +1,4 @@
-//! Paths come and go, and leave nothing behind.
+//! Repeated opening and closing of paths, which must leak nothing.
 
 use std::process::Command;
 use std::time::Instant;

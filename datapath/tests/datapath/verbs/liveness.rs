@@ -1,4 +1,4 @@
-//! How the end of a path is noticed, and that it comes back.
+//! Detection of a failed path, and its recovery.
 
 use std::process::Command;
 use std::sync::{Arc, Mutex};

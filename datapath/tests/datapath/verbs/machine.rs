@@ -150,7 +150,7 @@ pub fn message(number: u32, length: usize) -> Vec<u8> {
         octets.extend(state.to_be_bytes());
     }
     octets.truncate(length.max(HEADER_LENGTH + 4));
-    // The incarnation is drawn anew for each: it is no part of what is compared.
+    // Each has a new random incarnation, so the comparison leaves it out.
     octets[8..16].fill(7);
     octets
 }

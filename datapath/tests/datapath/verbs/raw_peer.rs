@@ -1,4 +1,4 @@
-//! A peer that speaks as it likes: the connection's datagrams by a socket of its own, and its queue pairs by the wrappers.
+//! A peer that can send anything: connection datagrams from its own socket, and messages through the verbs wrappers.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
