@@ -1,5 +1,5 @@
-//! Deliberate bugs of this level. Each is a twin at an edge of the product, or a client that breaks the API's rules; none of
-//! them is in the product.
+//! Deliberate bugs for this simulator. Each is a twin at an edge of the product, or a client that breaks the API's
+//! rules. The product does not contain them.
 
 use super::faults::Kind;
 

@@ -1,5 +1,5 @@
-//! A director's disk: the store's in-memory twin, with time. What is written is on it at once, and is durable only when the
-//! disk has settled, some milliseconds later: a power cut leaves any beginning of what had not settled.
+//! A director's disk: the store's in-memory twin, with latency. A write is visible at once, but durable only when the
+//! disk has settled, some milliseconds later. A power cut keeps any prefix of the unsettled writes.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! The frame path's twin: it carries nothing. It says hello on both rails as the real one does, over the simulated network and
-//! with the product's own rule of when a path is up; and it writes down what it is told to carry, and under which lease.
+//! The frame path's twin, which carries no frames. It sends hellos on both simulated rails and uses the product's rule
+//! for when a path is up. It records which adapters it should carry, and under which lease.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;

@@ -13,12 +13,12 @@
 //!   liveness: faults end; every director serves again within a bound, and all come to the same state
 //! ```
 //!
-//! What is real: openraft, the store with its log, snapshots and recovery, `apply`, tonic and everything that directors say to each
-//! other and to clients, the loops that plan, grant leases and end releases. What is simulated: time, the network (TCP and UDP), the
-//! disk (in memory, torn by power cuts), frames (a twin writes down what it is told to carry) and randomness.
+//! Real: openraft, the store with its log, snapshots and recovery, `apply`, tonic and all messages between directors
+//! and to clients, and the loops that plan, grant leases and end releases. Simulated: time, the network (TCP and UDP),
+//! the disk (in memory, torn by power cuts), frames (a twin records what it should carry) and randomness.
 //!
-//! A world is a process of its own: its clocks and its randomness are the process's (`process`, `seeded.c`), and the same seed is the
-//! same world to the last bit.
+//! Each world runs in its own process, because clocks and randomness belong to the process (`process`, `seeded.c`). The
+//! same seed gives the same world, bit for bit.
 //!
 //! `make sim-full`, or `cargo run --release -p twinrail-sim-full -- --help`.
 

@@ -1,5 +1,5 @@
-//! A director's machine: its disk, and the director that starts on it each time that it is switched on. The director is the
-//! product's, with all its services; below it are the twins.
+//! A director's machine: its disk, and the director that starts at every power-on. The director is the product's, with
+//! all its services; it runs on the twins.
 
 use std::future::pending;
 use std::path::PathBuf;

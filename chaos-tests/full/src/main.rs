@@ -1,4 +1,4 @@
-//! `make sim-full`: real directors in worlds from seeds, one process each, in which invariants must hold whatever fails.
+//! `make sim-full`: runs real directors in seeded worlds, one process each, and checks the invariants under faults.
 
 use std::process::ExitCode;
 use std::sync::Mutex;

@@ -1,5 +1,5 @@
-//! A world in a process of its own: the program starts itself again, with a library before the C library that makes the process's
-//! randomness the seed's. So one world's clocks, threads and panics are nobody else's.
+//! One process per world, so that worlds share no clocks, threads or panics. The program starts itself again with a
+//! preloaded library that derives all randomness from the seed.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};

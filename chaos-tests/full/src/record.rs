@@ -1,5 +1,5 @@
-//! What was seen of the world, by everybody in it: the one thing that hosts share beside the network. Invariants that can be
-//! judged as things happen are judged here, at once; the others at the end.
+//! The record of all observations in a world. Hosts share only this record and the network. Online invariants are
+//! checked here at once, the others at the end.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

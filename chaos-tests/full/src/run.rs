@@ -1,4 +1,4 @@
-//! One world from its beginning to its end, and what came of it.
+//! One run of a world from start to end, and its outcome.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,4 +1,4 @@
-//! TCP of the simulated network, as tonic wants it. A director is one host here, so its two rails are two ports of it.
+//! The simulated network's TCP, adapted for tonic. A director is one host here, so its two rails are two ports.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};

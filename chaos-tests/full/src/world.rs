@@ -1,4 +1,4 @@
-//! The world: directors' machines, users' machines, the network between them, and what is done to them.
+//! The world: directors' machines, users' machines, the network between them, and the faults injected into them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! The full-stack simulator's share of `make test`: worlds of real directors in which everything must hold, deliberate bugs that must be
-//! found, and input that is wrong.
+//! The full-stack simulator's part of `make test`: all invariants hold in worlds of real directors, deliberate bugs are
+//! found, and bad input is refused.
 
 use std::path::Path;
 use std::process::{Command, Output};

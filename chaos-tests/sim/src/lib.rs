@@ -1,4 +1,4 @@
-//! The failover protocol without machines: whole clusters on a virtual clock, and all its states.
+//! The failover protocol without machines: a simulator of whole clusters on a virtual clock, and an exhaustive model.
 //!
 //! ```text
 //!   sim        the deciding code and the replicated state under faults from a seed

@@ -1,5 +1,5 @@
-//! A server's agent, as far as directors need one: it says hello on the rails, attaches to all directors, and says of every profile that is
-//! to be released that it has let go. And the agent of a machine that was copied from a server's.
+//! A minimal server agent: it sends hellos on the rails, attaches to all directors, and acknowledges every release of a
+//! profile. Also the agent of a machine that was copied from a server.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Who uses the cluster: clients of the public API on two machines, and the agents of two servers.
+//! The cluster's users: clients of the public API on two machines, and the agents of two servers.
 
 pub mod agent;
 pub mod operator;

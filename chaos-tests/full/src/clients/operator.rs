@@ -1,5 +1,5 @@
-//! The operator: sets the cluster up, and carries out orders one after the other, each until it is done: drains, transfers of the
-//! leadership, directors that are removed and added.
+//! The operator. It sets the cluster up, then carries out orders one at a time, each until it is done: drains,
+//! leadership transfers, and the removal and addition of directors.
 
 use std::time::Duration;
 

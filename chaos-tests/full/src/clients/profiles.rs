@@ -1,4 +1,4 @@
-//! A client that makes LANs and profiles, deploys and moves them, and deletes them: what it alone does must be as it was acknowledged.
+//! A client that creates, deploys, moves and deletes its own LANs and profiles. They must stay as acknowledged.
 
 use std::time::Duration;
 

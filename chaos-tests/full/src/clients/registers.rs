@@ -1,5 +1,5 @@
-//! Clients that read, write and swap registers that all of them share. What they did and how it was answered is the history that is
-//! checked for linearizability. Some changes are sent once more, long after they were acknowledged: they must not act again.
+//! Clients that read, write and swap shared registers. Their requests and responses form the history that is checked
+//! for linearizability. Some changes are sent again long after they were acknowledged: they must not take effect twice.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A client that watches, and goes on where it was when its stream breaks, at any director.
+//! A client that watches. When its stream breaks, it resumes at any director.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Every director makes the same of every revision, whenever it applies it: after a restart, too. Where states are looked at as
-//! wholes, those of one revision are the same.
+//! Applying a revision gives the same changes on every director, also after a restart. Whole states of the same
+//! revision are equal.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,5 @@
-//! A cluster is founded once: whoever has its state says the same time of that, whatever becomes of stores and machines (rule 11).
+//! A cluster is founded once: all directors with its state report the same founding time, whatever happens to stores
+//! and machines (rule 11).
 
 use super::{Online, Violation, violated};
 

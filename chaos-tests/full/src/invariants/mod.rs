@@ -1,5 +1,5 @@
-//! What must hold in every world, one rule a file. Those that implement [`Online`] are judged as things happen; the others look at
-//! what was seen when all is over (`finish`). Linearizability and what was acknowledged are the nemesis' own invariants.
+//! The invariants of every world, one per file. Those that implement [`Online`] are checked during the run, the others
+//! at its end (`finish`). The checks of linearizability and acknowledged writes come from the nemesis.
 
 mod applied_alike;
 mod founded_once;

@@ -1,6 +1,7 @@
-//! An adapter has one home in each epoch; its epochs never go back where it is carried; and a director under a live lease carries it
-//! for a server that has lost it to another one only if the former server has said that it let go (rule 5: an acknowledgement, or the
-//! end of the lease). A former home for the *same* server is no concern: its frames are refused by their epoch (rule 4).
+//! An adapter has one home in each epoch, and its epoch never decreases on a director that carries it. A director with
+//! a live lease may still carry it for a former server only if that server has acknowledged the release (rule 5: an
+//! acknowledgement, or the end of the lease). A former home for the *same* server is harmless: its frames are refused
+//! by their epoch (rule 4).
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,6 @@
-//! Leaders follow each other as Raft orders them here: by term, and then by id. Where all who knew of a term's leader are gone, the others
-//! may elect a second one in that term if its id is higher; what the first one writes then counts as little as if its term were over.
+//! Leaders follow each other in Raft's order here: by term, then by id. If all directors that knew a term's leader are
+//! gone, the others may elect a second leader with a higher id in that term. The first leader's writes then count as if
+//! its term were over.
 
 use std::collections::BTreeMap;
 

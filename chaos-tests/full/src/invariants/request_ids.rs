@@ -1,5 +1,5 @@
-//! A request id acts once: a change that is sent again, however much later and to whichever director, is answered with the
-//! revision at which it acted.
+//! A request id takes effect once: a change that is sent again, at any time and to any director, returns its original
+//! revision.
 
 use super::{Online, Violation, violated};
 

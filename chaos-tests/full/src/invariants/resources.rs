@@ -1,5 +1,5 @@
-//! Resources that one client alone makes, moves and deletes are as its last acknowledged change left them. One whose change has an
-//! unknown outcome is not looked at any more: the change may take effect at any time.
+//! A resource that only one client changes stays as its last acknowledged change left it. After a change with an
+//! unknown outcome the resource is no longer checked, because that change may take effect at any time.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! What `cluster show` says of a director is true: one that is off is not called alive, and one that is off or has lost its store has no
-//! vote that counts, but for the time that it takes to notice. And when nothing is wrong any more, everybody says so.
+//! `cluster show` is true, after a detection delay: a director that is off is not shown as alive, and one that is off
+//! or has lost its store is not counted as a voter. When all faults are healed, every director reports that.
 
 use std::collections::{BTreeMap, BTreeSet};
 

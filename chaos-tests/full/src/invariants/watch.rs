@@ -1,5 +1,5 @@
-//! A watch shows every revision that changed something, in order and once, over whatever directors it goes on; where a director has
-//! forgotten what came after the revision that was asked for, it says so.
+//! A watch delivers every revision that changed something, in order and once, even when it resumes at other directors.
+//! A director that no longer has the requested revisions reports that.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included};

@@ -1,4 +1,4 @@
-//! `make model`: goes through all states of the failover protocol's models, and shows what each rule of it is there for.
+//! `make model`: explores all states of the failover protocol's models, and shows why each rule is needed.
 
 use std::process::ExitCode;
 

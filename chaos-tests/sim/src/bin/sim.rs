@@ -1,4 +1,4 @@
-//! `make sim`: worlds from seeds, in which invariants must hold whatever fails.
+//! `make sim`: runs seeded worlds and checks the invariants under faults.
 
 use std::cell::Cell;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! What may happen next, and how it is told.
+//! The model's actions: which are possible in a state, and the line of text for each.
 
 use std::fmt::Write as _;
 

@@ -1,4 +1,4 @@
-//! How much of everything there may be. Within its bounds a model is checked exhaustively; they are part of what is claimed.
+//! The bounds of a model. The check is exhaustive only within them, so they are part of the claim.
 
 use super::state::Value;
 

@@ -1,4 +1,4 @@
-//! Runs a model through all its states.
+//! The checker, which explores all states of a model.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! Servers: whom each of them follows, as its agent decides; and the frames of its vNIC.
+//! The model's servers: the home that each agent decides to follow, and the frames of its vNIC.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

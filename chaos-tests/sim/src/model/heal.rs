@@ -1,5 +1,5 @@
-//! What happens when faults end: everything that is under way arrives, whoever is dead starts again, everybody asks and is
-//! answered. One order of that, always the same; each of its steps is a step of the model.
+//! Recovery after faults end: all messages in flight arrive, dead machines restart, and every request gets a response.
+//! The order is fixed, and each step is a step of the model.
 
 use std::collections::HashSet;
 use std::sync::{Arc, RwLock};

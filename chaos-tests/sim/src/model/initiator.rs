@@ -1,4 +1,4 @@
-//! The server that writes: it sends again what had no answer, to each session of its home that admits it.
+//! The server that writes. It resends unanswered commands to each session of its home that admits it.
 
 use super::failover::Failover;
 use super::properties::Event;

@@ -1,8 +1,9 @@
-//! The lease by itself: why the other models may take it for an event that comes in order. One holder, a leader and the one after
-//! it, with the product's own [`Holder`] and [`Grantor`], on clocks of which one goes faster than another by all that is allowed.
+//! A model of the lease alone. It shows why the other models may treat a lease as an ordered event. It has one holder,
+//! a leader and the next leader, and uses the product's [`Holder`] and [`Grantor`] on clocks with the largest allowed
+//! drift.
 //!
-//! Time goes in ticks: 500 ms on a slow clock, 550 ms on a fast one; a lease is 1090 ms. Requests, quorum rounds and grants take as
-//! long as they like; a leader that has done its round may be stuck before it sends the grant, and be none any more when it does.
+//! Time advances in ticks: 500 ms on a slow clock, 550 ms on a fast one; a lease is 1090 ms. Requests, quorum rounds
+//! and grants may take any time. A leader may stall after its round, and send the grant when it no longer leads.
 
 use std::time::Duration;
 

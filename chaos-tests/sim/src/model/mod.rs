@@ -1,6 +1,6 @@
-//! A model of the failover protocol, small enough for all its states to be gone through: who is the home of an adapter, under
-//! which epoch and lease, whom its server follows, and what reaches the LAN, the server and the array when anything may be
-//! late, lost, dead or back again.
+//! A model of the failover protocol, small enough to explore exhaustively. It covers an adapter's home, epoch and
+//! lease, the director that its server follows, and what reaches the LAN, the server and the array when messages are
+//! late or lost and machines die and return.
 //!
 //! ```text
 //!            record (one entry a change)          three directors                    servers
@@ -9,21 +9,23 @@
 //!                └ failover::release ◀── leases ─────┘            └──▶ the array ◀──────┘
 //! ```
 //!
-//! What decides is the product's own: [`twinrail_failover::agent`] at each server, [`twinrail_failover::takeover`] at each home,
-//! [`twinrail_failover::release`] at the leader, [`twinrail_failover::lease`] in a model of its own ([`lease`]). They are part of the states, so the model
-//! cannot drift from them. What stands around them in `node` (which frame a table admits, when a grant counts, which command belongs to
-//! which session) is written again here, in a few lines each, and that is what rules switch off ([`rules`]).
+//! The deciding code is the product's: [`twinrail_failover::agent`] at each server, [`twinrail_failover::takeover`] at
+//! each home, [`twinrail_failover::release`] at the leader, [`twinrail_failover::lease`] in a separate model
+//! ([`lease`]). It is part of the states, so the model cannot drift from it. The code around it in `node` (which frame
+//! a table admits, when a grant counts, which command belongs to which session) is rewritten here in a few lines each;
+//! [`rules`] switches these parts off.
 //!
-//! What it leaves out, and why nothing is lost, or what is:
-//! * **Consensus.** The record is one list; each director shows any prefix of it, and one that starts again begins with its first entry. That a
-//!   majority agrees on such a list is Raft's part. Anybody may be made the home at any time, for no reason at all: more than any
+//! Simplifications, and what they cost:
+//! * **Consensus.** The record is one list; Raft makes a majority agree on it. Each director sees any prefix, and
+//!   begins at the first entry after a restart. Any director may become the home at any time, which is more than any
 //!   detector or plan would do.
-//! * **Time.** Nothing has a duration. A lease lapses when it likes, and has certainly ended for the leader when it has lapsed and no
-//!   grant is under way; that clocks which differ by the margin allow no more is what [`lease`] checks. Waits of agents and
-//!   takeovers are over when they like.
-//! * **Being cut off** is messages that do not arrive, and these may always wait. Messages are not doubled; frames are lost by not arriving.
-//! * **One change of homes takes the vNIC and the vHBA along**, one LUN, one block, one write at a time. Reads ask for no more
-//!   than the block: that it never falls behind what was acknowledged.
+//! * **Time.** Nothing has a duration. A lease may lapse at any step. For the leader it has certainly ended when it has
+//!   lapsed and no grant is in flight; [`lease`] checks that clock drift within the margin allows no more. Waits of
+//!   agents and takeovers may end at any step.
+//! * **Partitions** are delayed messages: any message may wait for ever. Messages are not duplicated; a lost frame is
+//!   one that never arrives.
+//! * **One change of homes moves both the vNIC and the vHBA**; one LUN, one block, one write at a time. Reads only
+//!   require that the block is never older than the last acknowledged write.
 //! * **REPORT LUNS, TEST UNIT READY and attaching** take no time. Logins, LUN RESETs, writes and all answers do.
 //! * **Frames that a server gave to its former home before it switched**, or before it let go and said so, may pass late: the
 //!   product fences them by time alone. The events `frame-under-way` and `frame-under-way-move` count them.

@@ -1,4 +1,4 @@
-//! Numbers here, names in the deciding code.
+//! Conversions between the model's numbers and the deciding code's names.
 
 use std::sync::LazyLock;
 

@@ -1,4 +1,5 @@
-//! What must hold always, and what must happen sometimes so that this means something.
+//! The model's properties: those that must always hold, and those that must sometimes hold so that the check is not
+//! vacuous.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

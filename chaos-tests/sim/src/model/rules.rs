@@ -1,4 +1,4 @@
-//! The rules of the protocol that can be switched off, one at a time. The model must find what each of them is there for.
+//! The protocol rules that can be switched off, one at a time. The model must find a counter-example for each.
 
 use twinrail_chaos_tests::nemesis::suggestion::suggestion;
 

@@ -1,4 +1,4 @@
-//! The models that are checked, by name, and for each rule the model that shows what it is there for.
+//! The checked models by name, and for each rule the model that shows why it is needed.
 
 use twinrail_chaos_tests::nemesis::suggestion::suggestion;
 

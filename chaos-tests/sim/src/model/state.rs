@@ -1,4 +1,5 @@
-//! What the whole world is at one moment. Everything is small and ordered, so that two ways to the same world are seen to be one.
+//! The state of the whole model. Everything is small and ordered, so that equal states compare equal however they were
+//! reached.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Ways through a model as lines that people read, and that can be gone again.
+//! Stories: paths through a model as readable lines that can be replayed.
 
 use stateright::{Expectation, Model};
 

@@ -1,5 +1,5 @@
-//! A client of the API: one call at a time, tried again with the same request id at another director when no answer comes, and
-//! given up at last. One client watches what changes instead.
+//! An API client. It makes one call at a time, retries at another director with the same request id if no response
+//! comes, and finally gives up. One client watches changes instead.
 
 use std::rc::Rc;
 

@@ -1,5 +1,5 @@
-//! What a machine takes for the time. Its monotonic clock starts anywhere and runs a little fast or slow, within the margin
-//! that leases allow for; its wall clock jumps besides.
+//! A machine's clocks. The monotonic clock starts at any value and drifts within the margin that leases allow; the wall
+//! clock also jumps.
 
 use twinrail_failover::Moment;
 use twinrail_proto::domain::UnixMillis;

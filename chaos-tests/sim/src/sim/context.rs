@@ -1,4 +1,4 @@
-//! What all machines of a world share: the time, what is to happen, the network, and who watches.
+//! The context that all machines of a world share: the time, the event queue, the network and the judge.
 
 use std::collections::BTreeSet;
 use std::rc::Rc;

@@ -1,5 +1,5 @@
-//! A disk that is honest until its power goes: what was flushed is there, of what was not a part may be, in the order in
-//! which it was written; the last of it may be torn. It stalls when told to, and a flush may fail.
+//! A simulated disk. A power cut keeps all flushed writes and a prefix of the others; the last write may be torn. The
+//! disk can be made to stall, and a flush may fail.
 
 use std::collections::VecDeque;
 

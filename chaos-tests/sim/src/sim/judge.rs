@@ -1,5 +1,5 @@
-//! Watches a world: gives everything that is seen to every invariant, keeps the first violation, and folds all that happens
-//! into one number, by which two runs of a seed are compared.
+//! The judge of a world. It passes every observation to every invariant, keeps the first violation, and hashes all
+//! events so that two runs of a seed can be compared.
 
 use super::invariants::{self, Invariant};
 use super::observation::Observation;

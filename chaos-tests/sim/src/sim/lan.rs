@@ -1,4 +1,4 @@
-//! The LAN: a switch that learns from sources where a MAC is, and a host that speaks to all of them.
+//! The LAN: a switch that learns MACs from source addresses, and a host that sends to all of them.
 
 use std::collections::BTreeMap;
 

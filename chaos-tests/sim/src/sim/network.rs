@@ -1,8 +1,8 @@
-//! What connects the machines: two rails between directors and servers, cut one way or both, and a network for the clients of
-//! the API. Datagrams may be lost, delayed, doubled, reordered; streams keep their order and deliver, or break.
+//! The simulated networks: two rails between directors and servers, which can be cut in one or both directions, and a
+//! network for API clients. Datagrams may be lost, delayed, duplicated or reordered; streams deliver in order or break.
 //!
-//! Hellos are not sent one by one, which would be most of the work of a world: a path is known to be up or down as long after
-//! it changed as hellos need to show it. It is up only while both directions work and both programs run, as in the product.
+//! Single hellos are not simulated, because they would be most of the work. A path's change becomes known after the
+//! time that hellos would need. As in the product, a path is up only while both directions work and both programs run.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -1,4 +1,4 @@
-//! What is seen from outside of all machines, where invariants look.
+//! Observations: the events that invariants see, from outside all machines.
 
 use twinrail_proto::domain::{AdapterId, Epoch, Revision};
 use twinrail_raft_store::state::{Applied, Command, State};

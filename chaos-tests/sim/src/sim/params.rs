@@ -1,4 +1,4 @@
-//! How large a world is, and what its storage is like: drawn from the seed before anything happens.
+//! A world's size and storage behaviour, drawn from the seed before the run.
 
 use super::queue::{MILLI, Nanos, SECOND};
 use super::rng::Rng;

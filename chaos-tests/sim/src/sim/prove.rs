@@ -1,4 +1,4 @@
-//! Whether the simulator bites: for every deliberate bug, the first seed that finds it.
+//! Proof that the simulator finds bugs: for every deliberate bug, the first seed that finds it.
 
 use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! What happens when: events in the order of their times, those of one moment in the order in which they were made.
+//! The event queue, ordered by time and then by order of creation.
 
 use std::cmp::Ordering;
 use std::collections::BinaryHeap;

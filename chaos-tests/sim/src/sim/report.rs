@@ -1,4 +1,4 @@
-//! What people are told: a line for a finding, by which it can be made again, and figures of many runs.
+//! The simulator's output: a line that reproduces each finding, and statistics of many runs.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Chance from a seed: SplitMix64 (Steele, Lea, Flood 2014). Written here so that a seed means the same for ever, whatever
-//! becomes of the crates that offer generators.
+//! Seeded random numbers: SplitMix64 (Steele, Lea, Flood 2014). Implemented here so that no update of a crate changes
+//! the meaning of a seed.
 
 /// One stream of numbers. Streams of one seed are independent: what one of them is asked for does not change another.
 #[derive(Clone, Debug)]

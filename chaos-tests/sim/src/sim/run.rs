@@ -1,4 +1,4 @@
-//! One run of one seed: its phases, and what came of it.
+//! One run of one seed: its phases and its outcome.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! An array that keeps one session for each vHBA, and holds writes for as long as it likes, whoever has logged in since. A LUN
-//! RESET ends what it holds. Modelled on what real targets were seen to do: a login alone ends nothing.
+//! An array that keeps one session per vHBA and may delay writes for any time, even past a new login. A LUN RESET
+//! aborts the delayed writes. Real targets were seen to behave so: a login alone aborts nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,4 @@
-//! The simulator's share of `make test`: worlds in which everything must hold, deliberate bugs that must be found, and input
-//! that is wrong.
+//! The simulator's part of `make test`: all invariants hold, deliberate bugs are found, and bad input is refused.
 
 use std::process::{Command, Output};
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};

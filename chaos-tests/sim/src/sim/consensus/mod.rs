@@ -1,6 +1,6 @@
-//! A small Raft for the simulated directors: leader election, log replication, snapshots, confirmed reads, and a way to stand
-//! for election at once. It is **not** the consensus of the product: that is openraft, which is asynchronous and runs on
-//! threads. What is proven here is what the product builds *on* a log (state, leases, epochs, fences), and not openraft.
+//! A small Raft for the simulated directors: leader election, log replication, snapshots, confirmed reads, and
+//! immediate elections on request. The product does **not** use it: it uses openraft, which is asynchronous and runs on
+//! threads. This simulator tests what the product builds *on* a log (state, leases, epochs, fences), not openraft.
 //!
 //! ```text
 //!              stand: a timeout, or told to         a majority's votes

@@ -1,5 +1,5 @@
-//! A block holds what was acknowledged last, and nothing older comes back; a write of unknown outcome is there or not until a
-//! read decides. The model is that of [`twinrail_chaos_tests::consistency::model`], without the images.
+//! A block holds its last acknowledged write, and older data never returns. A write of unknown outcome stays undecided
+//! until a read. The model is that of [`twinrail_chaos_tests::consistency::model`], without the images.
 
 use std::collections::BTreeMap;
 

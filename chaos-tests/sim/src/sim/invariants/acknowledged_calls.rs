@@ -1,5 +1,5 @@
-//! A change that was acknowledged is in the log that all directors share, at the revision that was answered; and what began
-//! after it was acknowledged has a later one. A call acts once, however often it is sent.
+//! An acknowledged change is in the shared log at the revision in its response, and a change that began afterwards has
+//! a later revision. A call takes effect once, however often it is sent.
 
 use std::collections::{BTreeMap, BTreeSet};
 

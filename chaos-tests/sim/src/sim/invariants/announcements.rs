@@ -1,7 +1,7 @@
-//! An announcement of an older epoch does not come after the server was heard on the LAN in a newer one.
+//! No announcement of an older epoch reaches the LAN after the server's frames of a newer epoch.
 //!
-//! Tolerated, and counted: what a former home announces while it may not know yet that its server follows another one, as
-//! after a cut of its rails. What follows from the new home, whose announcements go on for longer, takes the LAN back.
+//! Tolerated and counted: announcements of a former home that cannot know yet that its server has switched, as after a
+//! cut of its rails. The new home announces for longer, so it wins the LAN back.
 
 use std::collections::BTreeMap;
 

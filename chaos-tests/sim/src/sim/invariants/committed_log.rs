@@ -1,4 +1,4 @@
-//! Every director applies the same entry at the same index, also one that was away; and a term has one leader.
+//! Every director applies the same entry at the same index, also after an absence; and a term has one leader.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The states of directors that have applied the same are the same, to the last bit, and hold what the record promises.
+//! Directors that have applied the same entries have identical states, and these satisfy the record's invariants.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! A server sends only as the adapters that are bound to it, with their addresses; and receives nothing of others.
+//! A server sends only as its own adapters, with their addresses, and receives no frames of other adapters.
 
 use std::collections::BTreeMap;
 

@@ -1,9 +1,9 @@
 //! Nothing of an older epoch takes effect on the LAN after a newer one did.
 //!
-//! A server is the only source of its adapters' frames, so the newer epoch has taken effect when a frame of its has: until the
-//! server follows the new home, the old one may carry (rule 4 waits for no lease). Frames that the server gave to its former
-//! home before it switched may be on their way for as long as a frame takes: that much is allowed, and no more. A profile that
-//! comes to another server (rule 5) is allowed nothing.
+//! A server is the only source of its adapters' frames, so a newer epoch takes effect with its first frame. Until the
+//! server follows the new home, the old home may carry (rule 4 waits for no lease). Frames sent to the former home
+//! before the switch may arrive late by at most a frame's transit time. A profile that moves to another server (rule 5)
+//! has no such allowance.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! A lease is held by those alone who were granted it: a director acts only within a lease's time from when it asked; a
-//! leader grants only what was asked for before a newer leader was elected; and who is said to hold none any more does not.
+//! Only a granted lease is held. A director acts only within the lease time after its request. A leader grants only
+//! requests made before a newer leader was elected. A lease that the leader declares ended has really ended.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
-//! Each register behaves as though every call happened at one moment between its beginning and its end. Calls of unknown outcome
-//! may have happened at any moment since they began, or never. Registers are judged one by one (Herlihy and Wing 1990: that is
-//! enough), by the nemesis's checker.
+//! Each register behaves as if every call happened at one moment between its start and its end. A call of unknown
+//! outcome may happen at any moment after its start, or never. The nemesis's checker judges the registers one by one,
+//! which is sufficient (Herlihy and Wing 1990).
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What must hold in every world, one to a file. Each sees everything that is observed, and says when it does not hold.
+//! The invariants of every world, one per file. Each receives all observations and reports violations.
 
 mod acknowledged_blocks;
 mod acknowledged_calls;

@@ -1,5 +1,5 @@
-//! A home lets commands pass only if it was still the home when its login had been answered: so that a former home, whose login
-//! ended the session of the present one, does no harm with its own.
+//! A home admits commands only if it was still the home when its login completed. So a former home does no harm with a
+//! late login, although that login ends the current home's session.
 
 use std::collections::BTreeMap;
 

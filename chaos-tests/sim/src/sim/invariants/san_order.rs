@@ -1,4 +1,4 @@
-//! Nothing of an older epoch, or of an older login, is done by the array after something of a newer one was.
+//! The array executes no command of an older epoch or login after a command of a newer one.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! No two adapters have the same MAC or WWN, and one that was released rests before it is given again.
+//! No two adapters have the same MAC or WWN, and a released one is quarantined before reuse.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! A watch shows every revision that changed something, in order, without a gap, over whatever directors it goes on.
+//! A watch delivers every revision that changed something, in order and without gaps, also across directors.
 
 use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Included};

@@ -1,4 +1,4 @@
-//! The disk of a vHBA as its server uses it: a few commands at a time, one to each block. What has no answer is sent again to
+//! A server's initiator for a vHBA's disk: a few commands at a time, one per block. It resends unanswered commands to
 //! each instance of the home that admits it.
 
 use std::collections::BTreeMap;

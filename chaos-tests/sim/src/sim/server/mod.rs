@@ -1,5 +1,5 @@
-//! A simulated server: its agent decides by the product's code, and what glues it follows `node/src/agent`. Its vNICs send and
-//! answer, its vHBAs' initiators write and read.
+//! A simulated server. Its agent decides with the product's code, and the glue follows `node/src/agent`. Its vNICs send
+//! and respond; its vHBAs' initiators write and read.
 
 mod initiator;
 mod traffic;

@@ -1,4 +1,4 @@
-//! The vNICs of a server: some of them speak by themselves, all answer; now and then one of them lies about who it is.
+//! The traffic of a server's vNICs. Some send by themselves, all respond, and now and then one spoofs its identity.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! What faults do to the world, and how it is undone.
+//! Injection of faults into the world, and their healing.
 
 use twinrail_proto::domain::{AdminState, Rail};
 

@@ -1,5 +1,5 @@
-//! One world: machines, what connects them, and everything that happens, in one thread and on one clock. The seed decides
-//! everything, so that two worlds of one seed are the same to the last bit.
+//! One world: machines, networks and all events, in one thread and on one clock. The seed decides everything, so the
+//! same seed gives the same world, bit for bit.
 
 mod injection;
 mod setup;

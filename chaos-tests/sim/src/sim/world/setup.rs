@@ -1,4 +1,4 @@
-//! The cluster as it was when the world begins: founded, with servers, profiles and the homes still to be given.
+//! The initial cluster of a world: founded, with servers and profiles, but without homes yet.
 
 use std::collections::BTreeMap;
 

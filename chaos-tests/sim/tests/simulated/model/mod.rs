@@ -1,5 +1,5 @@
-//! The failover protocol's models: those that are small enough hold in all their states, and every rule is there for something,
-//! which the story of its counter-example tells. `make model` checks the larger ones.
+//! The small models of the failover protocol hold in all their states, and a counter-example shows why each rule is
+//! needed. `make model` checks the larger models.
 
 mod stories;
 

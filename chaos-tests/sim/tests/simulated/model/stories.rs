@@ -1,5 +1,5 @@
-//! Counter-examples that the checker found, each with one rule switched off. Gone again without the rule each must end as it did; with
-//! the rule in force the same attempt must come to nothing.
+//! Counter-examples that the checker found, each with one rule switched off. Replayed without the rule, each must end
+//! as before; with the rule, it must do no harm.
 
 use twinrail_sim::model::rules::Rule;
 use twinrail_sim::model::scopes::Proof;
