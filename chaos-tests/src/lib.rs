@@ -1,4 +1,4 @@
-//! Where Twinrail is tried: the lab, the programs that measure in it, what others reach, the demo.
+//! Twinrail's test bed: the lab, the measuring programs, the baselines and the demo.
 //!
 //! ```text
 //!   lab        network namespaces, processes and faults        measure    1 ms prober, echo, TCP transfer, round trips
@@ -12,9 +12,9 @@
 //!   guest      a Debian kernel with RDMA under QEMU, in which the lab runs too
 //! ```
 //!
-//! What needs no machines is in the packages `twinrail-sim` and `twinrail-sim-full`. Everything here runs the real `twinrail` binary in the kernel's real network stacks. Traffic stays inside network
-//! namespaces that the lab made itself; nothing of the host's network is touched, and everything is removed at the
-//! end, whatever the end is (see [`lab::janitor`]).
+//! The simulators, which need no machines, are in `twinrail-sim` and `twinrail-sim-full`. Everything here runs the real
+//! `twinrail` binary on the kernel's network stacks. Traffic stays inside the lab's own network namespaces, and the
+//! host's network is not touched. Everything is removed however the run ends (see [`lab::janitor`]).
 
 pub mod baseline;
 pub mod bench;

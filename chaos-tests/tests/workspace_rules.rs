@@ -1,5 +1,4 @@
-//! The rules of the workspace that no compiler checks: who may depend on whom, where `unsafe` may stand, how long a file
-//! may be.
+//! The workspace rules that no compiler checks: allowed dependencies, allowed places for `unsafe`, and file length.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};

@@ -1,5 +1,5 @@
-//! The agents of many servers in one process. Each is the product's own, and has a thread as the main thread of a process; only the
-//! devices of its network cards are in memory.
+//! The agents of many servers in one process. Each is the product's agent, with its own thread in place of a main
+//! thread; only its network devices are in memory.
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;

@@ -1,4 +1,4 @@
-//! The disk array: an iSCSI target that shows every initiator a disk of its own, which is made when it logs in for the first time.
+//! The disk array: an iSCSI target that gives every initiator its own disk, created at the first login.
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener};

@@ -1,4 +1,4 @@
-//! Whether each adapter has one home that is alive, and whether anybody's identity has changed.
+//! Checks that each adapter has one live home and that no identity has changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 

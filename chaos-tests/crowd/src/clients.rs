@@ -1,4 +1,4 @@
-//! What the trial asks of the cluster, by the API's typed clients.
+//! The trial's requests to the cluster, through the API's typed clients.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

@@ -1,5 +1,4 @@
-//! A cluster at its stated size: as many servers as there may be, on one machine, and the director that carries most of them loses its
-//! power.
+//! A scale test: the maximum number of servers runs on one machine, and the busiest director loses power.
 //!
 //! ```text
 //!   d1, d2, d3   real directors in the lab
@@ -8,8 +7,8 @@
 //!   array        an iSCSI target with a disk for each vHBA ([`array`])
 //! ```
 //!
-//! [`trial`] tells the story, [`clients`] asks and changes the cluster, [`check`] says whether each adapter has one home and its
-//! identity, [`usage`] what a director takes of its machine.
+//! [`trial`] runs the steps, [`clients`] reads and changes the cluster, [`check`] verifies each adapter's home and
+//! identity, and [`usage`] measures a director's resource usage.
 
 pub mod agents;
 pub mod array;

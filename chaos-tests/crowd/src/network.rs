@@ -1,5 +1,5 @@
-//! The addresses of many servers on one machine of the lab. Directors reach them through that machine's own address, as over a router:
-//! the neighbour table is one for all namespaces of a kernel, and three directors with thousands of neighbours each would fill it.
+//! The addresses of many servers on one lab machine. Directors route to them through that machine's own address,
+//! because all namespaces share one neighbour table: three directors with thousands of neighbours each would fill it.
 
 use std::fmt::Write as _;
 use std::net::Ipv4Addr;

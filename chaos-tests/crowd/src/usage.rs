@@ -1,4 +1,4 @@
-//! What a process takes of its machine, as `/proc` tells it.
+//! The resource usage of a process, read from `/proc`.
 
 use std::fs;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! Many servers whose agents live in one process: what a cluster of a few never meets.
+//! Many servers with their agents in one process: finds problems that a small cluster never has.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! What others reach, in the same lab and measured by the same programs: none of it needs Twinrail.
+//! Baselines: other software, measured in the same lab by the same programs. They do not need Twinrail.
 //!
 //! * [`etcd`]: three processes of Debian's etcd-server, written to over gRPC;
 //! * [`vxlan`]: kernel VXLAN with a bridge (what one would take instead of a director), and one veth pair;

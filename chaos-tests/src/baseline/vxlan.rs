@@ -1,5 +1,5 @@
-//! What one would build without us: a kernel VXLAN tunnel from the server to a gateway that bridges it to the LAN. Same
-//! rails, same LAN, same machines as a director would have. And one veth pair, as the ceiling.
+//! VXLAN as a baseline: a kernel tunnel from the server to a gateway that bridges it to the LAN, with the same rails,
+//! LAN and machines as a director. Also one veth pair, as the upper limit.
 
 use std::net::Ipv4Addr;
 

@@ -1,5 +1,6 @@
-//! `make bench-api`: committed writes a second through the public API of three directors, beside three etcd processes: same
-//! machine, same run, same disk, same rails, one load generator; no agents, which etcd has none of.
+//! `make bench-api`: committed writes per second through the public API of three directors, beside three etcd
+//! processes. Both use the same machine, run, disk, rails and load generator. No agents run, because etcd has no
+//! agents.
 //!
 //! etcd puts values of 256 bytes. A write of ours is UpdateTemplate with a template of at least 256 bytes: it is parsed,
 //! checked against the state, committed, applied, audited, and answered with the resource.

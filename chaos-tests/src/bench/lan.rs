@@ -1,4 +1,4 @@
-//! `make bench-lan`: what passes from a server to the LAN, beside kernel VXLAN + bridge and one veth pair.
+//! `make bench-lan`: traffic from a server to the LAN, beside kernel VXLAN + bridge and one veth pair.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::path::Path;

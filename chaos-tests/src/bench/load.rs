@@ -1,4 +1,4 @@
-//! A closed-loop load: so many clients, each of which sends its next request when the last one is answered.
+//! A closed-loop load: each of a fixed number of clients sends its next request after the last response.
 
 use std::cell::RefCell;
 use std::rc::Rc;

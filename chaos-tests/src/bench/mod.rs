@@ -1,5 +1,5 @@
-//! The benchmarks: Twinrail beside what others reach, both measured in one run, because this kind of machine swings by
-//! tens of percent from run to run. What counts is the ratio; the absolute figures are printed for orientation.
+//! The benchmarks: Twinrail beside the baselines. Both are measured in one run, because results on this kind of machine
+//! vary by tens of percent between runs. The ratio counts; the absolute figures are only for orientation.
 
 pub mod api;
 pub mod failover;

@@ -1,5 +1,4 @@
-//! A part of `make bench-failover`: how long traffic rests when a rail is cut and when an operator plans a change. The aim for all of
-//! them is 50 ms.
+//! A part of `make bench-failover`: how long traffic pauses during a rail cut or a planned change. The target is 50 ms.
 
 use anyhow::{Context, Result};
 use twinrail_proto::domain::Rail;

@@ -1,4 +1,4 @@
-//! How benchmarks print: one table each, and medians.
+//! Benchmark output: one table each, and medians.
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 

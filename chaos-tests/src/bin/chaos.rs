@@ -1,4 +1,4 @@
-//! `make chaos`: faults from a seed against real processes, and what their clients saw.
+//! `make chaos`: injects seeded faults into real processes and checks what their clients saw.
 
 use std::process::ExitCode;
 

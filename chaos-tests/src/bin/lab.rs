@@ -1,4 +1,4 @@
-//! The lab for people, the programs that measure in it, and the benchmarks.
+//! The `lab` command: an interactive lab, the measuring programs, and the benchmarks.
 
 use std::process::ExitCode;
 

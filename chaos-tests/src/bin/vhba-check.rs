@@ -1,4 +1,4 @@
-//! `make vhba-check`: whether a vHBA's disk keeps what it has acknowledged through many takeovers.
+//! `make vhba-check`: checks that a vHBA's disk keeps acknowledged writes through many takeovers.
 
 use std::process::ExitCode;
 

@@ -1,5 +1,5 @@
-//! What is in a block: its number and the sequence number of the write that made it, in every sector, so that a block made of
-//! two writes shows wherever it was torn.
+//! The contents of a block. Every sector holds the block's number and the write's sequence number, so that a torn block
+//! is detected wherever it was torn.
 //!
 //! ```text
 //!   each sector of 512 octets:  magic 8 | sequence 8 | block 8 | epoch 8 | sector 8 | filler by the sequence … | sequence 8

@@ -1,4 +1,4 @@
-//! What the load speaks to.
+//! The interface to the disk under load.
 
 use std::time::Duration;
 

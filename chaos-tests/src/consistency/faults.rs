@@ -1,4 +1,4 @@
-//! What is done to the disk's home, drawn from a seed: each kind as often as the others, in a random order.
+//! Faults for the disk's home, drawn from a seed: all kinds equally often, in random order.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! When nothing was answered: the time between two answers that came one after the other.
+//! Gaps: the times between consecutive responses.
 
 use crate::measure::clock::{MILLISECOND, Nanos};
 

@@ -1,4 +1,4 @@
-//! The load: draws what to do from a seed, keeps many commands in flight, and hands every answer to the model.
+//! The load. It draws commands from a seed, keeps many in flight, and passes every response to the model.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

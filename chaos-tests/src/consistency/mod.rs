@@ -1,4 +1,4 @@
-//! Whether a disk keeps what it has acknowledged, while its path is changed under it again and again.
+//! The consistency checker: a disk must keep acknowledged writes while its path changes again and again.
 //!
 //! ```text
 //!              seed
@@ -11,8 +11,8 @@
 //!      Model: what each block may hold        Verdict: stale, lost, torn, errors, gaps
 //! ```
 //!
-//! [`model`] is pure and decides; [`load`] draws what to do and keeps so many commands in flight; [`disk`] is what they go to:
-//! a real export, or in tests one in memory with a fault that the model must find.
+//! [`model`] is pure and decides; [`load`] draws commands and keeps them in flight; [`disk`] receives them. The disk is
+//! a real export or, in tests, an in-memory disk with a fault that the model must find.
 
 pub mod block;
 pub mod check;

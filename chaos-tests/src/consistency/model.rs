@@ -1,4 +1,5 @@
-//! What each block may hold, from what was written and how that was answered. Pure: no I/O, no clock, no chance.
+//! The model of the values that each block may hold, given the writes and their responses. Pure: no I/O, clock or
+//! randomness.
 //!
 //! ```text
 //!              begin_write            acknowledged
@@ -8,8 +9,8 @@
 //!    └─┴──────── reading        a block is written or read, never both: so what a read must give is certain
 //! ```
 //!
-//! A read that gives something else is a [`Violation`], and the block is taken to hold what was read from then on: one event is
-//! counted once.
+//! A read that returns any other value is a [`Violation`]. The model then adopts that value, so that one event counts
+//! once.
 
 use super::block::{Found, Sequence, Stamp, examine};
 

@@ -1,4 +1,4 @@
-//! The checker finds what it is for: disks in memory, each with one fault, under the same load as the real one.
+//! The checker finds real faults: in-memory disks, each with one fault, run under the same load as the real disk.
 
 use std::collections::VecDeque;
 use std::time::Duration;

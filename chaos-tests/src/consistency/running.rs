@@ -1,4 +1,4 @@
-//! A load that runs on a thread of its own until it is told to end, and then looks at every block once more.
+//! A load that runs on its own thread until it is stopped, and then reads every block once more.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The part of the story about a disk: a vHBA on a SAN, files on it, and its home's loss of power.
+//! The demo's storage part: a vHBA on a SAN, files on it, and a power cut of its home.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! The demo: the whole story, on one machine, with real programs. Every step says what it means; every promise is checked;
-//! it ends with a table, and with status 0 only if all promises held.
+//! The demo: the whole story on one machine, with real programs. It explains every step and checks every promise. It
+//! ends with a table, and with status 0 only if all promises held.
 //!
 //! ```text
 //!   story     what happens, step by step          narrator   how it is told

@@ -1,4 +1,4 @@
-//! How the story is told: numbered steps, what each means, how long it took, and which promises held.
+//! The demo's output: numbered steps, their meaning and duration, and which promises held.
 
 use std::time::{Duration, Instant};
 

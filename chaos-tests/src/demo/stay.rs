@@ -1,4 +1,4 @@
-//! `STAY=1`: the lab stays up, and this says what to type.
+//! `STAY=1`: keeps the lab up and prints commands to try.
 
 use anyhow::Result;
 

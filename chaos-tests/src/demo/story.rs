@@ -1,4 +1,4 @@
-//! What happens, step by step.
+//! The steps of the demo.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Where everything of the guest is: `guest` in cargo's target folder.
+//! The guest's files: `guest` in cargo's target folder.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! What the guest's kernel starts with: busybox, the modules that reach this machine's files, and `init.sh`.
+//! The guest's initramfs: busybox, the modules that reach this machine's files, and `init.sh`.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -15,7 +15,7 @@
 //!
 //! * Every wait has an end ([`Guest::run`] takes its patience); a failure shows the end of the guest's console.
 //! * QEMU ends with the process that started it, whatever its end is: the kernel kills it.
-//! * Nothing is installed on this machine and nothing is kept outside cargo's target folder; what is downloaded is said.
+//! * Nothing is installed on this machine or kept outside cargo's target folder; downloads are reported.
 
 mod archive;
 mod folder;

@@ -1,4 +1,4 @@
-//! The machine: how QEMU is started.
+//! The QEMU command line for the guest.
 
 use std::process::Command;
 

@@ -1,4 +1,4 @@
-//! Words as a line of bash that has them as they are.
+//! Quoting of arguments for bash.
 
 /// A command's words, quoted where bash would see more in them than letters.
 pub fn quoted_line<'a>(words: impl IntoIterator<Item = &'a str>) -> String {

@@ -1,7 +1,7 @@
 //! Commands to the guest and their output back, over QEMU's standard input and output.
 //!
-//! The guest's `serve.sh` runs one line at a time. What it says itself is a line that begins with the octet 1e: `ready` once, and
-//! `exit <status>` after each command. All else is output.
+//! The guest's `serve.sh` runs one line at a time. Its own messages are lines that begin with the octet 1e: `ready`
+//! once, and `exit <status>` after each command. All other lines are output.
 
 use std::io::{Read, Write};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};

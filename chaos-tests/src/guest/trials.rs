@@ -1,4 +1,4 @@
-//! What is tried in the guest: the lab's tests, on rails that are RDMA.
+//! The tests that run in the guest: the lab's tests, on RDMA rails.
 
 use std::collections::BTreeMap;
 use std::io::Write;

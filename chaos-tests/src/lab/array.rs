@@ -1,5 +1,5 @@
-//! The SAN's disk array: a real tgtd, on a machine of its own. Its LUNs are files in the lab's run folder; who may log in to a
-//! target is said by initiator name alone (an address ACL beside it would let everybody in).
+//! The SAN's disk array: a real tgtd on its own machine. Its LUNs are files in the lab's run folder. Only the initiator
+//! name controls access to a target (an additional address ACL would admit everybody).
 //!
 //! ```text
 //!   d1 san0 ──┐

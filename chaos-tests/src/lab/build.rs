@@ -1,4 +1,4 @@
-//! Builds a lab: namespaces, bridges, cables, addresses, and the LAN host's services.
+//! Construction of a lab: namespaces, bridges, cables, addresses, and the LAN host's services.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

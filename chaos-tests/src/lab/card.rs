@@ -1,4 +1,4 @@
-//! One vNIC under observation: what it was at the start, the prober and the TCP transfer that run over it, and what was seen.
+//! One vNIC under observation: its initial state, the prober and the TCP transfer that run over it, and their results.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;

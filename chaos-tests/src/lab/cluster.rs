@@ -1,4 +1,4 @@
-//! A cluster in the lab as its operator sees it: started, asked and changed through the command line.
+//! A cluster in the lab as its operator sees it: started, queried and changed through the command line.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! What goes wrong in the lab, on demand.
+//! Fault injection in the lab.
 
 use std::fmt::Write as _;
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! A file system on a disk of a server, and a program that writes files to it until it is told to stop. It then unmounts, checks
-//! the file system, mounts it again and compares every file with the checksum that was taken before it was written.
+//! A file system on a server's disk, and a program that writes files to it until it is stopped. The program then
+//! unmounts, checks and remounts the file system, and compares every file with the checksum taken before the write.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

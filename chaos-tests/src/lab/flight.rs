@@ -1,4 +1,4 @@
-//! What the flight recorders of all machines say together: whether anything of an older epoch took effect after a newer one had.
+//! A check of all machines' flight recorders: nothing of an older epoch may take effect after a newer epoch has.
 //!
 //! Every director records what it sent to the LAN, every server what it delivered to a device, by adapter and epoch, with the
 //! time of the first and the last frame: on the machine's one monotonic clock, in a file that outlives SIGKILL.
@@ -9,8 +9,8 @@
 //! | is that of another server | nothing |
 //! | is that of the same server, whose frames reached the LAN in it | what was under way through the former home: [`under_way`] |
 //!
-//! The last row is the switch to another home without a wait for a lease. The server is the only source of its adapter's frames, and what
-//! it gave to its former home before it switched takes another way to the LAN than what it gave to the next one afterwards.
+//! The last row is the switch to another home without waiting for a lease. The server is the only source of its
+//! adapter's frames, but frames sent before the switch take a different route to the LAN than frames sent after it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

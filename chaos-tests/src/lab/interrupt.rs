@@ -1,5 +1,5 @@
-//! Ctrl-C and SIGTERM: remove the labs, then end with the status that a shell expects. A program that has something to say first
-//! asks to be told ([`ask_first`]); then only the second signal ends it.
+//! The handler of Ctrl-C and SIGTERM: it removes the labs, then exits with the status that a shell expects. A program
+//! that must report first calls [`ask_first`]; then only the second signal ends it.
 
 use std::sync::Once;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,4 +1,4 @@
-//! Who cleans up, whatever happens.
+//! The janitor: a process that always cleans up.
 //!
 //! ```text
 //!   owner (demo, test, bench) ──pipe──▶ janitor: a process of its own, in its own process group

@@ -1,5 +1,5 @@
-//! How a machine's `twinrail` is started where it is not as usual: another build of it, variables, another id. It holds for every
-//! later start of that machine, whoever starts it.
+//! Overrides for starting a machine's `twinrail`: another build, environment variables, another id. They apply to every
+//! later start of that machine.
 
 use std::ffi::OsString;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! Who is in a lab, and under which names and addresses. Pure but for the setting that a layout begins with: no I/O.
+//! The machines of a lab, with their names and addresses. Pure, except that a layout starts from the setting: no I/O.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 

@@ -1,7 +1,7 @@
-//! What hardly anybody should notice: what an operator plans, and the loss of one rail. How long traffic rested, by the probers.
+//! Events that traffic should hardly notice: planned changes and the loss of one rail. Probers measure the pause.
 //!
-//! vNICs that stay where they are, in the same stretch of time, tell what the machine itself does to everybody: only what a vNIC that
-//! moves sees beyond them is the move's.
+//! vNICs that do not move show the stalls of the machine itself during the same time. Only the additional pause of a
+//! moving vNIC counts for the move.
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! What is put before a program's C library. The sources are in this program, and the machine's compiler makes them anew each time;
-//! in the guest, where that takes minutes, they are there already.
+//! Preloaded libraries. This program contains their sources and compiles them each time. The guest gets them prebuilt,
+//! because compiling takes minutes there.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! Finds the programs that a lab runs: they lie beside the program that asks, in cargo's target folder.
+//! Lookup of the programs that a lab runs: they are beside the calling program, in cargo's target folder.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,4 @@
-//! Rails that are RDMA: what a machine has beside its ordinary card on such a rail.
+//! RDMA rails: the devices that a machine has on such a rail, beside its ordinary card.
 //!
 //! ```text
 //!   initial namespace     rxe device ─ card ══╗ (a veth pair)

@@ -1,4 +1,4 @@
-//! The names of labs, who owns each, and how all of one is removed.
+//! The names and owners of labs, and the complete removal of a lab.
 //!
 //! A lab writes its owner (pid and start time of the process) into its run folder *before* its first namespace is made,
 //! and the file goes *after* the last one. So a namespace without such a file is not a lab's, and is left alone; and a

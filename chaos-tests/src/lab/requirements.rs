@@ -1,4 +1,4 @@
-//! What a lab needs of the machine, checked before anything is made: everything that is missing is named at once.
+//! A lab's requirements on the machine. They are checked first, and all missing ones are reported at once.
 
 use std::path::Path;
 

@@ -1,5 +1,5 @@
-//! What the demo, the lab tests and the benchmarks have in common: a cluster with a LAN, profiles on servers, their vNICs in
-//! use, and traffic under observation on each.
+//! The scenario that the demo, the lab tests and the benchmarks share: a cluster with a LAN, profiles on servers, and
+//! observed traffic on each vNIC.
 
 use std::time::{Duration, Instant};
 

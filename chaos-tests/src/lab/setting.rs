@@ -1,7 +1,7 @@
-//! On what a lab runs, as the environment says: the kernel's own network or RDMA, a real machine or an emulated one.
+//! A lab's setting, read from the environment: the kernel's own network or RDMA, a real or an emulated machine.
 //!
-//! The same scenarios run in both settings. What a machine is that is emulated ([`crate::guest`]) takes some ten times as long for
-//! everything, so there the cluster is told to forgive more and the load is gentler. What is tried holds everywhere.
+//! The same scenarios run in both settings, with the same checks. An emulated machine ([`crate::guest`]) is about ten
+//! times slower, so there the cluster has longer timeouts and the load is lighter.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -1,4 +1,4 @@
-//! Runs one program to its end and gives its output, or an error that says what was run and what it answered.
+//! A helper that runs one program and returns its output, or an error with the command and its output.
 
 use std::io::Write;
 use std::process::{Command, Output, Stdio};

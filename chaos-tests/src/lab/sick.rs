@@ -1,7 +1,7 @@
-//! A machine whose wall clock jumps and whose disk fails to make things durable, while its programs run.
+//! A machine whose wall clock jumps and whose disk fails to sync while its programs run.
 //!
-//! The kernel gives a namespace no wall clock of its own, and this one has no device mapper to make a disk that fails. So the library
-//! in `sick-machine/` stands before the C library of the machine's `twinrail`, and does what a file says at every moment.
+//! A namespace has no wall clock of its own, and this kernel has no device mapper for a failing disk. So the machine's
+//! `twinrail` preloads the library in `sick-machine/`, which a file controls at run time.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;

@@ -1,4 +1,4 @@
-//! Starting what runs on the machines.
+//! Startup of the programs on the lab's machines.
 
 use std::path::Path;
 use std::process::ExitStatus;

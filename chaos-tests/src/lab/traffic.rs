@@ -1,4 +1,4 @@
-//! What everybody tries first with a network card: ping, and iperf3, to the LAN host.
+//! Basic tests of a network card: ping and iperf3 to the LAN host.
 
 use std::path::Path;
 

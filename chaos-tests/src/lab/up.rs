@@ -1,4 +1,4 @@
-//! `lab up`: a lab for people, until Ctrl-C.
+//! `lab up`: an interactive lab, until Ctrl-C.
 
 use anyhow::Result;
 use clap::Args;

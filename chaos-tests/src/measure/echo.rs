@@ -1,4 +1,4 @@
-//! The probe: 32 bytes of UDP. Parsed strictly; whatever else comes in is no answer.
+//! The probe: 32 bytes of UDP. Parsing is strict: any other datagram is not a response.
 //!
 //! ```text
 //!   0        8          16        24        32

@@ -1,4 +1,4 @@
-//! The programs that measure, each run by `lab <name>` in any namespace. They answer in JSON.
+//! The measuring programs, each run by `lab <name>` in any namespace. They print JSON.
 //!
 //! ```text
 //!   prober      one UDP probe every millisecond to a responder; tells every gap in the answers and every lost probe

@@ -1,4 +1,4 @@
-//! The stream that a TCP transfer carries: consecutive 64-bit numbers, so that any byte lost, doubled or moved shows.
+//! The stream of a TCP transfer: consecutive 64-bit numbers, which reveal any lost, duplicated or moved byte.
 
 use anyhow::{Result, bail};
 

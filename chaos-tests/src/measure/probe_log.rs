@@ -1,8 +1,8 @@
-//! What a prober knows: pure, time is an argument.
+//! A prober's log of probes and responses. Pure: time is an argument.
 //!
-//! A *gap* is the time between two answers that came one after the other. A probe is *lost* when its answer has not come
-//! within [`LOST_AFTER`]; an answer after that is *late*. An *own stall* is a time in which the prober was not
-//! scheduled: it sent nothing and read nothing, so a gap across it is not the network's.
+//! A *gap* is the time between consecutive responses. A probe is *lost* when no response has come within
+//! [`LOST_AFTER`]; a response after that is *late*. An *own stall* is a time in which the prober was not scheduled: it
+//! sent and read nothing, so the network did not cause that gap.
 
 use std::collections::VecDeque;
 

@@ -1,6 +1,6 @@
-//! `lab raw-responder`: answers UDP probes, and ARP for its address, on a device that may not be there yet, from the first
-//! frame on. The kernel takes milliseconds to give a new device its address; for a measure of how long a network card is away,
-//! that is none of the card's time.
+//! `lab raw-responder`: answers UDP probes, and ARP for its address, from the first frame of a device that may not
+//! exist yet. The kernel takes milliseconds to give a new device its address, and that time must not count as the
+//! card's outage.
 
 use std::io::ErrorKind;
 use std::net::Ipv4Addr;

@@ -1,4 +1,4 @@
-//! What the measuring programs print: JSON, one object a line.
+//! The output of the measuring programs: JSON, one object per line.
 
 use serde::{Deserialize, Serialize};
 

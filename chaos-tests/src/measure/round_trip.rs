@@ -1,4 +1,4 @@
-//! `lab round-trip`: one probe at a time, the next when the answer is there.
+//! `lab round-trip`: one probe at a time, the next after the response.
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};

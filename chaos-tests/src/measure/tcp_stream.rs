@@ -1,4 +1,4 @@
-//! `lab tcp-stream`: one long TCP connection. What it sends is verified by the responder, what comes back here.
+//! `lab tcp-stream`: one long TCP connection. The responder verifies the stream, and this end verifies the echo.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpStream};

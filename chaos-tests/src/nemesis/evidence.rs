@@ -1,4 +1,4 @@
-//! Everything that was observed in a run: what invariants are judged by, and what the report shows.
+//! All observations of a run: the input of the invariants and of the report.
 
 use std::collections::BTreeMap;
 

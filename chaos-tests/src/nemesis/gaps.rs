@@ -1,4 +1,4 @@
-//! How long a client waited, without the time in which the client itself was not given the machine. Pure.
+//! A client's waiting times, without the time in which the client itself was not scheduled. Pure.
 
 use crate::measure::clock::Nanos;
 use crate::measure::report::ProbeEvent;

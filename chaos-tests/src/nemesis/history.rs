@@ -1,7 +1,7 @@
-//! What API clients did to registers and how it was answered: what the checker of linearizability reads. Pure.
+//! The history of API clients' requests and responses on registers: the input of the linearizability checker. Pure.
 //!
-//! A register is a QoS policy, its value one of its numbers. Every value is written once in a run, so what a read gives names the write
-//! that it saw.
+//! A register is a QoS policy, and its value is one of the policy's numbers. Every value is written once per run, so a
+//! read identifies the write that it saw.
 
 use crate::measure::clock::Nanos;
 

@@ -1,4 +1,4 @@
-//! Whether one register's history is linearizable (Wing and Gong; Lowe's memory of what was tried). Pure.
+//! A linearizability checker for one register's history (Wing and Gong, with Lowe's memoization). Pure.
 //!
 //! Each operation must seem to take effect at one moment between its call and its answer. One of unknown outcome may take effect at
 //! any moment after its call, or never. Since every value is written once, an unknown write whose value nobody read is tried only where

@@ -1,5 +1,5 @@
-//! The nemesis: a cluster of real processes in the lab, real clients on it, and faults that are drawn from a seed. Afterwards every
-//! invariant is judged by what was really observed, and a report with pictures is written.
+//! The nemesis: seeded faults against a cluster of real processes in the lab, with real clients. Afterwards it judges
+//! every invariant on the observations and writes a report with charts.
 //!
 //! ```text
 //!     seed ──▶ schedule ──▶ run ──▶ faults ──▶ lab: directors, servers, LAN, array
@@ -12,8 +12,8 @@
 //!                                    └──▶ report: one HTML file
 //! ```
 //!
-//! What is decided is pure: the schedule, the checker of linearizability ([`linear`]), the invariants, the pictures. A run that is
-//! interrupted, or breaks off, still judges what it saw and writes its report.
+//! The deciding parts are pure: the schedule, the linearizability checker ([`linear`]), the invariants, the charts. A
+//! run that is interrupted or aborts still judges its observations and writes its report.
 
 pub mod clients;
 pub mod evidence;

@@ -1,5 +1,5 @@
-//! What every director says of itself and of the homes, all the time, by polling and by Watch: from inside its own machine, so that one
-//! that is cut off is heard too.
+//! Continuous observation of every director's status and of the homes, by polling and by Watch. It runs on each
+//! director's own machine, so that it also covers a director that is cut off.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};

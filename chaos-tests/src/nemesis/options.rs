@@ -1,4 +1,4 @@
-//! What one asks for on the command line, checked whole before anything is made.
+//! The command-line options, all validated before anything is created.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! After a fault: everything must serve again within a bound, and then there is a quiet time.
+//! The phase after a fault: everything must serve again within a bound, and a quiet time follows.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! One run: the stage is set, the steps are done one after the other, the stage is cleared, everything is judged, the report written.
+//! One run: it sets the stage up, executes the steps in order, clears the stage, judges, and writes the report.
 
 use std::io::Write as _;
 use std::time::{Duration, Instant};

@@ -1,12 +1,12 @@
-//! What shall happen, one step after the other: drawn from a seed, or read from a file. Pure.
+//! The schedule: a run's steps in order, drawn from a seed or read from a file. Pure.
 //!
 //! ```text
 //!   # fault          on whom          after            lasts            what else is drawn
 //!   power-cut        target=leader    rest=812ms       hold=1930ms      draw=81239
 //! ```
 //!
-//! Whom a step hits is said by role, and becomes a name when it is done: who leads then depends on real clocks. So a seed gives the
-//! same schedule always, and the same run only nearly.
+//! A step gives its target as a role, which becomes a name when the step runs. The leader at that time depends on real
+//! clocks, so a seed always gives the same schedule, but only nearly the same run.
 
 use std::fmt;
 use std::time::Duration;

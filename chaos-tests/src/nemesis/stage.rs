@@ -1,5 +1,5 @@
-//! Sets the stage: a lab with a cluster in it, cards with traffic, a disk under load beside a slow array, API clients, observers. And
-//! clears it again, with everything that was seen.
+//! The stage of a run: a lab with a cluster, cards with traffic, a disk under load beside a slow array, API clients and
+//! observers. Clearing it returns all observations.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Names that people type, and what they may have meant.
+//! Suggestions for mistyped names.
 
 /// The known name that is nearest to a wrong one, as `; did you mean 'x'?`, and where none is near, all of them.
 pub fn suggestion<'a>(wrong: &str, known: impl IntoIterator<Item = &'a str>) -> String {

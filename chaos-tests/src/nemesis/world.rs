@@ -1,4 +1,5 @@
-//! The lab that the nemesis works in, and what faults do to it in common: who leads, who is a home, who is away, how one comes back.
+//! The nemesis's lab, and helpers that faults share: they find the leader, the homes and absent directors, and bring a
+//! director back.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;

@@ -1,4 +1,5 @@
-//! One connection: cuts the stream into PDUs, keeps the numbers, waits for the initiator and the SAN at once.
+//! One connection. It splits the stream into PDUs, tracks sequence numbers, and waits for both the initiator and the
+//! SAN.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};

@@ -1,4 +1,4 @@
-//! The login phase (RFC 7143, 6): no proof is asked for, the initiator's wishes are met where they can be.
+//! The login phase (RFC 7143, 6): no authentication; the initiator's parameters are accepted where possible.
 
 use std::time::Duration;
 

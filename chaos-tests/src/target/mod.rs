@@ -1,4 +1,4 @@
-//! An iSCSI target (RFC 7143) before any [`San`]: with it, initiators that are not ours try the SAN of files.
+//! An iSCSI target (RFC 7143) in front of any [`San`], so that third-party initiators can test the SAN of files.
 //!
 //! ```text
 //!   iscsi-test-cu, libiscsi ── TCP ──▶ connection: PDUs, numbers ── login: who, and how
@@ -6,8 +6,9 @@
 //!                                        tasks: data, R2T, answers ──▶ a session of the SAN (`datapath::san`)
 //! ```
 //!
-//! For tests: each connection is a thread and a session; an initiator is `naa.` and its WWPN, and is believed. Not here: CHAP,
-//! digests, more than one connection a session, error recovery above level 0 (what is broken ends the connection).
+//! For tests only: each connection is a thread and a session; an initiator's name is `naa.` and its WWPN, and is not
+//! verified. Not supported: CHAP, digests, several connections per session, error recovery above level 0 (an error ends
+//! the connection).
 
 mod connection;
 mod login;

@@ -1,4 +1,4 @@
-//! The tasks of a session: gathers the data of writes, hands commands to the SAN, sends what they bring.
+//! The tasks of a session: collects write data, passes commands to the SAN, and sends their results.
 
 use std::collections::BTreeMap;
 use std::os::fd::BorrowedFd;

@@ -1,4 +1,4 @@
-//! An acknowledged write is there whatever dies afterwards; one that was repeated with its request id acted once.
+//! An acknowledged write survives any later failure; a write repeated with its request id takes effect once.
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;

@@ -1,4 +1,4 @@
-//! The server agent: its devices are those that the cluster says, whatever it goes through itself.
+//! A server's devices match the cluster's state, whatever happens to its agent.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! Every store is lost, and there is a backup: the cluster is back with its identities, servers follow by themselves, and what was given
-//! away after the backup is not given twice.
+//! A backup restores a cluster that lost every store. Identities return, servers follow by themselves, and identities
+//! assigned after the backup are not assigned twice.
 
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;

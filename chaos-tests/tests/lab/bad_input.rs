@@ -1,4 +1,4 @@
-//! Bad input is refused with an error that names what is wrong; the state does not change, and nobody dies of it.
+//! Bad input is refused with an error that names the problem; the state does not change, and no process crashes.
 
 use std::io::Write;
 use std::net::{Ipv4Addr, TcpStream, UdpSocket};

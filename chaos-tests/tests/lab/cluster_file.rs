@@ -1,5 +1,4 @@
-//! What people have set up survives as a file: exported from a cluster that has lived, applied to one that is founded anew, it is all there
-//! again, each MAC and WWN of it.
+//! A configuration exported from a used cluster and applied to a new cluster is complete there, with every MAC and WWN.
 
 use anyhow::{Context, Result, ensure};
 use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants};

@@ -1,5 +1,5 @@
-//! A server's machine is copied, with the agent's `state_dir`: the server keeps its name and its adapters whatever it goes through,
-//! and the copy says what to do. A server whose own addresses were changed is known again.
+//! When a server's machine is copied with the agent's `state_dir`, the server always keeps its name and adapters, and
+//! the copy reports what to do. A server whose addresses have changed is recognized.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

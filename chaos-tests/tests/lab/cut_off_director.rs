@@ -1,5 +1,6 @@
-//! A director that is cut off from the others, but not from the servers and the LAN: it stops carrying when its lease ends, says
-//! so in its health, and nothing of an older epoch passes. One that hangs and wakes up does not act on what it knew.
+//! A director that is cut off from the others, but not from the servers and the LAN, stops carrying when its lease ends
+//! and reports that in its health. Nothing of an older epoch passes. A director that wakes from a hang does not act on
+//! stale state.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! A director whose store is damaged refuses to start, names the way back, and is a voter that carries again when exactly that
-//! way was gone. Nothing that was acknowledged is lost by it. A full disk is no damage.
+//! A director with a damaged store refuses to start and names the repair steps. After exactly these steps it votes and
+//! carries again, and no acknowledged change is lost. A full disk is not damage.
 
 use std::io::Write;
 use std::path::Path;

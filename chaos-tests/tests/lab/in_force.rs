@@ -1,5 +1,5 @@
-//! What the command line says is done is in force: servers have their devices, drained directors are empty. What is not is
-//! named, and the exit code tells it from a refusal.
+//! A change that the command line reports as done is in force: servers have their devices, drained directors are empty.
+//! Otherwise the command names what is missing, and its exit code differs from that of a refusal.
 
 use std::time::Duration;
 

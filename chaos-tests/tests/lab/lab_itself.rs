@@ -1,5 +1,5 @@
-//! The lab keeps its own promises: its network carries, its faults are faults, and nothing of it is left behind,
-//! however its owner ends.
+//! The lab itself works: its network carries traffic, its faults take effect, and it leaves nothing behind, however its
+//! owner ends.
 
 use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;

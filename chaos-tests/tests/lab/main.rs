@@ -1,5 +1,5 @@
-//! What is tried in the lab: real processes, real kernels, real peers. One program, because linking takes longer than compiling; one
-//! file runs by itself with `make test TEST='lab FILE::'`.
+//! The lab tests: real processes, real kernels, real peers. They form one program, because linking takes longer than
+//! compiling. `make test TEST='lab FILE::'` runs one file.
 
 mod acknowledged_writes;
 mod agents;

@@ -1,5 +1,5 @@
-//! Directors are removed one after the other, down to the last: one that was removed may be switched off at once, and none can be
-//! removed whose vote the others need.
+//! Directors can be removed one by one, down to the last. A removed director may be switched off at once. A director
+//! cannot be removed while the others need its vote.
 
 use std::process::Command;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The alerts and the dashboard of node/monitoring: the alerts do what their tests say, and both are made of metrics that a director exports.
+//! The alerts in node/monitoring pass their tests, and they and the dashboard use only metrics that a director exports.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

@@ -1,5 +1,5 @@
-//! A short share of the nemesis: a fixed schedule with one fault of each family against real processes, every invariant judged, the
-//! report written. And what is refused.
+//! A short nemesis run against real processes: a fixed schedule with one fault of each family, all invariants, and the
+//! report. Also the refusal of bad input.
 
 use std::io::{BufRead, BufReader};
 use std::process::{Command, Stdio};

@@ -1,5 +1,5 @@
-//! What must be equal on all machines is: a lease that one director's file makes longer is not followed, and whoever changes the timing changes
-//! it for all, while traffic flows.
+//! All machines use one timing: a longer lease in one director's file is ignored, and a change of the timing applies to
+//! all machines while traffic flows.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! A director comes back with another store than the one that the others know: an older copy, as a virtual machine that was set back has it, or
-//! a new one, as a machine that was installed anew. It loses nothing, stops nobody, and `cluster show` says what its vote is worth.
+//! A director returns with a different store: an older copy (a reverted virtual machine) or a new one (a reinstalled
+//! machine). Nothing is lost, the others continue, and `cluster show` reports whether its vote counts.
 
 use std::net::{Ipv4Addr, UdpSocket};
 use std::process::Command;

@@ -1,5 +1,5 @@
-//! What an operator plans interrupts nothing: drain, rebalance, and the move of one vNIC to another director; and a profile's move to
-//! another server, seen from the LAN.
+//! Planned changes do not interrupt traffic: drain, rebalance, and the move of one vNIC to another director. Also a
+//! profile's move to another server, seen from the LAN.
 
 use anyhow::{Context, Result, ensure};
 use twinrail_chaos_tests::lab::Layout;

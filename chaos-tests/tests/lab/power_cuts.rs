@@ -1,5 +1,5 @@
-//! Power cuts of a home director, leader and follower in turn: the gaps, the connections, the MACs, the homes, the epochs. And a leader whose
-//! process ends.
+//! Power cuts of a home director, leader and follower in turn, with checks of gaps, connections, MACs, homes and
+//! epochs. Also a leader whose process ends.
 
 use anyhow::{Context, Result, ensure};
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;

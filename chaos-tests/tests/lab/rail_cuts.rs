@@ -1,5 +1,5 @@
-//! A rail, or one machine's cable to it, is cut and restored: it hardly shows, and no home changes. When both are cut
-//! nobody is carried, and afterwards everybody is again where he was.
+//! Cutting and restoring a rail, or one machine's cable to it, hardly affects traffic and changes no home. With both
+//! cut, no adapter is carried; afterwards every adapter is at its former home.
 
 use std::time::Duration;
 

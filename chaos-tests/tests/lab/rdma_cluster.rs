@@ -1,6 +1,6 @@
-//! A whole cluster on rails that are RDMA, or one of which is: vNICs keep there what they keep on UDP, through the same faults, while
-//! programs that are not ours run verbs between the same devices. One cluster goes through all of it, since in the guest nothing
-//! takes as long as to found one. Only where there is RDMA: `make test-guest`.
+//! With RDMA on one or both rails, vNICs keep the same guarantees as on UDP under the same faults, while third-party
+//! programs run verbs between the same devices. All steps share one cluster, because founding is the slowest step in
+//! the guest. Needs RDMA: `make test-guest`.
 
 use std::time::Duration;
 

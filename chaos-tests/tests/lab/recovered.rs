@@ -1,5 +1,5 @@
-//! Beside a store that was recovered others have gone on, or come back: there is one cluster in the end, and none of its changes is lost. Where
-//! both have changes that the other one lacks, an operator chooses.
+//! When other stores have continued or return beside a recovered store, one cluster results and loses no change. If
+//! each side has changes that the other lacks, an operator chooses.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! Other names for what is deployed: traffic, identities and devices stay as they are, and the next deploy gives devices their new names.
+//! Renaming deployed resources keeps traffic, identities and devices; the next deploy renames the devices.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A director's machine has another address on a rail: the cluster is told, the director is started with it, and everybody finds it there.
+//! A director gets a new rail address: after an update of the cluster and a restart, all machines reach it there.
 
 use anyhow::{Context, Result};
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;

@@ -1,5 +1,5 @@
-//! The lab's SAN keeps its promises: the array shows its disks to whom it admits, keeps them over a loss of power, is slow where it
-//! shall be, and nothing of it is left behind.
+//! The lab's SAN works: the array shows its disks to admitted initiators, keeps them through a power cut, is slow when
+//! configured so, and leaves nothing behind.
 
 use std::process::Command;
 use std::time::Duration;

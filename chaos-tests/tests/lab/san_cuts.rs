@@ -1,4 +1,4 @@
-//! A home director that does not reach the array any more: its vHBAs move to one that does. An array that is off moves nothing.
+//! When a home director cannot reach the array, its vHBAs move to one that can. If the array is off, nothing moves.
 
 use std::time::Duration;
 

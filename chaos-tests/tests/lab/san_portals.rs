@@ -1,4 +1,4 @@
-//! What arrays ask of those who attach to them: portals of which one may go, and initiators with names of their kind.
+//! A vHBA survives the loss of one of its array's portals, and can use the initiator names that the array requires.
 
 use anyhow::{Result, bail, ensure};
 use twinrail_chaos_tests::lab::array::Array;

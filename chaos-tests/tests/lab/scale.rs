@@ -1,5 +1,5 @@
-//! Many profiles of four vNICs, created by a script through the API and deployed (on as many servers as there may be); and failover does
-//! not get slower in proportion to what must move.
+//! A script creates many profiles of four vNICs through the API and deploys them, on up to the maximum number of
+//! servers. Failover time does not grow in proportion to the adapters that move.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,5 @@
-//! A slip at `delete`: at a terminal somebody is asked before traffic is cut, and an adapter that is made again has its identity again.
+//! A mistaken `delete` is safe: at a terminal it asks before it cuts traffic, and a recreated adapter gets its identity
+//! back.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Directors that do not belong: a second machine with the id of one that is alive, and a director of another cluster. Both are
-//! refused with an error that names the setting, on both sides, and the cluster does not notice otherwise.
+//! Foreign directors are refused: a second machine with a live director's id, and a director of another cluster. The
+//! error names the setting, on both sides, and the cluster is otherwise unaffected.
 
 use std::path::PathBuf;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A machine whose rails are swapped works until one cable is lost: it is told before that, and goes on.
+//! A machine with swapped rails works only until one cable fails, so it gets a warning early and keeps running.
 
 use std::time::Duration;
 

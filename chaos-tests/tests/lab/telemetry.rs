@@ -1,4 +1,4 @@
-//! What a cluster tells of itself: one failover is one trace across directors, received over OTLP; receipts and metrics.
+//! A cluster's telemetry: one failover is one trace across directors, received over OTLP; receipts and metrics.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;

@@ -1,4 +1,4 @@
-//! What a program sees of a vNIC: an address by DHCP, answers to pings, TCP in both directions.
+//! A vNIC works for ordinary programs: an address by DHCP, ping, and TCP in both directions.
 
 use anyhow::Result;
 use twinrail_chaos_tests::lab::scenario::Scenario;

@@ -1,5 +1,5 @@
-//! A home director whose port on a LAN goes: its vNICs of that LAN move to directors whose ports work, nothing comes back by
-//! itself, and everybody is told why.
+//! When a home director's port on a LAN fails, its vNICs of that LAN move to directors with working ports. They do not
+//! move back by themselves, and every director reports the reason.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! SANs that are not as they were said to be, and an array that is gone for a while: clear errors in the API, I/O that waits, and
-//! nobody dies of it.
+//! Misconfigured SANs and a temporary outage of the array cause clear API errors and waiting I/O, but no crash.
 
 use std::time::{Duration, Instant};
 

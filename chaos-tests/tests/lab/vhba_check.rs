@@ -1,5 +1,5 @@
-//! The check of a vHBA's disk through takeovers of every kind, beside a slow array; and its control: where directors do not fence,
-//! the same check finds stale reads.
+//! A vHBA's disk stays consistent through takeovers of every kind, beside a slow array. As a control, the same check
+//! finds stale reads when directors do not fence.
 
 use anyhow::{Result, bail, ensure};
 use twinrail_chaos_tests::consistency::check::{CheckOptions, run};

@@ -1,5 +1,5 @@
-//! What the SAN shows to one WWPN is seen by that vHBA and by no other, and it goes with the profile to another server: the same
-//! octets, with nothing changed at the SAN.
+//! Only the vHBA with a given WWPN sees the disks that the SAN shows to that WWPN. The disks follow the profile to
+//! another server, with the same data and no change at the SAN.
 
 use std::path::Path;
 use std::process::Stdio;

@@ -1,5 +1,5 @@
-//! An initiator that has nothing of ours, QEMU's with libiscsi, finds at the SAN what the server wrote through its vHBA, and the
-//! other way round.
+//! An independent initiator (QEMU with libiscsi) reads at the SAN what the server wrote through its vHBA, and vice
+//! versa.
 
 use anyhow::{Result, ensure};
 use twinrail_chaos_tests::lab::peer::{SanPeer, nbd, qemu_io};

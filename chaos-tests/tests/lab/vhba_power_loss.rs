@@ -1,5 +1,5 @@
-//! The power of the whole cluster and of the server fails: what a vHBA's disk had acknowledged is there afterwards, and what was on
-//! its way is there or not, but never half.
+//! After a power loss of the whole cluster and the server, a vHBA's disk has all acknowledged writes. A write in flight
+//! is complete or absent, never partial.
 
 use std::time::Duration;
 

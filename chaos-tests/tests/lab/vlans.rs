@@ -1,5 +1,5 @@
-//! VLANs and isolation, seen on the LAN's wire by tcpdump: an access vNIC is tagged there, a server cannot send as somebody else,
-//! and vNICs of one LAN reach each other through their directors, IPv6 included.
+//! VLANs and isolation, checked on the LAN with tcpdump: an access vNIC is tagged there, a server cannot spoof another,
+//! and vNICs of one LAN reach each other through their directors, also over IPv6.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,6 +1,6 @@
-//! Watching on a director that does not lead: changes made through it and through the leader come in order, a watch goes on
-//! where it was left, over a change of the leader too, and one that was left for too long is told so. The command goes on with
-//! another director when its own loses power, and a director forgets a client that did.
+//! A watch on a follower delivers changes in order, whether made through it or the leader. It resumes where it stopped,
+//! also after a leader change, or reports that it is too far behind. The command switches to another director when its
+//! own loses power, and a director forgets a client that lost power.
 
 use std::time::Duration;
 

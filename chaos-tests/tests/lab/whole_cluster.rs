@@ -1,6 +1,6 @@
-//! All power is lost at once: what was acknowledged is there again, with the same MACs and later epochs, and the servers
-//! get their cards back by themselves. All stores are lost at once: a cluster founded anew is another one. Most of them are: then none is
-//! founded.
+//! After a total power loss, acknowledged changes are back with the same MACs and later epochs, and servers regain
+//! their cards by themselves. If all stores are lost, a newly founded cluster is a different one. If most are lost, no
+//! cluster is founded.
 
 use std::collections::BTreeSet;
 use std::path::Path;

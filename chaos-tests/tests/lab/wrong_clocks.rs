@@ -1,4 +1,4 @@
-//! A director's wall clock is years ahead. What it writes down as the leader is dated like everything else.
+//! A leader whose wall clock is years ahead still records its changes with the correct date.
 
 use std::time::Duration;
 

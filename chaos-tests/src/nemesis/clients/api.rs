@@ -1,8 +1,8 @@
-//! API clients, one on each director's machine, so that a director that is cut off is asked too. Each writes, swaps and reads registers
-//! that all of them share.
+//! API clients, one on each director's machine, so that a director that is cut off gets requests too. Each writes,
+//! swaps and reads shared registers.
 //!
-//! A change whose outcome is unknown is sent again with its request id, a few times: it must act once. Where it stays unknown, it is
-//! unknown to the checker too.
+//! A change of unknown outcome is retried a few times with its request id, and must take effect once. If the outcome
+//! stays unknown, the checker treats it as unknown.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};

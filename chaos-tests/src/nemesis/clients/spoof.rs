@@ -1,5 +1,5 @@
-//! A server that sends what it may not: frames with another server's MAC as their source. And a listener on the LAN, who must never
-//! see them, but sees that the server's own frames come.
+//! A server that sends frames with another server's MAC as their source, and a listener on the LAN. The listener must
+//! see the server's own frames, and never the spoofed ones.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;

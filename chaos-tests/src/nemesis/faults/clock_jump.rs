@@ -1,4 +1,4 @@
-//! A director's wall clock jumps while it runs. The monotonic clock does not: the kernel lets nobody set it.
+//! A director's wall clock jumps while it runs. The monotonic clock does not, because it cannot be set.
 
 use anyhow::Result;
 

@@ -1,4 +1,4 @@
-//! A server's machine is copied with all that its agent remembers, as virtual machines are, and the copy runs beside it.
+//! A server's machine is cloned with its agent's state, like a virtual machine, and the copy runs beside it.
 
 use anyhow::{Context, Result};
 

@@ -1,4 +1,4 @@
-//! All cables of a director are out; it runs.
+//! A director loses all its cables and keeps running.
 
 use anyhow::Result;
 

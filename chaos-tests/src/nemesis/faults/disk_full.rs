@@ -1,4 +1,4 @@
-//! The disk of the director that has a small one is full to the last octet.
+//! The one director with a small disk finds it completely full.
 
 use std::fs::File;
 use std::io::{ErrorKind, Write};

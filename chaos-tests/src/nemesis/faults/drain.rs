@@ -1,4 +1,4 @@
-//! An operator empties a director, and later lets it carry again, while clients go on.
+//! An operator drains a director and later resumes it, while clients continue.
 
 use anyhow::Result;
 

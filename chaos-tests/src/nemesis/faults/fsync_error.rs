@@ -1,4 +1,4 @@
-//! A director's disk says that it could not make something durable. What it holds then nobody knows: the director must stop.
+//! A director's disk fails an fsync. Its contents are then unknown, so the director must stop.
 
 use anyhow::Result;
 

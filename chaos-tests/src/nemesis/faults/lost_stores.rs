@@ -1,4 +1,4 @@
-//! All directors are off, and most or all of their stores are gone: the cluster comes back from the one store that is left, or from a
+//! All directors are off, and most or all stores are lost. The cluster recovers from the one remaining store or from a
 //! backup.
 
 use std::path::PathBuf;

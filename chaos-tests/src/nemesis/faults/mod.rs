@@ -1,5 +1,5 @@
-//! What goes wrong, one kind a file. A fault is inflicted, lasts for a while, and is healed; what it may do to clients meanwhile it
-//! says itself.
+//! The faults, one kind per file. A fault is inflicted, lasts for a while, and is healed. Each declares how it may
+//! affect clients.
 //!
 //! ```text
 //!   rest ──▶ inflict ──▶ hold ──▶ heal ──▶ everything serves again within a bound ──▶ quiet

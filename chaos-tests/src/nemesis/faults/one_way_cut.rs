@@ -1,4 +1,4 @@
-//! A director hears everybody and nobody hears it, or the other way round.
+//! A director can receive but not send, or send but not receive.
 
 use anyhow::Result;
 

@@ -1,4 +1,4 @@
-//! Somebody writes another timing into the configuration of one director, and starts it anew.
+//! One director restarts with a different timing in its configuration.
 
 use anyhow::Result;
 

@@ -1,12 +1,13 @@
-//! The directors do not all reach each other; servers reach all of them.
+//! Partitions between directors; servers still reach all directors.
 //!
 //! ```text
 //!   minority      ring                            bridge
 //!   a | b c       each hears only its neighbour   a ── b ── c: the two ends do not reach each other
 //! ```
 //!
-//! With five directors or more, the ring is the majorities' one: each reaches its neighbours on both sides, so everybody sees a
-//! majority and no two see the same. With three there is no such ring, and each hears only the one before it.
+//! With five directors or more, the ring is a majorities ring: each director reaches its neighbours on both sides, so
+//! each sees a different majority. Three directors cannot form such a ring, so each receives only from the one before
+//! it.
 
 use anyhow::Result;
 

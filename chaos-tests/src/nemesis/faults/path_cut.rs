@@ -1,4 +1,4 @@
-//! One server and one director do not reach each other; everybody else reaches both.
+//! One server and one director cannot reach each other; all other machines reach both.
 
 use anyhow::{Context, Result};
 

@@ -1,4 +1,4 @@
-//! A director hangs, and wakes up much later with all that it was about to do.
+//! A director hangs, and much later continues with its pending work.
 
 use anyhow::Result;
 

@@ -1,4 +1,4 @@
-//! A director's machine loses its power: nobody says goodbye for it.
+//! A director's machine loses power: nothing closes its connections.
 
 use anyhow::Result;
 

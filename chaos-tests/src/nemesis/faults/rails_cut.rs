@@ -1,4 +1,4 @@
-//! A director loses both rails, and keeps its ports on the LAN and the SAN: the worst to fence.
+//! A director loses both rails but keeps its LAN and SAN ports: the hardest case for fencing.
 
 use anyhow::Result;
 use twinrail_proto::domain::Rail;

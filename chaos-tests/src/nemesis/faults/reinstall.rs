@@ -1,5 +1,5 @@
-//! A director's machine is installed anew and started as before, without a word to the cluster. It must not count for anything until it was
-//! removed, and added under another id.
+//! A director's machine is reinstalled and started without notice to the cluster. It must not count until it is removed
+//! and added under another id.
 
 use anyhow::{Result, ensure};
 

@@ -1,4 +1,4 @@
-//! An operator restarts a director: it ends in order, and comes back.
+//! An operator restarts a director: it shuts down cleanly and returns.
 
 use anyhow::Result;
 

@@ -1,4 +1,4 @@
-//! A director's machine is set back, as a virtual machine is to a snapshot: its store is an older copy of itself.
+//! A director's store is replaced by an older copy, as when a virtual machine is reverted to a snapshot.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! An operator stops every director, as before work on the power, and starts them in any order, each long before the next.
+//! An operator stops every director, as before electrical work, and starts them in any order with long pauses.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Directors go one after the other, and come back one after the other in another order.
+//! Directors fail one after the other, and return in a different order.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Writes to the disk that were acknowledged are there, and none that was overtaken comes back.
+//! The disk keeps acknowledged writes, and overwritten data never returns.
 
 use super::{Finding, Invariant, Violation};
 use crate::nemesis::evidence::Evidence;

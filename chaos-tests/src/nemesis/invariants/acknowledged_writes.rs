@@ -1,4 +1,4 @@
-//! What the API acknowledged is there at the end, and acknowledged changes stand in one order that agrees with time.
+//! Changes that the API acknowledged exist at the end, in one order that agrees with real time.
 
 use std::collections::BTreeMap;
 

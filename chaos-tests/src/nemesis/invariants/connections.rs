@@ -1,4 +1,4 @@
-//! TCP connections live through everything, and every octet comes back as it was sent.
+//! TCP connections survive all faults, and every octet returns unchanged.
 
 use super::{Finding, Invariant, Violation};
 use crate::measure::clock::milliseconds;

@@ -1,4 +1,4 @@
-//! The directors' states are the same at the same revision, and in the end they are at the same.
+//! Directors have equal states at equal revisions, and all reach the same revision in the end.
 
 use std::collections::{BTreeMap, BTreeSet};
 

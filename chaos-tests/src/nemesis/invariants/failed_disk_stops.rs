@@ -1,4 +1,4 @@
-//! A director whose disk has failed stops by itself: nobody knows what that disk holds, so nothing may be answered from it.
+//! A director whose disk has failed stops by itself: the disk's contents are unknown, so it must not serve them.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Clients wait no longer than was promised for what was done.
+//! Clients wait no longer than the limit promised for each fault.
 
 use std::time::Duration;
 

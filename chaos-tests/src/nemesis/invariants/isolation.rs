@@ -1,4 +1,4 @@
-//! A server can send only as what is bound to it.
+//! A server can send only as the adapters bound to it.
 
 use super::{Finding, Invariant, Violation};
 use crate::nemesis::evidence::Evidence;

@@ -1,4 +1,4 @@
-//! What must hold whatever is done to the cluster, one rule a file, each judged by what was really observed. Pure.
+//! The invariants that must hold under all faults, one per file, each judged on real observations. Pure.
 
 mod acknowledged_blocks;
 mod acknowledged_writes;

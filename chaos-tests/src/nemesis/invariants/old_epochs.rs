@@ -1,7 +1,8 @@
-//! Nothing of an older epoch takes effect after a newer one did: frames on the LAN and to servers here, on the SAN by the block checker.
+//! Nothing of an older epoch takes effect after a newer epoch has. This module checks frames to the LAN and to servers;
+//! the block checker covers the SAN.
 //!
-//! A director records a frame when its kernel took it. What it gives to a port that has no link ends there, so a frame that was taken
-//! between the cut of its port and the end of that cut has not reached the LAN.
+//! A director records a frame when its kernel accepts it. A port without link drops frames, so a frame recorded while
+//! the port was cut has not reached the LAN.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! An adapter has one home at each epoch: whoever tells it, and whoever sends its frames.
+//! An adapter has one home in each epoch: all directors report the same home, and only one sends its frames.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
 //! At most one director leads a term at a time.
 //!
-//! Raft orders leaders here by term and then by id. Where all who knew of a term's leader are gone, the others may elect a second one in that
-//! term, if its id is higher: it comes after the first one as if its term were higher.
+//! Raft orders leaders here by term, then by id. If all directors that knew a term's leader are gone, the others may
+//! elect a second leader with a higher id in that term. It follows the first as if its term were higher.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! A lease has one holder: no two directors hold one for an adapter at the same epoch, and who is cut off from a quorum loses his, and
-//! then sends nothing.
+//! No two directors hold a lease for an adapter in the same epoch. A director that is cut off from a quorum loses its
+//! lease and then sends nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What `cluster show` says of a director is true: nobody counts on the vote of one that is lost, and in the end everybody counts on all.
+//! `cluster show` is true: no director counts the vote of a failed director, and in the end each counts all votes.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! No two adapters ever have the same MAC or WWPN, and none ever gets another one.
+//! No two adapters ever have the same MAC or WWPN, and an adapter's identity never changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! How long network cards were away, by kind of fault: one row a kind, on a logarithmic scale. Pure.
+//! A histogram of network card outages: one row per kind of fault, on a logarithmic scale. Pure.
 
 use super::same_kind;
 use super::svg::{GAP, line, picture, rect, text};

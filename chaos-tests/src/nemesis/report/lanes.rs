@@ -1,4 +1,4 @@
-//! Stretches of time for the timeline: who led, who was the home of each adapter, when clients got no answer. Pure.
+//! The timeline's intervals: leaders, each adapter's homes, and times when clients got no response. Pure.
 
 use std::collections::BTreeMap;
 

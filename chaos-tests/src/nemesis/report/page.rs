@@ -1,4 +1,4 @@
-//! The page. Pure.
+//! The HTML page. Pure.
 
 use std::fmt::Write as _;
 

@@ -1,4 +1,4 @@
-//! Little of SVG and HTML: what the pictures need. Pure.
+//! Minimal SVG and HTML helpers for the charts. Pure.
 
 /// Colours of directors, in the order of their names; more directors use them again. They differ in lightness too.
 const DIRECTORS: [&str; 5] = ["#4477aa", "#ee9933", "#338855", "#aa4499", "#88ccee"];

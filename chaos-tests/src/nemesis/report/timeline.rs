@@ -1,5 +1,5 @@
-//! The run from left to right, strip by strip: faults above, below them who led, who was the home of each adapter, and in red when
-//! clients got no answer. Pure.
+//! The run's timeline, in strips from left to right: faults on top, then leaders and each adapter's homes. Red marks
+//! times when clients got no response. Pure.
 
 use super::lanes::{Lane, Stretch, lanes};
 use super::svg::{GAP, NOBODY, colour, line, picture, rect, text};

@@ -1,4 +1,4 @@
-//! Every method with a real request and what must come of it, in the order in which they are called.
+//! A real request and the expected result for every method, in calling order.
 
 /// One call.
 pub struct Call {

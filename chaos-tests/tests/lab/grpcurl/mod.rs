@@ -1,5 +1,5 @@
-//! grpcurl, which knows nothing of us, lists and describes every method through reflection on any director, and calls every one
-//! of them with real requests on a follower: what only the leader can do must get there from anywhere.
+//! grpcurl, a generic client, lists and describes every method through reflection on any director. It also calls every
+//! method with real requests on a follower, which must forward leader-only calls.
 //!
 //! `make deps` installs grpcurl by `go install`. Where that failed, this test says so and fails: grpcurl is the first client that the
 //! API is made for, and a test that passes without it would show nothing.

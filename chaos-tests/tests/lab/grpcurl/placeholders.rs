@@ -1,5 +1,5 @@
-//! Placeholders of earlier answers that later requests need: `{leader}` is what was remembered under that name, `{not:leader}` the
-//! first director of another name, `{neither:leader}` the one after that.
+//! Placeholders for values from earlier responses: `{leader}` is the value saved under that name, `{not:leader}` the
+//! first director with another name, `{neither:leader}` the second.
 
 use std::collections::BTreeMap;
 
