@@ -10,7 +10,7 @@ use serde::Deserialize;
 /// Longer files are two things in one.
 const LONGEST_FILE: usize = 500;
 
-/// Of the crates of this workspace, whom each may import. A crate that is not listed may import none.
+/// The workspace crates that each crate may import. An unlisted crate may import no workspace crate.
 const OURS: [(&str, &[&str]); 14] = [
     ("twinrail-proto", &[]),
     ("twinrail-failover", &["twinrail-proto"]),
@@ -97,7 +97,7 @@ struct Package {
 #[derive(Deserialize)]
 struct Dependency {
     name: String,
-    /// `dev` or `build`; none: of production code.
+    /// `dev` or `build`; absent for a dependency of production code.
     kind: Option<String>,
     optional: bool,
 }
@@ -285,7 +285,7 @@ fn all_sources() -> Result<Vec<(PathBuf, String)>> {
     Ok(all)
 }
 
-/// Every Rust file below a folder, with its text; none when there is no such folder.
+/// Every Rust file below a folder, with its text; empty if the folder does not exist.
 fn sources(folder: &Path) -> Result<Vec<(PathBuf, String)>> {
     let mut found = Vec::new();
     let mut folders = vec![folder.to_owned()];

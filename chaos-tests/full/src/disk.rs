@@ -88,7 +88,7 @@ impl SimDisk {
         inner.claimed.clear();
     }
 
-    /// Keeps a copy of what is on it now. Of an empty one there is none: a director that is set back to nothing is one that was installed anew.
+    /// Keeps a copy of the current contents, unless the disk is empty: a setback to an empty disk is a reinstall.
     pub fn copy(&self) {
         let mut inner = self.0.lock();
         let written = inner.disk.written();

@@ -13,7 +13,7 @@ use crate::measure::clock::{self, milliseconds};
 /// Power cuts of each kind. keepalived's default takes seconds each time, and hardly varies.
 const CUTS: usize = 20;
 const CUTS_AT_DEFAULT: usize = 5;
-/// A longer gap, in ms, is no ordinary one: the logs are kept for whoever wants to know why.
+/// A longer gap, in ms, is an outlier: the logs are kept for analysis.
 const OUTLIER: f64 = 1_000.0;
 
 pub fn run(sides: Sides) -> Result<()> {

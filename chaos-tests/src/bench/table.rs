@@ -15,7 +15,7 @@ pub fn table(header: &[&str]) -> Table {
     table
 }
 
-/// The middle one; of an even number the mean of the two in the middle. 0 of none.
+/// The middle value, or the mean of the two middle values; 0 for an empty list.
 pub fn median(values: impl IntoIterator<Item = f64>) -> f64 {
     let mut values: Vec<f64> = values.into_iter().collect();
     values.sort_by(f64::total_cmp);

@@ -36,8 +36,8 @@ use self::qemu::Accelerator;
 use self::session::Session;
 pub use quote::quoted_line;
 
-/// A machine that does not run commands after so long does not boot. It takes 10 to 15 s without hardware's help on a machine that
-/// does nothing else.
+/// A guest that runs no commands after this time has failed to boot. Without hardware acceleration, booting takes 10 to
+/// 15 s on an idle machine.
 const BOOTS_WITHIN: Duration = Duration::from_secs(180);
 /// With hardware's help it takes some 3 s. What hangs for longer does not work here.
 const BOOTS_WITH_KVM_WITHIN: Duration = Duration::from_secs(15);

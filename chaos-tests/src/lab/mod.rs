@@ -146,7 +146,7 @@ impl Lab {
         }
     }
 
-    /// From now on the lab stays until a signal ends it, which is no failure: its logs go too, unless they are kept.
+    /// Keeps the lab until a signal ends it. That is not a failure, so its logs are removed too, unless they are kept.
     pub fn stay(&self) {
         if !self.keep_logs {
             self.registration.forget_logs();

@@ -86,7 +86,7 @@ pub fn move_profile() -> Result<Window> {
     })
 }
 
-/// Of each value the middle one; of none 0.
+/// The median of each value; 0 for an empty list.
 fn median(windows: &[Window]) -> Window {
     let middle = |value: fn(&Window) -> u64| {
         let mut values: Vec<u64> = windows.iter().map(value).collect();

@@ -48,7 +48,7 @@ pub fn device(id: &LabId, machine: &str, rail: Rail) -> String {
     format!("{id}-{machine}-{rail}")
 }
 
-/// The bridge's end of that card's cable; None where there is none.
+/// The bridge's end of that card's cable; `None` without such a card.
 pub fn port(machine: &str, segment: Segment, layout: &Layout) -> Option<String> {
     match segment {
         Segment::Rail(rail) if layout.verbs.contains(&rail) => Some(format!("{machine}-rdma{rail}")),

@@ -174,7 +174,7 @@ fn loop_devices(id: &LabId) -> Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     for entry in fs::read_dir(BLOCK_DEVICES).with_context(|| format!("could not list {BLOCK_DEVICES}"))? {
         let entry = entry.with_context(|| format!("could not list {BLOCK_DEVICES}"))?;
-        // A device that is no loop device, or has no file, has no such entry.
+        // Only a loop device with a backing file has this entry.
         let file = fs::read_to_string(entry.path().join("loop/backing_file")).unwrap_or_default();
         if marks.iter().any(|mark| file.contains(mark)) {
             found.push(Path::new("/dev").join(entry.file_name()));

@@ -16,7 +16,7 @@ use crate::measure::clock::{self, Nanos};
 pub const DEVICES: [&str; 2] = ["eth0", "eth1"];
 /// Traffic is watched for so long after a fault is over.
 pub const AFTERMATH: Duration = Duration::from_millis(500);
-/// A longer gap is no slow machine: what should take over did not, and something else ended it.
+/// A slow machine cannot explain a longer gap: the takeover failed, and another event ended the gap.
 const HANG: Duration = Duration::from_secs(10);
 /// A director that comes back is a voter that is alive within this.
 pub const RETURNS_WITHIN: Duration = Duration::from_secs(20);

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use twinrail_proto::domain::Rail;
 
-/// The rails that are RDMA, by their letters: `A`, `B`, `AB`. Not set: none.
+/// The RDMA rails, by their letters: `A`, `B`, `AB`. If unset, no rail uses RDMA.
 pub const VERBS_VARIABLE: &str = "TWINRAIL_LAB_VERBS";
 /// Set to anything where the machine is emulated.
 pub const EMULATED_VARIABLE: &str = "TWINRAIL_LAB_EMULATED";
@@ -64,8 +64,8 @@ pub fn setting() -> &'static Setting {
     })
 }
 
-/// How long to wait for what takes at most so long on a machine that does nothing else. A test asks whether it comes; how fast is a
-/// benchmark's question.
+/// The timeout for something that takes at most `usual` on an idle machine. Tests check that it happens; benchmarks
+/// measure how fast.
 pub fn patience(usual: Duration) -> Duration {
     usual * PATIENCE
 }

@@ -33,7 +33,7 @@ pub struct RawResponderOptions {
     port: u16,
 }
 
-/// Whom the answers come from.
+/// The sender of the responses.
 #[derive(Clone, Copy)]
 struct Card {
     mac: [u8; 6],

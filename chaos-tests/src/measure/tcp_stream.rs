@@ -82,7 +82,7 @@ impl Transfer {
         Ok(())
     }
 
-    /// Sends one block and reads it back. The pause between blocks is no stall; waiting inside an exchange is.
+    /// Sends one block and reads it back. Waiting inside an exchange is a stall; the pause between blocks is not.
     fn exchange(&mut self, block: &mut [u8; BLOCK]) -> Result<()> {
         self.writer.fill(block);
         self.stream.write_all(block).context("could not send")?;

@@ -20,7 +20,7 @@ pub struct Round {
     pub number: usize,
     pub step: Step,
     pub struck: Struck,
-    /// Just before it was inflicted (whom it hits is asked first), when that was done, when healing began, and when that was done.
+    /// The start and end of inflicting the fault (its target is chosen first), and the start and end of healing.
     pub from: Nanos,
     pub inflicted: Nanos,
     pub healing: Nanos,

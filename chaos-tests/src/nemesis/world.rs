@@ -73,7 +73,7 @@ impl World {
         self.lab.cli(names.iter().find(|name| !self.away.contains(*name)).context("every director is away")?)
     }
 
-    /// Whom the step hits, by name.
+    /// The name of the step's target.
     pub fn target(&self, step: &Step) -> Result<String> {
         let names = self.directors();
         let draw = |from: &[String]| {

@@ -25,7 +25,7 @@ use twinrail_storage::san::San;
 pub struct Target {
     name: String,
     san: Arc<dyn San>,
-    /// The last TSIH that was given (RFC 7143, 11.12.6): 0 is none.
+    /// The last assigned TSIH (RFC 7143, 11.12.6); 0 means no session.
     last_session: AtomicU16,
 }
 

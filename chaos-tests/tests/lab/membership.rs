@@ -66,7 +66,7 @@ fn a_director_without_its_store_is_no_reason_to_let_another_one_go() -> Result<(
     })
 }
 
-/// Its store and its configuration know nobody else, and the others go on.
+/// Its store and its configuration list no other director, and the others continue.
 #[test]
 fn the_founder_that_is_set_back_to_when_it_was_alone_joins_the_others() -> Result<()> {
     let _place = remnants::place()?;
@@ -111,7 +111,7 @@ fn the_founder_that_is_set_back_to_when_it_was_alone_joins_the_others() -> Resul
     })
 }
 
-/// One that is to join is added first and started then. Until then it has no vote, and is no reason to refuse a change.
+/// A joining director is added first and started later. Until then it has no vote and must not block a change.
 #[test]
 fn a_director_that_is_added_and_not_started_stands_in_nobodys_way() -> Result<()> {
     let _place = remnants::place()?;

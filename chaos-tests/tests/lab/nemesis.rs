@@ -34,7 +34,7 @@ fn the_invariants_hold_through_a_short_schedule_and_the_report_says_so() -> Resu
     let mut all_held = true;
     for (invariant, finding) in &outcome.findings {
         let held = finding.verdict() == Verdict::Held;
-        // Milliseconds are for `make chaos` on a machine that does nothing else.
+        // Only `make chaos` on an idle machine judges milliseconds.
         if invariant.name() == "failover-time" {
             println!("failover-time: {finding:?}");
         } else {

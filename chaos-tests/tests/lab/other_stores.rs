@@ -93,7 +93,7 @@ fn remember_more(own: Ipv4Addr, director: Ipv4Addr) -> Result<()> {
     }
 }
 
-/// What it wrote and nobody committed is no sign of an older copy: whoever took it for one refused that director as a leader for seconds.
+/// Uncommitted entries do not indicate an older copy. That mistake would refuse the director as a leader for seconds.
 #[test]
 fn a_leader_that_was_cut_off_is_not_taken_for_an_older_copy() -> Result<()> {
     let _place = remnants::place()?;

@@ -118,7 +118,7 @@ fn where_both_have_changes_the_living_cluster_stays_and_an_operator_chooses() ->
         NAMES.iter().try_for_each(|name| lab.kill(name))?;
         lab.start("d1")?;
         leads(lab, "d1")?;
-        // By itself it is no majority, and d1 leads on.
+        // Alone it is not a majority, so d1 stays the leader.
         lab.start("d2")?;
         says(lab, "d2", "it lacks changes that are in this store")?;
         lab.start("d3")?;
@@ -177,7 +177,8 @@ fn start_at_once(recovered: &[&str]) -> Result<()> {
     })
 }
 
-/// Two had new disks in the recovered cluster, and get their old ones back: nobody counts their votes, and they are no majority that goes on.
+/// Two directors had new disks in the recovered cluster and get their old disks back. Their votes do not count, so they
+/// cannot continue as a majority.
 #[test]
 fn a_store_can_be_recovered_beside_disks_that_came_back() -> Result<()> {
     watched(|scenario| {

@@ -56,8 +56,8 @@ fn everything_is_there_after_all_power_was_lost() -> Result<()> {
     })
 }
 
-/// Two of three machines are installed anew and started first: alone they are no cluster, and the third one's state is not lost. It becomes
-/// the cluster's by `cluster recover`, and the two join it by themselves.
+/// Two of three machines are reinstalled and start first. They do not form a cluster, and the third machine's state is
+/// not lost. `cluster recover` makes it the cluster's state, and the two join by themselves.
 #[test]
 fn a_majority_of_new_machines_founds_no_second_cluster_and_joins_the_recovered_one() -> Result<()> {
     let _place = remnants::place()?;

@@ -20,7 +20,7 @@ pub const SERVERS: [u8; 2] = [1, 2];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// Tried once: that nobody can take over is no failure.
+    /// Tried once: it is not a failure if no director can take over.
     Transfer,
     Drain(u8),
     Resume(u8),

@@ -47,7 +47,7 @@ pub enum Action {
         director: Id,
         server: Id,
     },
-    /// The wait for the new home's word is over, or there is no path to the old one.
+    /// The wait for the new home's message is over, or there is no path to the old home.
     Follow {
         server: Id,
     },

@@ -9,7 +9,7 @@ use super::failover::{Failover, hash_of};
 use super::properties::Seen;
 use super::state::{DIRECTORS, Id, State};
 
-/// More steps than this are no healing.
+/// Healing must finish within this many steps.
 const STEPS: usize = 300;
 
 /// States from which it is known that they heal: the ways join soon.
@@ -43,7 +43,7 @@ pub enum End {
 }
 
 impl Failover {
-    /// Where the way ends that leads to a home that serves. None: there is none.
+    /// The state in which healing reaches a home that serves, or `None` if it never does.
     pub fn heal(&self, state: &State, end: End) -> Option<State> {
         let (aside, mut passed, mut last) = (self.aside(), Vec::new(), state.clone());
         for _ in 0..STEPS {

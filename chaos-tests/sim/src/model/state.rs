@@ -88,7 +88,7 @@ pub struct Server {
     pub saved: Memory,
     /// What a crash at the wrong moment leaves on its disk instead.
     pub saved_before: Memory,
-    /// Switched ahead of the commit: to whom, from which epoch.
+    /// Switched ahead of the commit: to which director, from which epoch.
     pub ahead: Option<(Id, Epoch)>,
     /// The newest epoch under which it has sent or received.
     pub newest: Epoch,

@@ -28,11 +28,11 @@ pub const MINORITY: Partition = Partition(Shape::Minority);
 pub const RING: Partition = Partition(Shape::Ring);
 pub const BRIDGE: Partition = Partition(Shape::Bridge);
 
-/// Who does not reach whom.
+/// The cut directions: the first group cannot reach the second.
 type Ways = Vec<(Vec<String>, Vec<String>)>;
 
 impl Partition {
-    /// The first of the names is whom the step is about.
+    /// The first name is the step's target.
     fn ways(&self, names: &[String]) -> Ways {
         match self.0 {
             Shape::Minority => {

@@ -8,8 +8,8 @@ use crate::nemesis::evidence::{Evidence, Round};
 use crate::nemesis::faults::Interruption;
 use crate::nemesis::gaps;
 
-/// A plan, or one of two rails. The product promises 50 ms on a machine that does nothing else; here all its machines, clients and
-/// observers share a few cores.
+/// A planned change, or the loss of one rail. The product promises 50 ms on an idle machine; here all its machines,
+/// clients and observers share a few cores.
 pub const PLANNED_WITHIN: Duration = Duration::from_millis(250);
 /// A home is lost. The product promises 500 ms, as above.
 pub const FAILOVER_WITHIN: Duration = Duration::from_millis(1_000);

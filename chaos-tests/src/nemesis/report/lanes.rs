@@ -27,7 +27,7 @@ pub struct Stretch {
 
 pub struct Lane {
     pub name: String,
-    /// Directors, one after the other; empty where the lane has none.
+    /// Directors in order of time; empty for a lane without owners.
     pub owners: Vec<Stretch>,
     /// Times without an answer.
     pub gaps: Vec<Stretch>,
@@ -45,7 +45,7 @@ pub fn lanes(seen: &Evidence) -> Vec<Lane> {
         let gaps = told.map(|it| gap(it.from, it.to)).collect();
         lanes.push(Lane { name: format!("card {}", card.name), owners: home(&card.name), gaps });
     }
-    // What is no card is the disk.
+    // An adapter that is not a card is the disk.
     for name in homes.keys().filter(|it| !names.contains(&it.as_str())) {
         let told = seen.blocks.gaps.all().iter().filter(|it| it.1 - it.0 >= SHOWN_DISK_GAP);
         let gaps = told.map(|it| gap(it.0, it.1)).collect();

@@ -42,7 +42,7 @@ impl Stored for Durable {
         }
     }
 
-    /// Records have checksums: of a batch its first records may be whole, and half a record is none.
+    /// Records have checksums: the first records of a batch may survive, and a partial record is discarded.
     fn torn(write: &Write, rng: &mut Rng) -> Option<Write> {
         match write {
             Write::Entries { first, entries } => {
