@@ -53,7 +53,9 @@ pub use cause::Cause;
 pub use clock::Clock;
 pub use config::{DirectorConfig, RailsConfig, ServerConfig};
 pub use counters::{AdapterCounters, Counters, Traffic};
-pub use director::{Carry, DirectorAdapter, DirectorDatapath, DirectorTable, LanPort, Pace, SteppedDirector};
+pub use director::{
+    Carry, DirectorAdapter, DirectorDatapath, DirectorTable, LONGEST_HOLD, LanPort, Pace, SteppedDirector,
+};
 pub use edge::kernel::port_state;
 pub use error::{EdgeError, Problem, StartError};
 pub use event::{Event, Events};

@@ -4,6 +4,7 @@
 use std::sync::OnceLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use twinrail_control::Now;
 use twinrail_failover::Moment;
 use twinrail_proto::domain::UnixMillis;
 
@@ -47,6 +48,10 @@ pub fn now() -> Moment {
 
 pub fn unix_millis() -> UnixMillis {
     (clocks().wall)()
+}
+
+pub fn both() -> Now {
+    Now { moment: now(), wall: unix_millis() }
 }
 
 /// When tokio's timer must fire for this moment.

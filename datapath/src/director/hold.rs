@@ -25,7 +25,7 @@ const OCTETS: usize = 4 << 20;
 /// Most octets that wait for all adapters of a director; when reached, new frames are dropped.
 const ALL_OCTETS: u64 = 256 << 20;
 /// Frames that waited longer are not worth sending: whoever sent them has sent them again.
-const LONGEST_WAIT: Nanos = 2_000_000_000;
+pub const LONGEST_HOLD: Nanos = 2_000_000_000;
 
 /// What all holds of a director have in memory together.
 #[derive(Debug, Default)]
@@ -116,7 +116,7 @@ impl Hold {
     pub fn next_or_open(&self, epoch: Epoch, now: Nanos, expired: &mut u64) -> Option<Box<[u8]>> {
         let mut waiting = self.lock();
         while let Some((since, frame)) = self.take_oldest(&mut waiting) {
-            if now.saturating_sub(since) <= LONGEST_WAIT {
+            if now.saturating_sub(since) <= LONGEST_HOLD {
                 return Some(frame);
             }
             *expired += 1;
@@ -192,8 +192,8 @@ mod tests {
     fn frames_that_waited_too_long_expire() {
         let hold = hold();
         hold.keep(EPOCH, true, (&[1], &[]), 0);
-        hold.keep(EPOCH, true, (&[2], &[]), LONGEST_WAIT);
-        assert_eq!(drain(&hold, LONGEST_WAIT + 1), (vec![vec![2]], 1));
+        hold.keep(EPOCH, true, (&[2], &[]), LONGEST_HOLD);
+        assert_eq!(drain(&hold, LONGEST_HOLD + 1), (vec![vec![2]], 1));
     }
 
     #[test]

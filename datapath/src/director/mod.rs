@@ -35,6 +35,7 @@ use std::sync::Arc;
 use twinrail_datapath_sys::{Epoll, monotonic_ns};
 use twinrail_proto::domain::Rail;
 
+pub use hold::LONGEST_HOLD;
 pub use pace::Pace;
 pub use stepped::SteppedDirector;
 pub use table::{Carry, DirectorAdapter, DirectorTable, LanPort};

@@ -1,3 +1,5 @@
+//! The changes of homes that follow from losses, drains and adapters without a home.
+
 use std::collections::BTreeMap;
 
 use twinrail_failover::placement::{self, Plan};
@@ -6,21 +8,15 @@ use twinrail_proto::domain::{
 };
 use twinrail_raft_store::state::{Operation, State};
 
-use crate::{World, receipt, receipt_moves};
+use crate::World;
+use crate::receipt::{Loss, receipt, receipt_moves};
 
-/// When something was lost.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Loss {
-    pub last_seen: UnixMillis,
-    pub detected: UnixMillis,
-}
-
-/// What was noticed, and homes have to follow.
-#[derive(Clone, Debug, Default)]
+/// The losses that homes have to follow.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Losses {
-    pub directors: BTreeMap<Name, Loss>,
+    pub(crate) directors: BTreeMap<Name, Loss>,
     /// (server, director) pairs without a path, though the director lives. Each is looked at once.
-    pub paths: BTreeMap<(Name, Name), Loss>,
+    pub(crate) paths: BTreeMap<(Name, Name), Loss>,
 }
 
 /// Homes that must change, and why.
@@ -36,7 +32,7 @@ pub struct Change {
 
 impl Change {
     /// The next one that is due. It is to be committed and applied before the next is asked for, since that is planned around it.
-    pub fn next(state: &State, world: &World<'_>, losses: &mut Losses) -> Option<Self> {
+    pub fn next(state: &State, world: &World, losses: &mut Losses) -> Option<Self> {
         world.view(state, |view| {
             for (director, loss) in &losses.directors {
                 let cause = FailoverCause::DirectorLost(director.clone());
@@ -108,9 +104,22 @@ impl Change {
     }
 }
 
+/// The operation for moves that an operator asked for.
+pub fn planned_change(
+    state: &State,
+    moves: Vec<HomeMove>,
+    cause: FailoverCause,
+    decided_by: &Name,
+    now: UnixMillis,
+    trace_id: Option<String>,
+) -> Operation {
+    let (cause_note, moved) = (note(&cause), receipt_moves(state, &moves));
+    Operation::ChangeHomes { cause_note, moves, receipt: receipt(decided_by, cause, None, moved, now, trace_id) }
+}
+
 /// (director, LAN or SAN, since when): ports that do not work though their directors live. One that settles is none of them: what it had has
 /// gone, and what came to it since found no better one.
-fn lost_ports<'a>(state: &State, world: &World<'a>) -> Vec<(&'a Name, &'a ResourceKey, UnixMillis)> {
+fn lost_ports<'a>(state: &State, world: &'a World) -> Vec<(&'a Name, &'a ResourceKey, UnixMillis)> {
     let sans_off = world.sans_off(state);
     let is_off = |network: &ResourceKey| network.kind == ResourceKind::San && sans_off.contains(&network.name);
     let all = world.troubles.iter().flat_map(|(director, ports)| ports.iter().map(move |it| (director, it)));

@@ -1,7 +1,9 @@
+//! The choice of the next leader.
+
 use twinrail_proto::domain::{AdminState, Director, DirectorRole, Name};
 use twinrail_raft_store::state::State;
 
-/// Who should lead if `own` must not: one that is fit, and not drained; a witness only when there is nobody else.
+/// The director that should lead if `own` must not: one that is fit and not drained. A witness comes last.
 pub fn best_leader<'s>(state: &'s State, own: &Name, fit: impl Fn(&Director) -> bool) -> Option<&'s Director> {
     let others = state.directors().values().map(|it| &it.value);
     let fit = others.filter(|it| it.name != *own && it.admin_state == AdminState::Enabled && fit(it));

@@ -1,30 +1,56 @@
-//! What directors decide, from the replicated state and from what they know of the world.
+//! The control core of a director: its decisions, without I/O, clocks or locks.
+//!
+//! A driver gives [`Control`] one [`Event`] at a time and performs the [`Effect`]s that it returns. The program is one
+//! driver, the simulator is another.
 //!
 //! ```text
-//!   state ──┐
-//!   World ──┼──▶ changes: which homes must change now      ──▶ operations for the log
-//!   Losses ─┘    releases: whether a server has let go
-//!      ▲         leader: who should lead
-//!      └── liveness: which directors and servers are lost
+//!   Event                           module                    Effect
 //!
-//!   leases: what the leader grants, and how each director comes by its own
+//!   Paths, Members ───────────────▶ liveness ───────────────▶ Verdicts
+//!   Agent ────────────────────────▶ agents ──────┐
+//!   Ports ────────────────────────▶ uplinks ─────┼──────────▶ Port
+//!                                                ▼
+//!   Leadership, JobDone ──────────▶ reconciler ─────────────▶ Job: place, hand over, end releases
+//!                                                ▲
+//!   LeaseRequested ───────────────▶ grants ──────┴──────────▶ AnswerLease
+//!   Tick, RenewNow, LeaseGranted ─▶ renewals ───────────────▶ RenewLease, ExtendLease
+//!                                                ▲
+//!   Applied, Published, Adopted, ─▶ enforcement ─┴──────────▶ Publish, NotifyAgents, Carrying, Timing
+//!   Admitted, Announced, Committed
 //! ```
 //!
-//! No I/O, no clock and no locks: a director feeds it, and so does the simulator.
+//! A plan looks at every adapter, so it can take long. The driver therefore plans outside the core, as a [`Job`] with a
+//! copy of the [`World`]: leases and verdicts do not wait for it.
 
+mod agents;
 mod changes;
+mod control;
+mod effect;
+mod enforcement;
+mod event;
+mod grants;
 mod leader;
-mod leases;
 mod liveness;
+mod ports;
 mod receipt;
+mod reconciler;
 mod relayed_paths;
 mod releases;
+mod renewals;
+mod reports;
+#[cfg(test)]
+mod tests;
+mod uplinks;
 mod world;
 
-pub use changes::{Change, Loss, Losses, note};
-pub use leader::{best_leader, leads_better};
-pub use leases::{Grant, Grants, Lease, Renewals};
-pub use liveness::{Liveness, Path, ServerPath, Sight, Verdicts};
-pub use receipt::{receipt, receipt_moves};
-pub use releases::{Heard, ReleaseBook, Wanted};
+pub use agents::{AgentEvent, CutOff, ServerPath};
+pub use changes::{Change, Losses, note, planned_change};
+pub use control::Control;
+pub use effect::{Effect, Job};
+pub use event::{Admitted, Event, Leadership, Member, Now, Path, Peer, Store};
+pub use grants::{LeaseGrant, LeaseRequest, Refusal};
+pub use leader::best_leader;
+pub use ports::{PortChange, Seen};
+pub use renewals::{Lease, Renewal};
+pub use reports::{Carrying, Report};
 pub use world::{Trouble, Troubles, World};

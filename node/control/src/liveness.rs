@@ -1,139 +1,132 @@
-//! Who is alive, as one director sees it: the detector, fed with what has changed, and what homes have to follow.
+//! The liveness of other directors and of the servers' paths: the detector, its inputs, and the losses that it found.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use twinrail_failover::detector::{Detector, Event, PathChange, Timing};
 use twinrail_failover::{Health, Moment};
 use twinrail_proto::domain::{Name, Rail, UnixMillis};
 
+use crate::receipt::Loss;
 use crate::relayed_paths::RelayedPaths;
-use crate::{Loss, Losses};
+use crate::{CutOff, Losses, Member, Now, Path, Peer, ServerPath};
 
 #[derive(Debug)]
 pub struct Liveness {
     pub detector: Detector,
     own: Name,
-    /// As of the last look.
-    directors: BTreeSet<Name>,
-    voters: BTreeSet<Name>,
+    /// The directors of the cluster, with the rails on which the detector takes each to be up.
+    directors: BTreeMap<Name, [bool; 2]>,
+    /// The newest paths to directors, also to those that are not members yet.
+    paths: Vec<Path>,
+    /// The rails on which this director hears each server.
+    servers: BTreeMap<Name, Vec<Rail>>,
+    /// Whether a majority was heard at the last look, and the health of each director.
     verdicts: (bool, Vec<Health>),
-    /// What was up at the last look, by rail.
-    up: BTreeMap<Name, [bool; 2]>,
+    look_at: Option<Moment>,
     losses: Losses,
     relayed_paths: RelayedPaths,
 }
 
-/// A path to another director.
-#[derive(Clone, Copy, Debug)]
-pub struct Path<'a> {
-    pub director: &'a Name,
-    pub rail: Rail,
-    pub up: bool,
-    pub last_heard: Moment,
-}
-
-/// How a server's path to a director is, as the server says.
-pub type ServerPath = (Name, Rail, bool);
-
-/// What a director sees when it looks.
-pub struct Sight<'a> {
-    /// Those of the cluster, with itself.
-    pub directors: &'a BTreeSet<Name>,
-    pub voters: &'a BTreeSet<Name>,
-    pub paths: Vec<Path<'a>>,
-    /// The rails on which this director hears a server.
-    pub server_rails: &'a dyn Fn(&Name) -> Vec<Rail>,
-    pub now: Moment,
-    pub wall: UnixMillis,
-}
-
-/// What has become certain.
-#[derive(Debug)]
-pub struct Verdicts {
-    pub events: Vec<Event>,
-    /// Somebody may have to act: there are events, or the health of a director changed, or whether a majority is heard.
-    pub news: bool,
-}
-
 impl Liveness {
-    pub fn new(own: Name, timing: Timing) -> Self {
+    pub fn new(own: Name) -> Self {
         Self {
-            detector: Detector::new(own.clone(), timing),
+            detector: Detector::new(own.clone(), Timing::default()),
             own,
-            directors: BTreeSet::new(),
-            voters: BTreeSet::new(),
+            directors: BTreeMap::new(),
+            paths: Vec::new(),
+            servers: BTreeMap::new(),
             verdicts: (false, Vec::new()),
-            up: BTreeMap::new(),
+            look_at: None,
             losses: Losses::default(),
             relayed_paths: RelayedPaths::default(),
         }
     }
 
-    pub fn look(&mut self, sight: Sight<'_>) -> Verdicts {
-        let Sight { directors, voters, paths, server_rails, now, wall } = sight;
-        self.watch(directors, voters, now);
-        self.observe(&paths, now);
-        self.relayed_paths.forgo(&mut self.detector, &self.own, server_rails, now);
-        let events = self.detector.tick(now);
-        events.iter().for_each(|it| self.note(it, now, wall));
-        let healths = directors.iter().map(|it| self.detector.health(it)).collect();
-        let verdicts = (self.detector.hears_majority(), healths);
-        let before = std::mem::replace(&mut self.verdicts, verdicts);
-        Verdicts { news: !events.is_empty() || self.verdicts != before, events }
+    pub fn set_lost_after(&mut self, lost_after: Duration) {
+        self.detector.set_lost_after(lost_after);
+        self.look_again();
     }
 
-    /// What homes have to follow. Lost paths are told once.
-    pub fn losses(&mut self) -> Losses {
-        Losses { directors: self.losses.directors.clone(), paths: std::mem::take(&mut self.losses.paths) }
+    pub fn look_again(&mut self) {
+        self.look_at = Some(Moment::default());
     }
 
-    /// What another director heard from servers that do not reach this one. True: of one of them nothing was known in this way.
-    pub fn hear_relayed(
-        &mut self,
-        said: impl IntoIterator<Item = (Name, Vec<ServerPath>)>,
-        server_rails: &dyn Fn(&Name) -> Vec<Rail>,
-        now: Moment,
-    ) -> bool {
-        self.relayed_paths.hear(&mut self.detector, said, server_rails, now)
+    pub fn next_deadline(&self) -> Option<Moment> {
+        self.look_at
     }
 
-    /// Tells the detector whom to watch. What was known of a director that is watched no more is forgotten: one that is added again under its
-    /// name is a new one, whose paths have never been up.
-    fn watch(&mut self, directors: &BTreeSet<Name>, voters: &BTreeSet<Name>, now: Moment) {
-        if self.directors != *directors {
-            self.detector.set_directors(directors.iter().cloned(), now);
-            self.up.retain(|director, _| directors.contains(director));
-            self.losses.directors.retain(|director, _| directors.contains(director));
-            self.directors.clone_from(directors);
+    /// A director that is removed is forgotten. If its name is added again, that is a new director.
+    pub fn on_members(&mut self, members: &BTreeMap<Name, Member>, now: Moment) {
+        let up = |name| self.directors.get(name).copied().unwrap_or_default();
+        self.directors = members.keys().map(|it| (it.clone(), up(it))).collect();
+        self.losses.directors.retain(|it, _| members.contains_key(it));
+        self.detector.set_directors(members.keys().cloned(), now);
+        self.detector.set_voters(members.iter().filter(|(_, it)| it.votes).map(|(name, _)| name.clone()).collect());
+        self.report_paths(now);
+    }
+
+    pub fn on_paths(&mut self, paths: Vec<Path>, now: Moment) {
+        (self.paths, self.servers) = Default::default();
+        for path in paths {
+            match path.peer {
+                Peer::Director(_) => self.paths.push(path),
+                Peer::Server(server) if path.up => self.servers.entry(server).or_default().push(path.rail),
+                Peer::Server(_) => {}
+            }
         }
-        if self.voters != *voters {
-            self.detector.set_voters(voters.clone());
-            self.voters.clone_from(voters);
-        }
+        self.report_paths(now);
     }
 
-    /// What has changed since the last look.
-    fn observe(&mut self, paths: &[Path<'_>], now: Moment) {
-        for &Path { director, rail, up, last_heard } in paths.iter().filter(|it| self.directors.contains(it.director)) {
-            let known = self.up.get_mut(director).map(|it| &mut it[rail.index()]);
-            let before = match known {
-                Some(known) => std::mem::replace(known, up),
-                None => {
-                    self.up.entry(director.clone()).or_default()[rail.index()] = up;
-                    false
-                }
-            };
-            if before != up {
+    /// Gives the detector the paths that have changed.
+    fn report_paths(&mut self, now: Moment) {
+        for &Path { ref peer, rail, up, last_heard } in &self.paths {
+            if let Peer::Director(director) = peer
+                && let Some(known) = self.directors.get_mut(director)
+                && std::mem::replace(&mut known[rail.index()], up) != up
+            {
                 let change = if up { PathChange::Up } else { PathChange::Down { last_heard } };
                 self.detector.on_path(director, rail, change, now);
             }
         }
+        self.look_again();
     }
 
-    fn note(&mut self, event: &Event, now: Moment, wall: UnixMillis) {
+    /// The new verdicts, if there are any, or if the health of a director or the majority has changed.
+    pub fn verdicts(&mut self, now: Now) -> Option<Vec<Event>> {
+        self.look_at.filter(|it| *it <= now.moment)?;
+        self.relayed_paths.forgo(&mut self.detector, &self.own, &|it| rails(&self.servers, it), now.moment);
+        let events = self.detector.tick(now.moment);
+        self.look_at = self.detector.next_deadline();
+        events.iter().for_each(|it| self.note(it, now));
+        let healths = self.directors.keys().map(|it| self.detector.health(it)).collect();
+        let before = std::mem::replace(&mut self.verdicts, (self.detector.hears_majority(), healths));
+        (!events.is_empty() || self.verdicts != before).then_some(events)
+    }
+
+    /// The losses that homes have to follow. Lost paths are returned once.
+    pub fn losses(&mut self) -> Losses {
+        Losses { directors: self.losses.directors.clone(), paths: std::mem::take(&mut self.losses.paths) }
+    }
+
+    /// A server's report, to be relayed to the leader.
+    pub fn cut_off(&self, (server, paths): (&Name, &[ServerPath])) -> CutOff {
+        CutOff { server: server.clone(), paths: paths.to_vec(), heard: self.servers.contains_key(server) }
+    }
+
+    /// Takes the reports that another director relays. Returns whether a server is new among them.
+    pub fn hear_relayed(&mut self, cut_off: Vec<CutOff>, now: Moment) -> bool {
+        if !cut_off.is_empty() {
+            self.look_again();
+        }
+        let reports = cut_off.into_iter().map(|it| (it.server, it.paths));
+        self.relayed_paths.hear(&mut self.detector, reports, &|it| rails(&self.servers, it), now)
+    }
+
+    fn note(&mut self, event: &Event, now: Now) {
         let since = |last_seen: Moment| {
-            let silent = now.since(last_seen).as_millis() as UnixMillis;
-            Loss { last_seen: wall.saturating_sub(silent), detected: wall }
+            let silent = now.moment.since(last_seen).as_millis() as UnixMillis;
+            Loss { last_seen: now.wall.saturating_sub(silent), detected: now.wall }
         };
         match event {
             Event::Lost { director, last_seen } => {
@@ -149,27 +142,26 @@ impl Liveness {
     }
 }
 
+fn rails(servers: &BTreeMap<Name, Vec<Rail>>, server: &Name) -> Vec<Rail> {
+    servers.get(server).cloned().unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tests::{at, members, name, paths};
 
     #[test]
     fn a_director_that_was_removed_and_is_added_again_under_its_name_is_heard() {
-        let [d1, d2] = ["d1", "d2"].map(|it| it.parse::<Name>().unwrap());
-        let timing = Timing::default();
-        let mut liveness = Liveness::new(d1.clone(), timing);
-        let both = BTreeSet::from([d1.clone(), d2.clone()]);
-        let mut look = |directors: &BTreeSet<Name>, up: bool, now: Moment| {
-            let path = |rail| Path { director: &d2, rail, up, last_heard: Moment::from_millis(1) };
-            let paths = if up { Rail::ALL.map(path).to_vec() } else { Vec::new() };
-            liveness.look(Sight { directors, voters: directors, paths, server_rails: &|_| Vec::new(), now, wall: 0 });
-            liveness.detector.health(&d2)
-        };
-        look(&both, true, Moment::from_millis(1));
-        // It goes with its paths up, and they are up again when it is looked at next.
-        look(&BTreeSet::from([d1.clone()]), false, Moment::from_millis(100));
-        let again = Moment::from_millis(200);
-        look(&both, true, again);
-        assert_eq!(look(&both, true, again + timing.never_heard + timing.hold_down), Health::Alive);
+        let mut liveness = Liveness::new(name("d1"));
+        liveness.on_paths(paths(&[("d2", true)], 1), at(1).moment);
+        // Its paths stay up all the time.
+        for (ms, directors) in [(1, &["d1", "d2"][..]), (100, &["d1"]), (200, &["d1", "d2"])] {
+            liveness.on_members(&members(directors), at(ms).moment);
+            liveness.verdicts(at(ms));
+        }
+        liveness.look_again();
+        liveness.verdicts(at(10_000));
+        assert_eq!(liveness.detector.health(&name("d2")), Health::Alive);
     }
 }

@@ -6,7 +6,12 @@ use twinrail_proto::domain::{
 };
 use twinrail_raft_store::state::State;
 
-use crate::Loss;
+/// When something was lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Loss {
+    pub last_seen: UnixMillis,
+    pub detected: UnixMillis,
+}
 
 /// What the moves do, as of the state from which they were planned. One that changes only successors moves nothing.
 pub fn receipt_moves(state: &State, moves: &[HomeMove]) -> Vec<ReceiptMove> {

@@ -51,7 +51,7 @@ impl RelayedPaths {
         server_rails: &dyn Fn(&Name) -> Vec<Rail>,
         now: Moment,
     ) {
-        if self.0.is_empty() {
+        if self.0.keys().all(|it| server_rails(it).is_empty()) {
             return;
         }
         let known = detector.reach(now);
@@ -72,10 +72,7 @@ mod tests {
     use twinrail_failover::detector::{Event, Timing};
 
     use super::*;
-
-    fn name(text: &str) -> Name {
-        text.parse().unwrap()
-    }
+    use crate::tests::name;
 
     fn at(ms: u64) -> Moment {
         Moment::from_millis(ms)

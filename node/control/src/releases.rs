@@ -1,4 +1,7 @@
-use std::collections::BTreeSet;
+//! Planned moves of profiles between servers.
+//!
+//! [`twinrail_failover::release`] decides when the old server has certainly let go. This module gives it the state and
+//! the reports of agents and directors.
 
 use twinrail_failover::Moment;
 use twinrail_failover::lease::Grantor;
@@ -7,41 +10,22 @@ use twinrail_proto::domain::{Name, Revision};
 use twinrail_raft_store::state::{Operation, State};
 
 use crate::World;
+use crate::agents::Agents;
+use crate::grants::Grants;
 
-/// Planned moves of profiles between servers: [`twinrail_failover::release`] holds the rule (the old server has certainly let go); here it is
-/// fed with what the state, the agents and the directors say. Made anew in each term.
+/// The releases of one term.
 #[derive(Debug, Default)]
 pub struct ReleaseBook {
     term: u64,
     releases: Releases,
 }
 
-/// What the state says of releases.
-pub struct Wanted {
-    /// Each with the name that the profile has at its server.
-    pub releasing: Vec<(Releasing, Name)>,
-    pub carriers: BTreeSet<Name>,
-}
-
-/// What the leader has heard.
+/// The reports that the leader has.
 pub struct Heard<'a> {
-    /// Whether this server's agent is attached.
-    pub attached: &'a dyn Fn(&Name) -> bool,
-    /// Whether a server has let a profile go, by the name that it has there, as of this revision or a later one.
-    pub released: &'a dyn Fn(&Name, &Name, Revision) -> bool,
-    /// On which revision this director's datapath runs.
-    pub enforced: &'a dyn Fn(&Name) -> Option<Revision>,
-}
-
-impl Wanted {
-    pub fn by(state: &State) -> Self {
-        let releasing = state.profiles().values().filter_map(|it| {
-            let releasing = Releasing::of_profile(&it.value, it.modified)?;
-            Some((releasing, it.value.name_there().clone()))
-        });
-        // One that has just been made a witness may carry until its lease ends.
-        Self { releasing: releasing.collect(), carriers: state.directors().keys().cloned().collect() }
-    }
+    pub agents: &'a Agents,
+    pub grants: &'a Grants,
+    /// An agent that reports a higher revision speaks of a cluster that has ended.
+    pub applied: Revision,
 }
 
 impl ReleaseBook {
@@ -50,33 +34,37 @@ impl ReleaseBook {
         self.releases.withholds_from(director, now)
     }
 
-    pub fn hear(&mut self, term: u64, wanted: &Wanted, heard: &Heard<'_>, now: Moment) {
+    pub fn hear(&mut self, term: u64, state: &State, heard: &Heard<'_>, now: Moment) {
         if self.term != term {
             *self = Self { term, releases: Releases::default() };
         }
-        let Wanted { releasing, carriers } = wanted;
-        self.releases.sync(releasing.iter().map(|(it, _)| it.clone()).collect(), carriers.clone(), now);
-        for (it, name) in releasing {
-            self.releases.on_agent(&it.from, (heard.attached)(&it.from));
-            if (heard.released)(&it.from, name, it.revision) {
+        let profiles = state.profiles().values();
+        let releasing = profiles.filter_map(|it| Some((Releasing::of_profile(&it.value, it.modified)?, &it.value)));
+        // All directors count: one that has just become a witness may carry until its lease ends.
+        let carriers = state.directors().keys();
+        self.releases.sync(releasing.clone().map(|(it, _)| it).collect(), carriers.clone().cloned().collect(), now);
+        for (it, profile) in releasing {
+            self.releases.on_agent(&it.from, heard.agents.is_attached(&it.from));
+            let released = heard.agents.released(&it.from, profile.name_there());
+            if released.is_some_and(|revision| (it.revision..=heard.applied).contains(&revision)) {
                 self.releases.on_acknowledged(&it.profile, &it.from, it.revision);
             }
         }
         for director in carriers {
-            if let Some(revision) = (heard.enforced)(director) {
+            if let Some(revision) = heard.grants.enforced_by(term, director) {
                 self.releases.on_applied(director, revision);
             }
         }
     }
 
-    /// What is complete, and when to look again.
+    /// The releases that are complete, and when to look again.
     pub fn complete(&mut self, leases: &Grantor, now: Moment) -> (Vec<Complete>, Option<Moment>) {
         (self.releases.tick(leases, now), self.releases.next_deadline(leases))
     }
 }
 
-impl World<'_> {
-    /// What ends a release, with homes at the server to which the profile goes.
+impl World {
+    /// The operation that ends a release, with homes at the server to which the profile goes.
     pub fn end_release(&self, state: &State, complete: Complete) -> Operation {
         let Complete { profile, from, revision } = complete;
         let target = state.profiles().get(&profile).and_then(|it| release::target(&it.value));

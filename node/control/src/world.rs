@@ -1,3 +1,5 @@
+//! The planner's input: the replicated state, together with what one director knows of the others.
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_failover::Health;
@@ -27,13 +29,14 @@ impl Trouble {
 pub type Troubles = BTreeMap<ResourceKey, Trouble>;
 
 /// What a director knows of the others beside the replicated state.
-pub struct World<'a> {
-    pub health: &'a dyn Fn(&Director) -> Health,
-    pub reach: &'a Reach,
-    pub troubles: &'a BTreeMap<Name, Troubles>,
+#[derive(Debug, PartialEq)]
+pub struct World {
+    pub(crate) health: BTreeMap<Name, Health>,
+    pub(crate) reach: Reach,
+    pub(crate) troubles: BTreeMap<Name, Troubles>,
 }
 
-impl World<'_> {
+impl World {
     /// The planner's view of it.
     pub fn view<T>(&self, state: &State, decide: impl FnOnce(&View<'_>) -> T) -> T {
         let (avoided, sans_off) = (self.avoided_ports(state), self.sans_off(state));
@@ -58,14 +61,14 @@ impl World<'_> {
             name: &it.name,
             role: it.role,
             admin_state: it.admin_state,
-            health: (self.health)(it),
+            health: self.health(it),
             uplinks: uplinks.remove(&it.name).unwrap_or_default(),
             uplinks_down: down(&it.name),
             uplinks_in_doubt: in_trouble(&it.name, false).collect(),
         });
         let directors = directors.collect();
         let adapters = state.profiles().values().flat_map(|it| AdapterView::of_profile(&it.value)).collect();
-        decide(&View { directors, adapters, reach: self.reach })
+        decide(&View { directors, adapters, reach: &self.reach })
     }
 
     /// Homes for the adapters of a profile that comes to this server.
@@ -86,10 +89,14 @@ impl World<'_> {
     pub(crate) fn sans_off<'s>(&self, state: &'s State) -> BTreeSet<&'s Name> {
         let is_off = |san: &&San| {
             let mut directors = san.uplinks.keys().filter_map(|it| state.directors().get(it)).map(|it| &it.value);
-            let lost = |it: &Director| (self.health)(it) == Health::Failed;
+            let lost = |it: &Director| self.health(it) == Health::Failed;
             directors.all(|it| lost(it) || self.trouble(&it.name, ResourceKind::San, &san.name).is_some())
         };
         state.sans().values().map(|it| &it.value).filter(is_off).map(|it| &it.name).collect()
+    }
+
+    fn health(&self, director: &Director) -> Health {
+        self.health.get(&director.name).copied().unwrap_or(Health::Failed)
     }
 
     fn trouble(&self, director: &Name, kind: ResourceKind, name: &Name) -> Option<&Trouble> {
@@ -100,7 +107,7 @@ impl World<'_> {
     fn is_fit(&self, director: &Director) -> bool {
         director.role != DirectorRole::Witness
             && director.admin_state == AdminState::Enabled
-            && (self.health)(director) != Health::Failed
+            && self.health(director) != Health::Failed
     }
 
     /// (director, LAN): the ports that nothing is given to.
@@ -119,51 +126,26 @@ impl World<'_> {
 
 #[cfg(test)]
 mod tests {
-    use twinrail_proto::domain::{DirectorId, RailAddresses, Revision, SanPort};
-    use twinrail_raft_store::state::{Command, Operation};
+    use twinrail_proto::domain::SanPort;
+    use twinrail_raft_store::state::Operation;
 
     use super::*;
-
-    fn name(text: &str) -> Name {
-        text.parse().unwrap()
-    }
-
-    /// Two directors, the first of them drained, and a SAN that both have a port to.
-    fn state() -> State {
-        let directors = [1, 2].map(|it: u8| Director {
-            name: name(&format!("d{it}")),
-            id: DirectorId(it.into()),
-            role: DirectorRole::Active,
-            admin_state: AdminState::Enabled,
-            rails: RailAddresses { a: [10, 0, 0, it].into(), b: [10, 0, 1, it].into() },
-            api_address: format!("d{it}:7400"),
-            store_id: None,
-        });
-        let port: SanPort = "iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array".parse().unwrap();
-        let uplinks = ["d1", "d2"].map(|it| (name(it), port.clone())).into();
-        let drained =
-            Operation::SetAdminState { director: name("d1"), admin_state: AdminState::Drained, if_match: None };
-        let operations = [Operation::Found { cluster: "test".to_owned() }]
-            .into_iter()
-            .chain(directors.map(Operation::CreateDirector))
-            .chain([Operation::CreateSan(San::plain(name("array"), uplinks)), drained]);
-        let mut state = State::default();
-        for (revision, operation) in (1..).map(Revision).zip(operations) {
-            let command = Command { request_id: None, at: 1, actor: "test".to_owned(), intent: 0, rules: 0, operation };
-            state.apply(revision, &command).unwrap();
-        }
-        state
-    }
+    use crate::tests::{apply, drain, founded, name};
 
     /// What is moved away from it must not go to one that does not reach the array.
     #[test]
     fn a_drained_director_that_reaches_an_array_shows_that_it_is_on() {
-        let (state, array) = (state(), name("array"));
+        let (mut state, array) = (founded(2), name("array"));
+        let port: SanPort = "iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array".parse().unwrap();
+        let uplinks = ["d1", "d2"].map(|it| (name(it), port.clone())).into();
+        apply(&mut state, Operation::CreateSan(San::plain(array.clone(), uplinks)));
+        apply(&mut state, drain("d1"));
         let trouble = Trouble { state: UplinkState::Down, since: 0 };
         let key = ResourceKey { kind: ResourceKind::San, name: array.clone() };
         let off = |directors: &[&str]| {
             let troubles = directors.iter().map(|it| (name(it), Troubles::from([(key.clone(), trouble)]))).collect();
-            let world = World { health: &|_| Health::Alive, reach: &Reach::default(), troubles: &troubles };
+            let health = ["d1", "d2"].map(|it| (name(it), Health::Alive)).into();
+            let world = World { health, reach: Reach::default(), troubles };
             world.sans_off(&state).contains(&array)
         };
         assert_eq!((off(&["d2"]), off(&["d1", "d2"])), (false, true));

@@ -1,5 +1,5 @@
-//! A director put together from what it stands on: its store, its frame path, its connections. All that runs in it is started
-//! here, the same on a machine and in a simulation.
+//! The assembly of a director from its store, its frame path and its connections. All its tasks start here, the same way
+//! on a machine and in a simulation.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -15,8 +15,8 @@ use tokio::task::JoinSet;
 use tonic::service::interceptor::InterceptedService;
 use tonic::transport::Server;
 use tonic::transport::server::Connected;
+use twinrail_control::{Control, Event as ControlEvent};
 use twinrail_datapath::{DownCause, Event, Machine};
-use twinrail_failover::detector::Timing as DetectorTiming;
 use twinrail_proto::domain::Rail;
 use twinrail_proto::grpc::internal::v1::agent_service_server::AgentServiceServer;
 use twinrail_proto::grpc::internal::v1::backup_service_server::BackupServiceServer;
@@ -28,13 +28,11 @@ use super::calls::cluster::Cluster;
 use super::calls::leader::LeaderEndpoint;
 use super::calls::lines::Lines;
 use super::calls::peer_check::PeerCheck;
-use super::carrying::enforcement::Enforcement;
-use super::carrying::enforcement_task::{enforce, follow_vhbas};
 use super::carrying::frame_path::FramePath;
-use super::carrying::lease::LeaseBook;
-use super::carrying::lease_task::keep_lease;
-use super::carrying::timing::TimingBook;
-use super::carrying::timing_task::keep_time;
+use super::carrying::publish::publish;
+use super::carrying::timing::store_timing;
+use super::control::driver::drive;
+use super::control::shared::SharedControl;
 use super::core::{Core, SharedCore};
 use super::error::DirectorError;
 use super::founding::backup::BackupEndpoint;
@@ -42,12 +40,8 @@ use super::founding::bootstrap::bootstrap;
 use super::founding::founders::found_with_all;
 use super::founding::look_around::look_around;
 use super::health;
-use super::placement::liveness::Liveness;
-use super::placement::liveness_task::watch_liveness;
-use super::placement::reconciler;
-use super::placement::sans_task::watch_sans;
-use super::placement::uplinks::UplinkBook;
-use super::placement::uplinks_task::watch_uplinks;
+use super::placement::portals::watch_portals;
+use super::placement::ports::watch_ports;
 use super::raft::members::Members;
 use super::raft::membership;
 use super::raft::peers::Peers;
@@ -58,9 +52,9 @@ use super::servers::agents::AgentEndpoint;
 use super::servers::claims::ClaimBook;
 use super::servers::hub::AgentHub;
 use super::vhba::{HomeEndpoint, Vhbas};
-use crate::api;
 use crate::config::DirectorConfig;
 use crate::link::{Dial, Identity, Links, PathTable};
+use crate::{api, clock};
 
 /// A client of which nothing is heard is asked so often whether it is there.
 const PING_EVERY: Duration = Duration::from_secs(10);
@@ -121,10 +115,10 @@ impl Director {
             hopeless: hopeless.clone(),
             cluster: config.cluster.as_str().into(),
         };
-        let timing = Arc::new(TimingBook::new(&store.view.read(), &config.timing));
-        let raft =
-            raft::start(&config, timing.own().lease(), (own.id, settings), network, store.log, store.machine).await?;
-        let lost_after = timing.of_others().director_lost_after();
+        let control = Control::new(own.name.clone(), &store.view.read(), config.timing.values(), clock::both());
+        let lease = control.timing().own(clock::now()).lease();
+        let raft = raft::start(&config, lease, (own.id, settings), network, store.log, store.machine).await?;
+        let ((control, inbox), (tables, to_publish)) = (SharedControl::new(control), watch::channel(0));
         let core = Arc::new(Core {
             own: own.name.clone(),
             own_id: own.id,
@@ -139,35 +133,26 @@ impl Director {
             frames,
             vhbas,
             ended_leadership: Mutex::default(),
-            liveness: Liveness::new(own.name.clone(), DetectorTiming { lost_after, ..DetectorTiming::default() }),
+            control,
             peers: Peers::new(high_water, hopeless, Arc::default()),
-            enforcement: Enforcement::default(),
-            leases: LeaseBook::new(timing.clone()),
-            timing,
-            releases: Default::default(),
             agents: AgentHub::default(),
             claims: ClaimBook::default(),
-            uplinks: UplinkBook::default(),
             rail_problems: Mutex::default(),
             waits_for: Mutex::default(),
             remembering: Default::default(),
             voters: tokio::sync::Mutex::default(),
-            work: watch::Sender::new(()),
             config,
         });
         core.peers.history.stays.store(stays, Ordering::Relaxed);
         let mut director = Self { core: core.clone(), parts: JoinSet::new() };
         director.spawn("paths", pump(core.clone(), news, path_table));
-        director.spawn("enforcement", enforce(core.clone()));
-        director.spawn("vHBAs", follow_vhbas(core.clone()));
+        director.spawn("control", drive(core.clone(), inbox, tables));
+        director.spawn("tables", publish(core.clone(), to_publish));
         director.spawn("the thread of the vHBAs", thread_of_vhbas(core.clone()));
-        director.spawn("liveness", watch_liveness(core.clone()));
         director.spawn("peers", ask_for_stores(core.clone()));
-        director.spawn("uplinks", watch_uplinks(core.clone()));
-        director.spawn("SANs", watch_sans(core.clone()));
-        director.spawn("timing", keep_time(core.clone()));
-        director.spawn("lease", keep_lease(core.clone()));
-        director.spawn("reconciler", reconciler::reconcile(core.clone()));
+        director.spawn("uplinks", watch_ports(core.clone()));
+        director.spawn("SANs", watch_portals(core.clone()));
+        director.spawn("timing", store_timing(core.clone()));
         director.spawn("membership", membership::follow_directors(core.clone()));
         director.spawn("election", async move {
             look_around(&core).await;
@@ -301,13 +286,13 @@ async fn pump(core: SharedCore, mut heard: mpsc::Receiver<Event>, path_table: wa
     loop {
         let mut paths_changed = tokio::select! {
             event = heard.recv() => match event {
-                Some(event) => take(&core, event),
+                Some(event) => take(&core, event).await,
                 None => return,
             },
             _ = refresh.tick() => true,
         };
         while let Ok(event) = heard.try_recv() {
-            paths_changed |= take(&core, event);
+            paths_changed |= take(&core, event).await;
         }
         if paths_changed {
             path_table.send_replace(Arc::new(PathTable::new(core.frames.paths())));
@@ -316,7 +301,7 @@ async fn pump(core: SharedCore, mut heard: mpsc::Receiver<Event>, path_table: wa
 }
 
 /// Whether it is about a path.
-fn take(core: &SharedCore, event: Event) -> bool {
+async fn take(core: &SharedCore, event: Event) -> bool {
     match event {
         Event::PathUp { peer, rail } => {
             tracing::info!(%peer, %rail, "path up");
@@ -331,9 +316,9 @@ fn take(core: &SharedCore, event: Event) -> bool {
         }
         // Who was silent before its end was not refused: its paths went down by themselves.
         Event::Restarted { peer: Machine::Director(director) } => core.process_ended(&director),
-        Event::Announced { adapter, epoch } => core.enforcement.announced(adapter, epoch),
+        Event::Announced { adapter, epoch } => core.control.send(ControlEvent::Announced(adapter, epoch)).await,
         Event::Stalled { for_ns } => {
-            core.leases.hurry();
+            core.control.send(ControlEvent::RenewNow).await;
             let stalled_ms = for_ns / 1_000_000;
             tracing::warn!(
                 stalled_ms,
@@ -355,7 +340,7 @@ fn take(core: &SharedCore, event: Event) -> bool {
         ),
         Event::PortFailed { lan } => {
             tracing::warn!(%lan, "the port of a LAN failed: opening it anew");
-            core.enforcement.renew();
+            core.control.republish();
         }
         Event::Started
         | Event::Stopped

@@ -1,23 +1,17 @@
-//! What every part of a director shares: handles, no logic.
+//! The handles that all parts of a director share.
 
 use std::sync::Arc;
 
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
-use tokio::sync::watch;
-use twinrail_control::ReleaseBook;
 use twinrail_proto::domain::{Name, Revision, UnixMillis};
 use twinrail_raft_store::raft::{Raft, Vote};
 use twinrail_raft_store::store::{Counters, StateView};
 
 use super::calls::lines::Lines;
-use super::carrying::enforcement::Enforcement;
 use super::carrying::frame_path::FramePath;
-use super::carrying::lease::LeaseBook;
-use super::carrying::timing::TimingBook;
+use super::control::shared::SharedControl;
 use super::founding::remembering::Remembering;
-use super::placement::liveness::Liveness;
-use super::placement::uplinks::UplinkBook;
 use super::raft::members::Members;
 use super::raft::peers::Peers;
 use super::servers::claims::ClaimBook;
@@ -45,22 +39,14 @@ pub struct Core {
     pub frames: Arc<dyn FramePath>,
     /// The vHBAs of which this director is the home.
     pub vhbas: Vhbas,
-    /// Which directors and servers are lost.
-    pub liveness: Liveness,
+    pub control: SharedControl,
     /// The newest leadership whose process has ended.
     pub ended_leadership: Mutex<Option<Vote>>,
     /// What the other directors say of their stores.
     pub peers: Peers,
-    /// What this director carries, and as of which revision.
-    pub enforcement: Enforcement,
-    pub leases: LeaseBook,
-    pub timing: Arc<TimingBook>,
-    /// What the leader knows of releases.
-    pub releases: Mutex<ReleaseBook>,
     pub agents: AgentHub,
     /// Machines that ask for the names of others.
     pub claims: ClaimBook,
-    pub uplinks: UplinkBook,
     /// What is wrong with this machine's rails, in words.
     pub rail_problems: Mutex<Vec<String>>,
     /// What this director waits for before it belongs to a cluster, in words.
@@ -69,8 +55,6 @@ pub struct Core {
     pub remembering: Remembering,
     /// Held while the voters of the Raft group change.
     pub voters: tokio::sync::Mutex<()>,
-    /// Wakes the reconciler.
-    pub work: watch::Sender<()>,
 }
 
 impl Core {
@@ -90,7 +74,12 @@ impl Core {
         };
         if leader.is_some_and(|id| self.members.name_of(id).as_ref() == Some(director)) {
             *self.ended_leadership.lock() = Some(vote);
+            self.control.announce_verdict();
         }
+    }
+
+    pub fn term(&self) -> u64 {
+        self.raft.server_metrics().borrow_watched().vote.leader_id.term
     }
 
     pub fn leads(&self) -> bool {
@@ -118,10 +107,5 @@ impl Core {
             }
             let _ = applied.changed().await;
         }
-    }
-
-    /// Something changed that the leader may have to act upon.
-    pub fn wake_reconciler(&self) {
-        self.work.send_replace(());
     }
 }

@@ -16,7 +16,7 @@ pub(crate) async fn report_health(core: SharedCore, reporter: HealthReporter) {
     let mut every = tokio::time::interval(LOOK_EVERY);
     loop {
         every.tick().await;
-        let leased = core.leases.own_lease_left().is_some();
+        let leased = core.control.lease_left().is_some();
         let now = (core.leader().is_some() && leased, leased && core.frames.carrying());
         if said == Some(now) {
             continue;

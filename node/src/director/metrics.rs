@@ -36,7 +36,7 @@ impl Collector for DirectorMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
         let core = &self.core;
         let mut families = Families::new(&mut encoder);
-        let lease = core.leases.own_lease_left().map_or(0.0, |left| left.as_secs_f64());
+        let lease = core.control.lease_left().map_or(0.0, |left| left.as_secs_f64());
         let log = core.newest_entry();
         let store = core.store.view();
         let (leads, status) = (core.leads() && core.reaches_majority(), core.status());
@@ -45,7 +45,7 @@ impl Collector for DirectorMetrics {
         families.gauge("log_index", "The last entry of the Raft log", log as f64)?;
         families.gauge("applied_revision", "The last applied revision", core.state.applied().borrow().0 as f64)?;
         families.gauge("lease_seconds", "For how long this director may still carry", lease)?;
-        let carried = if lease > 0.0 { core.enforcement.count() } else { 0 };
+        let carried = if lease > 0.0 { core.control.read(|it| it.carried()) } else { 0 };
         families.gauge("adapters_carried", "Adapters that this director carries", carried as f64)?;
         let adapters = if leads { core.count_adapters(true) } else { AdapterCounts::default() };
         let (homeless, last) = (f64::from(adapters.without_home), f64::from(adapters.without_successor));

@@ -2,23 +2,22 @@
 //!
 //! ```text
 //!   run ──▶ assembly   opens the machine's disk, sockets and threads; builds a director on them, runs it, stops it in order
-//!   core               what all parts share
+//!   core               the handles that all parts share
+//!   control            drives the control core, which makes the decisions: start reading at `control::driver`
 //!
-//!   founding           a cluster begins, is recovered or restored, and is joined
-//!   raft               consensus: the network, elections, who votes
+//!   founding           founds, recovers, restores or joins a cluster
+//!   raft               consensus: the network, elections, voters
 //!   calls              the API's calls, on their way to the leader
-//!   placement          who is lost, and which director carries what
-//!   carrying           leases, and the state put into force in the datapath
-//!   servers            the agents are told what they have
+//!   placement          watches ports, commits plans
+//!   carrying           tables and leases for the datapath
+//!   servers            the agents' streams
 //!   vhba               disks: logins at SANs, their fences, and the commands of the servers
 //! ```
-//!
-//! `lease` is what this director knows of leases, and `lease_task` keeps that up to date; so it is with all such pairs. `core` holds what is
-//! known, and the tasks and services hold `core`.
 
 mod assembly;
 mod calls;
 mod carrying;
+mod control;
 mod core;
 mod error;
 mod founding;

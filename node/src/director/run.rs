@@ -15,7 +15,7 @@ use twinrail_proto::rail::ClusterTag;
 use twinrail_storage::commands::rdma::DataPorts;
 
 use super::assembly::{Director, Environment};
-use super::carrying::enforcement_task::datapath_events;
+use super::carrying::publish::datapath_events;
 use super::core::SharedCore;
 use super::error::DirectorError;
 use super::founding::bootstrap::BootstrapError;

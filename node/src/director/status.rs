@@ -99,7 +99,7 @@ impl Core {
             leader: self.leader().filter(|it| self.may_lead(it)),
             term: self.term(),
             applied,
-            timing: self.timing.newest(),
+            timing: self.control.timing(),
             directors: self.director_statuses(),
             waits_for: if self.founded() { String::new() } else { self.waits_for.lock().clone() },
             paths: self.path_statuses(),
@@ -108,7 +108,7 @@ impl Core {
 
     /// Raft remembers a leader until there is another one.
     fn may_lead(&self, director: &Name) -> bool {
-        let lost = self.liveness.health(director) == Health::Failed;
+        let lost = self.control.health(director) == Health::Failed;
         if *director == self.own {
             return self.reaches_majority();
         }
@@ -118,7 +118,7 @@ impl Core {
     /// A leader that is cut off leads nobody, nor does one whose followers have other stores by now.
     pub fn reaches_majority(&self) -> bool {
         let (voters, members) = (self.voter_ids(), self.members.all());
-        let follows = |name: &Name| self.liveness.health(name) != Health::Failed && !self.refuses(name);
+        let follows = |name: &Name| self.control.health(name) != Health::Failed && !self.refuses(name);
         let there = |(name, it): &(&Name, &Member)| voters.contains(&it.id) && (it.id == self.own_id || follows(name));
         2 * members.iter().filter(there).count() > voters.len()
     }
@@ -136,8 +136,8 @@ impl Core {
             let adapters = state.profiles().values().flat_map(|it| it.value.adapters());
             adapters.filter(|it| it.home.director.as_ref() == Some(name)).count()
         };
-        let troubles = self.uplinks.all();
-        let alive = |name: &Name| *name == self.own || self.liveness.is_alive(name);
+        let troubles = self.control.troubles();
+        let alive = |name: &Name| *name == self.own || self.control.is_alive(name);
         let tells = |name: &Name| alive(name) && !self.refuses(name);
         let uplinks = |director: &Name| {
             let trouble = |it: &ResourceKey| troubles.get(director).and_then(|known| known.get(it)).map(|it| it.state);
@@ -152,11 +152,11 @@ impl Core {
             .map(|it| DirectorStatus {
                 name: it.name.clone(),
                 alive: alive(&it.name),
-                lease_left: if it.name == self.own { self.leases.own_lease_left() } else { None },
+                lease_left: if it.name == self.own { self.control.lease_left() } else { None },
                 adapters: homes(&it.name),
                 voter: voters.contains(&it.id.0),
                 disk_used: self.disk_of(it.id.0),
-                stands_still: self.stands_still(&it.name),
+                stands_still: self.control.is_stalled(&it.name),
                 vote: match self.vote_of(&it.name, it.id.0) {
                     _ if it.name == self.own
                         && it.store_id.as_ref().is_some_and(|claimed| *claimed != self.store_id) =>

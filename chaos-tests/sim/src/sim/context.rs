@@ -1,6 +1,5 @@
 //! The context that all machines of a world share: the time, the event queue, the network and the judge.
 
-use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use twinrail_proto::domain::{AdapterId, Name};
@@ -77,8 +76,6 @@ pub enum Event {
 #[derive(Debug)]
 pub struct Names {
     pub directors: Vec<Name>,
-    /// The same.
-    pub all_directors: BTreeSet<Name>,
     pub servers: Vec<Name>,
 }
 

@@ -1,10 +1,10 @@
-//! What machines say to each other.
+//! The messages between simulated machines.
 
 use std::rc::Rc;
 
-use twinrail_control::ServerPath;
+use twinrail_control::{AgentEvent, LeaseGrant, Renewal};
 use twinrail_failover::agent;
-use twinrail_proto::domain::{AdapterId, Epoch, Name, Rail, Revision};
+use twinrail_proto::domain::{AdapterId, Epoch, Name, Revision};
 use twinrail_raft_store::state::Operation;
 
 use super::consensus;
@@ -15,15 +15,12 @@ pub enum Message {
     /// `life` of the one who asks: what an earlier process was granted is nothing to the next.
     AskLease {
         life: u32,
-        sequence: u64,
-        enforced: Revision,
-        /// What servers say that do not reach the leader.
-        cut_off: Vec<(Name, Vec<ServerPath>)>,
+        renewal: Box<Renewal>,
     },
     GrantLease {
         life: u32,
-        sequence: u64,
-        commit: Revision,
+        renewal: Box<Renewal>,
+        grant: LeaseGrant,
     },
     /// A call of the API, from a client, or passed on to the leader.
     Call(Rc<Call>),
@@ -38,10 +35,8 @@ pub enum Message {
         question: u64,
         index: u64,
     },
-    /// An agent attaches: in a new stream.
-    Attach,
+    Agent(AgentEvent),
     Assigned(Rc<Assigned>),
-    Said(Said),
     Frame(Frame),
     /// The server follows this epoch.
     Ready {
@@ -112,12 +107,6 @@ pub struct Assigned {
 pub enum Device {
     Vnic { mac: u64 },
     Vhba { wwpn: u64 },
-}
-
-#[derive(Clone, Debug)]
-pub enum Said {
-    Paths(Vec<(Name, Rail, bool)>),
-    Released { profile: Name, revision: Revision },
 }
 
 /// An Ethernet frame of one vNIC, on a rail.

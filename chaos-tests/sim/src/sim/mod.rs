@@ -14,13 +14,12 @@
 //!   failover: a home loses its power in the calm; its vNICs answer again within a bound
 //! ```
 //!
-//! What is real: everything that decides (`failover`: detector, placement, lease, release, agent, takeover, election) and the
-//! replicated state (`raft_store::state`: apply, validate, snapshots as they are encoded). What is simulated: everything with
-//! a clock, a socket or a disk. **Consensus is simulated, too** (`consensus`): that makes thousands of worlds a minute, and
-//! nothing is proven of openraft here; whole directors with it are in the full-stack simulator (`chaos-tests/full`), which makes
-//! dozens. Uplinks of directors do not fail here, leadership moves by itself or by a drain, and membership does not change.
+//! The product's code makes all decisions: the control core, `failover`, and the replicated state with its snapshots.
+//! Everything with a clock, a socket or a disk is simulated, **including consensus**. That makes thousands of worlds a
+//! minute, and proves nothing about openraft: the full-stack simulator (`chaos-tests/full`) runs whole directors with it.
+//! Membership does not change here.
 //!
-//! `make sim`, or `cargo run --release -p twinrail-chaos-tests --bin sim -- --help`.
+//! `make sim`, or `cargo run --release -p twinrail-sim --bin sim -- --help`.
 
 pub mod bugs;
 mod client;

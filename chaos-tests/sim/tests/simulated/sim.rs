@@ -13,8 +13,16 @@ const WORLDS: u64 = 30;
 /// Seeds in which a deliberate bug must show.
 const MOST_SEEDS: u64 = 150;
 /// Where those showed last that take many: the search begins there.
-const LATE: [(Bug, u64); 4] =
-    [(Bug::AnnounceUnheard, 14), (Bug::ReleaseAtOnce, 9), (Bug::NewIdEachTry, 8), (Bug::AnnounceOnce, 5)];
+const LATE: [(Bug, u64); 8] = [
+    (Bug::NewIdEachTry, 24),
+    (Bug::AgentIgnoresEpoch, 19),
+    (Bug::AckBeforeFlush, 18),
+    (Bug::ReadWithoutQuorum, 15),
+    (Bug::AnnounceUnheard, 14),
+    (Bug::NoStallGuard, 11),
+    (Bug::ReleaseAtOnce, 9),
+    (Bug::AnnounceOnce, 5),
+];
 
 #[test]
 fn no_world_violates_an_invariant() {

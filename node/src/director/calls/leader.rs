@@ -8,6 +8,7 @@ use futures::stream::BoxStream;
 use openraft::errors::{ClientWriteError, ForwardReason, RaftError};
 use openraft::{LinearizerOption, ReadPolicy};
 use tonic::{Request, Response, Status, Streaming};
+use twinrail_control::Event;
 use twinrail_proto::domain::{Name, ResourceKind, Revision};
 use twinrail_proto::grpc::internal::v1::leader_service_client::LeaderServiceClient;
 use twinrail_proto::grpc::internal::v1::leader_service_server::LeaderService;
@@ -76,6 +77,12 @@ impl Core {
         !request.validate_only && self.state.read().answered(&request.request_id).is_some()
     }
 
+    /// A command that this director makes by itself.
+    pub fn own_command(&self, operation: Operation) -> Command {
+        let (at, actor) = (self.cluster_time(), format!("director {}", self.own));
+        Command { request_id: None, at, actor, intent: 0, rules: self.rules(), operation }
+    }
+
     /// Commits a command. The answer may be a rejection, which is a deterministic answer and no failure.
     pub(crate) async fn propose(&self, command: Command) -> Result<Answer, NotLeader> {
         let proposal = match Proposal::new(command) {
@@ -88,7 +95,7 @@ impl Core {
         }
         match written {
             Ok(written) => {
-                self.note_commit(&written.data);
+                self.note_commit(&written.data).await;
                 Ok(written.data.map_err(CallError::Rejected))
             }
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => Err(NotLeader),
@@ -101,11 +108,11 @@ impl Core {
     }
 
     /// A failover that this director decided is committed: the one time of a receipt that its own command cannot hold.
-    fn note_commit(&self, outcome: &Result<Applied, Rejection>) {
+    async fn note_commit(&self, outcome: &Result<Applied, Rejection>) {
         let Some(applied) = outcome.as_ref().ok().filter(|it| !it.replayed) else { return };
         let receipts = applied.events.iter().filter(|it| it.key.kind == ResourceKind::Failover);
         for receipt in receipts.filter(|it| it.change == Change::Created) {
-            self.enforcement.committed(&receipt.key.name);
+            self.control.send(Event::Committed(receipt.key.name.clone())).await;
         }
     }
 

@@ -1,18 +1,13 @@
-//! What this director carries, and for how long it may.
+//! The adapters that this director carries, and its lease to carry them.
 //!
 //! ```text
-//!   lease         asked of the leader, and granted to the others while this one leads
-//!   timing        what keeps time here follows the cluster's timing
-//!   enforcement   the replicated state put into force: table ──▶ frame_path, and the vHBAs
-//!   reports       what this director did in failovers, for the leader
+//!   publish   builds the tables from the state: table ──▶ frame_path, and the vHBAs
+//!   lease     requests this director's lease, and answers other directors while this one leads
+//!   timing    gives the cluster's timing to the datapath
 //! ```
 
-pub mod enforcement;
-pub mod enforcement_task;
 pub mod frame_path;
 pub mod lease;
-pub mod lease_task;
-pub mod reports;
+pub mod publish;
 pub mod table;
 pub mod timing;
-pub mod timing_task;

@@ -1,44 +1,39 @@
-//! The cluster's timing, as this director goes by it.
+//! The cluster's timing at this director: the first leader stores it, and the datapath follows it.
 
-use parking_lot::Mutex;
-use twinrail_failover::timing::InForce;
+use std::time::Duration;
+
 use twinrail_proto::domain::Timing;
-use twinrail_raft_store::state::State;
+use twinrail_raft_store::state::Operation;
 
-use crate::clock;
-use crate::config::TimingSettings;
+use crate::config::tempo;
+use crate::director::core::{Core, SharedCore};
 
-pub struct TimingBook {
-    in_force: Mutex<InForce>,
+/// How often a leader checks whether the cluster has a timing.
+const LOOK_EVERY: Duration = Duration::from_secs(1);
+
+impl Core {
+    /// The reason why this machine's configuration is not followed.
+    pub fn overruled_timing(&self) -> Option<String> {
+        self.config.timing.overruled_by(&self.state.read().timing()?)
+    }
+
+    pub fn use_timing(&self, own: Timing, of_others: Timing) {
+        self.frames.set_tempo(tempo(&own));
+        self.vhbas.set_longest_pause(own.longest_pause());
+        self.vhbas.set_others_lease(of_others.lease());
+    }
 }
 
-impl TimingBook {
-    /// `state`: as this director had it when it stopped.
-    pub fn new(state: &State, file: &TimingSettings) -> Self {
-        let mut in_force = InForce::new(state.timing().unwrap_or_else(|| file.values()));
-        if let Some(former) = state.former_timing() {
-            in_force.heed(former, clock::now());
+/// Stores this director's timing whenever it leads a cluster that has no timing yet.
+pub(crate) async fn store_timing(core: SharedCore) {
+    if let Some(problem) = core.overruled_timing() {
+        tracing::warn!("{problem}");
+    }
+    loop {
+        if core.leads() && core.founded() && core.state.read().timing().is_none() {
+            let timing = core.config.timing.values();
+            core.propose_when_all_can_read(Operation::SetTiming { timing, if_unset: true, before: None }).await;
         }
-        Self { in_force: Mutex::new(in_force) }
-    }
-
-    /// What the cluster goes by, as far as this director knows.
-    pub fn newest(&self) -> Timing {
-        self.in_force.lock().newest()
-    }
-
-    /// For what this director does itself.
-    pub fn own(&self) -> Timing {
-        self.in_force.lock().own(clock::now())
-    }
-
-    /// For what it waits for from others.
-    pub fn of_others(&self) -> Timing {
-        self.in_force.lock().of_others(clock::now())
-    }
-
-    /// True: it is another one.
-    pub(super) fn change(&self, timing: Timing) -> bool {
-        self.in_force.lock().change(timing, clock::now())
+        tokio::time::sleep(LOOK_EVERY).await;
     }
 }

@@ -71,7 +71,7 @@ pub(crate) async fn look_around(core: &Core) {
 /// Whether a director says hello and has not answered: what it has to say may matter, unless this one's cluster has a leader.
 fn is_waited_for(core: &Core, others: &[Director], answers: &[Answer]) -> bool {
     let is_led = answers.iter().any(|it| it.leads && it.branches == core.state.read().branches());
-    !is_led && others.iter().zip(answers).any(|(it, answer)| !answer.came() && core.liveness.is_alive(&it.name))
+    !is_led && others.iter().zip(answers).any(|(it, answer)| !answer.came() && core.control.is_alive(&it.name))
 }
 
 /// Of a cluster that nobody leads: who has more than this director's candidate is to be elected before him.

@@ -241,7 +241,7 @@ impl Core {
                 "servers have followed another cluster, made of a recovered or restored store, that has ended: they are led back"
             );
             let operation = Operation::Outrun { revision, epoch };
-            let away = |name: &Name| self.liveness.health(name) == Health::Failed;
+            let away = |name: &Name| self.control.health(name) == Health::Failed;
             // The one that they followed is gone, and need not say that it can read this.
             if self.directors_without(operation.vocabulary()).iter().all(away) {
                 let _ = self.propose(self.own_command(operation)).await;

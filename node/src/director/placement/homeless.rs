@@ -1,8 +1,8 @@
-//! Why nobody carries an adapter: what keeps each director from it, and what to do.
+//! The explanation for an adapter without a home: the obstacle at each director, and the remedy.
 
 use std::collections::BTreeMap;
 
-use twinrail_control::Troubles;
+use twinrail_control::{Control, Trouble, Troubles};
 use twinrail_failover::Health;
 use twinrail_proto::domain::{
     Adapter, AdapterKind, AdminState, Director, DirectorRole, Name, ResourceKey, ResourceKind, UplinkState,
@@ -17,10 +17,12 @@ use crate::director::status::{AdapterCounts, ClusterStatus};
 impl Core {
     /// Whether this director, as far as is known here, cannot carry what is on this LAN or SAN.
     pub fn is_no_home(&self, director: &Name, network: &ResourceKey) -> bool {
-        let lost = *director != self.own && self.liveness.health(director) == Health::Failed;
+        let lost = *director != self.own && self.control.health(director) == Health::Failed;
         // What keeps a vHBA from its array says its session, in more words.
-        let port_lost = || network.kind == ResourceKind::Lan && self.uplinks.is_lost(director, network);
-        lost || self.stands_still(director) || port_lost()
+        let is_lost =
+            |it: &Control| it.troubles().get(director).and_then(|it| it.get(network)).is_some_and(Trouble::is_loss);
+        let port_lost = || network.kind == ResourceKind::Lan && self.control.read(is_lost);
+        lost || self.control.is_stalled(director) || port_lost()
     }
 
     /// `sees`: whether this director belongs to the majority; one that is cut off takes all others for dead. It reads the state: nobody who
@@ -61,12 +63,12 @@ impl Cluster {
     /// Of an adapter on this LAN or SAN. It reads the state: nobody who holds it may call this.
     pub fn why_homeless(&self, network: &ResourceKey) -> String {
         let core = self.core();
-        let troubles = core.uplinks.all();
+        let troubles = core.control.troubles();
         let state = core.state.read();
         let directors = state.directors().values().map(|it| &it.value).filter(|it| it.role != DirectorRole::Witness);
         let reasons = directors.map(|it| {
-            let lost = it.name != core.own && core.liveness.health(&it.name) == Health::Failed;
-            let reason = match core.stands_still(&it.name) {
+            let lost = it.name != core.own && core.control.health(&it.name) == Health::Failed;
+            let reason = match core.control.is_stalled(&it.name) {
                 _ if core.peers.is_refused(it.id.0) => {
                     "has another store than the cluster knows: see `twinrail cluster show`".to_owned()
                 }

@@ -1,21 +1,15 @@
-//! Who carries what: the leader gives every adapter a home that can carry it, and follows the world with that.
+//! The placement of adapters on directors: the inputs that need I/O, and the commits of plans.
 //!
 //! ```text
-//!   liveness   which directors and servers are lost
-//!   uplinks    which ports on LANs and SANs work, everybody's
-//!            └──▶ planning ──▶ reconciler: homes follow the world;  releases: planned moves between servers
-//!                  what is decided there is in `twinrail_control`, which the simulator drives too
-//!   preview, homeless         what a plan would do, and what keeps it from it
+//!   ports, portals      look at this director's ports on LANs, and at the arrays of its SANs
+//!   jobs                commits what the control core wants of the leader
+//!   planning, preview   the plans that calls of the API need, and what they would do
+//!   homeless            explains why an adapter has no home
 //! ```
 
 pub mod homeless;
-pub mod liveness;
-pub mod liveness_task;
+pub mod jobs;
 pub mod planning;
+pub mod portals;
+pub mod ports;
 pub mod preview;
-pub mod reconciler;
-pub mod releases;
-pub mod sans_task;
-pub mod uplinks;
-pub mod uplinks_task;
-mod watched;

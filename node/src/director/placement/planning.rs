@@ -1,17 +1,15 @@
-//! The planner's view of the world, from the state and this director's knowledge of who lives; and the plans that
-//! intents of the API need.
+//! The plans that calls of the API need, made from the state and the control core's view of the world.
 
-use twinrail_control::{World, note, receipt, receipt_moves};
-use twinrail_failover::Health;
+use twinrail_control::planned_change;
 use twinrail_failover::placement::{self, View};
 use twinrail_proto::domain::{
-    AdapterKind, Director, FailoverCause, HomeMove, Name, Profile, ResourceKey, ResourceKind, Revision,
+    AdapterKind, FailoverCause, HomeMove, Name, Profile, ResourceKey, ResourceKind, Revision,
 };
 use twinrail_raft_store::state::{Operation, Rejection, State, Vocabulary};
 
 use crate::director::calls::message::{CallError, Intent};
 use crate::director::core::{Core, unix_millis};
-use crate::telemetry;
+use crate::{clock, telemetry};
 
 /// A change that this director may not know.
 pub fn unreadable(director: &Name) -> CallError {
@@ -20,33 +18,14 @@ pub fn unreadable(director: &Name) -> CallError {
     ))
 }
 
-/// What is said of a director that stands still.
+/// The problem of a stalled director.
 pub const NO_LEASE: &str = "is heard, and has no lease: do TCP connections pass between it and the leader?";
 
 impl Core {
-    /// Looks at the world as it is now.
-    pub fn with_world<T>(&self, decide: impl FnOnce(&State, &World<'_>) -> T) -> T {
-        let (reach, troubles) = (self.liveness.reach(), self.uplinks.all());
-        let health = |director: &Director| self.health_of(&director.name, director.id.0);
-        decide(&self.state.read(), &World { health: &health, reach: &reach, troubles: &troubles })
-    }
-
-    /// The planner's view of it.
+    /// Decides with the planner's view of the world as it is now.
     pub fn with_view<T>(&self, decide: impl FnOnce(&State, &View<'_>) -> T) -> T {
-        self.with_world(|state, world| world.view(state, |view| decide(state, view)))
-    }
-
-    /// One that lost its store, or belongs to another cluster, gets no lease, though its hellos come.
-    fn health_of(&self, director: &Name, id: u64) -> Health {
-        let carries_nothing = self.peers.is_refused(id) || self.stands_still(director);
-        if carries_nothing { Health::Failed } else { self.liveness.health(director) }
-    }
-
-    /// Whether a director has no lease, or none that counts, though its hellos come: no connections pass between it and the leader, or its log is
-    /// stuck. Only the leader knows.
-    pub fn stands_still(&self, director: &Name) -> bool {
-        let heard = || self.liveness.health(director) != Health::Failed;
-        *director != self.own && self.leads() && self.leases.stands_still(self.term(), director, heard())
+        let (world, state) = (self.control.world(), self.state.read());
+        world.view(&state, |view| decide(&state, view))
     }
 
     pub fn plan_intent(&self, intent: &Intent) -> Result<Operation, CallError> {
@@ -54,12 +33,13 @@ impl Core {
             Intent::Apply(Operation::BindProfile { profile, server, if_match, .. }) => Ok(Operation::BindProfile {
                 profile: profile.clone(),
                 server: server.clone(),
-                homes: self.with_world(|state, world| world.homes_on(state, profile, server)),
+                homes: self.control.world().homes_on(&self.state.read(), profile, server),
                 if_match: *if_match,
             }),
             Intent::Apply(operation) => {
                 if let Operation::AttachServer { name, machine_id, rails } = operation {
-                    let (path_table, delay) = (self.links.paths().borrow().clone(), self.timing.of_others().lease());
+                    let path_table = self.links.paths().borrow().clone();
+                    let delay = self.control.read(|it| it.timing().of_others(clock::now()).lease());
                     let checked = self.claims.check((name, machine_id, *rails), &self.state.read(), &path_table, delay);
                     checked.map_err(CallError::Claim)?;
                 }
@@ -110,9 +90,7 @@ impl Core {
 
     fn planned_change(&self, state: &State, moves: Vec<HomeMove>, cause: FailoverCause) -> Operation {
         let trace_id = telemetry::trace_id(&tracing::Span::current());
-        let moved = receipt_moves(state, &moves);
-        let receipt = receipt(&self.own, cause.clone(), None, moved, unix_millis(), trace_id);
-        Operation::ChangeHomes { cause_note: note(&cause), moves, receipt }
+        planned_change(state, moves, cause, &self.own, unix_millis(), trace_id)
     }
 }
 

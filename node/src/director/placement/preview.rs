@@ -1,5 +1,4 @@
-//! What follows from a change by itself, for those who ask before they make it: a drain is one word in the record, and then
-//! adapters move and the leadership goes.
+//! The preview of a change, with its consequences: a drain changes one field, and then adapters and the leadership move.
 
 use twinrail_control::note;
 use twinrail_failover::placement;

@@ -54,7 +54,7 @@ impl Core {
         // With a witness as the leader this director would carry nothing, and there is nobody else who could.
         let fit = |it: &Director| {
             it.role != DirectorRole::Witness
-                && self.liveness.health(&it.name) == Health::Alive
+                && self.control.health(&it.name) == Health::Alive
                 && self.vote_of(&it.name, it.id.0) == Vote::Counts
                 && self.peers.calls_majority(it.id.0)
         };

@@ -15,7 +15,7 @@ use crate::director::raft::members::Member;
 pub(crate) async fn watch_leader(core: SharedCore) {
     let mut election = Election::default();
     let mut metrics = core.raft.server_metrics();
-    let mut verdicts = core.liveness.changed();
+    let mut verdicts = core.control.verdicts();
     // Once a candidate has stood in vain Raft knows of no leader, and the next one's turn comes all the same.
     let mut last_leader = LastLeader::default();
     let mut courtesy = Courtesy::default();
@@ -33,7 +33,6 @@ pub(crate) async fn watch_leader(core: SharedCore) {
             _ = verdicts.changed() => {}
             () = clock::sleep_until(election.next_deadline()) => {}
         }
-        core.wake_reconciler();
     }
 }
 
@@ -60,7 +59,7 @@ fn stand_now(core: &Core, election: &mut Election, last_leader: &mut LastLeader)
 
 /// `ended`: the leader whose process is gone.
 fn voter<'a>(core: &Core, name: &'a Name, member: &Member, ended: Option<u64>) -> Voter<'a> {
-    let health = if ended == Some(member.id) { Health::Failed } else { core.liveness.health(name) };
+    let health = if ended == Some(member.id) { Health::Failed } else { core.control.health(name) };
     Voter { name, id: DirectorId(member.id), role: member.role, health }
 }
 

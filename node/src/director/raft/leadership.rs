@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{TransferLeaderRequest, VoteRequest};
-use twinrail_control::best_leader;
 use twinrail_failover::Health;
-use twinrail_proto::domain::{Director, Name, ResourceKey, ResourceKind};
+use twinrail_proto::domain::{Name, ResourceKey, ResourceKind};
 use twinrail_raft_store::raft;
 use twinrail_raft_store::state::{Applied, Rejection};
 
@@ -24,12 +23,7 @@ impl Core {
     /// Who should lead if this director must not.
     pub fn best_leader(&self) -> Option<Name> {
         let state = self.state.read();
-        let fit = |it: &Director| {
-            self.liveness.health(&it.name) == Health::Alive
-                && !self.stands_still(&it.name)
-                && matches!(self.vote_of(&it.name, it.id.0), Vote::Counts | Vote::Unreached)
-        };
-        best_leader(&state, &self.own, fit).map(|it| it.name.clone())
+        self.control.read(|it| it.best_leader(&state)).map(|it| it.name.clone())
     }
 
     /// Starts a transfer; returns when another leads or the time is over. Says whether it came about.
@@ -84,8 +78,8 @@ impl Core {
 
     /// Returns when this director is lost.
     async fn lost(&self, director: &Name) {
-        let mut verdicts = self.liveness.changed();
-        while self.liveness.health(director) != Health::Failed {
+        let mut verdicts = self.control.verdicts();
+        while self.control.health(director) != Health::Failed {
             if verdicts.changed().await.is_err() {
                 return;
             }
@@ -135,7 +129,7 @@ impl Core {
             return Err(CallError::Rejected(Rejection::NotFound { key, field: None }));
         }
         // One that has come back a moment ago is there, as `cluster show` says.
-        match self.liveness.is_alive(name) {
+        match self.control.is_alive(name) {
             true => self.fit_to_lead(name),
             false => Err(CallError::InvalidTarget(format!("director '{name}' is not reached on any rail now"))),
         }
@@ -143,7 +137,7 @@ impl Core {
 
     /// It is there; it may have lost what a leader needs.
     fn fit_to_lead(&self, director: &Name) -> Result<Name, CallError> {
-        if self.stands_still(director) {
+        if self.control.is_stalled(director) {
             return Err(CallError::InvalidTarget(format!("director '{director}' {NO_LEASE}")));
         }
         let vote = self.members.id_of(director).map(|id| self.vote_of(director, id));

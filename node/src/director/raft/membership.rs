@@ -16,9 +16,8 @@ use twinrail_proto::domain::Name;
 use twinrail_raft_store::raft::Peer;
 use twinrail_raft_store::state::{Command, Operation};
 
-use crate::clock;
 use crate::director::calls::message::{CallError, NotLeader};
-use crate::director::carrying::lease::Leaving;
+use crate::director::control::shared::Leaving;
 use crate::director::core::{Core, SharedCore};
 
 /// A new director votes when it is at most so many entries behind.
@@ -27,9 +26,15 @@ const CAUGHT_UP: u64 = 100;
 const COMPARE_EVERY: Duration = Duration::from_secs(1);
 
 pub(crate) async fn follow_directors(core: SharedCore) {
-    let mut work = core.work.subscribe();
+    let (mut applied, mut raft, mut verdicts) =
+        (core.state.applied(), core.raft.server_metrics(), core.control.verdicts());
     loop {
-        let _ = tokio::time::timeout(COMPARE_EVERY, work.changed()).await;
+        tokio::select! {
+            Ok(()) = applied.changed() => {}
+            Ok(()) = raft.changed() => {}
+            Ok(()) = verdicts.changed() => {}
+            () = tokio::time::sleep(COMPARE_EVERY) => {}
+        }
         if core.leads()
             && let Err(error) = step(&core).await
         {
@@ -136,7 +141,7 @@ impl Core {
 
     fn reaches(&self, id: u64) -> bool {
         let name = self.members.name_of(id);
-        id == self.own_id || name.is_some_and(|name| self.liveness.health(&name) == Health::Alive)
+        id == self.own_id || name.is_some_and(|name| self.control.health(&name) == Health::Alive)
     }
 
     /// One that speaks may have another store than the one that votes.
@@ -165,8 +170,8 @@ impl Core {
         {
             return Ok(Err(error));
         }
-        let leaving = self.leases.withhold_from(name);
-        while let Err(left) = self.leases.with_grantor(self.term(), |it| it.certainly_ended(name, clock::now())) {
+        let leaving = self.control.withhold_lease(name);
+        while let Err(left) = self.control.lease_ended(self.term(), name) {
             tokio::time::sleep(left).await;
         }
         Ok(Ok(Some(Revoked { _leaving: leaving, _changing: changing })))

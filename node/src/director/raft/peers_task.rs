@@ -43,7 +43,7 @@ pub(crate) async fn ask_for_stores(core: SharedCore) {
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (mut healths, mut correction, mut ahead_since, mut full) = (Vec::new(), 0, None, false);
     let (mut elsewhere_for, mut unled_for, mut looked_at) = (0, 0, 0);
-    let mut verdicts = core.liveness.changed();
+    let mut verdicts = core.control.verdicts();
     loop {
         tokio::select! {
             _ = every.tick() => {}
@@ -57,7 +57,7 @@ pub(crate) async fn ask_for_stores(core: SharedCore) {
         let members = core.members.all();
         core.peers.told.lock().retain(|id, _| members.values().any(|it| it.id == *id));
         let others =
-            members.iter().filter(|(name, _)| **name != core.own && core.liveness.health(name) != Health::Failed);
+            members.iter().filter(|(name, _)| **name != core.own && core.control.health(name) != Health::Failed);
         join_all(others.map(|(name, member)| core.ask_for_store(name, member.id))).await;
         let heard = 1 + core.peers.heard(&core.voter_ids(), clock::now());
         core.peers.history.hears.store(heard as u32, Ordering::Relaxed);
@@ -69,7 +69,7 @@ pub(crate) async fn ask_for_stores(core: SharedCore) {
             core.peers.other_branch.notify_one();
         }
         unled_for = if core.peers.settled.is_led(clock::now()) { 0 } else { unled_for + 1 };
-        let alone = members.keys().all(|name| *name == core.own || core.liveness.health(name) == Health::Failed);
+        let alone = members.keys().all(|name| *name == core.own || core.control.health(name) == Health::Failed);
         let due = unled_for % LOOKED_FOR_EVERY == LOOKED_FOR_EVERY - 1;
         looked_at = (looked_at + 1) % LOOKED_FOR_EVERY;
         if looked_at == 0 && is_left_alone(&core).await {
@@ -90,7 +90,7 @@ pub(crate) async fn ask_for_stores(core: SharedCore) {
 
 impl Core {
     fn healths(&self) -> Vec<Health> {
-        self.members.all().keys().map(|name| self.liveness.health(name)).collect()
+        self.members.all().keys().map(|name| self.control.health(name)).collect()
     }
 
     pub(in crate::director) async fn ask_for_store(&self, director: &Name, id: u64) {
@@ -226,7 +226,7 @@ impl Core {
         let told = self.peers.told.lock();
         let knows = |name: &Name, id: u64| match told.get(&id).and_then(|it| it.vocabulary) {
             Some(known) => known >= needed,
-            None => fresh.contains(name) && !self.liveness.is_alive(name),
+            None => fresh.contains(name) && !self.control.is_alive(name),
         };
         let members = self.members.all();
         let without = members.iter().filter(|(name, it)| it.id != self.own_id && !knows(name, it.id));
@@ -285,7 +285,7 @@ impl Core {
             let held = self.peers.high_water.check(self.newest_entry(), 0);
             return if held.is_ok() { Vote::Counts } else { Vote::CatchingUp };
         }
-        if self.liveness.health(director) == Health::Failed {
+        if self.control.health(director) == Health::Failed {
             return Vote::Unreached;
         }
         let own = self.state.applied().borrow().0;

@@ -1,5 +1,5 @@
-//! The servers' agents, each with a stream to every director: this one tells them what they have and who carries it,
-//! and hears which paths they see and which profiles they have let go.
+//! The agents' service. Each agent has a stream to every director: it receives its assignment, and reports its paths,
+//! its devices and the profiles that it has released.
 
 use std::sync::Arc;
 
@@ -8,20 +8,21 @@ use tokio::time::Instant;
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
-use twinrail_proto::domain::{Name, RailAddresses};
+use twinrail_control::{AgentEvent, Event};
+use twinrail_proto::domain::{Name, RailAddresses, Revision};
 use twinrail_proto::grpc::convert::timestamp;
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::agent_service_server::AgentService;
-use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMessage};
+use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMessage, Released};
 use twinrail_raft_store::state::{Operation, State};
 
 use super::claims::{ClaimError, known_elsewhere};
 use super::held::{REGISTER_TIMEOUT, lay_to_rest};
-use super::hub::Heard;
 use crate::clock;
 use crate::director::calls::cluster::Cluster;
 use crate::director::calls::message::{Call, CallError, Intent};
-use crate::director::core::SharedCore;
+use crate::director::control::convert::server_paths;
+use crate::director::core::{Core, SharedCore};
 
 /// Assignments that wait for a slow agent; each is whole, so older ones are worth nothing.
 const OUTGOING: usize = 4;
@@ -66,7 +67,6 @@ impl AgentEndpoint {
     /// Makes sure that the server is registered with this machine and these addresses, and says which one it is.
     async fn register(&self, machine: &Attaching, copy: bool) -> Result<Name, Status> {
         if let Some(server) = machine.server(&self.core.state.read()) {
-            self.core.claims.settled(&server, machine.rails);
             return Ok(server);
         }
         let Attaching { called, machine_id, rails } = machine;
@@ -145,12 +145,18 @@ impl AgentService for AgentEndpoint {
         let machine = Attaching::read(&attach)?;
         self.check_founding(&machine.called, &attach).await?;
         let server = self.register(&machine, attach.copy).await?;
+        self.core.claims.settled(&server, machine.rails);
         lay_to_rest(&self.core, &server, &attach.has).await?;
-        let (session, wake) = self.core.agents.attach(&server, &self.core.liveness);
+        let (session, wake) = self.core.agents.attach(&server);
         tracing::info!(%server, session, "an agent attached");
         let (sender, receiver) = mpsc::channel(OUTGOING);
-        tokio::spawn(push(self.core.clone(), machine, (server.clone(), session), wake, sender));
-        tokio::spawn(listen(self.core.clone(), server, session, incoming));
+        let core = self.core.clone();
+        // In a task, because a call can be dropped at any await, and a session must end.
+        tokio::spawn(async move {
+            core.control.send(Event::Agent { server: server.clone(), session, event: AgentEvent::Attached }).await;
+            tokio::spawn(push(core.clone(), machine, (server.clone(), session), wake, sender));
+            listen(core, server, session, incoming).await;
+        });
         Ok(Response::new(ReceiverStream::new(receiver)))
     }
 }
@@ -170,7 +176,7 @@ async fn push(
             () = sender.closed() => return,
         }
         if machine.server(&core.state.read()).as_ref() != Some(&server) {
-            core.agents.detach(&server, session, &core.liveness);
+            detach(&core, &server, session).await;
             let _ = sender.send(Err(Status::aborted("this machine is not the server any more: attach anew"))).await;
             return;
         }
@@ -185,16 +191,28 @@ async fn push(
     }
 }
 
-/// Takes what the agent says until its stream ends.
+/// Takes the agent's reports until its stream ends.
 async fn listen(core: SharedCore, server: Name, session: u64, mut incoming: Streaming<AgentMessage>) {
-    while let Some(Ok(message)) = incoming.next().await {
-        match core.agents.hear(&server, session, message, &core.liveness) {
-            Heard::News => core.wake_reconciler(),
-            Heard::Nothing => {}
-            Heard::Nonsense => break,
+    let send = |event| core.control.send(Event::Agent { server: server.clone(), session, event });
+    while let Some(Ok(AgentMessage { message: Some(message) })) = incoming.next().await {
+        match message {
+            Message::Paths(report) => {
+                core.agents.on_paths(&server, session, &report);
+                send(AgentEvent::Paths(server_paths(&report))).await;
+            }
+            Message::Released(Released { profile, revision }) => {
+                let Ok(profile) = Name::new(profile) else { continue };
+                send(AgentEvent::Released { profile, revision: Revision(revision) }).await;
+            }
+            Message::Devices(report) => core.agents.on_devices(&server, session, report),
+            Message::Attach(_) => break,
         }
     }
-    core.agents.detach(&server, session, &core.liveness);
-    core.wake_reconciler();
+    detach(&core, &server, session).await;
     tracing::info!(%server, session, "an agent detached");
+}
+
+async fn detach(core: &Core, server: &Name, session: u64) {
+    core.agents.detach(server, session);
+    core.control.send(Event::Agent { server: server.clone(), session, event: AgentEvent::Detached }).await;
 }

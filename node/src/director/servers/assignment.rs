@@ -1,4 +1,4 @@
-//! What one server is told: its profiles, their adapters, and who carries each. All by the names that the server knows.
+//! A server's assignment: its profiles, their adapters and the home of each, by the names that the server knows.
 
 use twinrail_proto::domain::{BindingPhase, Name, Profile, Revision, Timing, Vhba, VlanMode, Vnic};
 use twinrail_proto::grpc::convert::write_luns;
@@ -58,7 +58,7 @@ fn vnic(core: &Core, profile: &Profile, vnic: &Vnic) -> AssignedVnic {
         epoch: vnic.home.epoch.0,
         home: vnic.home.director.as_ref().map(Name::to_string).unwrap_or_default(),
         successors: vnic.home.successors.iter().map(Name::to_string).collect(),
-        carrying: core.enforcement.carries(vnic.id, vnic.home.epoch),
+        carrying: core.control.read(|it| it.carries(vnic.id, vnic.home.epoch)),
     }
 }
 
@@ -73,7 +73,7 @@ fn vhba(core: &Core, profile: &Profile, vhba: &Vhba) -> AssignedVhba {
         epoch: vhba.home.epoch.0,
         home: vhba.home.director.as_ref().map(Name::to_string).unwrap_or_default(),
         successors: vhba.home.successors.iter().map(Name::to_string).collect(),
-        carrying: core.enforcement.carries(vhba.id, vhba.home.epoch),
+        carrying: core.control.read(|it| it.carries(vhba.id, vhba.home.epoch)),
         lun_mask,
         boot_lun,
     }

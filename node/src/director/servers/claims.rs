@@ -17,10 +17,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use twinrail_control::CutOff;
 use twinrail_datapath::Machine;
 use twinrail_failover::Moment;
 use twinrail_proto::domain::{Name, Rail, RailAddresses};
-use twinrail_proto::grpc::internal::v1::CutOffServer;
 use twinrail_raft_store::state::State;
 
 use crate::agent::LONGEST_RETRY;
@@ -106,9 +106,9 @@ struct Claim {
 
 impl ClaimBook {
     /// What another director says of servers that do not reach this one.
-    pub fn hear(&self, cut_off: &[CutOffServer]) {
+    pub fn hear(&self, cut_off: &[CutOff]) {
         let now = clock::now();
-        let heard = cut_off.iter().filter(|it| it.heard).filter_map(|it| Name::new(&it.server).ok());
+        let heard = cut_off.iter().filter(|it| it.heard).map(|it| it.server.clone());
         let mut inner = self.inner.lock();
         inner.elsewhere.retain(|_, &mut at| now.since(at) < REMEMBERED);
         inner.elsewhere.extend(heard.map(|it| (it, now)));

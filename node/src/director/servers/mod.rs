@@ -1,10 +1,10 @@
-//! The servers' agents: each has a stream to every director, by which it hears what it has and who carries it.
+//! The director's side of the servers' agents.
 //!
 //! ```text
-//!   agents       the service: a machine becomes a server, and hears its assignment
-//!   hub          what the attached agents said last
-//!   claims       machines that ask for the name of another one
-//!   held         what they have and a cluster made of a backup does not know
+//!   agents       the service: a machine registers as a server, and receives its assignment
+//!   hub          the attached agents' streams and device reports
+//!   claims       machines that ask for another machine's name
+//!   held         identities that servers hold and a restored cluster does not know
 //! ```
 
 pub mod agents;

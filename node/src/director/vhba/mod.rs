@@ -24,7 +24,6 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::sync::watch;
 use twinrail_datapath::{Bell, Clock, Grant, Nanos, Priority, Waiter};
 use twinrail_failover::Moment;
@@ -36,7 +35,7 @@ use twinrail_raft_store::store::StateView;
 use twinrail_storage::commands::rdma::DataPorts;
 use twinrail_storage::commands::tcp::{Listening, TcpTargets};
 
-pub use home::{Admission, Facts};
+pub use home::Facts;
 pub use metrics::VhbaMetrics;
 pub use sans::Renew;
 pub use service::{HomeEndpoint, phase_times};
@@ -52,8 +51,6 @@ pub struct Vhbas {
     own: Name,
     shared: Arc<SharedStatus>,
     sans: Sans,
-    /// Of the table that was published last.
-    number: Mutex<u64>,
     /// None: nobody carries.
     thread: Option<JoinHandle<()>>,
 }
@@ -74,7 +71,7 @@ impl Vhbas {
     /// Carries none, and adopts every table as it comes: for a simulation, which has no SANs.
     pub fn idle(own: Name) -> io::Result<Self> {
         let shared = Arc::new(SharedStatus::new(Bell::unheard()?));
-        Ok(Self { own, shared, sans: Sans::default(), number: Mutex::new(0), thread: None })
+        Ok(Self { own, shared, sans: Sans::default(), thread: None })
     }
 
     pub fn start(setting: Setting) -> io::Result<Self> {
@@ -102,13 +99,11 @@ impl Vhbas {
             }
         };
         let thread = Some(std::thread::Builder::new().name("vhbas".into()).spawn(run)?);
-        Ok(Self { own, shared, sans: Sans::default(), number: Mutex::new(0), thread })
+        Ok(Self { own, shared, sans: Sans::default(), thread })
     }
 
-    /// Gives the thread what the state says. Returns the number of that table: they get them in the order of the states that
-    /// they are made from.
-    pub fn publish(&self, state: &StateView, renew: &Renew) -> u64 {
-        let mut number = self.number.lock();
+    /// Gives the thread what the state says. The numbers of the tables must grow.
+    pub fn publish(&self, number: u64, state: &StateView, renew: &Renew) {
         let table = {
             let state = state.read();
             let names = sans_in_use(&state, &self.own);
@@ -116,12 +111,10 @@ impl Vhbas {
             let ports = self.sans.ports(&sans, &self.own, renew);
             vhba_table(&state, &ports, &self.own)
         };
-        *number += 1;
-        self.shared.publish(*number, table);
+        self.shared.publish(number, table);
         if self.thread.is_none() {
-            self.shared.adopt(*number);
+            self.shared.adopt(number);
         }
-        *number
     }
 
     /// The number of the table that is in force: the thread carries nothing that it takes away.

@@ -6,7 +6,7 @@ use twinrail_datapath::{Nanos, Pace};
 use twinrail_proto::domain::{AdapterId, Epoch};
 
 use super::Director;
-use super::enforcement::Row;
+use super::frames::Row;
 use crate::sim::bugs::Bug;
 use crate::sim::context::Context;
 use crate::sim::observation::Observation;
@@ -54,8 +54,11 @@ impl Director {
         }
         let now = self.now(ctx).as_nanos();
         let unheard = ctx.has(Bug::AnnounceUnheard);
-        for adapter in self.enforcement.announcer.due(&self.enforcement.rows, unheard, now) {
-            let row = &self.enforcement.rows[&adapter];
+        for adapter in self.frames.announcer.due(&self.frames.rows, unheard, now) {
+            if !self.has_lan {
+                continue;
+            }
+            let row = &self.frames.rows[&adapter];
             ctx.observe(&Observation::Acted { director: self.me });
             let (director, epoch, mac, sent) = (self.me, row.epoch, row.mac, ctx.now);
             ctx.observe(&Observation::ToLan { director, adapter, epoch, mac, server: None, sent });

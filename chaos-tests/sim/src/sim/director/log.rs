@@ -2,7 +2,8 @@
 
 use std::rc::Rc;
 
-use twinrail_proto::domain::{ResourceKind, Revision};
+use twinrail_control::Event as ControlEvent;
+use twinrail_proto::domain::Revision;
 use twinrail_raft_store::packed;
 use twinrail_raft_store::state::{Applied, Audience, Command, State};
 
@@ -48,19 +49,21 @@ impl Director {
                 self.run_output(output, ctx);
             }
         }
+        self.follow_leadership(ctx);
         self.apply_committed(ctx);
+        self.continue_job(ctx);
     }
 
     fn run_output(&mut self, output: Output, ctx: &mut Context) {
         match output {
             Output::Send { to, message } => ctx.send(self.node(), Node::Director(to), Message::Raft(message)),
             Output::Write { write, after } => self.write(write, after, ctx),
-            Output::Restore(snapshot) => self.restore(&snapshot, ctx),
-            Output::Confirmed { question, index } => self.on_confirmed(question, index, ctx),
-            Output::Elected { term } => {
-                ctx.observe(&Observation::Elected { director: self.me, term });
-                self.reconciler.dirty = true;
+            Output::Restore(snapshot) => {
+                self.restore(&snapshot, ctx);
+                self.tell_restored(ctx);
             }
+            Output::Confirmed { question, index } => self.on_confirmed(question, index, ctx),
+            Output::Elected { term } => ctx.observe(&Observation::Elected { director: self.me, term }),
         }
     }
 
@@ -91,26 +94,30 @@ impl Director {
         self.applied = snapshot.index;
         ctx.observe(&Observation::Restored { director: self.me, index: snapshot.index, hash: self.state.hash() });
         self.calls.restored(snapshot.index);
-        self.enforcement.touched = true;
-        self.reconciler.dirty = true;
+    }
+
+    pub(super) fn tell_restored(&mut self, ctx: &mut Context) {
+        self.control(ControlEvent::Applied { revision: Revision(self.applied), changes: None }, ctx);
     }
 
     fn apply_committed(&mut self, ctx: &mut Context) {
         if self.applied >= self.raft.commit() {
             return;
         }
+        let mut changes = Vec::new();
         while self.applied < self.raft.commit() {
             let index = self.applied + 1;
             let Some(entry) = self.raft.log().entry(index).cloned() else { break };
-            self.apply(index, &entry, ctx);
+            changes
+                .extend(self.apply(index, &entry, ctx).filter(|it| !it.replayed).into_iter().flat_map(|it| it.events));
         }
         self.answer_reads(ctx);
-        self.enforce(ctx);
+        let changes = Some(changes.iter().collect());
+        self.control(ControlEvent::Applied { revision: Revision(self.applied), changes }, ctx);
         self.take_snapshot(ctx);
-        self.reconcile(ctx);
     }
 
-    fn apply(&mut self, index: u64, entry: &Entry, ctx: &mut Context) {
+    fn apply(&mut self, index: u64, entry: &Entry, ctx: &mut Context) -> Option<Applied> {
         self.applied = index;
         let applied = entry.command.as_ref().and_then(|command| self.apply_command(index, command, ctx));
         if index > ctx.judge.committed {
@@ -120,6 +127,7 @@ impl Director {
         }
         let hash = index.is_multiple_of(HASH_EVERY).then(|| self.state.hash());
         ctx.observe(&Observation::Applied { director: self.me, index, entry: digest(entry), hash });
+        applied
     }
 
     /// None: it was refused.
@@ -132,11 +140,7 @@ impl Director {
         };
         let term = self.raft.log().term_at(index);
         self.calls.applied(self.me, index, term, &outcome, ctx);
-        self.reconciler.dirty = true;
-        let applied = outcome.ok()?;
-        let kinds = applied.events.iter().map(|it| it.key.kind);
-        self.enforcement.touched |= kinds.into_iter().any(concerns_datapath);
-        Some(applied)
+        outcome.inspect_err(|_| self.driver.on_refused(index)).ok()
     }
 
     fn take_snapshot(&mut self, ctx: &mut Context) {
@@ -157,18 +161,6 @@ impl Director {
             self.run_output(output, ctx);
         }
         Some(index)
-    }
-}
-
-fn concerns_datapath(kind: ResourceKind) -> bool {
-    match kind {
-        ResourceKind::Director
-        | ResourceKind::Server
-        | ResourceKind::Lan
-        | ResourceKind::San
-        | ResourceKind::Profile
-        | ResourceKind::Failover => true,
-        ResourceKind::Pool | ResourceKind::QosPolicy | ResourceKind::Template => false,
     }
 }
 

@@ -1,32 +1,28 @@
-//! A simulated director: the deciding code and the replicated state of the product, on a log of its own
-//! ([`super::consensus`]). What glues them together follows `node/src/director`, module by module:
+//! A simulated director: the product's control core and replicated state, on a simulated log, network and datapath.
 //!
-//! | here | there | |
-//! |---|---|---|
-//! | `log` | `raft`, `raft-store::store` | applies what is committed, snapshots |
-//! | `liveness` | `liveness`, `raft/election` | paths, verdicts, standing for election |
-//! | `lease` | `lease`, `datapath::lease` | both sides of the lease |
-//! | `enforcement` | `enforcement`, `datapath::director` | the table in force, frames, announcements |
-//! | `planning`, `reconciler` | `planning`, `reconciler`, `releases` | the leader's work |
-//! | `agents` | `agents`, `assignment` | what servers are told |
-//! | `calls` | `leader`, `cluster`, `raft-store::store::feed` | the API |
-//! | `vhbas` | `vhba` | fences, commands of servers |
+//! | module | job |
+//! |---|---|
+//! | `control` | drives `twinrail_control`, as `node/src/director/control` does |
+//! | `log`, `election` | applies what is committed, takes snapshots, stands for election |
+//! | `lease`, `agents` | carry the core's messages to other directors and to servers |
+//! | `calls`, `planning` | the API |
+//! | `frames`, `announce`, `vhbas` | the datapath |
 
 mod agents;
 mod announce;
 mod calls;
-mod enforcement;
+mod control;
+mod election;
+mod frames;
 mod lease;
-mod liveness;
 mod log;
 mod planning;
-mod reconciler;
 mod vhbas;
 
 pub use log::encode;
-use twinrail_control::Liveness;
+use twinrail_control::{Event as ControlEvent, Now};
 use twinrail_failover::Moment;
-use twinrail_proto::domain::Name;
+use twinrail_proto::domain::{Name, Timing};
 use twinrail_raft_store::state::State;
 
 use super::clock::Clock;
@@ -40,16 +36,14 @@ use super::queue::{MILLI, Nanos};
 use super::rng::Stream;
 use agents::Agents;
 use calls::Calls;
-use enforcement::Enforcement;
-use lease::LeaseBook;
-use liveness::Elections;
-use reconciler::Reconciler;
+use control::Driver;
+use election::Elections;
+use frames::Frames;
+use lease::Leases;
 use vhbas::Vhbas;
 
 /// How often a director looks at its clock.
 pub const TICK: Nanos = 10 * MILLI;
-/// A process that was away for so long has stalled (`datapath::lease`).
-const STALL: Nanos = 60 * MILLI;
 
 #[derive(Debug)]
 pub struct Director {
@@ -63,11 +57,13 @@ pub struct Director {
     raft: Raft,
     pub state: State,
     pub applied: u64,
-    liveness: Liveness,
+    /// Whether its port on the LAN works, and whether it reaches the array.
+    pub has_lan: bool,
+    pub has_san: bool,
+    driver: Driver,
     elections: Elections,
-    lease: LeaseBook,
-    enforcement: Enforcement,
-    reconciler: Reconciler,
+    lease: Leases,
+    frames: Frames,
     agents: Agents,
     calls: Calls,
     vhbas: Vhbas,
@@ -89,11 +85,12 @@ impl Director {
             raft,
             state: State::default(),
             applied: 0,
-            liveness: liveness::liveness(&name),
+            has_lan: true,
+            has_san: true,
+            driver: Driver::new(&name, &State::default(), Now { moment, wall: 0 }),
             elections: Elections::default(),
-            lease: LeaseBook::new(moment),
-            enforcement: Enforcement::default(),
-            reconciler: Reconciler::default(),
+            lease: Leases::default(),
+            frames: Frames::default(),
             agents: Agents::default(),
             calls: Calls::new(0),
             vhbas: Vhbas::default(),
@@ -116,17 +113,14 @@ impl Director {
         self.raft = Self::consensus(self.me, self.life, &durable, moment, ctx);
         self.disk = Disk::new(durable, lies);
         (self.state, self.applied) = (State::default(), 0);
-        self.liveness = liveness::liveness(&self.name);
-        self.elections = Elections::default();
-        self.lease = LeaseBook::new(moment);
-        self.enforcement = Enforcement::default();
-        self.reconciler = Reconciler::default();
-        self.agents = Agents::default();
+        (self.elections, self.lease, self.frames, self.agents, self.vhbas) = Default::default();
         self.calls = Calls::new(self.life);
-        self.vhbas = Vhbas::default();
         ctx.network.set_running(self.node(), true, ctx.now);
         ctx.observe(&Observation::Started { director: self.me });
         self.restore_own_snapshot(ctx);
+        self.driver = Driver::new(&self.name, &self.state, Now { moment, wall: self.clock.wall(ctx.now) });
+        self.tell_members(ctx);
+        self.tell_restored(ctx);
         ctx.queue.push(ctx.now + u64::from(self.me + 1) * MILLI, Event::Tick { node: self.node(), life: self.life });
     }
 
@@ -156,26 +150,25 @@ impl Director {
     pub fn tick(&mut self, ctx: &mut Context) {
         ctx.queue.push(ctx.now + TICK, Event::Tick { node: self.node(), life: self.life });
         let now = self.now(ctx);
-        self.look_at_paths(ctx);
+        self.tick_control(ctx);
         self.raft.tick(now);
         self.run_consensus(ctx);
         self.stand_if_due(ctx);
-        self.enforce(ctx);
-        self.keep_lease(ctx);
-        self.take_grants(ctx);
         self.announce(ctx);
         self.tick_vhbas(ctx);
         self.detach_lost_agents(ctx);
-        self.reconcile(ctx);
+        self.tell_admitted(ctx);
     }
 
     /// The process goes on after it was stopped: what its sockets had queued is stale.
     pub fn resume(&mut self, ctx: &mut Context, stopped_for: Nanos) {
         self.paused_until = None;
         ctx.network.set_running(self.node(), true, ctx.now);
-        if stopped_for > STALL && !ctx.has(super::bugs::Bug::NoStallGuard) {
-            let now = self.now(ctx);
-            self.lease.stall(now);
+        if u128::from(stopped_for) > Timing::default().longest_pause().as_nanos()
+            && !ctx.has(super::bugs::Bug::NoStallGuard)
+        {
+            self.lease.own.stall(self.now(ctx).as_nanos());
+            self.driver.hurried = true;
         }
     }
 
@@ -185,21 +178,17 @@ impl Director {
                 self.raft.on_message(from, message, self.now(ctx));
                 self.run_consensus(ctx);
             }
-            (Node::Director(from), Message::AskLease { life, sequence, enforced, cut_off }) => {
-                if self.raft.leads() {
-                    self.hear_relayed(cut_off, ctx);
-                }
-                self.ask_for(lease::Ask { director: from, life, sequence, enforced }, ctx);
+            (Node::Director(director), Message::AskLease { life, renewal }) => {
+                self.on_ask(lease::Ask { director, life, renewal }, ctx);
             }
-            (Node::Director(_), Message::GrantLease { life, sequence, commit }) if life == self.life => {
-                self.on_grant(sequence, commit, ctx);
+            (Node::Director(_), Message::GrantLease { life, renewal, grant }) if life == self.life => {
+                self.control(ControlEvent::LeaseGranted(renewal, grant), ctx);
             }
             (Node::Director(_), Message::GrantLease { .. }) => {}
             (Node::Director(from), Message::AskIndex { question }) => self.on_ask_index(from, question, ctx),
             (Node::Director(_), Message::Index { question, index }) => self.on_index(question, index, ctx),
             (_, Message::Call(call)) => self.on_call(call, ctx),
-            (Node::Server(server), Message::Attach) => self.on_attach(server, ctx),
-            (Node::Server(server), Message::Said(said)) => self.on_said(server, said, ctx),
+            (Node::Server(server), Message::Agent(event)) => self.on_agent(server, event, ctx),
             (Node::Server(server), Message::Frame(frame)) => self.on_frame(server, frame, ctx),
             (Node::Server(server), Message::Ready { adapter, epoch }) => self.on_ready(server, adapter, epoch, ctx),
             (Node::Server(server), Message::Disk(message)) => self.on_disk_message(server, message, ctx),

@@ -1,8 +1,6 @@
-//! The planner's view of the world, and what an intent of the API comes to.
+//! The operations that calls of the API need.
 
-use std::collections::BTreeMap;
-
-use twinrail_control::{World, note, receipt, receipt_moves};
+use twinrail_control::planned_change;
 use twinrail_failover::placement::{self, View};
 use twinrail_proto::domain::{AdminState, Director as Member, FailoverCause, HomeMove};
 use twinrail_raft_store::state::{Command, Operation, State};
@@ -12,15 +10,8 @@ use crate::sim::context::Context;
 use crate::sim::message::Intent;
 
 impl Director {
-    pub(super) fn with_world<T>(&self, ctx: &Context, decide: impl FnOnce(&State, &World<'_>) -> T) -> T {
-        let detector = &self.liveness.detector;
-        let reach = detector.reach(self.now(ctx));
-        let world = World { health: &|it| detector.health(&it.name), reach: &reach, troubles: &BTreeMap::new() };
-        decide(&self.state, &world)
-    }
-
     fn with_view<T>(&self, ctx: &Context, decide: impl FnOnce(&State, &View<'_>) -> T) -> T {
-        self.with_world(ctx, |state, world| world.view(state, |view| decide(state, view)))
+        self.driver.core.world(self.now(ctx)).view(&self.state, |view| decide(&self.state, view))
     }
 
     /// None: what it names is not there, or it cannot be moved there.
@@ -29,7 +20,7 @@ impl Director {
             Intent::Apply(Operation::BindProfile { profile, server, if_match, .. }) => Some(Operation::BindProfile {
                 profile: profile.clone(),
                 server: server.clone(),
-                homes: self.with_world(ctx, |state, world| world.homes_on(state, profile, server)),
+                homes: self.driver.core.world(self.now(ctx)).homes_on(&self.state, profile, server),
                 if_match: *if_match,
             }),
             Intent::Apply(operation) => Some(operation.clone()),
@@ -51,12 +42,8 @@ impl Director {
         }
     }
 
-    /// A change of homes, with a receipt where adapters that had a home get another one.
     fn change(&self, state: &State, moves: Vec<HomeMove>, cause: FailoverCause, ctx: &Context) -> Operation {
-        let moved = receipt_moves(state, &moves);
-        let cause_note = note(&cause);
-        let receipt = receipt(&self.name, cause, None, moved, self.clock.wall(ctx.now), None);
-        Operation::ChangeHomes { cause_note, moves, receipt }
+        planned_change(state, moves, cause, &self.name, self.clock.wall(ctx.now), None)
     }
 
     /// A command that this director makes by itself.

@@ -54,7 +54,9 @@ fn draw_kind(rng: &mut Rng, name: &str, params: &Params) -> (Kind, u64) {
         "fail-flush" => (Kind::FailFlush(director), rng.between(100, 700)),
         "jump" => (Kind::Jump(director, rng.between(0, 120_000) as i64 - 60_000), long),
         "slow-array" => (Kind::SlowArray(rng.between(100, 700)), long),
-        "no-array" => (Kind::NoArray(director), long),
+        // Twice as long: a SAN counts as lost after seconds.
+        "no-array" => (Kind::NoArray(director), 2 * long),
+        "no-lan" => (Kind::NoLan(director), long),
         other => unreachable!("{other} is not a kind of fault"),
     }
 }

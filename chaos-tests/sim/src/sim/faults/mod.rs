@@ -57,10 +57,12 @@ pub enum Kind {
     Jump(Node, i64),
     SlowArray(u64),
     NoArray(Node),
+    /// The director's port on the LAN is down.
+    NoLan(Node),
 }
 
 /// Names of all kinds, as schedules have them.
-pub const KINDS: [&str; 16] = [
+pub const KINDS: [&str; 17] = [
     "kill",
     "power",
     "power-all",
@@ -77,6 +79,7 @@ pub const KINDS: [&str; 16] = [
     "jump",
     "slow-array",
     "no-array",
+    "no-lan",
 ];
 
 impl Kind {
@@ -98,6 +101,7 @@ impl Kind {
             Self::Jump(..) => "jump",
             Self::SlowArray(_) => "slow-array",
             Self::NoArray(_) => "no-array",
+            Self::NoLan(_) => "no-lan",
         }
     }
 }
@@ -172,6 +176,7 @@ fn kind(name: &str, words: &[&str]) -> Result<Kind, String> {
         }
         ("slow-array", [permille]) => Kind::SlowArray(number(permille)?),
         ("no-array", [who]) => Kind::NoArray(director(who)?),
+        ("no-lan", [who]) => Kind::NoLan(director(who)?),
         _ => return Err(format!("{} words after '{name}' are not what it takes", words.len())),
     })
 }
@@ -235,6 +240,7 @@ impl fmt::Display for Fault {
             | Kind::Part(it)
             | Kind::StallDisk(it)
             | Kind::FailFlush(it)
+            | Kind::NoLan(it)
             | Kind::NoArray(it) => write!(f, " {it}")?,
             Kind::PowerAll => {}
             Kind::Cut(one, other, rail) | Kind::CutOneWay(one, other, rail) => {

@@ -6,13 +6,14 @@ mod traffic;
 
 use std::collections::BTreeMap;
 
+use twinrail_control::AgentEvent;
 use twinrail_failover::agent::{Agent, Effect, Memory, Route};
 use twinrail_proto::domain::{AdapterId, Name, Rail, Revision};
 
 use super::clock::Clock;
 use super::context::{Context, Event};
 use super::disk::{Disk, Stored};
-use super::message::{Assigned, Device, Message, Said};
+use super::message::{Assigned, Device, Message};
 use super::network::Node;
 use super::observation::Observation;
 use super::queue::{MILLI, Nanos};
@@ -140,8 +141,8 @@ impl Server {
         for (profile, revision) in released {
             self.released.insert(profile.clone(), revision);
             for director in self.attached_directors() {
-                let said = Said::Released { profile: profile.clone(), revision };
-                ctx.stream(self.node(), Node::Director(director), Message::Said(said));
+                let said = AgentEvent::Released { profile: profile.clone(), revision };
+                ctx.stream(self.node(), Node::Director(director), Message::Agent(said));
             }
         }
     }
@@ -184,8 +185,8 @@ impl Server {
         let names = ctx.names.clone();
         let paths = names.directors.iter().zip(&self.up);
         let paths = paths.flat_map(|(name, up)| Rail::ALL.map(|rail| (name.clone(), rail, up[rail.index()])));
-        let said = Said::Paths(paths.collect());
-        ctx.stream(self.node(), Node::Director(director), Message::Said(said));
+        let said = AgentEvent::Paths(paths.collect());
+        ctx.stream(self.node(), Node::Director(director), Message::Agent(said));
     }
 
     fn reaches(&self, director: u8) -> bool {
@@ -204,11 +205,11 @@ impl Server {
                 (Some(_), false) => ctx.network.close(node, peer),
                 (None, true) => {
                     self.attached[usize::from(director)] = Some(ctx.network.open(node, peer));
-                    ctx.stream(node, peer, Message::Attach);
+                    ctx.stream(node, peer, Message::Agent(AgentEvent::Attached));
                     self.report_paths(director, ctx);
                     for (profile, &revision) in &self.released {
-                        let said = Said::Released { profile: profile.clone(), revision };
-                        ctx.stream(node, peer, Message::Said(said));
+                        let said = AgentEvent::Released { profile: profile.clone(), revision };
+                        ctx.stream(node, peer, Message::Agent(said));
                     }
                 }
                 _ => {}

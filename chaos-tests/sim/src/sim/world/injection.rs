@@ -64,7 +64,8 @@ impl World {
             Kind::FailFlush(node) => self.with_director(node, |it| it.disk.fails = true),
             Kind::Jump(node, by) => self.with_director(node, |it| it.clock.jump(by)),
             Kind::SlowArray(permille) => self.array.slow = permille,
-            Kind::NoArray(Node::Director(it)) => self.array.set_cut(it, true, &mut self.ctx),
+            Kind::NoArray(node) => self.cut_array(node, true),
+            Kind::NoLan(node) => self.with_director(node, |it| it.has_lan = false),
             _ => self.cut(&fault.kind, true),
         }
     }
@@ -91,8 +92,16 @@ impl World {
             Kind::StallDisk(node) => self.with_director(node, |it| it.disk.stalled_until = now),
             Kind::Jump(node, by) => self.with_director(node, |it| it.clock.jump(-by)),
             Kind::SlowArray(_) => self.array.slow = self.ctx.params.slow_writes,
-            Kind::NoArray(Node::Director(it)) => self.array.set_cut(it, false, &mut self.ctx),
+            Kind::NoArray(node) => self.cut_array(node, false),
+            Kind::NoLan(node) => self.with_director(node, |it| it.has_lan = true),
             _ => self.cut(&fault.kind, false),
+        }
+    }
+
+    fn cut_array(&mut self, node: Node, cut: bool) {
+        self.with_director(node, |it| it.has_san = !cut);
+        if let Node::Director(it) = node {
+            self.array.set_cut(it, cut, &mut self.ctx);
         }
     }
 

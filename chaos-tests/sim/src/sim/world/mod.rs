@@ -55,10 +55,8 @@ impl World {
         let mut rng = Rng::new(seed, Stream::World);
         let params = Params::draw(&mut rng, bug != Some(Bug::MacReusedAtOnce));
         let name = |letter: char, number: u8| format!("{letter}{}", number + 1).parse().expect("a name");
-        let directors: Vec<_> = (0..params.directors).map(|it| name('d', it)).collect();
         let names = Names {
-            all_directors: directors.iter().cloned().collect(),
-            directors,
+            directors: (0..params.directors).map(|it| name('d', it)).collect(),
             servers: (0..params.servers).map(|it| name('s', it)).collect(),
         };
         let durable = setup::durable(&params, &names);

@@ -40,7 +40,7 @@ impl Director {
             Effect::Confirm { number } if ctx.has(Bug::NoConfirmation) => return Some(Event::Confirmed { number }),
             Effect::Confirm { number } => {
                 home.question = Some((number, now));
-                self.lease.renew_soon(now);
+                self.driver.hurried = true;
             }
             Effect::ResetLun(lun) if ctx.has(Bug::NoFence) => {
                 return said(Heard::Reset { lun, answer: ResetAnswer::Complete });
@@ -51,15 +51,14 @@ impl Director {
             Effect::LogOut => self.send_to_array(adapter, Request::LogOut, ctx),
             Effect::Replay(_) => return said(Heard::Replayed),
             Effect::Admit(_) => {
-                home.admitted = true;
+                home.admitted = Some(home.wanted.epoch);
                 let (director, epoch) = (self.me, home.wanted.epoch);
                 let session = home.session.as_ref().map_or(0, |it| it.number);
                 ctx.observe(&Observation::Admitted { director, adapter, epoch, session });
-                self.notify_agents(ctx);
             }
-            Effect::Withdraw(_) => home.admitted = false,
+            Effect::Withdraw(_) => home.admitted = None,
             Effect::Hold => {
-                home.admitted = false;
+                home.admitted = None;
                 if let Some(session) = &mut home.session {
                     session.holding = true;
                 }
@@ -95,7 +94,7 @@ impl Director {
         self.send_to_array(adapter, Request::Cut, ctx);
         if let Some(home) = self.vhbas.homes.get_mut(&adapter) {
             home.session = None;
-            home.admitted = false;
+            home.admitted = None;
         }
     }
 

@@ -5,11 +5,13 @@ mod effects;
 
 use std::collections::BTreeMap;
 
+use twinrail_control::{Admitted, Event as ControlEvent};
 use twinrail_failover::Moment;
 use twinrail_failover::takeover::{Assignment, Event, FencedBy, Heard, Identity, LoginNumber, Takeover};
 use twinrail_proto::domain::{AdapterId, Epoch, TrafficState as Bound, Wwn};
 
 use super::Director;
+use super::frames::seen_epoch;
 use crate::sim::bugs::Bug;
 use crate::sim::context::Context;
 use crate::sim::message::{Command, DiskMessage, Message};
@@ -21,6 +23,8 @@ use crate::sim::san::{self, Answer, Connection, Request};
 pub(super) struct Vhbas {
     homes: BTreeMap<AdapterId, Home>,
     sessions: u64,
+    /// The admitted vHBAs, as the control core knows them.
+    told: Vec<(AdapterId, Epoch)>,
     /// While it is not known whether this director may carry, nothing moves.
     waiting: Vec<Waiting>,
 }
@@ -46,7 +50,8 @@ struct Home {
     lease: bool,
     session: Option<Session>,
     question: Option<(u64, Moment)>,
-    admitted: bool,
+    /// The epoch whose fence is over.
+    admitted: Option<Epoch>,
 }
 
 #[derive(Debug)]
@@ -64,10 +69,6 @@ struct Session {
 }
 
 impl Vhbas {
-    pub fn admits(&self, adapter: AdapterId, epoch: Epoch) -> bool {
-        self.homes.get(&adapter).is_some_and(|it| it.admitted && it.wanted.epoch == epoch)
-    }
-
     /// The process is gone, and with it its connections.
     pub fn die(&mut self, director: u8, life: u32, ctx: &mut Context) {
         for (&adapter, home) in &self.homes {
@@ -107,7 +108,7 @@ impl Director {
         }
     }
 
-    fn wanted_vhbas(&mut self, ctx: &Context) -> BTreeMap<AdapterId, Wanted> {
+    fn wanted_vhbas(&self, ctx: &Context) -> BTreeMap<AdapterId, Wanted> {
         let mut wanted = BTreeMap::new();
         for profile in self.state.profiles().values().map(|it| &it.value) {
             let (server, letting_go) = match profile.traffic_state() {
@@ -117,7 +118,7 @@ impl Director {
             };
             let Some(server) = ctx.names.server(server) else { continue };
             for vhba in profile.vhbas.values().filter(|it| it.home.director.as_ref() == Some(&self.name)) {
-                let epoch = self.enforcement.epoch_of(vhba.id, vhba.home.epoch, ctx);
+                let epoch = seen_epoch(vhba.home.epoch, ctx);
                 wanted.insert(vhba.id, Wanted { epoch, server, wwpn: vhba.wwpn, letting_go });
             }
         }
@@ -163,6 +164,17 @@ impl Director {
                 self.tell_vhba(adapter, Event::Tick, ctx);
             }
         }
+    }
+
+    pub(super) fn tell_admitted(&mut self, ctx: &mut Context) {
+        let admitted = self.vhbas.homes.iter().filter_map(|(id, it)| Some((*id, it.admitted?)));
+        if admitted.clone().eq(self.vhbas.told.iter().copied()) {
+            return;
+        }
+        self.vhbas.told = admitted.collect();
+        let since = self.clock.wall(ctx.now);
+        let admitted = self.vhbas.told.iter().map(|&(id, epoch)| (id, Admitted { epoch, since, phases: Vec::new() }));
+        self.control(ControlEvent::Admitted(admitted.collect()), ctx);
     }
 
     fn set_vhba_lease(&mut self, adapter: AdapterId, live: bool, ctx: &mut Context) {
@@ -223,7 +235,9 @@ impl Director {
         let may_carry = self.may_carry(ctx);
         let Some(home) = self.vhbas.homes.get_mut(&adapter) else { return };
         let right = home.wanted.epoch == epoch && (home.wanted.server == server || ctx.has(Bug::NoIsolation));
-        let Some(session) = home.session.as_mut().filter(|_| right && home.admitted && may_carry) else { return };
+        let Some(session) = home.session.as_mut().filter(|_| right && home.admitted.is_some() && may_carry) else {
+            return;
+        };
         let reply = match message {
             DiskMessage::Command { instance, command, .. } if instance == session.number => {
                 match session.executions.get(&command.order) {
@@ -264,6 +278,6 @@ impl Director {
 impl Home {
     fn new(wanted: Wanted) -> Self {
         let (takeover, session, question) = (Takeover::default(), None, None);
-        Self { takeover, wanted, lease: false, session, question, admitted: false }
+        Self { takeover, wanted, lease: false, session, question, admitted: None }
     }
 }

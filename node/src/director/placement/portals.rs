@@ -1,6 +1,8 @@
-//! Watches whether this director reaches the arrays of its SANs: it connects to their portals. An array in order is mostly left alone, since some
-//! complain of connections without a login. It is looked at now and then, while a vHBA waits here for its session, and when another
-//! director says that it does not reach one. So all know how it is for them before adapters move.
+//! The watch over the arrays of this director's SANs, by connections to their portals.
+//!
+//! A working array is mostly left alone, because some complain of connections without a login. It is probed now and
+//! then, while a vHBA waits here for its session, and when another director reports that it cannot reach it. So all
+//! directors know their own state before adapters move.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -10,14 +12,12 @@ use std::time::Duration;
 use futures::future::join_all;
 use rustix::io::Errno;
 use tokio::net::TcpStream;
-use twinrail_control::{Trouble, Troubles};
+use twinrail_control::{Event, PortChange, Troubles};
 use twinrail_failover::Moment;
-use twinrail_failover::uplinks::san_lost_after;
-use twinrail_proto::domain::{Name, ResourceKey, ResourceKind, SanPort, UplinkState, join_portals};
+use twinrail_proto::domain::{Name, ResourceKind, SanPort, UplinkState, join_portals};
 
-use super::watched::{Judged, Watched};
 use crate::clock;
-use crate::director::core::{Core, SharedCore, unix_millis};
+use crate::director::core::{Core, SharedCore};
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
@@ -37,33 +37,23 @@ const LOOK_ANYWAY: Duration = Duration::from_secs(600);
 const OWN_FAULTS: [Errno; 4] = [Errno::MFILE, Errno::NFILE, Errno::NOMEM, Errno::NOBUFS];
 
 /// Looks at this director's SANs for as long as the task runs.
-pub(crate) async fn watch_sans(core: SharedCore) {
+pub(crate) async fn watch_portals(core: SharedCore) {
     let mut every = tokio::time::interval(LOOK_EVERY);
     every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let (mut heard, mut looked) = (Heard::default(), BTreeMap::new());
-    // A director that starts while an array is off must not be taken for one that reaches it.
-    let in_doubt = Trouble { state: UplinkState::Settling, since: unix_millis() };
-    let key = |name: Name| ResourceKey { kind: ResourceKind::San, name };
-    let troubles = own_portals(&core).into_keys().map(|san| (key(san), in_doubt)).collect();
-    let mut watched = Watched::new(ResourceKind::San, troubles);
-    core.uplinks.see(&core.own, ResourceKind::San, &watched.troubles);
     loop {
         every.tick().await;
         let (portals, now) = (own_portals(&core), clock::now());
-        let mut questioned = heard.since_lately(&core.uplinks.all(), &core.own, now);
+        let troubles = core.control.troubles();
+        let mut questioned = heard.since_lately(&troubles, &core.own, now);
         questioned.extend(waited_for(&core));
-        questioned.extend(watched.troubles.keys().map(|it| it.name.clone()));
+        let in_trouble = troubles[&core.own].keys().filter(|it| it.kind == ResourceKind::San);
+        questioned.extend(in_trouble.map(|it| it.name.clone()));
         looked.retain(|san, at| portals.contains_key(san) && now.since(*at) < LOOK_ANYWAY);
         questioned.extend(portals.keys().filter(|san| !looked.contains_key(*san)).cloned());
         looked.extend(questioned.iter().map(|san| (san.clone(), now)));
         let seen = join_all(portals.iter().map(|(san, portals)| look(san, portals, questioned.contains(san)))).await;
-        watched.uplinks.set_lost_after(san_lost_after(core.timing.own().lease()));
-        for Judged { network, state, troubled } in watched.observe(seen.into_iter().collect(), clock::now()) {
-            tell(&network, &portals[&network], state, troubled);
-        }
-        if core.uplinks.see(&core.own, ResourceKind::San, &watched.troubles) {
-            core.wake_reconciler();
-        }
+        core.control.send(Event::Ports(ResourceKind::San, seen.into_iter().collect())).await;
     }
 }
 
@@ -130,10 +120,11 @@ impl Heard {
     }
 }
 
-fn tell(san: &Name, portals: &[SocketAddr], state: UplinkState, troubled: bool) {
-    let portal = join_portals(portals);
-    match state {
-        UplinkState::Up if troubled => tracing::info!(%san, %portal, "the SAN is reached"),
+pub fn log(core: &Core, change: &PortChange) {
+    let san = &change.network.name;
+    let portal = join_portals(&own_portals(core).remove(san).unwrap_or_default());
+    match change.state {
+        UplinkState::Up if change.was_in_trouble => tracing::info!(%san, %portal, "the SAN is reached"),
         UplinkState::Up => tracing::debug!(%san, %portal, "the SAN is reached"),
         UplinkState::Settling => {
             tracing::info!(%san, %portal, "the SAN is not reached, or only just: no more vHBAs come")
@@ -144,6 +135,9 @@ fn tell(san: &Name, portals: &[SocketAddr], state: UplinkState, troubled: bool) 
 
 #[cfg(test)]
 mod tests {
+    use twinrail_control::Trouble;
+    use twinrail_proto::domain::ResourceKey;
+
     use super::*;
 
     #[test]

@@ -1,0 +1,388 @@
+//! The control core itself: it gives each event to the module that it concerns, and then does what is due.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use twinrail_failover::detector::PeerState;
+use twinrail_failover::timing::InForce;
+use twinrail_failover::uplinks::san_lost_after;
+use twinrail_failover::{Health, Moment};
+use twinrail_proto::domain::{AdapterId, Director, Epoch, Name, ResourceKind, Revision, Timing};
+use twinrail_raft_store::state::State;
+
+use crate::agents::{Agents, News};
+use crate::enforcement::Enforcement;
+use crate::grants::Grants;
+use crate::leader::{best_leader, leads_better};
+use crate::liveness::Liveness;
+use crate::reconciler::{Reconciler, Stage};
+use crate::releases::{Heard, ReleaseBook};
+use crate::renewals::{Ask, Renewals};
+use crate::uplinks::Uplinks;
+use crate::{
+    AgentEvent, Effect, Event, Job, Leadership, LeaseGrant, LeaseRequest, Member, Now, Refusal, Renewal, Seen, Store,
+    Troubles, World,
+};
+
+#[derive(Debug)]
+pub struct Control {
+    own: Name,
+    leadership: Leadership,
+    members: BTreeMap<Name, Member>,
+    timing: InForce,
+    /// The timings of the last [`Effect::Timing`].
+    timing_in_use: Option<(Timing, Timing)>,
+    /// The timing in the state, as the agents were last told.
+    cluster_timing: Option<Timing>,
+    liveness: Liveness,
+    agents: Agents,
+    uplinks: Uplinks,
+    enforcement: Enforcement,
+    renewals: Renewals,
+    grants: Grants,
+    releases: ReleaseBook,
+    reconciler: Reconciler,
+}
+
+impl Control {
+    /// `state` is the one that this director had when it stopped. `timing` counts until the state has a timing.
+    pub fn new(own: Name, state: &State, timing: Timing, now: Now) -> Self {
+        let mut timing = InForce::new(state.timing().unwrap_or(timing));
+        if let Some(former) = state.former_timing() {
+            timing.heed(former, now.moment);
+        }
+        Self {
+            leadership: Leadership::default(),
+            members: BTreeMap::new(),
+            timing,
+            timing_in_use: None,
+            cluster_timing: None,
+            liveness: Liveness::new(own.clone()),
+            agents: Agents::default(),
+            uplinks: Uplinks::new(own.clone(), state, now.wall),
+            enforcement: Enforcement::new(own.clone()),
+            renewals: Renewals::new(timing.own(now.moment).lease(), now.moment),
+            grants: Grants::default(),
+            releases: ReleaseBook::default(),
+            reconciler: Reconciler::default(),
+            own,
+        }
+    }
+
+    pub fn on_event(&mut self, event: Event<'_>, state: &State, now: Now) -> Vec<Effect> {
+        self.on_events([event], state, now)
+    }
+
+    /// Takes all events first, and then does what is due once. When a director dies, every server reports that.
+    pub fn on_events<'a>(
+        &mut self,
+        events: impl IntoIterator<Item = Event<'a>>,
+        state: &State,
+        now: Now,
+    ) -> Vec<Effect> {
+        let mut effects = Vec::new();
+        self.follow_timing(state, now.moment, &mut effects);
+        events.into_iter().for_each(|it| self.take(it, state, now, &mut effects));
+        self.judge(now, &mut effects);
+        self.enforce(state, now.moment, &mut effects);
+        self.renew(now.moment, &mut effects);
+        effects.extend(self.reconcile(state, now.moment).map(|it| Effect::Job(Box::new(it))));
+        effects
+    }
+
+    /// When [`Event::Tick`] is due, if no other event comes before.
+    pub fn next_deadline(&self) -> Moment {
+        let turn = self.reconciler.next_deadline().filter(|_| self.leadership.leads);
+        let others = [turn, self.liveness.next_deadline(), self.enforcement.next_deadline()];
+        others.into_iter().flatten().fold(self.renewals.next_deadline(), Moment::min)
+    }
+
+    fn take(&mut self, event: Event<'_>, state: &State, now: Now, effects: &mut Vec<Effect>) {
+        match event {
+            Event::Tick => self.liveness.look_again(),
+            Event::Leadership(leadership) => {
+                self.leadership = leadership;
+                self.reconciler.wake();
+            }
+            Event::Members(members) => {
+                self.liveness.on_members(&members, now.moment);
+                self.members = members;
+                self.reconciler.wake();
+            }
+            Event::Paths(paths) => self.liveness.on_paths(paths, now.moment),
+            Event::Ports(kind, seen) => self.on_ports(kind, seen, now, effects),
+            Event::Agent { server, session, event } => self.on_agent(&server, session, event, now.moment),
+            Event::Applied { revision, changes } => self.enforcement.on_applied(revision, changes, state),
+            Event::Republish => self.enforcement.republish(),
+            Event::Published(vnics) => {
+                self.enforcement.on_published(vnics, now.wall, effects);
+                self.renewals.soon(now.moment);
+            }
+            Event::Adopted(table) => {
+                self.enforcement.on_adopted(table);
+                self.renewals.soon(now.moment);
+            }
+            Event::Admitted(vhbas) => {
+                self.enforcement.on_admitted(&vhbas, state, effects);
+                self.renewals.soon(now.moment);
+            }
+            Event::Announced(adapter, epoch) => self.enforcement.reports.announced(adapter, epoch, now.wall),
+            Event::Committed(failover) => self.enforcement.reports.committed(&failover, now.wall),
+            Event::RenewNow => self.renewals.at_once(now.moment),
+            Event::LeaseGranted(renewal, grant) => self.on_grant(*renewal, grant, now.moment),
+            Event::LeaseRequested { ticket, request, commit } => {
+                let answer = self.grant(ticket, request, commit, now.moment);
+                effects.push(Effect::AnswerLease { ticket, answer });
+            }
+            Event::JobDone(left) => self.reconciler.on_done(left),
+        }
+    }
+
+    fn follow_timing(&mut self, state: &State, now: Moment, effects: &mut Vec<Effect>) {
+        if let Some(timing) = state.timing().filter(|it| self.cluster_timing != Some(*it)) {
+            self.cluster_timing = Some(timing);
+            self.timing.change(timing, now);
+            effects.push(Effect::NotifyAgents(None));
+        }
+        let (own, of_others) = (self.timing.own(now), self.timing.of_others(now));
+        if self.timing_in_use.replace((own, of_others)) != Some((own, of_others)) {
+            self.liveness.set_lost_after(of_others.director_lost_after());
+            self.uplinks.set_san_lost_after(san_lost_after(own.lease()));
+            effects.push(Effect::Timing { own, of_others });
+        }
+    }
+
+    fn on_ports(&mut self, kind: ResourceKind, seen: Seen, now: Now, effects: &mut Vec<Effect>) {
+        let observed = self.uplinks.observe(kind, seen, now);
+        if observed.reopen && kind == ResourceKind::Lan {
+            self.enforcement.republish();
+        }
+        if observed.news {
+            self.renewals.at_once(now.moment);
+            self.reconciler.wake();
+        }
+        effects.extend(observed.changes.into_iter().map(Effect::Port));
+    }
+
+    fn on_agent(&mut self, server: &Name, session: u64, event: AgentEvent, now: Moment) {
+        match self.agents.on_event(server, session, event, &mut self.liveness.detector, now) {
+            News::Nothing => {}
+            News::Session => self.reconciler.wake(),
+            // Nobody carries the profile until its release has ended.
+            News::Released => self.reconciler.hurry(),
+            News::Paths => {
+                self.liveness.look_again();
+                self.reconciler.hurry();
+                if self.leadership.leader.as_ref().is_some_and(|it| self.agents.is_cut_off(server, it)) {
+                    self.renewals.soon(now);
+                }
+            }
+        }
+    }
+
+    fn judge(&mut self, now: Now, effects: &mut Vec<Effect>) {
+        if let Some(verdicts) = self.liveness.verdicts(now) {
+            self.reconciler.hurry();
+            effects.push(Effect::Verdicts(verdicts));
+        }
+    }
+
+    fn enforce(&mut self, state: &State, now: Moment, effects: &mut Vec<Effect>) {
+        if self.enforcement.advance(state, now, effects) {
+            self.reconciler.wake();
+        }
+        effects.extend(self.renewals.take(self.enforcement.enforced(), now).into_iter().map(Effect::ExtendLease));
+    }
+}
+
+/// Leases, on both sides.
+impl Control {
+    fn renew(&mut self, now: Moment, effects: &mut Vec<Effect>) {
+        let lease = self.timing.own(now).lease();
+        let Some(is_news) = self.renewals.due(lease, now) else { return };
+        self.find_stalled(now);
+        let Some(leader) = self.leadership.leader.clone() else { return };
+        let request = LeaseRequest {
+            director: self.own.clone(),
+            enforced: self.enforcement.enforced(),
+            troubles: self.uplinks.own().clone(),
+            cut_off: self.agents.cut_off_from(&leader).map(|it| self.liveness.cut_off(it)).collect(),
+        };
+        let (reports, applied) = (self.enforcement.reports.news(), self.enforcement.applied());
+        let renewal = self.renewals.ask(Ask { leader, request, reports, applied, is_news }, lease, now);
+        effects.push(Effect::RenewLease(Box::new(renewal)));
+    }
+
+    fn on_grant(&mut self, renewal: Renewal, mut grant: LeaseGrant, now: Moment) {
+        if !self.renewals.on_grant(&renewal, &grant, self.timing.own(now).lease(), now) {
+            return;
+        }
+        self.enforcement.reports.told(&renewal.reports);
+        if renewal.leader != self.own {
+            self.uplinks.adopt(std::mem::take(&mut grant.troubles));
+            self.liveness.detector.on_served(renewal.asked_at, grant.gathering);
+        }
+    }
+
+    fn grant(
+        &mut self,
+        ticket: u64,
+        request: LeaseRequest,
+        commit: Revision,
+        now: Moment,
+    ) -> Result<LeaseGrant, Refusal> {
+        if !self.leadership.leads {
+            return Err(Refusal::NotLeader);
+        }
+        let (director, lease) = (request.director.clone(), self.timing.of_others(now).lease());
+        self.grants.in_term(self.leadership.term, lease, now);
+        if !self.grants.is_overtaken(&director, ticket) {
+            self.hear(request, now);
+        }
+        if self.releases.withholds_from(&director, now) {
+            return Err(Refusal::Release);
+        }
+        self.grants.grant(&director, commit, lease, now)?;
+        let gathering = self.liveness.detector.gathering(now).is_some();
+        Ok(LeaseGrant { commit, lease: self.timing.own(now).lease(), troubles: self.uplinks.all().clone(), gathering })
+    }
+
+    fn hear(&mut self, LeaseRequest { director, enforced, troubles, cut_off }: LeaseRequest, now: Moment) {
+        let mut news = self.grants.hear(&director, enforced);
+        if director != self.own {
+            news |= self.uplinks.hear(director, troubles);
+            if self.liveness.hear_relayed(cut_off, now) {
+                self.reconciler.hurry();
+            }
+        }
+        if news {
+            self.reconciler.wake();
+        }
+    }
+
+    fn find_stalled(&mut self, now: Moment) {
+        let (leased, detector) = (self.lease_left(now).is_some(), &self.liveness.detector);
+        let others = self.members.keys().filter(|it| self.leadership.leads && **it != self.own);
+        let could_renew = others.filter(|it| leased && detector.health(it) != Health::Failed);
+        if self.grants.find_stalled(self.leadership.term, could_renew, self.timing.of_others(now).lease(), now) {
+            self.reconciler.wake();
+        }
+    }
+
+    /// This director gets no lease until another one, or nobody, is named: it is being removed.
+    pub fn withhold_lease(&mut self, director: Option<Name>) {
+        self.grants.leaving = director;
+    }
+
+    /// For the leader of `term`: `Ok` if the director's lease has certainly ended, or the time to wait for that.
+    pub fn lease_ended(&mut self, term: u64, director: &Name, now: Moment) -> Result<(), Duration> {
+        self.grants.in_term(term, self.timing.of_others(now).lease(), now).certainly_ended(director, now)
+    }
+}
+
+/// The leader's work.
+impl Control {
+    fn reconcile(&mut self, state: &State, now: Moment) -> Option<Job> {
+        loop {
+            let job = match self.reconciler.next_stage(self.leadership.leads, now)? {
+                Stage::Place => self.place(now),
+                Stage::StepAside => self.better_leader(state).map(Job::HandOver),
+                Stage::EndReleases => self.end_releases(state, now),
+            };
+            if job.is_some() {
+                return job;
+            }
+            self.reconciler.on_done(None);
+        }
+    }
+
+    /// No plan is made without a majority, or while directors are coming back.
+    fn place(&mut self, now: Moment) -> Option<Job> {
+        self.find_stalled(now);
+        let gathering = self.liveness.detector.gathering(now);
+        self.reconciler.look_at(gathering);
+        if gathering.is_some() || !self.liveness.detector.hears_majority() {
+            return None;
+        }
+        let losses = self.reconciler.with_those_left(self.liveness.losses());
+        Some(Job::Place(self.world(now), losses))
+    }
+
+    /// A drained director, or a witness, gives the leadership to a better one.
+    fn better_leader(&self, state: &State) -> Option<Name> {
+        let own = &state.directors().get(&self.own)?.value;
+        self.best_leader(state).filter(|it| leads_better(it, own)).map(|it| it.name.clone())
+    }
+
+    fn end_releases(&mut self, state: &State, now: Moment) -> Option<Job> {
+        let term = self.leadership.term;
+        let heard = Heard { agents: &self.agents, grants: &self.grants, applied: self.enforcement.applied() };
+        self.releases.hear(term, state, &heard, now);
+        let grantor = self.grants.in_term(term, self.timing.of_others(now).lease(), now);
+        let (complete, deadline) = self.releases.complete(grantor, now);
+        self.reconciler.look_at(deadline);
+        (!complete.is_empty()).then_some(Job::EndReleases(complete))
+    }
+}
+
+/// Queries.
+impl Control {
+    /// A copy of what a plan needs beside the state. A director that can get no lease counts as failed.
+    pub fn world(&self, now: Moment) -> World {
+        let health = |name: &Name, it: &Member| match it.store == Store::Refused || self.is_stalled(name) {
+            true => Health::Failed,
+            false => self.health(name),
+        };
+        World {
+            health: self.members.iter().map(|(name, it)| (name.clone(), health(name, it))).collect(),
+            reach: self.liveness.detector.reach(now),
+            troubles: self.troubles().clone(),
+        }
+    }
+
+    /// The director that should lead if this one must not.
+    pub fn best_leader<'s>(&self, state: &'s State) -> Option<&'s Director> {
+        best_leader(state, &self.own, |Director { name, .. }| {
+            let current = self.members.get(name).is_some_and(|it| it.store == Store::Current);
+            current && self.health(name) == Health::Alive && !self.is_stalled(name)
+        })
+    }
+
+    pub fn health(&self, director: &Name) -> Health {
+        self.liveness.detector.health(director)
+    }
+
+    /// Whether another director was heard, and has not failed since.
+    pub fn is_alive(&self, director: &Name) -> bool {
+        !matches!(self.liveness.detector.state(director), None | Some(PeerState::Failed | PeerState::Unheard { .. }))
+    }
+
+    /// Whether a director's hellos arrive, but it has no valid lease: it has no connection to the leader, or its log is
+    /// stuck. Only the leader knows that.
+    pub fn is_stalled(&self, director: &Name) -> bool {
+        self.leadership.leads && self.grants.is_stalled(self.leadership.term, director)
+    }
+
+    /// The ports that do not work, of each director.
+    pub fn troubles(&self) -> &BTreeMap<Name, Troubles> {
+        self.uplinks.all()
+    }
+
+    pub fn timing(&self) -> InForce {
+        self.timing
+    }
+
+    /// How long this director may still carry, if it may.
+    pub fn lease_left(&self, now: Moment) -> Option<Duration> {
+        self.renewals.lease_left(now)
+    }
+
+    pub fn carries(&self, adapter: AdapterId, epoch: Epoch) -> bool {
+        self.enforcement.carries(adapter, epoch)
+    }
+
+    /// The number of adapters that this director carries while it has a lease.
+    pub fn carried(&self) -> usize {
+        self.enforcement.carried()
+    }
+}

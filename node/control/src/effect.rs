@@ -1,0 +1,49 @@
+//! The outputs of the control core.
+
+use std::collections::BTreeSet;
+
+use twinrail_failover::detector;
+use twinrail_failover::release::Complete;
+use twinrail_proto::domain::{Name, Timing};
+
+use crate::{Carrying, Lease, LeaseGrant, Losses, PortChange, Refusal, Renewal, World};
+
+#[derive(Debug, PartialEq)]
+pub enum Effect {
+    /// Use these timings from now on: one for this director's own actions, one for waiting on others.
+    Timing { own: Timing, of_others: Timing },
+    /// The health of a director has changed, or whether a majority is heard. These verdicts are new.
+    Verdicts(Vec<detector::Event>),
+    /// A port of this director has a new state.
+    Port(PortChange),
+
+    /// Build the tables of the vNICs and vHBAs from the state, and give them this number. Answer with
+    /// [`Event::Published`](crate::Event::Published), and later with [`Event::Adopted`](crate::Event::Adopted).
+    Publish(u64),
+    /// The newest table is in force everywhere: what only older tables needed can be closed.
+    Settled,
+    /// Send these servers their assignments. Without names: all servers.
+    NotifyAgents(Option<BTreeSet<Name>>),
+    /// This director carries an adapter that a traced failover gave to it.
+    Carrying(Carrying),
+
+    /// Send this request to the leader, which may be this director.
+    RenewLease(Box<Renewal>),
+    /// The datapath may carry what its tables say until the lease ends.
+    ExtendLease(Lease),
+    /// The answer to the request with this ticket.
+    AnswerLease { ticket: u64, answer: Result<LeaseGrant, Refusal> },
+
+    /// Do this as the leader, and answer with [`Event::JobDone`](crate::Event::JobDone). There is one job at a time.
+    Job(Box<Job>),
+}
+
+#[derive(Debug, PartialEq)]
+pub enum Job {
+    /// Commit [`Change::next`](crate::Change::next), if there is one.
+    Place(World, Losses),
+    /// Give the leadership to this director.
+    HandOver(Name),
+    /// Commit [`World::end_release`] for each of them.
+    EndReleases(Vec<Complete>),
+}

@@ -1,0 +1,210 @@
+//! Enforcement: puts each applied revision into force in the datapath.
+//!
+//! ```text
+//!            a change concerns the tables                     Published
+//!   Idle ─┬────────────────────────────────────▶ Publishing ─────────────▶ Idle
+//!         └─▶ HandingOver ── HAND_OVER later ──────▲
+//!             (a vNIC goes to another home)
+//! ```
+//!
+//! A revision is in force when neither the vNICs nor the vHBAs carry anything that it takes away. The vHBAs adopt their
+//! table later, on their own thread; nothing else waits for that.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use twinrail_failover::Moment;
+use twinrail_proto::domain::{AdapterId, Epoch, Name, Resource, ResourceKind, Revision, UnixMillis};
+use twinrail_raft_store::state::{Change, Event, State};
+
+use crate::reports::Reports;
+use crate::{Admitted, Effect};
+
+/// The time between telling a server that its vNIC has another home, and dropping the vNIC here. By then the server
+/// holds its frames back, instead of sending them here to be refused. Until then this director carries frames from the
+/// LAN, which learns of the new home only when that is ready. A server waits longer than this before it refuses the old
+/// epoch.
+const HAND_OVER: Duration = Duration::from_millis(30);
+
+#[derive(Debug)]
+pub struct Enforcement {
+    own: Name,
+    pub reports: Reports,
+    applied: Revision,
+    enforced: Revision,
+    /// The servers whose assignments the next table changes. Without it, no table is needed.
+    touched: Option<Servers>,
+    /// The server of each bound profile. An event has the new binding only.
+    bound: BTreeMap<Name, Name>,
+    under_way: Option<UnderWay>,
+    /// The numbers of the newest table, of the one that the vHBAs run on, and of the last [`Effect::Settled`].
+    published: u64,
+    adopted: u64,
+    settled: u64,
+    /// The revision that is in force when the vHBAs adopt each table.
+    waiting: BTreeMap<u64, Revision>,
+    vnics: BTreeMap<AdapterId, Epoch>,
+    vhbas: BTreeMap<AdapterId, Epoch>,
+}
+
+/// Some servers, or all of them.
+type Servers = Option<BTreeSet<Name>>;
+
+#[derive(Debug)]
+struct UnderWay {
+    revision: Revision,
+    servers: Servers,
+    /// The end of the hand-over. Without it, the driver is publishing.
+    publish_at: Option<Moment>,
+}
+
+impl Enforcement {
+    pub fn new(own: Name) -> Self {
+        Self {
+            own,
+            reports: Reports::default(),
+            applied: Revision(0),
+            enforced: Revision(0),
+            touched: None,
+            bound: BTreeMap::new(),
+            under_way: None,
+            published: 0,
+            adopted: 0,
+            settled: 0,
+            waiting: BTreeMap::new(),
+            vnics: BTreeMap::new(),
+            vhbas: BTreeMap::new(),
+        }
+    }
+
+    pub fn applied(&self) -> Revision {
+        self.applied
+    }
+
+    pub fn enforced(&self) -> Revision {
+        self.enforced
+    }
+
+    pub fn carries(&self, adapter: AdapterId, epoch: Epoch) -> bool {
+        self.vnics.get(&adapter).or(self.vhbas.get(&adapter)) == Some(&epoch)
+    }
+
+    pub fn carried(&self) -> usize {
+        self.vnics.len() + self.vhbas.len()
+    }
+
+    pub fn next_deadline(&self) -> Option<Moment> {
+        self.under_way.as_ref()?.publish_at
+    }
+
+    pub fn republish(&mut self) {
+        self.touched = Some(None);
+    }
+
+    pub fn on_applied(&mut self, revision: Revision, changes: Option<Vec<&Event>>, state: &State) {
+        self.applied = revision;
+        let Some(changes) = changes else {
+            let profiles = state.profiles().values().map(|it| &it.value);
+            self.bound =
+                profiles.filter_map(|it| Some((it.name.clone(), it.binding.as_ref()?.server.clone()))).collect();
+            return self.republish();
+        };
+        changes.into_iter().for_each(|it| self.on_change(it));
+    }
+
+    fn on_change(&mut self, Event { key, change, resource, .. }: &Event) {
+        match (key.kind, resource) {
+            (ResourceKind::Director, _) => self.republish(),
+            // Another machine may be the server now, so its agent's session is checked.
+            (ResourceKind::Server, _) => self.touch([key.name.clone()]),
+            (ResourceKind::Lan | ResourceKind::San, _) => self.touch([]),
+            (ResourceKind::Profile, Some(Resource::Profile(profile))) => {
+                self.rebind(&key.name, profile.binding.as_ref().map(|it| it.server.clone()));
+            }
+            (ResourceKind::Profile, _) => self.rebind(&key.name, None),
+            (ResourceKind::Failover, Some(Resource::Failover(receipt))) if *change == Change::Created => {
+                self.reports.expect(receipt, &self.own);
+                self.touch([]);
+            }
+            (ResourceKind::Failover | ResourceKind::Pool | ResourceKind::QosPolicy | ResourceKind::Template, _) => {}
+        }
+    }
+
+    fn rebind(&mut self, profile: &Name, server: Option<Name>) {
+        let before = match &server {
+            Some(server) => self.bound.insert(profile.clone(), server.clone()),
+            None => self.bound.remove(profile),
+        };
+        if server.is_some() || before.is_some() {
+            self.touch(server.into_iter().chain(before));
+        }
+    }
+
+    fn touch(&mut self, servers: impl IntoIterator<Item = Name>) {
+        if let Some(touched) = self.touched.get_or_insert_with(|| Some(BTreeSet::new())) {
+            touched.extend(servers);
+        }
+    }
+
+    /// Takes the next step that is due. Returns whether a newer revision is in force.
+    pub fn advance(&mut self, state: &State, now: Moment, effects: &mut Vec<Effect>) -> bool {
+        if self.under_way.is_none() {
+            self.begin(state, now, effects);
+        }
+        if self.under_way.as_mut().is_some_and(|it| it.publish_at.take_if(|at| *at <= now).is_some()) {
+            effects.push(Effect::Publish(self.published + 1));
+        }
+        if self.under_way.is_none() && self.adopted == self.published && self.settled < self.published {
+            self.settled = self.published;
+            effects.push(Effect::Settled);
+        }
+        let before = self.enforced;
+        while let Some(first) = self.waiting.first_entry().filter(|it| *it.key() <= self.adopted) {
+            self.enforced = self.enforced.max(first.remove());
+        }
+        self.enforced > before
+    }
+
+    fn begin(&mut self, state: &State, now: Moment, effects: &mut Vec<Effect>) {
+        let Some(servers) = self.touched.take() else {
+            if self.applied > self.enforced {
+                self.waiting.insert(self.published, self.applied);
+            }
+            return;
+        };
+        let mut publish_at = now;
+        if self.loses_a_vnic(state) {
+            effects.push(Effect::NotifyAgents(servers.clone()));
+            publish_at = now + HAND_OVER;
+        }
+        self.under_way = Some(UnderWay { revision: self.applied, servers, publish_at: Some(publish_at) });
+    }
+
+    fn loses_a_vnic(&self, state: &State) -> bool {
+        let home = |id: &AdapterId| state.adapter(*id)?.1.home.director.as_ref();
+        self.vnics.keys().filter_map(home).any(|it| *it != self.own)
+    }
+
+    pub fn on_published(&mut self, vnics: BTreeMap<AdapterId, Epoch>, now: UnixMillis, effects: &mut Vec<Effect>) {
+        let UnderWay { revision, servers, .. } = self.under_way.take().expect("only `Effect::Publish` is answered");
+        self.published += 1;
+        self.waiting.insert(self.published, revision);
+        effects.push(Effect::NotifyAgents(servers));
+        effects.extend(self.reports.carrying(&vnics, now).into_iter().map(Effect::Carrying));
+        self.vnics = vnics;
+    }
+
+    pub fn on_adopted(&mut self, table: u64) {
+        self.adopted = self.adopted.max(table);
+    }
+
+    pub fn on_admitted(&mut self, vhbas: &BTreeMap<AdapterId, Admitted>, state: &State, effects: &mut Vec<Effect>) {
+        let former = std::mem::replace(&mut self.vhbas, vhbas.iter().map(|(&id, it)| (id, it.epoch)).collect());
+        let gone = former.keys().filter(|it| !vhbas.contains_key(it));
+        let new = vhbas.iter().filter(|(id, it)| former.get(id) != Some(&it.epoch));
+        let server = |it: &AdapterId| Some(state.adapter(*it)?.0.binding.as_ref()?.server.clone());
+        let servers = gone.chain(new.clone().map(|(id, _)| id)).filter_map(server);
+        effects.push(Effect::NotifyAgents(Some(servers.collect())));
+        effects.extend(new.flat_map(|(&id, it)| self.reports.admitted(id, it)).map(Effect::Carrying));
+    }
+}

@@ -1,0 +1,113 @@
+//! The state of every director's ports on LANs and SANs.
+//!
+//! Each director watches its own ports, and reports those in trouble with every request for a lease. The leader's grant
+//! carries those of all directors, for `cluster show` and for the next leader.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use twinrail_proto::domain::{Name, ResourceKey, ResourceKind, SanPort, UnixMillis, UplinkState};
+use twinrail_raft_store::state::State;
+
+use crate::ports::{Observed, Ports};
+use crate::{Now, Seen, Trouble, Troubles};
+
+#[derive(Debug)]
+pub struct Uplinks {
+    own: Name,
+    lans: Ports,
+    sans: Ports,
+    /// Always has an entry for this director.
+    troubles: BTreeMap<Name, Troubles>,
+}
+
+impl Uplinks {
+    /// Arrays begin as settling: a director that starts while an array is off must not seem to reach it.
+    pub fn new(own: Name, state: &State, since: UnixMillis) -> Self {
+        let sans = state.sans().values().map(|it| &it.value);
+        let arrays = sans.filter(|it| matches!(it.uplinks.get(&own), Some(SanPort::Iscsi { .. })));
+        let keys = arrays.map(|it| ResourceKey { kind: ResourceKind::San, name: it.name.clone() });
+        let in_doubt = keys.map(|it| (it, Trouble { state: UplinkState::Settling, since })).collect();
+        let (lans, sans) = (Ports::new(ResourceKind::Lan), Ports::new(ResourceKind::San));
+        Self { troubles: [(own.clone(), in_doubt)].into(), own, lans, sans }
+    }
+
+    pub fn set_san_lost_after(&mut self, lost_after: Duration) {
+        self.sans.judge.set_lost_after(lost_after);
+    }
+
+    pub fn all(&self) -> &BTreeMap<Name, Troubles> {
+        &self.troubles
+    }
+
+    pub fn own(&self) -> &Troubles {
+        &self.troubles[&self.own]
+    }
+
+    pub fn observe(&mut self, kind: ResourceKind, seen: Seen, now: Now) -> Observed {
+        let ports = if kind == ResourceKind::San { &mut self.sans } else { &mut self.lans };
+        ports.observe(seen, self.troubles.entry(self.own.clone()).or_default(), now)
+    }
+
+    /// Takes another director's report, as the leader. Returns whether it is news.
+    pub fn hear(&mut self, director: Name, troubles: Troubles) -> bool {
+        let news = self.troubles.remove(&director).unwrap_or_default() != troubles;
+        if !troubles.is_empty() {
+            self.troubles.insert(director, troubles);
+        }
+        news
+    }
+
+    /// Takes the leader's view of the other directors.
+    pub fn adopt(&mut self, mut troubles: BTreeMap<Name, Troubles>) {
+        troubles.extend(self.troubles.remove_entry(&self.own));
+        self.troubles = troubles;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{at, name};
+
+    fn down(kind: ResourceKind, network: &str) -> Troubles {
+        [(ResourceKey { kind, name: name(network) }, Trouble { state: UplinkState::Down, since: 7 })].into()
+    }
+
+    fn see(uplinks: &mut Uplinks, kind: ResourceKind, down: &[&str]) -> bool {
+        uplinks.observe(kind, down.iter().map(|it| (name(it), Some(UplinkState::Down))).collect(), at(7)).news
+    }
+
+    #[test]
+    fn a_report_is_news_once_and_ends_with_the_trouble() {
+        let mut uplinks = Uplinks::new(name("d2"), &State::default(), 0);
+        let mut hear = |troubles| uplinks.hear(name("d1"), troubles);
+        assert!(!hear(Troubles::new()), "it always worked");
+        assert!(hear(down(ResourceKind::Lan, "prod")));
+        assert!(!hear(down(ResourceKind::Lan, "prod")));
+        assert!(hear(down(ResourceKind::San, "prod")), "a SAN of that name is another network");
+        assert!(hear(Troubles::new()));
+        assert!(!uplinks.all().contains_key(&name("d1")));
+    }
+
+    #[test]
+    fn a_look_at_the_lans_leaves_the_sans() {
+        let mut uplinks = Uplinks::new(name("d1"), &State::default(), 0);
+        assert!(see(&mut uplinks, ResourceKind::San, &["fast"]));
+        assert!(see(&mut uplinks, ResourceKind::Lan, &["prod"]));
+        assert_eq!(uplinks.own().len(), 2);
+        assert!(!see(&mut uplinks, ResourceKind::Lan, &["prod"]));
+        assert!(see(&mut uplinks, ResourceKind::Lan, &[]));
+        assert_eq!(*uplinks.own(), down(ResourceKind::San, "fast"));
+    }
+
+    #[test]
+    fn the_leader_s_view_counts_for_all_other_directors() {
+        let mut uplinks = Uplinks::new(name("d2"), &State::default(), 0);
+        see(&mut uplinks, ResourceKind::Lan, &["own"]);
+        uplinks.hear(name("d3"), down(ResourceKind::Lan, "gone"));
+        let with = |own| [("d1", "prod"), ("d2", own)].map(|(of, lan)| (name(of), down(ResourceKind::Lan, lan))).into();
+        uplinks.adopt(with("stale"));
+        assert_eq!(*uplinks.all(), with("own"));
+    }
+}

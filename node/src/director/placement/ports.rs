@@ -1,0 +1,44 @@
+//! The watch over this director's ports on LANs, and the log of all its ports.
+
+use std::time::Duration;
+
+use twinrail_control::{Event, PortChange, Seen};
+use twinrail_proto::domain::{Name, ResourceKind, UplinkState};
+
+use super::portals;
+use crate::director::core::{Core, SharedCore};
+
+/// How often a director looks at its ports, with one system call each. This is most of the gap that a dead port makes.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+
+pub(crate) async fn watch_ports(core: SharedCore) {
+    let mut every = tokio::time::interval(LOOK_EVERY);
+    every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    loop {
+        every.tick().await;
+        let seen: Seen = own_ports(&core).into_iter().map(|(lan, port)| (lan, core.frames.port_state(&port))).collect();
+        core.control.send(Event::Ports(ResourceKind::Lan, seen)).await;
+    }
+}
+
+fn own_ports(core: &Core) -> Vec<(Name, String)> {
+    let state = core.state.read();
+    let lans = state.lans().values();
+    lans.filter_map(|it| Some((it.value.name.clone(), it.value.uplinks.get(&core.own)?.clone()))).collect()
+}
+
+pub fn log(core: &Core, change: &PortChange) {
+    if change.network.kind == ResourceKind::San {
+        return portals::log(core, change);
+    }
+    let lan = &change.network.name;
+    let port = core.state.read().lans().get(lan).and_then(|it| it.value.uplinks.get(&core.own).cloned());
+    match change.state {
+        UplinkState::Up if change.was_in_trouble => {
+            tracing::info!(%lan, port, "the uplink works again, and is relied upon");
+        }
+        UplinkState::Up => tracing::debug!(%lan, port, "the uplink works"),
+        UplinkState::Settling => tracing::info!(%lan, port, "the uplink is up again: it counts when that has lasted"),
+        state => tracing::warn!(%lan, port, %state, "uplink lost: its adapters go to other directors"),
+    }
+}
