@@ -21,7 +21,7 @@ use twinrail_raft_store::store::StateView;
 
 use super::branch;
 use super::codec::{decode, encode};
-use super::high_water::{APPLIED_KEY, HighWater};
+use super::high_water::{APPLIED_KEY, HOLDS_KEY, HighWater};
 use super::history::{has_parted, newest_change};
 use super::hopeless::Hopeless;
 use super::service::{MAX_MESSAGE, SNAPSHOT_PIECE, SnapshotHeader, position};
@@ -90,6 +90,7 @@ impl Connection {
         request.metadata_mut().insert(TARGET_KEY, self.target.into());
         let Revision(applied) = *self.network.state.applied().borrow();
         request.metadata_mut().insert(APPLIED_KEY, applied.into());
+        request.metadata_mut().insert(HOLDS_KEY, self.network.high_water.holds().into());
         // One lock at a time.
         let branch = self.network.state.read().branch();
         let voters = self.network.state.voters();

@@ -7,6 +7,8 @@ use twinrail_failover::Moment;
 
 /// In a request of a candidate: up to where it has applied.
 pub const APPLIED_KEY: &str = "x-twinrail-applied";
+/// In a request of a candidate: up to where its log is known to hold committed entries.
+pub const HOLDS_KEY: &str = "x-twinrail-holds";
 
 /// How far the log of this director's store had been, as the others remember it. A store that was set back to an older copy has forgotten
 /// what it acknowledged, and its vote could make a leader of a director that never had it: so before it has caught up it votes only for one that certainly has it.
@@ -16,6 +18,8 @@ pub const APPLIED_KEY: &str = "x-twinrail-applied";
 #[derive(Debug, Default)]
 pub struct HighWater {
     own: AtomicU64,
+    /// The newest entry of this log that another director was seen to have applied.
+    holds: AtomicU64,
     /// The newest entry that another director has applied which votes, and when it said so.
     of_others: Mutex<Option<(Position, Moment)>>,
 }
@@ -48,6 +52,17 @@ impl HighWater {
         }
     }
 
+    /// Notes the newest of the entries that others have applied which this log has too. A follower learns of a commit only
+    /// from a leader, so it may hold a committed entry that it cannot apply before the next election.
+    pub fn find_held(&self, applied_by_others: &[Position], own_entry: impl Fn(u64) -> Position) {
+        let held = applied_by_others.iter().filter(|it| own_entry(it.2) == **it).map(|it| it.2).max();
+        self.holds.fetch_max(held.unwrap_or(0), Ordering::Relaxed);
+    }
+
+    pub fn holds(&self) -> u64 {
+        self.holds.load(Ordering::Relaxed)
+    }
+
     /// Somebody has seen this log reach that entry.
     pub fn remember(&self, seen: u64, last: u64) {
         // An empty one gets nothing from the others.
@@ -61,11 +76,11 @@ impl HighWater {
         }
     }
 
-    /// Whether a log that ends there may elect this candidate. One that has applied all that this log had been seen to hold lacks nothing
-    /// that its director helped to acknowledge: it may be elected by it, and is where the rest comes from.
-    pub fn check(&self, last: u64, candidate_applied: u64) -> Result<(), Status> {
+    /// Whether a log that ends at `last` may elect a candidate that has the committed entries up to `candidate_has`. If that
+    /// is all that this log was seen to hold, the candidate lacks nothing that this director helped to acknowledge.
+    pub fn check(&self, last: u64, candidate_has: u64) -> Result<(), Status> {
         match self.own.load(Ordering::Relaxed) {
-            seen if last.max(candidate_applied) < seen => Err(Status::failed_precondition(format!(
+            seen if last.max(candidate_has) < seen => Err(Status::failed_precondition(format!(
                 "no vote: this store was set back, ends with the entry {last} and had been at {seen}"
             ))),
             _ => Ok(()),
@@ -87,6 +102,18 @@ mod tests {
         assert!(high_water.check(9, 9).is_err(), "the highest counts");
         assert!(high_water.check(10, 0).is_ok());
         assert!(high_water.check(3, 10).is_ok(), "the candidate has applied it all");
+    }
+
+    /// The leader applied entry 318 and was set back before its only follower heard of that commit.
+    #[test]
+    fn a_candidate_that_holds_the_newest_commit_without_having_applied_it_is_elected() {
+        let (set_back, candidate) = (HighWater::default(), HighWater::default());
+        set_back.remember(318, 252);
+        candidate.find_held(&[(4, 2, 318)], |index| (3, 1, index));
+        assert!(set_back.check(252, candidate.holds().max(317)).is_err(), "its entry 318 is of another leader");
+        candidate.find_held(&[(4, 2, 318), (4, 2, 320)], |index| if index < 320 { (4, 2, index) } else { (0, 0, 0) });
+        assert_eq!(candidate.holds(), 318);
+        assert!(set_back.check(252, candidate.holds().max(317)).is_ok());
     }
 
     #[test]

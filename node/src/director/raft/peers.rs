@@ -15,6 +15,7 @@ use twinrail_proto::grpc::internal::v1::StoredChange;
 use twinrail_raft_store::state::{Branch, Vocabulary};
 
 use crate::clock;
+use crate::director::raft::high_water::Position;
 use crate::director::raft::{Callers, HighWater, History, Hopeless, Settled};
 
 /// What was said longer ago counts for nothing.
@@ -55,6 +56,8 @@ pub(super) struct Told {
     pub(super) last: Option<(Moment, Answer)>,
     /// The furthest that this director has seen its log.
     pub(super) seen: u64,
+    /// The newest entry that it was seen to have applied.
+    pub(super) applied: Position,
     /// By how many milliseconds its clock is ahead of this director's.
     pub(super) ahead: Option<i64>,
     /// In per cent; 0: not known.

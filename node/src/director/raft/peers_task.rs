@@ -17,7 +17,7 @@ use twinrail_raft_store::store::disk_used;
 
 use super::branch::{read_branches, write_branches};
 use super::peers::{Answer, Elsewhere, LEFT_BEHIND, Told, Vote, has_lost_its_store};
-use super::service::read_position;
+use super::service::{position, read_position};
 use crate::clock;
 use crate::director::calls::message::Intent;
 use crate::director::core::{Core, SharedCore, unix_millis};
@@ -59,6 +59,7 @@ pub(crate) async fn ask_for_stores(core: SharedCore) {
         let others =
             members.iter().filter(|(name, _)| **name != core.own && core.control.health(name) != Health::Failed);
         join_all(others.map(|(name, member)| core.ask_for_store(name, member.id))).await;
+        core.find_held().await;
         let heard = 1 + core.peers.heard(&core.voter_ids(), clock::now());
         core.peers.history.hears.store(heard as u32, Ordering::Relaxed);
         if core.leads() && core.read_index().await.is_ok() {
@@ -93,6 +94,20 @@ impl Core {
         self.members.all().keys().map(|name| self.control.health(name)).collect()
     }
 
+    async fn find_held(&self) {
+        let own = self.state.applied().borrow().0;
+        let ahead: Vec<Position> =
+            self.peers.told.lock().values().map(|it| it.applied).filter(|it| it.2 > own).collect();
+        if !ahead.is_empty() {
+            let high_water = self.peers.high_water.clone();
+            let found = self
+                .raft
+                .with_raft_state(move |raft| high_water.find_held(&ahead, |it| position(raft.log_ids.get(it))));
+            // The next round looks again.
+            let _ = tokio::time::timeout(ANSWER_WITHIN, found).await;
+        }
+    }
+
     pub(in crate::director) async fn ask_for_store(&self, director: &Name, id: u64) {
         let (seen, asked_at, branch) = (self.seen_of(id), unix_millis(), self.state.read().branch());
         let lacks = self.peers.told.lock().get(&id).and_then(Told::lacked);
@@ -105,12 +120,13 @@ impl Core {
         });
         let (mut ahead, mut disk_used, mut vocabulary) = (None, 0, Vocabulary::FIRST_RELEASE);
         let (mut elsewhere, mut stays, mut reaches, mut hears) = (None, None, (0, 0, 0), (0, 0));
-        let mut follows = None;
+        let (mut follows, mut applied) = (None, Position::default());
         let answer = match answer.await {
             Ok(answer) => {
                 let (clock, here) = (answer.get_ref().clock, asked_at.midpoint(unix_millis()));
                 ahead = (clock > 0).then(|| clock.cast_signed() - here.cast_signed());
                 disk_used = answer.get_ref().disk_used;
+                applied = read_position(answer.get_ref().applied_in, answer.get_ref().applied);
                 // One that votes alone may be an old copy, which gives way.
                 if answer.get_ref().voters > 1 {
                     reaches = self.certain_in(answer.get_ref());
@@ -141,6 +157,9 @@ impl Core {
         let mut told = self.peers.told.lock();
         let told = told.entry(id).or_default();
         told.seen = told.seen.max(seen);
+        if let Answer::At { .. } = answer {
+            told.applied = told.applied.max(applied);
+        }
         told.ahead = ahead.or(told.ahead);
         told.disk_used = disk_used;
         told.vocabulary = Some(vocabulary);

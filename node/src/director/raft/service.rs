@@ -18,7 +18,7 @@ use twinrail_raft_store::store::{StateView, check_snapshot, disk_used, snapshot_
 use super::branch::{self, read_branches, write_branches};
 use super::callers::Callers;
 use super::codec::{decode, encode};
-use super::high_water::{APPLIED_KEY, HighWater, Position};
+use super::high_water::{APPLIED_KEY, HOLDS_KEY, HighWater, Position};
 use super::history::{self, History, parted_logs};
 use super::peers::Peers;
 use super::settled::Settled;
@@ -83,7 +83,7 @@ impl RaftEndpoint {
             let state = self.state.read();
             state.cluster().map(|_| state.branch())
         };
-        let is_ahead = self.state.voters() > 1 && applied_by(request) < self.state.applied().borrow().0;
+        let is_ahead = self.state.voters() > 1 && index_in(request, APPLIED_KEY) < self.state.applied().borrow().0;
         match own {
             Some(own) => branch::check(request, &self.cluster, own, is_ahead),
             None => self.history.first_branch.check(request, &self.cluster, clock::now()),
@@ -113,7 +113,7 @@ impl RaftEndpoint {
             ));
         }
         self.check_branch(request)?;
-        self.high_water.check(self.last(), applied_by(request))?;
+        self.high_water.check(self.last(), index_in(request, APPLIED_KEY).max(index_in(request, HOLDS_KEY)))?;
         let rpc: VoteRequest<TypeConfig> = decode(what, request.get_ref())?;
         self.high_water.check_candidate(position(rpc.last_log_id), clock::now())?;
         Ok(rpc)
@@ -137,9 +137,9 @@ fn term_of((number, leader, _): Position) -> Option<Term> {
     Some(Term { number, leader })
 }
 
-/// Up to where the sender has applied; 0: it does not say.
-fn applied_by<T>(request: &Request<T>) -> u64 {
-    request.metadata().get(APPLIED_KEY).and_then(|it| it.to_str().ok()?.parse().ok()).unwrap_or(0)
+/// The index of a log entry in a header, or 0 if the sender did not set it.
+fn index_in<T>(request: &Request<T>, key: &str) -> u64 {
+    request.metadata().get(key).and_then(|it| it.to_str().ok()?.parse().ok()).unwrap_or(0)
 }
 
 /// tonic ends a stream that its sender gave up as though it were complete.
