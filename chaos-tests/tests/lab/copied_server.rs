@@ -16,6 +16,8 @@ const COPY: &str = "s2";
 const TOLD_WITHIN: Duration = Duration::from_secs(10);
 /// For so long an address must be silent until another machine gets its server's name, and a little longer.
 const SILENT: Duration = Duration::from_secs(14);
+/// Longer than a hello of the former addresses may be under way.
+const LOOKS_LIKE_TWO: Duration = Duration::from_secs(4);
 const MOVED_WITHIN: Duration = Duration::from_secs(40);
 
 #[test]
@@ -96,19 +98,27 @@ fn a_server_whose_addresses_were_changed_is_known_again() -> Result<()> {
     scenario.check(|scenario| {
         let cli = scenario.cli()?;
         let lab = &mut scenario.lab;
-        lab.kill("s1")?;
         let moved = ["10.71.1.199", "10.72.1.199"].map(str::to_owned);
-        for (device, address) in ["railA", "railB"].iter().zip(&moved) {
-            lab.namespace("s1")?
-                .script(&format!("ip addr flush dev {device}; ip addr add {address}/24 dev {device}"))?;
-        }
-        let [a, b] = moved.clone();
-        lab.start_with("s1", |file| {
-            file.insert(
-                "rails".into(),
-                toml::Table::from_iter([("a".into(), a.into()), ("b".into(), b.into())]).into(),
-            );
-        })?;
+        let addresses = |lab: &Lab, verb: &str, [a, b]: &[String; 2]| {
+            let script = format!("ip addr {verb} {a}/24 dev railA; ip addr {verb} {b}/24 dev railB");
+            lab.namespace("s1")?.script(&script).map(drop)
+        };
+        let former = rails_of(&cli.json("server show s1")?);
+        let mut present = former.clone();
+        let mut restart_at = |lab: &mut Lab, rails: &[String; 2]| {
+            lab.kill("s1")?;
+            addresses(lab, "del", &std::mem::replace(&mut present, rails.clone()))?;
+            addresses(lab, "add", rails)?;
+            let rails = ["a", "b"].into_iter().zip(rails).map(|(rail, it)| (rail.to_owned(), it.clone().into()));
+            lab.start_with("s1", |file| _ = file.insert("rails".into(), toml::Table::from_iter(rails).into()))
+        };
+        // The operator tries the new addresses, goes back, and tries again: that is still one machine.
+        restart_at(lab, &moved)?;
+        says(lab, "s1", &["gets its name when nobody has answered"])?;
+        restart_at(lab, &former)?;
+        lab.wait_for_device("s1", "eth0")?;
+        std::thread::sleep(LOOKS_LIKE_TWO);
+        restart_at(lab, &moved)?;
         cli.wait_until("server show s1", MOVED_WITHIN, |it| rails_of(it) == moved)?;
         lab.wait_for_device("s1", "eth0")?;
         lab.dhcp("s1", "eth0").map(drop)

@@ -15,6 +15,7 @@ use twinrail_proto::grpc::internal::v1::agent_service_client::AgentServiceClient
 use twinrail_proto::grpc::internal::v1::{AgentMessage, AssignedProfile, AttachRequest, DirectorMessage, Released};
 
 use super::{CALL_WITHIN, Common, REST_AFTER_ERROR};
+use crate::bugs::Bug;
 use crate::frames::{HELLO_PORT, server_hello};
 use crate::invariants::{ONE_MACHINE, Violation};
 use crate::machine::CLUSTER;
@@ -32,7 +33,9 @@ const COPY: u8 = 100;
 pub(crate) async fn run(common: Common, server: u8, director: u8) {
     loop {
         until_away_is(&common, false).await;
-        let attached = tokio::time::timeout(STREAM_LASTS, serve(&common, server, director));
+        // Directors would hear of the server by each new stream.
+        let lasts = if common.bug == Some(Bug::Deaf) { 15 * STREAM_LASTS } else { STREAM_LASTS };
+        let attached = tokio::time::timeout(lasts, serve(&common, server, director));
         let rests = tokio::select! {
             biased;
             () = until_away_is(&common, true) => false,

@@ -1,5 +1,5 @@
-//! Who is a server when its machine id is heard from other addresses than the known ones: the same machine, whose addresses were
-//! changed, or a copy of it, made with its `state_dir`.
+//! Claims on a server's name from other addresses than the known ones. The claimant is the same machine with new
+//! addresses, or a copy that was made with its `state_dir`.
 //!
 //! ```text
 //!                        the known addresses are heard after that
@@ -176,9 +176,12 @@ impl ClaimBook {
         claims.iter().any(|(name, it)| name != server && now.since(it.last) < PAUSE && meet(it.here, known))
     }
 
-    /// The machine at these addresses has the name: it is no copy any more.
+    /// The machine at these addresses has attached as the server, so it is not a copy. A claim from other addresses begins
+    /// again: it may have been this same machine, before its addresses were changed back.
     pub fn settled(&self, server: &Name, here: RailAddresses) {
-        self.inner.lock().copies.retain(|name, (copy, _)| name != server || *copy != here);
+        let mut inner = self.inner.lock();
+        inner.copies.retain(|name, (copy, _)| name != server || *copy != here);
+        inner.claims.retain(|name, it| name != server || it.known != here || it.here == here);
     }
 
     /// A copy was refused here. True: that is news.
