@@ -154,8 +154,8 @@ fn check_target(file: &Path) -> io::Result<()> {
 /// Whole or not at all, and for its owner alone. A symbolic link stays one.
 fn write_private(file: &Path, contents: &[u8]) -> io::Result<()> {
     let file = &std::fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
-    let mut unfinished = file.as_os_str().to_owned();
-    unfinished.push(".unfinished");
+    // Not made of the file's name, which may be as long as a name can be.
+    let unfinished = file.with_file_name(format!("twinrail-backup-{}.unfinished", std::process::id()));
     let _ = std::fs::remove_file(&unfinished);
     let mut output = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&unfinished)?;
     let written = output.write_all(contents).and_then(|()| output.sync_all());
@@ -181,6 +181,7 @@ mod tests {
         write_private(&at("link"), b"new").unwrap();
         assert!(at("link").is_symlink());
         assert_eq!(std::fs::read(at("old")).unwrap(), b"new");
+        write_private(&at(&"n".repeat(255)), b"the longest name").unwrap();
 
         rustix::fs::mkfifoat(rustix::fs::CWD, at("pipe"), 0o600.into()).unwrap();
         assert!(

@@ -86,7 +86,7 @@ pub fn recover(mut config: DirectorConfig, consent: Consent) -> LocalBoxFuture<'
     })
 }
 
-/// Answers what to do next.
+/// Answers what to do next. The file `-` is standard input.
 pub fn restore(
     mut config: DirectorConfig,
     file: &Path,
@@ -94,7 +94,8 @@ pub fn restore(
 ) -> LocalBoxFuture<'_, Result<String, RecoverError>> {
     Box::pin(async move {
         let name = || file.display().to_string();
-        let contents = std::fs::read(file).map_err(|source| RecoverError::Read { file: name(), source })?;
+        let source = if file == Path::new("-") { Path::new("/dev/stdin") } else { file };
+        let contents = std::fs::read(source).map_err(|source| RecoverError::Read { file: name(), source })?;
         let unusable = |source| RecoverError::Backup { file: name(), source };
         let backup = Backup::read(&contents).map_err(unusable)?;
         let all: Vec<Director> = backup.directors().cloned().collect();
