@@ -124,6 +124,11 @@ impl Machine {
         self.own.lock().state.as_ref().is_some_and(|it| it.read().timing().is_some())
     }
 
+    /// Whether the running director's state has no director of this number.
+    pub fn lacks_director(&self, number: u8) -> bool {
+        self.own.lock().state.as_ref().is_some_and(|it| !it.read().directors().contains_key(&name(number)))
+    }
+
     pub fn leads(&self) -> bool {
         self.own.lock().leads
     }

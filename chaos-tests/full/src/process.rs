@@ -101,11 +101,8 @@ impl Worlds {
 /// What a world's process does.
 pub fn answer(options: &Options) -> Result<()> {
     std::thread::spawn(end_in_time);
-    if options.lines {
-        // What directors log, where RUST_LOG asks for it.
-        let filter = EnvFilter::from_default_env();
-        tracing_subscriber::fmt().with_env_filter(filter).without_time().with_ansi(false).init();
-    }
+    // The directors' log, if RUST_LOG asks for it. A world without a trace has it too: building it draws random numbers.
+    tracing_subscriber::fmt().with_env_filter(EnvFilter::from_default_env()).without_time().with_ansi(false).init();
     let outcome = super::run::run(options);
     println!("{OUTCOME}{}", serde_json::to_string(&outcome)?);
     Ok(())

@@ -337,13 +337,13 @@ impl World<'_> {
         }
     }
 
-    /// A director that ends by itself may do so only where its disk has failed.
+    /// A director may end by itself only if its disk has failed, its store is lost, or it was removed.
     fn look_at_ends(&mut self) {
         let ends = self.record.with(|seen| seen.ends[self.ends..].to_vec());
         self.ends += ends.len();
         for (_, director, why) in ends {
             let refused = self.machines[&director].disk.refused().is_some();
-            if !refused && !self.suffers(Kind::Reinstall, director) {
+            if !refused && !self.suffers(Kind::Reinstall, director) && !self.was_removed(director) {
                 self.record.find(DIRECTORS_RUN, Violation(format!("d{director} ended: {why}")));
             }
             self.switch_off(director);
@@ -357,6 +357,11 @@ impl World<'_> {
                 self.record.find(FAILED_DISK_STOPS, Violation(what));
             }
         }
+    }
+
+    /// The removal is committed, although the operator may not have the answer yet.
+    fn was_removed(&self, director: u8) -> bool {
+        self.suffers(Kind::Replace, director) && self.machines.values().any(|it| it.lacks_director(director))
     }
 
     fn suffers(&self, kind: Kind, director: u8) -> bool {

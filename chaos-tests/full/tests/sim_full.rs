@@ -72,10 +72,10 @@ fn no_world_violates_an_invariant() {
 }
 
 #[test]
-fn a_seed_is_the_same_world_every_time() {
+fn a_seed_is_the_same_world_every_time_and_with_a_trace() {
     let schedule = faults::parse(SHORT).unwrap();
     let (worlds, options) = (worlds(), |seed| Options { seed, schedule: Some(schedule.clone()), ..Options::default() });
-    let (one, other) = (run(&worlds, &options(7)), run(&worlds, &options(7)));
+    let (one, other) = (run(&worlds, &options(7)), run(&worlds, &Options { lines: true, ..options(7) }));
     assert_eq!(one, other);
     assert_ne!(one.trace, run(&worlds, &options(8)).trace, "another seed is another world");
 }
