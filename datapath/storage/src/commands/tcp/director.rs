@@ -18,7 +18,7 @@ use crate::deadlines::Deadlines;
 
 /// Connections that a director has at most: two for each of 4,096 vHBAs, since one that is given up may still be there when its
 /// successor comes. More are closed at once, and this is logged.
-const MAX_CONNECTIONS: usize = 8192;
+pub const MAX_CONNECTIONS: usize = 8192;
 
 /// Octets of commands that a director holds for all its vHBAs together. When it has so much, each vHBA gets one command at a time; further
 /// ones end with TASK SET FULL, and the server tries them again.

@@ -14,7 +14,7 @@ mod director;
 mod wire;
 
 pub use agent::{AgentAddresses, TcpInitiator};
-pub use director::{Listening, MEMORY, TcpTargets};
+pub use director::{Listening, MAX_CONNECTIONS, MEMORY, TcpTargets};
 
 use std::time::Duration;
 

@@ -17,7 +17,7 @@ pub struct Owner {
 /// Why there is no socket.
 #[derive(Debug, thiserror::Error)]
 pub enum SocketError {
-    #[error("{0:?} is no path of a socket: it has no folder or no name")]
+    #[error("{0:?} is not the path of a socket: it has no folder or no name")]
     Path(PathBuf),
     #[error("another process serves {0:?}")]
     Served(PathBuf),

@@ -1,5 +1,6 @@
 //! Command streams over real TCP sockets on loopback, from an agent to directors with a SAN of files.
 
+mod limit;
 pub mod session;
 pub mod world;
 
