@@ -1,4 +1,4 @@
-//! What is done to a world: drawn from its seed, or given as text, `3000 kill d1 for 500; 9000 cut d1 d2 for 700`.
+//! The faults of a world, drawn from its seed or given as text: `3000 kill d1 for 500; 9000 cut d1 d2 for 700`.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,4 +1,4 @@
-//! Makes a schedule of faults shorter for as long as the same invariant is found not to hold.
+//! The shrinker: it shortens a schedule of faults as long as the same invariant is still violated.
 
 use anyhow::Result;
 use twinrail_chaos_tests::seeds;

@@ -1,4 +1,4 @@
-//! What both simulators have around their worlds: many seeds at a time, schedules that are made shorter, and things that people name.
+//! Code that both simulators share: running many seeds at a time, shrinking schedules, and named enums for options.
 
 mod names;
 mod shrink;

@@ -1,4 +1,4 @@
-//! What a director tells Prometheus beside its datapath.
+//! A director's Prometheus metrics, apart from those of its datapath.
 
 use std::fmt;
 

@@ -1,4 +1,4 @@
-//! What a director sees of its cluster at this moment: never replicated, never older than the call.
+//! A director's present view of its cluster. It is not replicated, and is computed for each call.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! Deliberate bugs: each takes away one thing that keeps the cluster right, in what stands around the deciding code here. A
-//! harness that does not find them proves nothing. None of them is in the product.
+//! Deliberate bugs. Each removes one safeguard from the code around the control core, and the simulator must find it.
+//! The product contains no such switches.
 
 twinrail_chaos_tests::named! { Bug "bug" {
     NoLease "no-lease" "a director carries whether its lease lives or not",

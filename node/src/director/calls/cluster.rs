@@ -1,5 +1,4 @@
-//! The cluster as the API sees it: one handle on any director, which does here what can be done here and asks the leader
-//! for the rest.
+//! The cluster as the API sees it: a handle that answers locally where it can, and forwards the rest to the leader.
 
 use std::ops::Deref;
 use std::sync::Arc;

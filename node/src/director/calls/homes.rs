@@ -1,4 +1,4 @@
-//! What any director asks the home of a vHBA.
+//! Requests from any director to the home of a vHBA.
 
 use std::time::Duration;
 

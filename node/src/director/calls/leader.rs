@@ -1,5 +1,5 @@
-//! What only the leader can do: make the plan that an intent needs, commit it, and answer. And the way there for the
-//! other directors.
+//! The leader's side of a call: it plans the intent, commits it and answers. Other directors' requests to the leader
+//! are here too.
 
 use std::time::Duration;
 

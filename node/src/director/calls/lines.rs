@@ -1,4 +1,4 @@
-//! The streams to the leaders that this director asks, and who waits for an answer in them.
+//! The streams from this director to leaders, and the calls that wait for answers on them.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! What a client wants, on its way to the leader, and the answers.
+//! A client's call on its way to the leader, and the possible answers.
 
 use std::time::Duration;
 
@@ -23,7 +23,7 @@ pub enum Intent {
     },
     /// Spreads homes anew over the active directors.
     Rebalance,
-    /// `to`: `None` is whoever is fit. `done`: to whom it was given already; what is left is to write that down.
+    /// Without `to`, any fit director takes over. `done` names the one that has taken over; only the record is missing.
     TransferLeadership {
         to: Option<Name>,
         done: Option<Name>,

@@ -1,5 +1,5 @@
-//! Who may speak to this director on the internal port: machines of its own cluster; and of two machines that claim one
-//! director id, the one whose store claimed it first. And messages of Raft only for this director.
+//! The check of callers on the internal port. It admits only machines of this cluster, and only Raft messages for this
+//! director. If two machines claim one director id, it admits the one whose store claimed the id first.
 
 use std::sync::Arc;
 use std::time::Instant;

@@ -1,5 +1,5 @@
-//! The edge to the frames: what the rest of a director asks of its datapath. In production that is [`DirectorDatapath`], whose
-//! threads carry; a simulation has a twin that carries nothing and writes down what it was told.
+//! The interface from a director to its frame path. In production it is [`DirectorDatapath`]; a simulation has a twin
+//! that carries nothing and records the calls.
 
 use twinrail_datapath::{Counters, DirectorDatapath, DirectorTable, Grant, PathState, PublishReport, Tempo};
 use twinrail_proto::domain::UplinkState;

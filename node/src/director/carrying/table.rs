@@ -1,4 +1,4 @@
-//! From the replicated state to what this director's datapath enforces.
+//! The forwarding table of this director, built from the replicated state.
 
 use twinrail_datapath::{Carry, DirectorAdapter, DirectorTable, LanPort, Peer};
 use twinrail_proto::domain::{Name, Profile, TrafficState};

@@ -1,5 +1,5 @@
-//! Whether the other directors can call this one. Those that cannot call their leader follow it, but get no lease from it and bring it no
-//! changes: such a leader gives the leadership away.
+//! The check that other directors can call this leader. Directors that cannot call their leader still follow it, but
+//! get no lease and cannot forward changes, so such a leader steps aside.
 
 use std::time::Duration;
 

@@ -84,7 +84,7 @@ impl Connection {
         self.network.members.name_of(self.target).ok_or_else(unknown)
     }
 
-    /// It says for whom it is: a director that was removed and runs on may be at an address that another one has by now.
+    /// A request names its target, because a removed director may still run at an address that belongs to another one now.
     fn request<T>(&self, message: T) -> tonic::Request<T> {
         let mut request = self.network.identity.request(message);
         request.metadata_mut().insert(TARGET_KEY, self.target.into());

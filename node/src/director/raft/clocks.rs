@@ -1,4 +1,4 @@
-//! The directors' clocks, compared once a second: one that is wrong dates no changes.
+//! The comparison of the directors' clocks, once a second. A wrong clock is not used to date changes.
 
 use std::time::Duration;
 

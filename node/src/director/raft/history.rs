@@ -1,5 +1,5 @@
-//! Whether a leader's log and this one are of one history. In Raft they always are; where stores were set back they may have parted, and openraft,
-//! which takes it for granted, would mix them.
+//! The check that a leader's log and this one share one history. Raft assumes that, but logs can diverge when stores
+//! are set back, and openraft would mix them.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};

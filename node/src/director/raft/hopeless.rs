@@ -1,4 +1,4 @@
-//! Candidates that cannot win an election, and that would make this director wait for them.
+//! Candidates that cannot win an election. This director does not wait for them.
 
 use openraft::raft::{VoteRequest, VoteResponse};
 use parking_lot::Mutex;

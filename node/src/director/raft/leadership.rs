@@ -1,4 +1,4 @@
-//! Giving the leadership to another director, before maintenance or when asked.
+//! The transfer of the leadership to another director, before maintenance or on request.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Who the directors are, for everybody in this process: from the configuration until the replicated state says it.
+//! The list of directors for this process. It comes from the configuration until the replicated state has one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! The Raft group and the replicated list of directors.
 //!
-//! A director that is added is listed first, and votes once it has caught up. One that is removed loses its vote and its lease
-//! first, and is taken off the list then: whoever votes has an address, whoever may carry is waited for by moves between servers, and
-//! when a removal is answered the machine may be switched off.
+//! A new director is listed first, and votes once it has caught up. A director that is removed loses its vote and its
+//! lease first, and then leaves the list. So every voter has an address, a move between servers waits for every director
+//! that may carry, and a machine can be switched off as soon as its removal is answered.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -110,7 +110,7 @@ pub struct Revoked<'a> {
 }
 
 impl Core {
-    /// Of whom a majority decides, as far as this director knows.
+    /// The ids of the voters, as far as this director knows.
     pub fn voter_ids(&self) -> BTreeSet<u64> {
         let metrics = self.raft.server_metrics();
         metrics.borrow_watched().membership_config.membership().voter_ids().collect()
@@ -121,7 +121,7 @@ impl Core {
         self.raft.metrics().borrow_watched().last_log_index.unwrap_or(0)
     }
 
-    /// It decides without anybody else.
+    /// Whether this director is the only voter.
     pub fn votes_alone(&self) -> bool {
         self.voter_ids() == BTreeSet::from([self.own_id])
     }

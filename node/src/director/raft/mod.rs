@@ -1,6 +1,6 @@
-//! Raft between directors: openraft's network over the internal gRPC service, and the election that the liveness of the
-//! rails starts long before Raft's own timer would. And who takes part: `members` (who the directors are), `membership` (voters follow the list of
-//! directors), `peers` (what the vote of each is worth), `leadership` (giving it to another one).
+//! Raft between directors: openraft's network over the internal gRPC service, and an early election when the rails show
+//! that the leader has failed. `members` lists the directors, `membership` makes the voters follow that list, `peers`
+//! judges each vote, and `leadership` transfers the leadership.
 
 pub(super) mod branch;
 mod callers;

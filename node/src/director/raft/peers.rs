@@ -1,7 +1,7 @@
-//! What the other directors say of themselves, once a second: which store they have, how far it is, and what time it is there.
+//! The other directors' reports, collected once a second: the id of each store, the end of its log, and the time there.
 //!
-//! A vote on Raft's list is worth nothing where the machine was installed anew: nobody counts it. Whoever looks at the cluster must see that
-//! before he stops another director.
+//! The vote of a reinstalled machine does not count, although Raft lists it. An operator must see that before stopping
+//! another director.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

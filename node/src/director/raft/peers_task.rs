@@ -1,4 +1,4 @@
-//! Asks the other directors for their stores, and says what follows from the answers.
+//! The task that requests the other directors' reports and acts on them.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;

@@ -99,7 +99,7 @@ impl RaftEndpoint {
         if self.state.read().would_lose_to(&theirs) { Err(parted_logs()) } else { Ok(()) }
     }
 
-    /// The leader of the cluster that this director belongs to, if that has lived for a while; 0: none.
+    /// The leader of the cluster that this director belongs to, if that has lived for a while, or 0.
     fn settled_leader(&self) -> u64 {
         let leader = self.raft.server_metrics().borrow_watched().current_leader;
         leader.filter(|_| self.settled.lasts(clock::now())).unwrap_or(0)

@@ -38,7 +38,7 @@ impl AgentEndpoint {
     }
 
     /// A server that follows a cluster of the same name from before has other epochs for the same adapters: it would do nothing
-    /// that it is told here. Where none is founded yet, it waits for that: this server would be one of the new cluster's else.
+    /// that it is told here. If no cluster is founded yet, the server waits: otherwise it would join the new one.
     async fn check_founding(&self, server: &Name, request: &AttachRequest) -> Result<(), Status> {
         let (theirs, remembers) = (request.founded, request.founded.max(request.remembers) != 0);
         let note = || self.core.remembering.note(server, remembers, clock::now());

@@ -1,4 +1,4 @@
-//! From the log to the state: applies what is committed, takes snapshots and gives them.
+//! The state machine's side of the log: it applies committed entries, and takes and installs snapshots.
 
 use std::rc::Rc;
 

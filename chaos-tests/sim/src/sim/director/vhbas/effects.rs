@@ -1,4 +1,4 @@
-//! What the takeover of a vHBA says, done.
+//! The execution of the effects of a vHBA's takeover.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
