@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use twinrail_proto::domain::{Name, ResourceKey, ResourceKind, SanPort, UnixMillis, UplinkState};
+use twinrail_proto::domain::{Name, ResourceKey, ResourceKind, UnixMillis, UplinkState};
 use twinrail_raft_store::state::State;
 
 use crate::ports::{Observed, Ports};
@@ -25,7 +25,7 @@ impl Uplinks {
     /// Arrays begin as settling: a director that starts while an array is off must not seem to reach it.
     pub fn new(own: Name, state: &State, since: UnixMillis) -> Self {
         let sans = state.sans().values().map(|it| &it.value);
-        let arrays = sans.filter(|it| matches!(it.uplinks.get(&own), Some(SanPort::Iscsi { .. })));
+        let arrays = sans.filter(|it| it.iscsi_port(&own).is_some());
         let keys = arrays.map(|it| ResourceKey { kind: ResourceKind::San, name: it.name.clone() });
         let in_doubt = keys.map(|it| (it, Trouble { state: UplinkState::Settling, since })).collect();
         let (lans, sans) = (Ports::new(ResourceKind::Lan), Ports::new(ResourceKind::San));

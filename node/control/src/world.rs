@@ -44,8 +44,7 @@ impl World {
         let (lan, san) = (|it| (AdapterKind::Vnic, it), |it| (AdapterKind::Vhba, it));
         let lans =
             state.lans().values().flat_map(|it| it.value.uplinks.keys().map(move |at| (at, lan(&it.value.name))));
-        let sans =
-            state.sans().values().flat_map(|it| it.value.uplinks.keys().map(move |at| (at, san(&it.value.name))));
+        let sans = state.sans().values().flat_map(|it| it.value.directors().map(move |at| (at, san(&it.value.name))));
         for (director, network) in lans.chain(sans) {
             uplinks.entry(director).or_default().insert(network);
         }
@@ -88,7 +87,7 @@ impl World {
     /// SANs that no director certainly reaches: the array is off, and no home is better than another.
     pub(crate) fn sans_off<'s>(&self, state: &'s State) -> BTreeSet<&'s Name> {
         let is_off = |san: &&San| {
-            let mut directors = san.uplinks.keys().filter_map(|it| state.directors().get(it)).map(|it| &it.value);
+            let mut directors = san.directors().filter_map(|it| state.directors().get(it)).map(|it| &it.value);
             let lost = |it: &Director| self.health(it) == Health::Failed;
             directors.all(|it| lost(it) || self.trouble(&it.name, ResourceKind::San, &san.name).is_some())
         };
@@ -126,7 +125,7 @@ impl World {
 
 #[cfg(test)]
 mod tests {
-    use twinrail_proto::domain::SanPort;
+    use twinrail_proto::domain::{SanPort, SanSpec};
     use twinrail_raft_store::state::Operation;
 
     use super::*;
@@ -138,7 +137,7 @@ mod tests {
         let (mut state, array) = (founded(2), name("array"));
         let port: SanPort = "iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array".parse().unwrap();
         let uplinks = ["d1", "d2"].map(|it| (name(it), port.clone())).into();
-        apply(&mut state, Operation::CreateSan(San::plain(array.clone(), uplinks)));
+        apply(&mut state, Operation::CreateSan(SanSpec::plain(array.clone(), uplinks)));
         apply(&mut state, drain("d1"));
         let trouble = Trouble { state: UplinkState::Down, since: 0 };
         let key = ResourceKey { kind: ResourceKind::San, name: array.clone() };

@@ -6,7 +6,7 @@ use prost_types::FieldMask;
 use tonic::Status;
 use twinrail_proto::domain::{
     Director, FailoverReceipt, Lan, Name, Pool, Profile, QosPolicy, Resource, ResourceKey, ResourceKind, Revision, San,
-    Server, Template,
+    SanSpec, Server, Template,
 };
 use twinrail_proto::grpc::convert::{
     Path, Problems, Stamp, parse_etag, parse_name, parse_reference, read_director, read_lan, read_pool,
@@ -37,9 +37,11 @@ pub trait WritableResource: ReadableResource {
     /// The field of requests that holds one, and the field that gives its id.
     const FIELD: &'static str;
     const ID_FIELD: &'static str;
-    fn read(message: Self::Message, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<Self>;
-    fn create(self) -> Operation;
-    fn update(self, if_match: Option<Revision>) -> Operation;
+    /// What a command says of one.
+    type Spec;
+    fn read(message: Self::Message, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<Self::Spec>;
+    fn create(spec: Self::Spec) -> Operation;
+    fn update(spec: Self::Spec, if_match: Option<Revision>) -> Operation;
     /// Its resource name and etag, as the client gave them.
     fn addressed(message: &Self::Message) -> (&str, &str);
 }
@@ -81,21 +83,22 @@ readable! {
 }
 
 macro_rules! written {
-    ($($type:ident, $field:literal, $id:literal, $read:ident, $create:ident, $update:ident { $as:ident };)*) => {$(
+    ($($type:ident, $spec:ident, $field:literal, $id:literal, $read:ident, $create:ident, $update:ident { $as:ident };)*) => {$(
         impl WritableResource for $type {
             const FIELD: &'static str = $field;
             const ID_FIELD: &'static str = $id;
+            type Spec = $spec;
 
-            fn read(message: Self::Message, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<Self> {
+            fn read(message: Self::Message, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<$spec> {
                 $read(message, name, at, problems)
             }
 
-            fn create(self) -> Operation {
-                Operation::$create(self)
+            fn create(spec: $spec) -> Operation {
+                Operation::$create(spec)
             }
 
-            fn update(self, if_match: Option<Revision>) -> Operation {
-                Operation::$update { $as: self, if_match }
+            fn update(spec: $spec, if_match: Option<Revision>) -> Operation {
+                Operation::$update { $as: spec, if_match }
             }
 
             fn addressed(message: &Self::Message) -> (&str, &str) {
@@ -106,13 +109,13 @@ macro_rules! written {
 }
 
 written! {
-    Director, "director", "director_id", read_director, CreateDirector, UpdateDirector { director };
-    Server, "server", "server_id", read_server, CreateServer, UpdateServer { server };
-    Lan, "lan", "lan_id", read_lan, CreateLan, UpdateLan { lan };
-    San, "san", "san_id", read_san, CreateSan, UpdateSan { san };
-    Pool, "pool", "pool_id", read_pool, CreatePool, UpdatePool { pool };
-    QosPolicy, "qos_policy", "qos_policy_id", read_qos_policy, CreateQosPolicy, UpdateQosPolicy { policy };
-    Template, "template", "template_id", read_template, CreateTemplate, UpdateTemplate { template };
+    Director, Director, "director", "director_id", read_director, CreateDirector, UpdateDirector { director };
+    Server, Server, "server", "server_id", read_server, CreateServer, UpdateServer { server };
+    Lan, Lan, "lan", "lan_id", read_lan, CreateLan, UpdateLan { lan };
+    San, SanSpec, "san", "san_id", read_san, CreateSan, UpdateSan { san };
+    Pool, Pool, "pool", "pool_id", read_pool, CreatePool, UpdatePool { pool };
+    QosPolicy, QosPolicy, "qos_policy", "qos_policy_id", read_qos_policy, CreateQosPolicy, UpdateQosPolicy { policy };
+    Template, Template, "template", "template_id", read_template, CreateTemplate, UpdateTemplate { template };
 }
 
 /// The message of a resource, and what was done.
@@ -193,7 +196,7 @@ impl Api {
             let value = T::read(message.unwrap_or_default(), name.clone(), &Path::Root(T::FIELD), problems);
             Some((name, value?))
         })?;
-        self.change_resource::<T>(head, name, Intent::Apply(value.create())).await
+        self.change_resource::<T>(head, name, Intent::Apply(T::create(value))).await
     }
 
     pub(crate) async fn update<T: WritableResource>(
@@ -217,7 +220,7 @@ impl Api {
         };
         let read = |message, if_match| {
             let value = checked(|problems| T::read(message, name.clone(), &at, problems))?;
-            Ok(value.update(if_match))
+            Ok(T::update(value, if_match))
         };
         let head = update.head(head);
         loop {

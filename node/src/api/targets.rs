@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use tonic::Status;
-use twinrail_proto::domain::{MAX_PORTALS, SanPort, read_portal};
+use twinrail_proto::domain::{IscsiPort, MAX_PORTALS, read_portal};
 use twinrail_proto::grpc::convert::Path;
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::list_targets_response::Target;
@@ -66,8 +66,7 @@ fn target(asked: SocketAddr, found: &FoundTarget) -> Target {
     if groups.is_empty() {
         groups.insert(None, vec![asked]);
     }
-    let port =
-        |portals: &[SocketAddr]| SanPort::Iscsi { portals: portals.to_vec(), target: found.name.clone() }.to_string();
+    let port = |portals: &[SocketAddr]| IscsiPort { portals: portals.to_vec(), target: found.name.clone() }.to_string();
     let ports = groups.values().flat_map(|it| it.chunks(MAX_PORTALS)).map(port);
     Target { name: found.name.clone(), ports: ports.collect() }
 }

@@ -110,16 +110,16 @@ fn networks() {
     insta::assert_json_snapshot!(to_json(&write_lan(&lan, STAMP)));
     let port = |text: &str| text.parse::<SanPort>().unwrap();
     let iscsi = port("iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array");
-    let mut array = San::plain(name("array"), [(name("d1"), iscsi.clone()), (name("d2"), iscsi)].into());
+    let mut array = SanSpec::plain(name("array"), [(name("d1"), iscsi.clone()), (name("d2"), iscsi)].into());
     array.fence = SanFence::Login;
     array.chap = Some(ChapSecret { user: "twinrail".into(), secret: "never to be seen".into() });
     array.digests = SanDigests { header: true, data: false };
-    insta::assert_json_snapshot!(to_json(&write_san(&array, STAMP)));
-    let mut files = San::plain(name("files"), [(name("d1"), port("file:/var/lib/twinrail/san"))].into());
+    insta::assert_json_snapshot!(to_json(&write_san(&array.check().unwrap(), STAMP)));
+    let mut files = SanSpec::plain(name("files"), [(name("d1"), port("file:/var/lib/twinrail/san"))].into());
     files.disks.insert(name("root"), SanDisk { octets: 1 << 30, block_length: 4096 });
     let lun = LunNumber::new(3).unwrap();
     files.masks.insert("5001438000000001".parse().unwrap(), [(lun, name("root"))].into());
-    insta::assert_json_snapshot!(to_json(&write_san(&files, STAMP)));
+    insta::assert_json_snapshot!(to_json(&write_san(&files.check().unwrap(), STAMP)));
 }
 
 #[test]

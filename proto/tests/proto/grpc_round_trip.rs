@@ -114,26 +114,28 @@ fn luns() -> impl Strategy<Value = LunChoice> {
 
 /// Without a CHAP secret, which no message gives back.
 fn san() -> impl Strategy<Value = San> {
-    let port = prop_oneof![
-        (prop::collection::btree_set(any::<std::net::SocketAddrV4>(), 1..4), "iqn[.][a-z0-9:-]{1,20}")
-            .prop_filter("ports", |it| it.0.iter().all(|it| it.port() != 0))
-            .prop_map(|(portals, target)| SanPort::Iscsi {
-                portals: portals.into_iter().map(Into::into).collect(),
-                target
-            }),
-        "/[a-z/]{1,20}".prop_map(|folder| SanPort::File { folder: folder.into() }),
-    ];
-    let uplinks = prop::collection::btree_map(name(), port, 0..3);
+    let port = (prop::collection::btree_set(any::<std::net::SocketAddrV4>(), 1..4), "iqn[.][a-z0-9:-]{1,20}")
+        .prop_filter("ports", |it| it.0.iter().all(|it| it.port() != 0))
+        .prop_map(|(portals, target)| IscsiPort { portals: portals.into_iter().map(Into::into).collect(), target });
+    let ports = prop::collection::btree_map(name(), port, 0..3);
+    let folder = prop::option::of((name(), "/[a-z/]{1,20}"));
     let disk = (1u64.., prop::sample::select(vec![512, 4096]));
     let disks = prop::collection::btree_map(name(), disk, 0..3);
     let masks = prop::collection::btree_map(wwn(), prop::collection::btree_map(lun(), name(), 1..3), 0..3);
     let fence = prop::sample::select(vec![SanFence::LunReset, SanFence::Login]);
-    (name(), uplinks, fence, any::<(bool, bool)>(), disks, masks).prop_map(
-        |(name, uplinks, fence, digests, disks, masks)| {
+    (name(), ports, folder, fence, any::<(bool, bool)>(), disks, masks).prop_map(
+        |(name, ports, folder, fence, digests, disks, masks)| {
             let disks =
                 disks.into_iter().map(|(name, (octets, block_length))| (name, SanDisk { octets, block_length }));
             let digests = SanDigests { header: digests.0, data: digests.1 };
-            San { fence, digests, disks: disks.collect(), masks, ..San::plain(name, uplinks) }
+            let (login, files) =
+                (IscsiLogin { digests, ..Default::default() }, SanFiles { disks: disks.collect(), masks });
+            let kind = match folder {
+                Some((director, folder)) => SanKind::Files { director, folder: folder.into(), files },
+                None if ports.is_empty() => SanKind::Unreached { login, files },
+                None => SanKind::Iscsi { ports, login },
+            };
+            San { name, fence, kind }
         },
     )
 }
@@ -201,7 +203,7 @@ proptest! {
 
     #[test]
     fn sans(value in san(), stamp in stamp()) {
-        prop_assert_eq!(read!(read_san, write_san(&value, stamp), value.name.clone()), Ok(value));
+        prop_assert_eq!(read!(read_san, write_san(&value, stamp), value.name.clone()), Ok(value.into()));
     }
 
     #[test]

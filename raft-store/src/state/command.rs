@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
     AdapterId, AdapterKind, AdminState, Director, DirectorId, Epoch, FailoverCause, FailoverReceipt, HomeMove, Lan,
     LunChoice, MacAddress, MacSource, Name, PhaseTime, Pool, PoolRanges, QosPolicy, RailAddresses, ResourceKey,
-    ResourceKind, Revision, San, SanPort, Server, Template, Timing, UnixMillis, VnicSettings, Wwn, WwnSource,
+    ResourceKind, Revision, SanPort, SanSpec, Server, Template, Timing, UnixMillis, VnicSettings, Wwn, WwnSource,
 };
 
 use super::Former;
@@ -179,9 +179,9 @@ pub enum Operation {
         lan: Lan,
         if_match: Option<Revision>,
     },
-    CreateSan(San),
+    CreateSan(SanSpec),
     UpdateSan {
-        san: San,
+        san: SanSpec,
         if_match: Option<Revision>,
     },
     CreatePool(Pool),
@@ -351,8 +351,8 @@ impl Command {
 }
 
 /// Than SANs of the first release.
-fn has_more(san: &San) -> bool {
-    let several = |it: &SanPort| matches!(it, SanPort::Iscsi { portals, .. } if portals.len() > 1);
+fn has_more(san: &SanSpec) -> bool {
+    let several = |it: &SanPort| matches!(it, SanPort::Iscsi(port) if port.portals.len() > 1);
     san.initiator_prefix.is_some() || san.uplinks.values().any(several)
 }
 

@@ -34,7 +34,9 @@ impl Core {
         for Adapter { kind, network, home, .. } in bound.flat_map(|it| it.value.adapters()) {
             let (kind, ports) = match kind {
                 AdapterKind::Vnic => (ResourceKind::Lan, state.lans().get(network).map(|it| it.value.uplinks.len())),
-                AdapterKind::Vhba => (ResourceKind::San, state.sans().get(network).map(|it| it.value.uplinks.len())),
+                AdapterKind::Vhba => {
+                    (ResourceKind::San, state.sans().get(network).map(|it| it.value.directors().count()))
+                }
             };
             let is_no_home = |it: &Name| self.is_no_home(it, &ResourceKey { kind, name: network.clone() });
             let homeless = home.director.as_ref().is_none_or(|director| {
@@ -87,7 +89,7 @@ fn obstacle(state: &State, director: &Director, lost: bool, ports: Option<&Troub
     let (noun, network_name) = (network.kind.noun(), &network.name);
     let port = state.lans().get(network_name).filter(|_| network.kind == ResourceKind::Lan);
     let port = port.and_then(|it| it.value.uplinks.get(name));
-    let on_san = state.sans().get(network_name).is_some_and(|it| it.value.uplinks.contains_key(name));
+    let on_san = state.sans().get(network_name).is_some_and(|it| it.value.is_reached_by(name));
     let trouble = ports.and_then(|it| it.get(network)).map(|it| it.state);
     match port {
         _ if lost => "is not alive".to_owned(),
@@ -114,7 +116,7 @@ fn in_words(trouble: UplinkState) -> &'static str {
 fn way_out(state: &State, ResourceKey { kind, name }: &ResourceKey) -> String {
     let has_port = |it: &Name| match kind {
         ResourceKind::Lan => state.lans().get(name).is_some_and(|lan| lan.value.uplinks.contains_key(it)),
-        _ => state.sans().get(name).is_some_and(|san| san.value.uplinks.contains_key(it)),
+        _ => state.sans().get(name).is_some_and(|san| san.value.is_reached_by(it)),
     };
     let directors = state.directors().values();
     let mut drained = directors.filter(|it| it.value.admin_state == AdminState::Drained && has_port(&it.value.name));

@@ -14,7 +14,7 @@ use rustix::io::Errno;
 use tokio::net::TcpStream;
 use twinrail_control::{Event, PortChange, Troubles};
 use twinrail_failover::Moment;
-use twinrail_proto::domain::{Name, ResourceKind, SanPort, UplinkState, join_portals};
+use twinrail_proto::domain::{Name, ResourceKind, UplinkState, join_portals};
 
 use crate::clock;
 use crate::director::core::{Core, SharedCore};
@@ -86,12 +86,8 @@ fn reached<T>(attempt: Option<io::Result<T>>) -> Option<UplinkState> {
 
 fn own_portals(core: &Core) -> BTreeMap<Name, Vec<SocketAddr>> {
     let state = core.state.read();
-    let portals = |port: &SanPort| match port {
-        SanPort::Iscsi { portals, .. } => Some(portals.clone()),
-        SanPort::File { .. } => None,
-    };
     let sans = state.sans().values().map(|it| &it.value);
-    sans.filter_map(|it| Some((it.name.clone(), portals(it.uplinks.get(&core.own)?)?))).collect()
+    sans.filter_map(|it| Some((it.name.clone(), it.iscsi_port(&core.own)?.portals.clone()))).collect()
 }
 
 /// The SANs of vHBAs that have waited here for a while.

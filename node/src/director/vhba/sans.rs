@@ -10,7 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use twinrail_proto::domain::{ChapSecret, LunNumber, Name, San, SanDisk, SanFence, SanPort, Wwn};
+use twinrail_proto::domain::{
+    ChapSecret, IscsiLogin, IscsiPort, LunNumber, Name, San, SanDisk, SanFence, SanFiles, SanKind, Wwn,
+};
 use twinrail_storage::san::file::{DiskConfig, FileSan, FileSanConfig};
 use twinrail_storage::san::iscsi::engine::Patience;
 use twinrail_storage::san::iscsi::login::{Chap, DigestOffer, Offer, Secret};
@@ -38,7 +40,7 @@ struct Inner {
     used: BTreeMap<Name, Used>,
     generations: u64,
     /// What was learnt of the portals of each SAN's target. A spare needs it at its first takeover.
-    portals: BTreeMap<(Name, SanPort), Portals>,
+    portals: BTreeMap<(Name, IscsiPort), Portals>,
     /// When a director that was replaced has certainly stopped.
     stopped_after: Option<Duration>,
     /// Closed when no table names them any more: their threads are waited for.
@@ -68,8 +70,8 @@ impl Sans {
             if let Some(used) = inner.used.get_mut(&san.name) {
                 used.set_masks(masks(san));
                 used.portals.set_others(other_portals(san, own));
-            } else if let Some(port) = san.uplinks.get(own) {
-                self.begin(&mut inner, san, port, own, renew);
+            } else if san.is_reached_by(own) {
+                self.begin(&mut inner, san, own, renew);
             }
         }
         inner.used.iter().map(|(name, it)| (name.clone(), it.port.clone())).collect()
@@ -89,21 +91,25 @@ impl Sans {
         }
     }
 
-    fn begin(&self, inner: &mut Inner, san: &San, port: &SanPort, own: &Name, renew: &Renew) {
+    /// `own` reaches the SAN.
+    fn begin(&self, inner: &mut Inner, san: &San, own: &Name, renew: &Renew) {
         inner.generations += 1;
         let generation = inner.generations;
-        let portals = inner.portals.entry((san.name.clone(), port.clone())).or_default().clone();
-        portals.set_others(other_portals(san, own));
-        inner.stopped_after.iter().for_each(|it| portals.set_stopped_after(*it));
-        let port = match port {
-            SanPort::Iscsi { portals: addresses, target } => {
-                Port::Usable { generation, san: Arc::new(iscsi(san, addresses, target, portals.clone())) }
+        let (port, portals) = match &san.kind {
+            SanKind::Iscsi { ports, login } => {
+                let portals = inner.portals.entry((san.name.clone(), ports[own].clone())).or_default().clone();
+                portals.set_others(other_portals(san, own));
+                inner.stopped_after.iter().for_each(|it| portals.set_stopped_after(*it));
+                let array = iscsi(&ports[own], login, san.fence, portals.clone());
+                (Port::Usable { generation, san: Arc::new(array) }, portals)
             }
-            SanPort::File { folder } => {
-                let config = files(san, folder);
+            SanKind::Files { folder, files, .. } => {
+                let config = FileSanConfig { disks: disks(files, folder), masks: masks(san) };
                 tokio::spawn(open(self.inner.clone(), generation, config, renew.clone()));
-                Port::Unusable { problem: format!("the files in {} are being opened", folder.display()) }
+                let problem = format!("the files in {} are being opened", folder.display());
+                (Port::Unusable { problem }, Portals::default())
             }
+            SanKind::Unreached { .. } => return,
         };
         let used = Used { settings: settings(san, own), generation, masks: masks(san), port, files: None, portals };
         inner.used.insert(san.name.clone(), used);
@@ -181,48 +187,49 @@ async fn open(inner: Arc<Mutex<Inner>>, generation: u64, config: FileSanConfig, 
 
 /// By which other directors log in to the target that this one uses.
 fn other_portals(san: &San, own: &Name) -> Vec<SocketAddr> {
-    let Some(SanPort::Iscsi { target: used, .. }) = san.uplinks.get(own) else { return Vec::new() };
-    let portals = |port: &SanPort| match port {
-        SanPort::Iscsi { portals, target } if target == used => portals.clone(),
-        _ => Vec::new(),
-    };
-    san.uplinks.iter().filter(|(director, _)| *director != own).flat_map(|(_, port)| portals(port)).collect()
+    let (SanKind::Iscsi { ports, .. }, Some(used)) = (&san.kind, san.iscsi_port(own)) else { return Vec::new() };
+    let others = ports.iter().filter(|(director, port)| *director != own && port.target == used.target);
+    others.flat_map(|(_, port)| port.portals.clone()).collect()
 }
 
-fn iscsi(san: &San, addresses: &[SocketAddr], target: &str, portals: Portals) -> IscsiSan {
+fn iscsi(port: &IscsiPort, login: &IscsiLogin, fence: SanFence, portals: Portals) -> IscsiSan {
     let chap = |it: &ChapSecret| Chap { name: it.user.clone(), secret: Secret::new(it.secret.clone()), target: None };
     let digest = |wanted| if wanted { DigestOffer::Require } else { DigestOffer::Never };
-    let (header_digest, data_digest) = (digest(san.digests.header), digest(san.digests.data));
+    let (header_digest, data_digest) = (digest(login.digests.header), digest(login.digests.data));
     IscsiSan {
-        addresses: addresses.to_vec(),
-        target: target.to_owned(),
-        initiator_prefix: san.initiator_prefix.clone(),
+        addresses: port.portals.clone(),
+        target: port.target.clone(),
+        initiator_prefix: login.initiator_prefix.clone(),
         patience: Patience::default(),
-        chap: san.chap.as_ref().map(chap),
+        chap: login.chap.as_ref().map(chap),
         offer: Offer { header_digest, data_digest, ..Offer::default() },
         portals,
-        login_fences: san.fence == SanFence::Login,
+        login_fences: fence == SanFence::Login,
     }
 }
 
-fn files(san: &San, folder: &Path) -> FileSanConfig {
+fn disks(files: &SanFiles, folder: &Path) -> Vec<DiskConfig> {
     let disk = |(name, disk): (&Name, &SanDisk)| {
         let SanDisk { octets, block_length } = *disk;
         DiskConfig { name: name.to_string(), path: folder.join(name.as_str()), octets, block_length }
     };
-    FileSanConfig { disks: san.disks.iter().map(disk).collect(), masks: masks(san) }
+    files.disks.iter().map(disk).collect()
 }
 
 fn masks(san: &San) -> Masks {
+    let SanKind::Files { files, .. } = &san.kind else { return Masks::new() };
     let mask =
         |luns: &BTreeMap<LunNumber, Name>| luns.iter().map(|(lun, disk)| (lun.get(), disk.to_string())).collect();
-    san.masks.iter().map(|(wwpn, luns)| (*wwpn, mask(luns))).collect()
+    files.masks.iter().map(|(wwpn, luns)| (*wwpn, mask(luns))).collect()
 }
 
 /// What an object is made of. Masks change while it is in use, and other directors' ports are nothing to it.
 fn settings(san: &San, own: &Name) -> San {
-    let mut settings = San { masks: BTreeMap::new(), ..san.clone() };
-    settings.uplinks.retain(|director, _| director == own);
+    let mut settings = san.clone();
+    match &mut settings.kind {
+        SanKind::Iscsi { ports, .. } => ports.retain(|director, _| director == own),
+        SanKind::Files { files, .. } | SanKind::Unreached { files, .. } => files.masks.clear(),
+    }
     settings
 }
 
@@ -231,10 +238,15 @@ mod tests {
     use super::*;
 
     fn san(folder: &Path) -> San {
-        let port = SanPort::File { folder: folder.to_owned() };
-        let mut san = San::plain("store".parse().unwrap(), [("d1".parse().unwrap(), port)].into());
-        san.disks.insert("root".parse().unwrap(), SanDisk { octets: 1 << 20, block_length: 512 });
-        san
+        let disks = [("root".parse().unwrap(), SanDisk { octets: 1 << 20, block_length: 512 })].into();
+        let files = SanFiles { disks, masks: BTreeMap::new() };
+        let kind = SanKind::Files { director: "d1".parse().unwrap(), folder: folder.to_owned(), files };
+        San { name: "store".parse().unwrap(), fence: SanFence::default(), kind }
+    }
+
+    fn files_of(san: &mut San) -> &mut SanFiles {
+        let SanKind::Files { files, .. } = &mut san.kind else { panic!("not a SAN of files") };
+        files
     }
 
     fn port(sans: &Sans, san: &San) -> Port {
@@ -263,9 +275,9 @@ mod tests {
         let first = wait_for(&sans, &san, "cannot").await.generation();
         assert!(first.is_some());
         let wwpn = "5001438000000001".parse().unwrap();
-        san.masks.insert(wwpn, [(LunNumber::new(0).unwrap(), "root".parse().unwrap())].into());
+        files_of(&mut san).masks.insert(wwpn, [(LunNumber::new(0).unwrap(), "root".parse().unwrap())].into());
         assert_eq!(port(&sans, &san).generation(), first, "masks change while it is open");
-        san.disks.insert("more".parse().unwrap(), SanDisk { octets: 1 << 20, block_length: 512 });
+        files_of(&mut san).disks.insert("more".parse().unwrap(), SanDisk { octets: 1 << 20, block_length: 512 });
         let busy = wait_for(&sans, &san, "in use").await;
         assert_eq!(busy.generation(), None, "as long as the former one is not closed");
         sans.close();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use twinrail_failover::takeover::FencedBy;
 use twinrail_proto::domain::{
-    AdapterId, Epoch, Name, Profile, San as SanSettings, SanFence, SanPort, TrafficState, Wwn,
+    AdapterId, Epoch, Name, Profile, San as SanSettings, SanFence, SanKind, TrafficState, Wwn,
 };
 use twinrail_proto::rail::command::Credits;
 use twinrail_raft_store::state::State;
@@ -150,11 +150,14 @@ fn servers(state: &State) -> BTreeMap<IpAddr, Name> {
 
 /// A login says nothing of a former session that came by another port, or another portal of it: that one may belong to another portal group.
 fn fenced_by(san: &SanSettings) -> FencedBy {
-    let mut ports = san.uplinks.values();
-    let first = ports.next();
-    let one_portal = |it: &SanPort| !matches!(it, SanPort::Iscsi { portals, .. } if portals.len() > 1);
+    let one_portal = match &san.kind {
+        SanKind::Iscsi { ports, .. } => {
+            ports.values().all(|it| it.portals.len() == 1 && Some(it) == ports.values().next())
+        }
+        SanKind::Files { .. } | SanKind::Unreached { .. } => true,
+    };
     match san.fence {
-        SanFence::Login if first.is_none_or(one_portal) && ports.all(|it| Some(it) == first) => FencedBy::Login,
+        SanFence::Login if one_portal => FencedBy::Login,
         SanFence::Login | SanFence::LunReset => FencedBy::LunReset,
     }
 }
@@ -169,6 +172,8 @@ fn share(count: usize) -> Credits {
 
 #[cfg(test)]
 mod tests {
+    use twinrail_proto::domain::SanSpec;
+
     use super::*;
 
     #[test]
@@ -177,9 +182,10 @@ mod tests {
             let [a, b] = ports.map(|it| format!("iscsi://{it}/iqn.a").parse().unwrap());
             [("d1".parse().unwrap(), a), ("d2".parse().unwrap(), b)].into()
         };
-        let declared = |ports| SanSettings {
-            fence: SanFence::Login,
-            ..SanSettings::plain("array".parse().unwrap(), uplinks(ports))
+        let declared = |ports| {
+            SanSpec { fence: SanFence::Login, ..SanSpec::plain("array".parse().unwrap(), uplinks(ports)) }
+                .check()
+                .unwrap()
         };
         assert_eq!(fenced_by(&declared(["10.0.0.1:3260"; 2])), FencedBy::Login);
         assert_eq!(fenced_by(&declared(["10.0.0.1:3260", "10.0.0.2:3260"])), FencedBy::LunReset);

@@ -1,9 +1,10 @@
 //! Conversions of SANs, and of the parts of them that vHBAs use.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use crate::domain::{
-    ChapSecret, LunChoice, LunNumber, MAX_LUNS, Name, ResourceKind, San, SanDigests, SanDisk, SanFence, Wwn,
+    ChapSecret, LunChoice, LunNumber, MAX_LUNS, Name, ResourceKind, San, SanDigests, SanDisk, SanFence, SanMasks,
+    SanSpec, Wwn,
 };
 use crate::grpc::v1;
 
@@ -15,7 +16,7 @@ const DEFAULT_BLOCK_LENGTH: u32 = 512;
 
 /// The secret stays here.
 pub fn write_san(san: &San, stamp: Stamp) -> v1::San {
-    let San { name, uplinks, fence, initiator_prefix, chap, digests, disks, masks } = san;
+    let SanSpec { name, uplinks, fence, initiator_prefix, chap, digests, disks, masks } = &san.clone().into();
     let uplinks = uplinks.iter().map(|(director, port)| v1::SanUplink {
         director: resource_name(ResourceKind::Director, director),
         port: port.to_string(),
@@ -50,7 +51,7 @@ pub fn write_san(san: &San, stamp: Stamp) -> v1::San {
     }
 }
 
-pub fn read_san(message: v1::San, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<San> {
+pub fn read_san(message: v1::San, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<SanSpec> {
     let v1::San {
         name: _,
         uplinks,
@@ -75,7 +76,7 @@ pub fn read_san(message: v1::San, name: Name, at: &Path<'_>, problems: &mut Prob
     let digests = SanDigests { header: header_digest, data: data_digest };
     let initiator_prefix = Some(initiator_prefix).filter(|it| !it.is_empty());
     let (uplinks, fence) = (uplinks?, fence?);
-    Some(San { name, uplinks, fence, initiator_prefix, chap, digests, disks: disks?, masks: masks? })
+    Some(SanSpec { name, uplinks, fence, initiator_prefix, chap, digests, disks: disks?, masks: masks? })
 }
 
 fn read_fence(fence: i32, at: &Path<'_>, problems: &mut Problems) -> Option<SanFence> {
@@ -94,10 +95,8 @@ fn read_disk(v1::SanDisk { octets, block_length }: v1::SanDisk) -> SanDisk {
     SanDisk { octets, block_length }
 }
 
-type Masks = BTreeMap<Wwn, BTreeMap<LunNumber, Name>>;
-
-fn read_masks(messages: Vec<v1::LunMask>, at: &Path<'_>, problems: &mut Problems) -> Option<Masks> {
-    let mut masks = Masks::new();
+fn read_masks(messages: Vec<v1::LunMask>, at: &Path<'_>, problems: &mut Problems) -> Option<SanMasks> {
+    let mut masks = SanMasks::new();
     for (i, v1::LunMask { wwpn, lun, disk }) in messages.into_iter().enumerate() {
         let at = at.index(i);
         let wwpn: Option<Wwn> = problems.check(&at.field("wwpn"), wwpn.parse());

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
     AdminState, Binding, BindingPhase, Director, DirectorRole, Epoch, FailoverReceipt, Home, Lan, LunChoice, LunNumber,
-    MacSource, Name, Pool, PoolRanges, QosPolicy, RailAddresses, San, SanDisk, SanFence, Server, TemplateMode, Vhba,
-    VhbaTemplate, Vnic, VnicSettings, VnicTemplate, WwnSource,
+    MacSource, Name, Pool, PoolRanges, QosPolicy, RailAddresses, San, SanDisk, SanFence, SanSpec, Server, TemplateMode,
+    Vhba, VhbaTemplate, Vnic, VnicSettings, VnicTemplate, WwnSource,
 };
 
 use super::Value;
@@ -83,7 +83,7 @@ fn uplinks(uplinks: &BTreeMap<Name, impl ToString>) -> Vec<Field> {
 }
 
 fn san(it: &San) -> Vec<Field> {
-    let San { name: _, uplinks: ports, fence, initiator_prefix, chap, digests, disks, masks } = it;
+    let SanSpec { name: _, uplinks: ports, fence, initiator_prefix, chap, digests, disks, masks } = &it.clone().into();
     let mut fields = uplinks(ports);
     if *fence == SanFence::Login {
         fields.push(field("fence", "login"));

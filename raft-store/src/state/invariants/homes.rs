@@ -40,9 +40,7 @@ fn fits(state: &State, adapter: &Adapter<'_>, director: &Name) -> bool {
         AdapterKind::Vnic => {
             state.lans().get(adapter.network).is_some_and(|it| it.value.uplinks.contains_key(director))
         }
-        AdapterKind::Vhba => {
-            state.sans().get(adapter.network).is_some_and(|it| it.value.uplinks.contains_key(director))
-        }
+        AdapterKind::Vhba => state.sans().get(adapter.network).is_some_and(|it| it.value.is_reached_by(director)),
     };
     state.directors().get(director).is_some_and(|it| unfitness(&it.value, adapter, has_uplink).is_none())
 }

@@ -50,7 +50,7 @@ fn exists(state: &State, key: &ResourceKey) -> bool {
 
 fn uplinks(state: &State) -> impl Iterator<Item = String> {
     let lans = state.lans().values().flat_map(|lan| lan.value.uplinks.keys());
-    let sans = state.sans().values().flat_map(|san| san.value.uplinks.keys());
+    let sans = state.sans().values().flat_map(|san| san.value.directors());
     let unknown = lans.chain(sans).filter(|director| !state.directors().contains_key(*director));
     unknown.map(|director| format!("an uplink is of {director}"))
 }

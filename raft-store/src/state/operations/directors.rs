@@ -1,6 +1,8 @@
 //! Operations on directors. A director cannot be removed while something depends on it.
 
-use twinrail_proto::domain::{AdminState, Director, DirectorId, DirectorRole, Lan, Name, Profile, Revision, San};
+use twinrail_proto::domain::{
+    AdminState, Director, DirectorId, DirectorRole, Lan, Name, Profile, Revision, San, SanSpec,
+};
 
 use super::checks::{check_machine_text, check_rails, check_text, invalid, other_rails};
 use super::homes::{drop_successors, paths_of_homes};
@@ -76,10 +78,12 @@ pub(super) fn change_uplinks(draft: &mut Draft<'_>, director: &Name, to: Option<
         let port = uplinks.remove(director);
         uplinks.extend(to.cloned().zip(port));
     }
-    for san in names_where::<San>(draft, |san| san.uplinks.contains_key(director)) {
-        let uplinks = &mut draft.edit::<San>(&san)?.uplinks;
-        let port = uplinks.remove(director);
-        uplinks.extend(to.cloned().zip(port));
+    for san in names_where::<San>(draft, |san| san.is_reached_by(director)) {
+        let san = draft.edit::<San>(&san)?;
+        let mut spec = SanSpec::from(san.clone());
+        let port = spec.uplinks.remove(director);
+        spec.uplinks.extend(to.cloned().zip(port));
+        *san = spec.try_into().expect("the same ports, or fewer, mix no kinds");
     }
     Ok(())
 }

@@ -147,7 +147,7 @@ fn check_fit(
     let director = draft.refer::<Director>(director, || "homes".to_owned())?;
     let has_uplink = match adapter.kind {
         AdapterKind::Vnic => draft.require::<Lan>(adapter.network)?.uplinks.contains_key(&director.name),
-        AdapterKind::Vhba => draft.require::<San>(adapter.network)?.uplinks.contains_key(&director.name),
+        AdapterKind::Vhba => draft.require::<San>(adapter.network)?.is_reached_by(&director.name),
     };
     let drained = arrives && director.admin_state == AdminState::Drained;
     let reason = unfitness(director, adapter, has_uplink).or(drained.then_some(Unfitness::Drained));

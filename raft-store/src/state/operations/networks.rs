@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use twinrail_proto::domain::{Adapter, AdapterKind, Director, Lan, Name, Profile, Revision, San, SanDisk, SanProblem};
+use twinrail_proto::domain::{
+    Adapter, AdapterKind, Director, Lan, Name, Profile, Revision, San, SanDisk, SanProblem, SanSpec,
+};
 
 use super::checks::{check_text, invalid};
 use super::homes::{drop_successors, paths_of_homes};
@@ -25,15 +27,15 @@ pub(super) fn update_lan(draft: &mut Draft<'_>, lan: &Lan, if_match: Option<Revi
     Ok(())
 }
 
-pub(super) fn create_san(draft: &mut Draft<'_>, san: &San) -> Result<(), Rejection> {
-    check_san(draft, san)?;
-    draft.create(san.clone())
+pub(super) fn create_san(draft: &mut Draft<'_>, spec: &SanSpec) -> Result<(), Rejection> {
+    let san = check_san(draft, spec)?;
+    draft.create(san)
 }
 
 /// A CHAP secret that is not given stays. A disk's file never shrinks under those who use it.
-pub(super) fn update_san(draft: &mut Draft<'_>, san: &San, if_match: Option<Revision>) -> Result<(), Rejection> {
+pub(super) fn update_san(draft: &mut Draft<'_>, san: &SanSpec, if_match: Option<Revision>) -> Result<(), Rejection> {
     draft.check_etag::<San>(&san.name, if_match)?;
-    let before = draft.require::<San>(&san.name)?;
+    let before = SanSpec::from(draft.require::<San>(&san.name)?.clone());
     let mut san = san.clone();
     if let (Some(new), Some(known)) = (&mut san.chap, &before.chap)
         && new.secret.is_empty()
@@ -55,15 +57,16 @@ pub(super) fn update_san(draft: &mut Draft<'_>, san: &San, if_match: Option<Revi
     if renames && draft.all::<Profile>().any(|it| it.adapters().any(|it| is_home(&it))) {
         return Err(invalid("san.initiator_prefix", "a vHBA of this SAN is deployed: undeploy its profile first"));
     }
-    check_san(draft, &san)?;
+    let checked = check_san(draft, &san)?;
     give_up_uplinks(draft, AdapterKind::Vhba, &san.name, &san.uplinks)?;
-    draft.put(san);
+    draft.put(checked);
     Ok(())
 }
 
-fn check_san(draft: &Draft<'_>, san: &San) -> Result<(), Rejection> {
-    san.check().map_err(|SanProblem { field, problem }| invalid(&format!("san.{field}"), problem))?;
-    check_directors(draft, "san", &san.uplinks)
+fn check_san(draft: &Draft<'_>, spec: &SanSpec) -> Result<San, Rejection> {
+    let san = spec.check().map_err(|SanProblem { field, problem }| invalid(&format!("san.{field}"), problem))?;
+    check_directors(draft, "san", &spec.uplinks)?;
+    Ok(san)
 }
 
 /// Names of network devices on the directors.

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use twinrail_proto::domain::{
     AdapterId, AdapterKind, AdminState, Director, DirectorId, DirectorRole, Epoch, HomeMove, Lan, Name, Pool,
-    PoolRanges, QosPolicy, RailAddresses, ResourceKey, ResourceKind, Revision, San, SanPort, Server, Template,
+    PoolRanges, QosPolicy, RailAddresses, ResourceKey, ResourceKind, Revision, SanPort, SanSpec, Server, Template,
     TemplateMode, Timing, UnixMillis,
 };
 use twinrail_raft_store::state::{Former, Operation, ProfileSpec, State};
@@ -86,8 +86,8 @@ fn parse_networks(verb: &str, words: &mut Line<'_>, state: &State, if_match: Opt
     match verb {
         "lan" => Operation::CreateLan(Lan { name: words.name(), uplinks: uplinks(words) }),
         "update-lan" => Operation::UpdateLan { lan: Lan { name: words.name(), uplinks: uplinks(words) }, if_match },
-        "san" => Operation::CreateSan(San::plain(words.name(), san_uplinks(words))),
-        "update-san" => Operation::UpdateSan { san: San::plain(words.name(), san_uplinks(words)), if_match },
+        "san" => Operation::CreateSan(SanSpec::plain(words.name(), san_uplinks(words))),
+        "update-san" => Operation::UpdateSan { san: SanSpec::plain(words.name(), san_uplinks(words)), if_match },
         "pool" => Operation::CreatePool(pool(words)),
         "update-pool" => Operation::UpdatePool { pool: pool(words), if_match },
         "qos" => Operation::CreateQosPolicy(qos(words)),

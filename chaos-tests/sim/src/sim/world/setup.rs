@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
     AdminState, Director, DirectorId, DirectorRole, Lan, LunChoice, MacAddress, Name, Pool, PoolRanges, RailAddresses,
-    Revision, San, SanPort, Server, Wwn, WwnSource,
+    Revision, SanPort, SanSpec, Server, Wwn, WwnSource,
 };
 use twinrail_raft_store::state::{Command, Operation, ProfileSpec, State, VhbaSpec};
 
@@ -44,7 +44,7 @@ fn operations(params: &Params, names: &Names) -> Vec<Operation> {
     operations.push(Operation::CreateLan(Lan { name: name("prod"), uplinks }));
     let port: SanPort = "iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array".parse().expect("a port");
     let uplinks: BTreeMap<Name, SanPort> = names.directors.iter().map(|it| (it.clone(), port.clone())).collect();
-    operations.push(Operation::CreateSan(San::plain(name("array"), uplinks)));
+    operations.push(Operation::CreateSan(SanSpec::plain(name("array"), uplinks)));
     let macs = u64::from(params.profiles) + SPARE_MACS;
     operations.push(pool(params, "macs", PoolRanges::Mac(vec![(mac(1), mac(macs))])));
     let wwns = 2 * u64::from(params.profiles);

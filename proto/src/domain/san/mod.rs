@@ -1,0 +1,137 @@
+//! A SAN, and the kinds that it can be of.
+//!
+//! A [`San`] cannot mix the settings of two kinds. Clients write a flat [`SanSpec`], which can; commands and records keep that form.
+
+mod lun;
+mod port;
+mod spec;
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+pub use lun::{LunChoice, LunNumber, MAX_LUNS};
+pub use port::{IscsiPort, MAX_PORTALS, SanPort, join_portals, read_portal};
+pub use spec::{MAX_MASKED_WWPNS, MAX_SAN_DISKS, SanProblem, SanSpec};
+
+use super::{Name, Wwn};
+
+/// A storage network outside. `sans/{name}`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "SanSpec", into = "SanSpec")]
+pub struct San {
+    pub name: Name,
+    pub fence: SanFence,
+    pub kind: SanKind,
+}
+
+/// The ports of a SAN decide its kind. A director without a port cannot be a home for the SAN's vHBAs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SanKind {
+    /// An array, with the port of each director that reaches it.
+    Iscsi { ports: BTreeMap<Name, IscsiPort>, login: IscsiLogin },
+    /// Disks that are files in a folder of one director.
+    Files { director: Name, folder: PathBuf, files: SanFiles },
+    /// No director has a port. The settings wait for one.
+    Unreached { login: IscsiLogin, files: SanFiles },
+}
+
+/// How directors log in to an array.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct IscsiLogin {
+    /// vHBAs log in as this, a colon and the WWPN. Without it they log in as `naa.` and the WWPN.
+    pub initiator_prefix: Option<String>,
+    pub chap: Option<ChapSecret>,
+    pub digests: SanDigests,
+}
+
+/// The disks of a SAN of files, and who sees them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct SanFiles {
+    pub disks: BTreeMap<Name, SanDisk>,
+    pub masks: SanMasks,
+}
+
+/// For each WWPN the LUNs that it is shown, and the disk behind each.
+pub type SanMasks = BTreeMap<Wwn, BTreeMap<LunNumber, Name>>;
+
+/// What makes every command of a former home dead at the target, as the SAN's administrator declares it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SanFence {
+    /// LUN RESET, once it is answered: what holds for an array of which nothing is known.
+    #[default]
+    LunReset,
+    /// The login itself: it is answered only when every command of the former session has ended.
+    Login,
+}
+
+/// The directors' user and secret at an array (CHAP, RFC 1994).
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ChapSecret {
+    pub user: String,
+    /// Empty in an update: the one that is known stays.
+    pub secret: String,
+}
+
+/// CRC32C over what goes between a director and an iSCSI array (RFC 7143, section 13.1).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SanDigests {
+    pub header: bool,
+    pub data: bool,
+}
+
+/// A disk of a SAN of files: a file of its name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SanDisk {
+    /// A multiple of `block_length`. May grow, never shrink.
+    pub octets: u64,
+    /// 512 or 4096.
+    pub block_length: u32,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SanError {
+    #[error(
+        "{0:?} is not a port of a SAN; write iscsi://ADDRESS/TARGET-NAME, with more addresses after commas, or file:/FOLDER"
+    )]
+    Port(String),
+    #[error("LUN {0} is out of range; 0 to 16383 are allowed (SAM-5, 4.7.7.5)")]
+    Lun(u32),
+    #[error("{0} LUNs; at most {MAX_LUNS} are allowed")]
+    ManyLuns(usize),
+    #[error("LUN {0} is to boot from, and the mask hides it; add it to the mask")]
+    BootHidden(LunNumber),
+}
+
+impl San {
+    /// The directors that have a port.
+    pub fn directors(&self) -> impl Iterator<Item = &Name> {
+        let (several, one) = match &self.kind {
+            SanKind::Iscsi { ports, .. } => (Some(ports), None),
+            SanKind::Files { director, .. } => (None, Some(director)),
+            SanKind::Unreached { .. } => (None, None),
+        };
+        several.into_iter().flat_map(BTreeMap::keys).chain(one)
+    }
+
+    pub fn is_reached_by(&self, director: &Name) -> bool {
+        self.directors().any(|it| it == director)
+    }
+
+    pub fn iscsi_port(&self, director: &Name) -> Option<&IscsiPort> {
+        match &self.kind {
+            SanKind::Iscsi { ports, .. } => ports.get(director),
+            SanKind::Files { .. } | SanKind::Unreached { .. } => None,
+        }
+    }
+}
+
+/// The secret goes into no log.
+impl fmt::Debug for ChapSecret {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ChapSecret").field("user", &self.user).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,261 @@
+//! A SAN as clients write it, and the checks that make a [`San`] of it.
+//!
+//! The log has refused commands too, so a command must be able to hold what a `San` cannot.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::port::MAX_ISCSI_NAME;
+use super::{
+    ChapSecret, IscsiLogin, MAX_LUNS, San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind, SanMasks,
+    SanPort,
+};
+use crate::domain::Name;
+
+/// Most disks of one SAN of files: each has a thread and an open file at its director.
+pub const MAX_SAN_DISKS: usize = 256;
+/// Most WWPNs to which one SAN of files shows something.
+pub const MAX_MASKED_WWPNS: usize = 1_024;
+/// What follows the prefix of an initiator's name: a colon, and the digits of a WWPN.
+const PREFIXED: usize = 17;
+/// A CHAP secret (RFC 7143, section 12.1.3: at least 96 bits unless IPsec protects the exchange) and user.
+const CHAP_SECRET: std::ops::RangeInclusive<usize> = 12..=255;
+const MAX_CHAP_USER: usize = 255;
+
+/// The fields of all kinds side by side, as the API and the records have them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SanSpec {
+    pub name: Name,
+    pub uplinks: BTreeMap<Name, SanPort>,
+    pub fence: SanFence,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub initiator_prefix: Option<String>,
+    pub chap: Option<ChapSecret>,
+    pub digests: SanDigests,
+    pub disks: BTreeMap<Name, SanDisk>,
+    pub masks: SanMasks,
+}
+
+/// What is wrong with a SAN as a whole, and in which field.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{field}: {problem}")]
+pub struct SanProblem {
+    pub field: String,
+    pub problem: String,
+}
+
+/// Refuses only mixtures of kinds: a stored SAN must open whatever the limits are.
+impl TryFrom<SanSpec> for San {
+    type Error = SanProblem;
+
+    fn try_from(spec: SanSpec) -> Result<Self, SanProblem> {
+        let SanSpec { name, uplinks, fence, initiator_prefix, chap, digests, disks, masks } = spec;
+        let (login, files) = (IscsiLogin { initiator_prefix, chap, digests }, SanFiles { disks, masks });
+        let (directors, mut ports) = (uplinks.len(), BTreeMap::new());
+        for (director, port) in uplinks {
+            match port {
+                SanPort::Iscsi(port) => ports.insert(director, port),
+                SanPort::File { .. } if directors > 1 => {
+                    let why = "a SAN of files is not shared: one director reaches it, and nobody else; its vHBAs do not survive that director";
+                    return Err(wrong("uplinks", why));
+                }
+                SanPort::File { .. } if login != IscsiLogin::default() => {
+                    let why = "CHAP, digests and names of initiators are of iSCSI; a SAN of files has none";
+                    return Err(wrong("chap", why));
+                }
+                SanPort::File { folder } => {
+                    return Ok(Self { name, fence, kind: SanKind::Files { director, folder, files } });
+                }
+            };
+        }
+        let kind = if ports.is_empty() {
+            SanKind::Unreached { login, files }
+        } else if files == SanFiles::default() {
+            SanKind::Iscsi { ports, login }
+        } else {
+            return Err(wrong("disks", "disks and masks are of SANs of files; an array has its own"));
+        };
+        Ok(Self { name, fence, kind })
+    }
+}
+
+impl From<San> for SanSpec {
+    fn from(San { name, fence, kind }: San) -> Self {
+        let (uplinks, login, files) = match kind {
+            SanKind::Iscsi { ports, login } => {
+                (ports.into_iter().map(|(at, port)| (at, SanPort::Iscsi(port))).collect(), login, SanFiles::default())
+            }
+            SanKind::Files { director, folder, files } => {
+                ([(director, SanPort::File { folder })].into(), IscsiLogin::default(), files)
+            }
+            SanKind::Unreached { login, files } => (BTreeMap::new(), login, files),
+        };
+        let (IscsiLogin { initiator_prefix, chap, digests }, SanFiles { disks, masks }) = (login, files);
+        Self { name, uplinks, fence, initiator_prefix, chap, digests, disks, masks }
+    }
+}
+
+impl SanSpec {
+    /// One without anything optional.
+    pub fn plain(name: Name, uplinks: BTreeMap<Name, SanPort>) -> Self {
+        let (fence, initiator_prefix, chap, digests) = Default::default();
+        let (disks, masks) = Default::default();
+        Self { name, uplinks, fence, initiator_prefix, chap, digests, disks, masks }
+    }
+
+    /// The SAN, if it is of one kind and within the limits.
+    pub fn check(&self) -> Result<San, SanProblem> {
+        let san = San::try_from(self.clone())?;
+        self.initiator_prefix.as_deref().map_or(Ok(()), check_prefix)?;
+        self.chap.as_ref().map_or(Ok(()), ChapSecret::check)?;
+        self.check_disks()?;
+        self.check_masks()?;
+        Ok(san)
+    }
+
+    fn check_disks(&self) -> Result<(), SanProblem> {
+        if self.disks.len() > MAX_SAN_DISKS {
+            return Err(wrong("disks", format!("{} disks; at most {MAX_SAN_DISKS} are allowed", self.disks.len())));
+        }
+        for (name, SanDisk { octets, block_length }) in &self.disks {
+            let field = format!("disks[{name}]");
+            if ![512, 4096].contains(block_length) {
+                return Err(wrong(field, format!("blocks of {block_length} octets; 512 and 4096 are possible")));
+            }
+            if *octets == 0 || !octets.is_multiple_of(u64::from(*block_length)) {
+                return Err(wrong(field, format!("{octets} octets are not one or more blocks of {block_length}")));
+            }
+        }
+        Ok(())
+    }
+
+    fn check_masks(&self) -> Result<(), SanProblem> {
+        if self.masks.len() > MAX_MASKED_WWPNS {
+            let count = self.masks.len();
+            return Err(wrong("masks", format!("{count} WWPNs; at most {MAX_MASKED_WWPNS} are allowed")));
+        }
+        for (wwpn, luns) in &self.masks {
+            let field = format!("masks[{wwpn}]");
+            if luns.len() > MAX_LUNS {
+                return Err(wrong(field, SanError::ManyLuns(luns.len())));
+            }
+            if let Some((lun, disk)) = luns.iter().find(|(_, disk)| !self.disks.contains_key(*disk)) {
+                return Err(wrong(field, format!("LUN {lun} is disk '{disk}', which there is not; name it in disks")));
+            }
+        }
+        Ok(())
+    }
+}
+
+/// RFC 7143, 4.2.7.5: `iqn.`, a date, a domain, and what its owner likes.
+fn check_prefix(prefix: &str) -> Result<(), SanProblem> {
+    let allowed = |it: char| it.is_ascii_lowercase() || it.is_ascii_digit() || ".-:".contains(it);
+    let good = prefix.starts_with("iqn.") && prefix.chars().all(allowed) && !prefix.ends_with(':');
+    if !good || prefix.len() > MAX_ISCSI_NAME - PREFIXED {
+        let problem = format!(
+            "{prefix:?} cannot begin a name; write it as iqn.2026-11.net.example, in small letters and with at most {} characters",
+            MAX_ISCSI_NAME - PREFIXED
+        );
+        return Err(wrong("initiator_prefix", problem));
+    }
+    Ok(())
+}
+
+fn wrong(field: impl Into<String>, problem: impl fmt::Display) -> SanProblem {
+    SanProblem { field: field.into(), problem: problem.to_string() }
+}
+
+impl ChapSecret {
+    fn check(&self) -> Result<(), SanProblem> {
+        if self.user.is_empty() || self.user.len() > MAX_CHAP_USER {
+            return Err(wrong("chap.user", format!("1 to {MAX_CHAP_USER} octets are needed")));
+        }
+        if !CHAP_SECRET.contains(&self.secret.len()) {
+            let (least, most) = (CHAP_SECRET.start(), CHAP_SECRET.end());
+            return Err(wrong("chap.secret", format!("{least} to {most} octets are needed (RFC 7143, 12.1.3)")));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::domain::{LunNumber, Wwn};
+
+    fn name(text: &str) -> Name {
+        Name::new(text).unwrap()
+    }
+
+    fn port(text: &str) -> SanPort {
+        text.parse().unwrap()
+    }
+
+    /// What was accepted loses nothing on its way through the kinds.
+    fn accepted(spec: &SanSpec) -> SanKind {
+        let san = spec.check().unwrap();
+        assert_eq!(SanSpec::from(san.clone()), *spec);
+        san.kind
+    }
+
+    #[test]
+    fn a_san_of_files_has_one_director_and_disks_that_exist() {
+        let files = |directors: &[&str]| directors.iter().map(|it| (name(it), port("file:/san"))).collect();
+        let mut san = SanSpec::plain(name("store"), files(&["d1"]));
+        san.disks.insert(name("root"), SanDisk { octets: 1 << 20, block_length: 512 });
+        let wwpn: Wwn = "5001438000000001".parse().unwrap();
+        let lun = LunNumber::new(3).unwrap();
+        san.masks.insert(wwpn, [(lun, name("root"))].into());
+        assert!(matches!(accepted(&san), SanKind::Files { .. }));
+        let broken = |change: fn(&mut SanSpec)| {
+            let mut san = san.clone();
+            change(&mut san);
+            san.check().unwrap_err().field
+        };
+        assert_eq!(broken(|it| drop(it.uplinks.insert(name("d2"), port("file:/san")))), "uplinks");
+        assert_eq!(broken(|it| it.disks.clear()), "masks[50:01:43:80:00:00:00:01]");
+        assert_eq!(broken(|it| it.disks.values_mut().for_each(|it| it.octets += 1)), "disks[root]");
+        assert_eq!(broken(|it| it.disks.values_mut().for_each(|it| it.block_length = 520)), "disks[root]");
+        assert_eq!(broken(|it| it.digests.header = true), "chap");
+        let iscsi = |it: &mut SanSpec| drop(it.uplinks.insert(name("d1"), port("iscsi://192.0.2.7:3260/iqn.a")));
+        assert_eq!(broken(iscsi), "disks");
+    }
+
+    #[test]
+    fn a_secret_is_long_enough_and_never_printed() {
+        let mut san = SanSpec::plain(name("array"), [(name("d1"), port("iscsi://192.0.2.7:3260/iqn.a"))].into());
+        san.chap = Some(ChapSecret { user: "twinrail".into(), secret: "short".into() });
+        assert_eq!(san.check().unwrap_err().field, "chap.secret");
+        san.chap = Some(ChapSecret { user: "twinrail".into(), secret: "long enough to be one".into() });
+        assert!(matches!(accepted(&san), SanKind::Iscsi { .. }));
+        assert!(!format!("{san:?}").contains("long enough"));
+    }
+
+    #[test]
+    fn initiators_are_named_as_arrays_take_it() {
+        let mut san = SanSpec::plain(name("array"), [(name("d1"), port("iscsi://192.0.2.7:3260/iqn.a"))].into());
+        san.initiator_prefix = Some("iqn.2026-11.net.example:hosts".into());
+        assert!(matches!(accepted(&san), SanKind::Iscsi { .. }));
+        for bad in [
+            "",
+            "naa.5001438000000001",
+            "iqn.2026-11.net.Example",
+            "iqn.a b",
+            "iqn.a:",
+            &format!("iqn.{}", "a".repeat(203)),
+        ] {
+            san.initiator_prefix = Some(bad.to_owned());
+            assert_eq!(san.check().unwrap_err().field, "initiator_prefix", "{bad}");
+        }
+    }
+
+    #[test]
+    fn a_san_without_ports_keeps_the_settings_of_both_kinds() {
+        let mut san = SanSpec::plain(name("later"), BTreeMap::new());
+        san.digests.data = true;
+        san.disks.insert(name("root"), SanDisk { octets: 1 << 20, block_length: 512 });
+        assert!(matches!(accepted(&san), SanKind::Unreached { .. }));
+    }
+}
