@@ -89,6 +89,13 @@ impl Arena {
         Some(slot)
     }
 
+    /// Takes a slot and copies these octets to it. None: all are in use.
+    pub fn store(&mut self, octets: &[u8]) -> Option<Piece> {
+        let slot = self.take()?;
+        self.bytes_mut(slot)[..octets.len()].copy_from_slice(octets);
+        Some(Piece::new(slot, 0..octets.len()))
+    }
+
     pub fn free_slots(&self) -> usize {
         self.free.len()
     }
@@ -113,16 +120,12 @@ impl Arena {
         &self.slots[usize::from(slot.0)]
     }
 
-    pub fn bytes(&self, slot: Slot) -> &[u8] {
-        &self.slots[usize::from(slot.0)]
-    }
-
     pub fn bytes_mut(&mut self, slot: Slot) -> &mut [u8] {
         &mut self.slots[usize::from(slot.0)]
     }
 
     pub fn piece(&self, piece: Piece) -> &[u8] {
-        &self.bytes(piece.slot)[piece.range()]
+        &self.buffer(piece.slot)[piece.range()]
     }
 
     /// Copies a stretch of one buffer to another one.
@@ -203,10 +206,10 @@ mod tests {
         lent[0].buffer[0] = 7;
         let first = lent[0].slot;
         arena.give_back(&mut lent, 1);
-        assert_eq!((arena.bytes(first)[0], arena.free_slots()), (7, 3));
+        assert_eq!((arena.buffer(first)[0], arena.free_slots()), (7, 3));
         let other = arena.take().unwrap();
         arena.copy(Piece::new(first, 0..1), other, 5);
-        assert_eq!(arena.bytes(other)[5], 7);
+        assert_eq!(arena.buffer(other)[5], 7);
     }
 
     #[test]

@@ -13,16 +13,20 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use twinrail_datapath_sys::{Epoll, Events, Readiness, TimerFd, monotonic_ns};
+use twinrail_proto::domain::Rail;
 
+use crate::clock::Clock;
 use crate::error::StartError;
 use crate::exchange::Exchange;
 use crate::priority::Priority;
 use crate::rail::Nanos;
+use crate::tempo::{SharedTempo, Tempo};
+use crate::waiter::left;
 
 const WAKE: u64 = 0;
 const TIMER: u64 = 1;
 /// Tokens of the rails; those of edges follow.
-pub(crate) const RAIL: u64 = 2;
+pub(crate) const RAILS: [(Rail, u64); 2] = [(Rail::A, 2), (Rail::B, 3)];
 pub(crate) const FIRST_EDGE: u64 = 16;
 
 /// Descriptors served in one turn. More wait for the next one: epoll goes round.
@@ -33,13 +37,13 @@ pub(crate) trait Engine: Send + 'static {
     fn begin(&mut self, now: Nanos);
     fn ready(&mut self, readiness: Readiness, now: Nanos);
     /// The hello interval is over, and all that was ready has been served.
-    fn tick(&mut self, now: Nanos);
+    fn tick(&mut self, _now: Nanos) {}
     /// Sends what the turn gathered. `all_seen`: nothing that was ready is left for the next turn, as far as the wait
     /// could tell.
     fn finish(&mut self, now: Nanos, all_seen: bool);
     fn next_deadline(&self) -> Option<Nanos>;
     /// The thread ends.
-    fn farewell(&mut self, now: Nanos);
+    fn farewell(&mut self, _now: Nanos) {}
 }
 
 /// The threads of a machine; dropping it stops and joins them.
@@ -47,26 +51,21 @@ pub(crate) struct Threads<T: Send + Sync + 'static> {
     exchange: Arc<Exchange<T>>,
     handles: Vec<JoinHandle<()>>,
     timers: Vec<Arc<TimerFd>>,
+    tempo: Arc<SharedTempo>,
 }
 
 impl<T: Send + Sync + 'static> Threads<T> {
-    pub fn new(exchange: Arc<Exchange<T>>) -> Self {
-        Self { exchange, handles: Vec::new(), timers: Vec::new() }
+    pub fn new(exchange: Arc<Exchange<T>>, tempo: Arc<SharedTempo>) -> Self {
+        Self { exchange, handles: Vec::new(), timers: Vec::new(), tempo }
     }
 
-    /// Starts the thread of this lane. `epoll` may be given further descriptors while it runs.
-    pub fn spawn(
-        &mut self,
-        name: &str,
-        lane: usize,
-        epoll: Arc<Epoll>,
-        interval: Duration,
-        mut engine: impl Engine,
-    ) -> Result<(), StartError> {
-        let timer = Arc::new(TimerFd::every(interval).map_err(|source| StartError::Wait { source })?);
+    /// Starts the thread of the next lane. `epoll` may be given further descriptors while it runs.
+    pub fn spawn(&mut self, name: &str, epoll: Arc<Epoll>, mut engine: impl Engine) -> Result<(), StartError> {
+        let (lane, interval) = (self.handles.len(), Duration::from_nanos(self.tempo.hello_interval()));
+        let timer = Arc::new(TimerFd::every(interval).map_err(StartError::wait)?);
         self.timers.push(Arc::clone(&timer));
-        epoll.add(&*timer, TIMER).map_err(|source| StartError::Wait { source })?;
-        epoll.add(self.exchange.wake_fd(lane), WAKE).map_err(|source| StartError::Wait { source })?;
+        epoll.add(&*timer, TIMER).map_err(StartError::wait)?;
+        epoll.add(self.exchange.wake_fd(lane), WAKE).map_err(StartError::wait)?;
         let exchange = Arc::clone(&self.exchange);
         let run = move || {
             Priority::Carrying.take();
@@ -77,9 +76,11 @@ impl<T: Send + Sync + 'static> Threads<T> {
         Ok(())
     }
 
-    /// How often each thread ticks from now on.
-    pub fn set_interval(&self, interval: Duration) -> std::io::Result<()> {
-        self.timers.iter().try_for_each(|timer| timer.set(interval))
+    pub fn set_tempo(&self, tempo: Tempo) {
+        self.tempo.set(tempo);
+        if let Err(error) = self.timers.iter().try_for_each(|timer| timer.set(tempo.hello_interval)) {
+            tracing::error!(%error, "the interval of hellos cannot be changed");
+        }
     }
 }
 
@@ -97,7 +98,7 @@ impl<T: Send + Sync + 'static> Drop for Threads<T> {
 fn drive<T>(engine: &mut impl Engine, epoll: &Epoll, timer: &TimerFd, exchange: &Exchange<T>, lane: usize) {
     let mut events = Events::with_room_for(READY_AT_ONCE);
     while !exchange.is_stopped() {
-        let timeout = engine.next_deadline().map(|it| until(it, monotonic_ns()));
+        let timeout = engine.next_deadline().map(left);
         if let Err(error) = epoll.wait(&mut events, timeout) {
             tracing::error!(%error, "waiting for frames failed");
             return;
@@ -120,9 +121,39 @@ fn drive<T>(engine: &mut impl Engine, epoll: &Epoll, timer: &TimerFd, exchange: 
     engine.farewell(monotonic_ns());
 }
 
-/// Rounded up to whole ms, which is what epoll counts in.
-fn until(deadline: Nanos, now: Nanos) -> Duration {
-    Duration::from_millis(deadline.saturating_sub(now).div_ceil(1_000_000))
+/// Drives the engines of a machine without threads, on the clock of a simulation.
+pub(crate) struct Stepper {
+    clock: Clock,
+    next_tick: Nanos,
+    interval: Nanos,
+}
+
+impl Stepper {
+    pub fn new(clock: Clock, tempo: Tempo) -> Self {
+        Self { clock, next_tick: 0, interval: tempo.hello_interval.as_nanos() as Nanos }
+    }
+
+    /// One turn of both engines. The rails, and the edges with these tokens, count as ready.
+    pub fn turn(&mut self, from_rails: &mut impl Engine, from_edges: &mut impl Engine, edges: &[u64]) {
+        let now = self.clock.now();
+        let tick = now >= self.next_tick;
+        if tick {
+            self.next_tick = now + self.interval;
+        }
+        step(from_rails, &RAILS.map(|(_, token)| token), tick, now);
+        step(from_edges, edges, tick, now);
+    }
+}
+
+fn step(engine: &mut impl Engine, tokens: &[u64], tick: bool, now: Nanos) {
+    engine.begin(now);
+    for &token in tokens {
+        engine.ready(Readiness { token, error: false }, now);
+    }
+    if tick {
+        engine.tick(now);
+    }
+    engine.finish(now, true);
 }
 
 /// Adds a descriptor to a thread's wait, if there is one.

@@ -21,6 +21,12 @@ pub enum StartError {
     ForeignRecorder { path: PathBuf },
 }
 
+impl StartError {
+    pub(crate) fn wait(source: io::Error) -> Self {
+        Self::Wait { source }
+    }
+}
+
 /// Why an uplink or a device could not be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum EdgeError {
@@ -59,4 +65,11 @@ pub enum Problem {
     RecorderFull { adapter: AdapterId, epoch: Epoch },
     #[error("the datapath threads did not take the table over within {0:?}")]
     NotAdopted(std::time::Duration),
+}
+
+/// What came of publishing a table.
+#[derive(Debug, Default)]
+pub struct PublishReport {
+    /// What could not be put in force. All the rest is.
+    pub problems: Vec<Problem>,
 }

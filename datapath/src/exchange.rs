@@ -94,18 +94,18 @@ impl<T> Adopted<T> {
         Arc::clone(&self.table)
     }
 
-    /// Takes a newer table over, if there is one, and gives back the one before it.
-    pub fn refresh(&mut self) -> Option<Arc<T>> {
+    /// Takes a newer table over, if there is one, and shows it to `adopt`. Returns whether there was one.
+    pub fn refresh(&mut self, adopt: impl FnOnce(&T)) -> bool {
         let generation = self.exchange.generation.load(Ordering::Acquire);
         if generation == self.generation {
-            return None;
+            return false;
         }
         self.generation = generation;
-        Some(std::mem::replace(&mut self.table, self.exchange.current()))
-    }
-
-    /// Says that the older table is no longer used here: call it when the last reference to it is gone.
-    pub fn acknowledge(&self) {
-        self.exchange.adopted[self.lane].store(self.generation, Ordering::Release);
+        let former = std::mem::replace(&mut self.table, self.exchange.current());
+        adopt(&self.table);
+        // The acknowledgement promises that this thread has no reference to the former table.
+        drop(former);
+        self.exchange.adopted[self.lane].store(generation, Ordering::Release);
+        true
     }
 }

@@ -9,29 +9,31 @@ pub type FastMap<K, V> = HashMap<K, V, BuildHasherDefault<FastHasher>>;
 #[derive(Clone, Copy, Default)]
 pub struct FastHasher(u64);
 
-impl FastHasher {
-    fn add(&mut self, number: u64) {
-        self.0 = (self.0.rotate_left(5) ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    }
+/// Mixes octets into a hash, eight at a time.
+pub fn mix(hash: u64, octets: &[u8]) -> u64 {
+    let number = |chunk: &[u8]| chunk.iter().fold(0, |number: u64, &octet| number << 8 | u64::from(octet));
+    octets.chunks(8).map(number).fold(hash, mix_number)
+}
+
+fn mix_number(hash: u64, number: u64) -> u64 {
+    (hash.rotate_left(5) ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15)
 }
 
 impl Hasher for FastHasher {
     fn write(&mut self, bytes: &[u8]) {
-        for chunk in bytes.chunks(8) {
-            self.add(chunk.iter().fold(0, |number: u64, &octet| number << 8 | u64::from(octet)));
-        }
+        self.0 = mix(self.0, bytes);
     }
 
     fn write_u16(&mut self, number: u16) {
-        self.add(u64::from(number));
+        self.write_u64(u64::from(number));
     }
 
     fn write_u32(&mut self, number: u32) {
-        self.add(u64::from(number));
+        self.write_u64(u64::from(number));
     }
 
     fn write_u64(&mut self, number: u64) {
-        self.add(number);
+        self.0 = mix_number(self.0, number);
     }
 
     fn finish(&self) -> u64 {

@@ -1,5 +1,7 @@
 //! The choice of a rail for each flow. One flow's frames share a rail and so stay in order; flows spread over both.
 
+use crate::fast_map::mix;
+
 const IPV4: u16 = 0x0800;
 const IPV6: u16 = 0x86dd;
 const VLAN: u16 = 0x8100;
@@ -41,13 +43,6 @@ fn mix_ipv6(hash: u64, packet: &[u8]) -> u64 {
         Some(&(TCP | UDP)) => mix(hash, octets(packet, 40, 4)),
         _ => hash,
     }
-}
-
-fn mix(hash: u64, octets: &[u8]) -> u64 {
-    octets.chunks(8).fold(hash, |hash, chunk| {
-        let number = chunk.iter().fold(0, |number: u64, &octet| number << 8 | u64::from(octet));
-        (hash.rotate_left(5) ^ number).wrapping_mul(0x9e37_79b9_7f4a_7c15)
-    })
 }
 
 fn octets(bytes: &[u8], at: usize, length: usize) -> &[u8] {

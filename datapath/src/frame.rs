@@ -86,17 +86,11 @@ mod tests {
         bytes
     }
 
-    fn stored(arena: &mut Arena, bytes: &[u8]) -> Piece {
-        let slot = arena.take().unwrap();
-        arena.bytes_mut(slot)[..bytes.len()].copy_from_slice(bytes);
-        Piece::new(slot, 0..bytes.len())
-    }
-
     #[test]
     fn a_tag_is_put_in_and_taken_out() {
         let mut arena = Arena::new(2);
-        let tagged = stored(&mut arena, &body(true));
-        let plain = stored(&mut arena, &body(false));
+        let tagged = arena.store(&body(true)).unwrap();
+        let plain = arena.store(&body(false)).unwrap();
         for (from, to, tag) in [(tagged, plain, None), (plain, tagged, Some(VlanTag(0x600a)))] {
             let view = FrameView::parse(&arena, from).unwrap();
             let bytes = [view.head(Head::EMPTY, tag).bytes(), arena.piece(view.payload)].concat();
@@ -110,9 +104,9 @@ mod tests {
     #[test]
     fn a_body_without_a_frame_is_refused() {
         let mut arena = Arena::new(2);
-        let short = stored(&mut arena, &body(true)[..27]);
+        let short = arena.store(&body(true)[..27]).unwrap();
         assert!(FrameView::parse(&arena, short).is_err());
-        let none = stored(&mut arena, &[0; 3]);
+        let none = arena.store(&[0; 3]).unwrap();
         assert!(FrameView::parse(&arena, none).is_err());
     }
 }

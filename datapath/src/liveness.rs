@@ -181,60 +181,30 @@ mod tests {
         Liveness { state, last_heard: 100, ..Liveness::new(incarnation(1), PATIENCE) }
     }
 
-    const fn one_way(incarnation: Incarnation) -> State {
-        State::OneWay { incarnation }
-    }
-
-    const fn up(incarnation: Incarnation) -> State {
-        State::Up { incarnation }
-    }
-
     /// Every event in every state: what it becomes, and what is said.
     #[test]
     fn the_whole_table() {
-        use Change::{Down, Up};
         use DownCause::{Going, Refused, Restarted, Silent, Unheard};
-        let (two, three) = (incarnation(2), incarnation(3));
-        let states = [State::Silent, one_way(two), up(two)];
         type Event = fn(&mut Liveness) -> Option<Change>;
         type Outcome = (State, Option<Change>);
+        let silent = (State::Silent, None);
+        let [one_way, other] = [2, 3].map(|it| (State::OneWay { incarnation: incarnation(it) }, None));
+        let up = (State::Up { incarnation: incarnation(2) }, None);
+        let falls = |(state, _): Outcome, cause| (state, Some(Change::Down(cause)));
+        let states = [silent.0, one_way.0, up.0];
         let table: [(&str, Event, [Outcome; 3]); 8] = [
-            (
-                "message",
-                |it| it.on_message(incarnation(2), 110),
-                [(one_way(two), None), (one_way(two), None), (up(two), None)],
-            ),
-            (
-                "message of another",
-                |it| it.on_message(incarnation(3), 110),
-                [(one_way(three), None), (one_way(three), None), (one_way(three), Some(Down(Restarted)))],
-            ),
-            (
-                "heard",
-                |it| it.on_hello(&hello(Some(1), false), 110),
-                [(State::Silent, None), (up(two), Some(Up)), (up(two), None)],
-            ),
+            ("message", |it| it.on_message(incarnation(2), 110), [one_way, one_way, up]),
+            ("message of another", |it| it.on_message(incarnation(3), 110), [other, other, falls(other, Restarted)]),
+            ("heard", |it| it.on_hello(&hello(Some(1), false), 110), [silent, (up.0, Some(Change::Up)), up]),
             (
                 "another heard",
                 |it| it.on_hello(&hello(Some(9), false), 110),
-                [(State::Silent, None), (one_way(two), None), (one_way(two), Some(Down(Unheard)))],
+                [silent, one_way, falls(one_way, Unheard)],
             ),
-            (
-                "going",
-                |it| it.on_hello(&hello(Some(1), true), 110),
-                [(State::Silent, None), (State::Silent, None), (State::Silent, Some(Down(Going)))],
-            ),
-            (
-                "refused",
-                Liveness::on_refused,
-                [(State::Silent, None), (State::Silent, None), (State::Silent, Some(Down(Refused)))],
-            ),
-            ("early tick", |it| it.on_tick(129), [(State::Silent, None), (one_way(two), None), (up(two), None)]),
-            (
-                "late tick",
-                |it| it.on_tick(130),
-                [(State::Silent, None), (State::Silent, None), (State::Silent, Some(Down(Silent)))],
-            ),
+            ("going", |it| it.on_hello(&hello(Some(1), true), 110), [silent, silent, falls(silent, Going)]),
+            ("refused", Liveness::on_refused, [silent, silent, falls(silent, Refused)]),
+            ("early tick", |it| it.on_tick(129), [silent, one_way, up]),
+            ("late tick", |it| it.on_tick(130), [silent, silent, falls(silent, Silent)]),
         ];
         for (name, event, expected) in table {
             for (state, (after, said)) in states.into_iter().zip(expected) {
@@ -263,7 +233,7 @@ mod tests {
 
     #[test]
     fn the_round_trip_leaves_out_the_time_that_the_peer_held_it() {
-        let mut liveness = in_state(up(incarnation(2)));
+        let mut liveness = in_state(State::Up { incarnation: incarnation(2) });
         let answer = Hello { echo: 1_000_000, held_us: 700, ..hello(Some(1), false) };
         liveness.on_hello(&answer, 2_000_000);
         assert_eq!(liveness.round_trip(), Some(300_000));

@@ -93,9 +93,9 @@ impl Outbox {
         Ok(())
     }
 
-    /// Posts a message without frames: a hello.
-    pub fn post(&mut self, arena: &mut Arena, rail: Rail, message: Outgoing) {
-        self.senders[rail.index()].post(arena, message);
+    /// The sending end of a rail, for everything but frames: hellos, and news of its paths.
+    pub fn sender(&mut self, rail: Rail) -> &mut dyn RailSender {
+        &mut *self.senders[rail.index()]
     }
 
     /// Sends everything, and counts what did not go.
@@ -112,18 +112,6 @@ impl Outbox {
             self.tally.drops.add(Cause::TooLarge, too_large);
             self.tally.drops.add(Cause::PathDown, unconnected);
         }
-    }
-
-    pub fn limit(&self, rail: Rail) -> u32 {
-        self.senders[rail.index()].limit()
-    }
-
-    pub fn refresh(&mut self, rail: Rail) {
-        self.senders[rail.index()].refresh();
-    }
-
-    pub fn forget(&mut self, rail: Rail, peer: IpAddr) {
-        self.senders[rail.index()].forget(peer);
     }
 
     fn open_message(&mut self, arena: &mut Arena, path: usize, to: IpAddr, limit: u32) -> Result<OpenMessage, Cause> {

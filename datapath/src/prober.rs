@@ -11,6 +11,7 @@ use crate::event::{Event, Events};
 use crate::head::Head;
 use crate::liveness::{Change, Liveness};
 use crate::outbox::Outbox;
+use crate::parts::{Role, Shared};
 use crate::peer::{PathCell, PeerEntry, PeerTable};
 use crate::rail::{Nanos, Outgoing};
 use crate::tempo::SharedTempo;
@@ -20,8 +21,7 @@ const HELLO_LIMIT: u32 = 1232;
 
 pub(crate) struct Prober {
     header: Header,
-    /// Whether this machine is a director.
-    director: bool,
+    role: Role,
     tempo: Arc<SharedTempo>,
     sequence: u64,
     peers: Vec<Peer>,
@@ -36,9 +36,10 @@ struct Peer {
 }
 
 impl Prober {
-    pub fn new(header: Header, director: bool, tempo: Arc<SharedTempo>, events: Arc<Events>) -> Self {
-        let header = Header { kind: Kind::Hello, ..header };
-        Self { header, director, tempo, sequence: 0, peers: Vec::new(), entries: Vec::new(), events }
+    pub fn new(role: Role, shared: &Shared) -> Self {
+        let header = Header { kind: Kind::Hello, ..shared.header };
+        let (tempo, events) = (Arc::clone(&shared.tempo), Arc::clone(&shared.events));
+        Self { header, role, tempo, sequence: 0, peers: Vec::new(), entries: Vec::new(), events }
     }
 
     /// Takes the peers of a new table. Those that stay keep what is known of their paths.
@@ -46,7 +47,7 @@ impl Prober {
         for (entry, rail) in self.entries.iter().flat_map(|it| Rail::ALL.map(|rail| (it, rail))) {
             let address = entry.addresses.on(rail);
             if peers.at(rail, address).is_none() {
-                outbox.forget(rail, address);
+                outbox.sender(rail).forget(address);
             }
         }
         let known = std::mem::take(&mut self.entries).into_iter().zip(std::mem::take(&mut self.peers));
@@ -70,16 +71,16 @@ impl Prober {
 
     pub fn on_hello(&mut self, peer: u32, rail: Rail, hello: &Hello, outbox: &mut Outbox, now: Nanos) {
         let path = &mut self.peers[peer as usize].paths[rail.index()];
-        if self.director && path.was_set_back(hello, now) {
+        if self.role == Role::Director && path.was_set_back(hello, now) {
             (self.events)(Event::SetBack);
         }
         path.set_patience(self.tempo.patience(u64::from(hello.interval_us) * 1_000));
         let change = path.on_hello(hello, now);
         if change == Some(Change::Up) {
-            outbox.refresh(rail);
+            outbox.sender(rail).refresh();
         }
         let cell = &self.entries[peer as usize].paths[rail.index()];
-        cell.set_limit(outbox.limit(rail).min(hello.receives.max(HELLO_LIMIT)));
+        cell.set_limit(outbox.sender(rail).limit().min(hello.receives.max(HELLO_LIMIT)));
         self.apply(peer, rail, change, now);
     }
 
@@ -124,15 +125,15 @@ impl Prober {
             interval_us: (self.tempo.hello_interval() / 1_000) as u32,
             hears: liveness.hears(),
             going,
-            director: self.director,
+            director: self.role == Role::Director,
             sent: now,
             echo,
             held_us,
-            receives: outbox.limit(rail),
+            receives: outbox.sender(rail).limit(),
         };
         let head = Head::EMPTY.with(&self.header.encode()).with(&hello.encode());
         let to = self.entries[peer as usize].addresses.on(rail);
-        outbox.post(arena, rail, Outgoing { to, limit: HELLO_LIMIT, head, body: None });
+        outbox.sender(rail).post(arena, Outgoing { to, limit: HELLO_LIMIT, head, body: None });
     }
 
     fn publish(&self, peer: u32, rail: Rail) {

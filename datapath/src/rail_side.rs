@@ -1,21 +1,25 @@
 //! The half of an engine that faces the rails, on directors and servers alike. It receives, separates hellos from
 //! frames, and sends.
 
+use std::collections::VecDeque;
+use std::io;
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use twinrail_datapath_sys::{Epoll, Readiness};
 use twinrail_proto::domain::Rail;
-use twinrail_proto::rail::{HEADER_LENGTH, Header, Incarnation, Kind, Message, parse};
+use twinrail_proto::rail::{HEADER_LENGTH, Header, Message, RecordHeader, next_record, parse};
 
 use crate::Cause;
 use crate::arena::{Arena, Piece};
 use crate::counters::MachineTally;
+use crate::driver::{RAILS, watch};
 use crate::event::{Event, Events};
 use crate::outbox::Outbox;
+use crate::parts::{Role, Shared};
 use crate::peer::PeerTable;
 use crate::prober::Prober;
-use crate::rail::{Incoming, Nanos, RailReceiver, RailSender};
-use crate::tempo::SharedTempo;
+use crate::rail::{Incoming, Nanos, RailReceiver};
 
 /// Machines of another cluster say hello a hundred times a second: it is told once in so long.
 const OTHER_CLUSTER_EVERY: Nanos = 10_000_000_000;
@@ -29,6 +33,7 @@ pub(crate) struct RailSide {
     prober: Prober,
     header: Header,
     incoming: Vec<Incoming>,
+    records: VecDeque<RecordsFrom>,
     tally: Arc<MachineTally>,
     events: Arc<Events>,
     /// When another cluster was told of last.
@@ -40,37 +45,46 @@ pub(crate) struct RailSide {
     more: bool,
 }
 
-/// Records from a peer. Whoever takes them releases the slot.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct RecordsFrom {
-    pub peer: u32,
-    pub records: Piece,
+/// The records of one message from a peer, which hold their slot.
+struct RecordsFrom {
+    peer: u32,
+    records: Piece,
+    /// Where the next record starts.
+    at: usize,
 }
 
 impl RailSide {
-    /// `director`: whether this machine is one.
     pub fn new(
-        (header, director): (Header, bool),
+        role: Role,
         arena: Arena,
+        outbox: Outbox,
         receivers: [Box<dyn RailReceiver>; 2],
-        senders: [Box<dyn RailSender>; 2],
-        tempo: Arc<SharedTempo>,
-        (tally, events): (Arc<MachineTally>, Arc<Events>),
+        shared: &Shared,
     ) -> Self {
         Self {
             arena,
-            outbox: Outbox::new(header, senders, Arc::clone(&tally)),
+            outbox,
             receivers,
-            events: Arc::clone(&events),
+            prober: Prober::new(role, shared),
+            header: shared.header,
+            incoming: Vec::with_capacity(256),
+            records: VecDeque::with_capacity(256),
+            tally: Arc::clone(&shared.tally),
+            events: Arc::clone(&shared.events),
             other_cluster_told: None,
             stranger_told: None,
             director_told: None,
-            prober: Prober::new(header, director, tempo, events),
-            header,
-            incoming: Vec::with_capacity(256),
-            tally,
             more: false,
         }
+    }
+
+    /// A wait for both rails.
+    pub fn epoll(&self) -> io::Result<Arc<Epoll>> {
+        let epoll = Epoll::new()?;
+        for (rail, token) in RAILS {
+            watch(&epoll, self.receivers[rail.index()].fd(), token)?;
+        }
+        Ok(Arc::new(epoll))
     }
 
     pub fn adopt(&mut self, peers: &PeerTable) {
@@ -82,8 +96,13 @@ impl RailSide {
         self.more = false;
     }
 
-    /// Takes a batch from a rail: hellos are dealt with, records are added to `into`.
-    pub fn receive(&mut self, rail: Rail, peers: &PeerTable, now: Nanos, into: &mut Vec<RecordsFrom>) {
+    /// Takes a batch from the rail that is ready, and handles its hellos. The caller must then take all of its records,
+    /// by [`Self::next_record`].
+    pub fn receive(&mut self, readiness: Readiness, peers: &PeerTable, now: Nanos) {
+        let Some((rail, _)) = RAILS.into_iter().find(|&(_, token)| token == readiness.token) else { return };
+        if readiness.error {
+            self.read_refusals(rail, peers, now);
+        }
         let mut incoming = std::mem::take(&mut self.incoming);
         let report = self.receivers[rail.index()].receive(&mut self.arena, now, &mut incoming);
         self.more |= report.more;
@@ -94,7 +113,7 @@ impl RailSide {
         self.tally.messages_received.add(incoming.len() as u64);
         for message in incoming.drain(..) {
             match self.sort(rail, peers, message, now) {
-                Ok(Some(records)) => into.push(records),
+                Ok(Some(records)) => self.records.push_back(records),
                 Ok(None) => self.arena.release(message.message.slot),
                 Err((cause, director)) => {
                     self.drop(cause, Some((message.from, director)), rail, now);
@@ -108,8 +127,27 @@ impl RailSide {
         }
     }
 
+    /// The next record that was received: the peer, the header and the body. The body is valid until the next call.
+    pub fn next_record(&mut self) -> Option<(u32, RecordHeader, Piece)> {
+        while let Some(RecordsFrom { peer, records, at }) = self.records.front_mut() {
+            match next_record(self.arena.piece(*records), *at) {
+                Some(Ok(record)) => {
+                    *at = record.body.end;
+                    let start = records.start as usize;
+                    let body = Piece::new(records.slot, start + record.body.start..start + record.body.end);
+                    return Some((*peer, record.header, body));
+                }
+                Some(Err(error)) => self.tally.dropped(None, error.into()),
+                None => {}
+            }
+            self.arena.release(records.slot);
+            self.records.pop_front();
+        }
+        None
+    }
+
     /// The kernel has news of messages that came to nothing.
-    pub fn read_refusals(&mut self, rail: Rail, peers: &PeerTable, now: Nanos) {
+    fn read_refusals(&mut self, rail: Rail, peers: &PeerTable, now: Nanos) {
         while let Some(address) = self.receivers[rail.index()].next_refusal() {
             if let Some(peer) = peers.at(rail, address) {
                 self.prober.on_refused(peer, rail, now);
@@ -164,10 +202,6 @@ impl RailSide {
         self.receivers.iter().filter_map(|it| it.next_deadline()).min()
     }
 
-    pub fn fd(&self, rail: Rail) -> Option<std::os::fd::BorrowedFd<'_>> {
-        self.receivers[rail.index()].fd()
-    }
-
     /// Records that are to be carried, if it is not a hello. With an error: whether a director says hello.
     fn sort(
         &mut self,
@@ -197,12 +231,6 @@ impl RailSide {
             return Ok(None);
         }
         let records = Piece { start: message.start + HEADER_LENGTH as u32, ..message };
-        Ok(Some(RecordsFrom { peer, records }))
+        Ok(Some(RecordsFrom { peer, records, at: 0 }))
     }
-}
-
-/// The header of this machine's messages; the kind is set for each.
-pub(crate) fn own_header(cluster: &str) -> Header {
-    let incarnation = Incarnation::from_random(rand::random());
-    Header { kind: Kind::Hello, cluster: twinrail_proto::rail::ClusterTag::of(cluster), incarnation }
 }

@@ -11,12 +11,13 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use twinrail_datapath_sys::MappedFile;
 use twinrail_proto::domain::{AdapterId, Epoch};
 
-use crate::error::StartError;
+use crate::error::{Problem, StartError};
 use crate::rail::Nanos;
 
 /// Most (adapter, epoch, direction) triples of one file: 4 MiB. Later ones are not recorded, and reported once each when
@@ -58,15 +59,36 @@ pub(crate) struct Recorder {
 }
 
 /// Which records there are. Only the control plane, which makes new ones, has it.
-#[derive(Default)]
 pub(crate) struct RecorderIndex {
-    slots: BTreeMap<(AdapterId, Epoch, Recorded), RecordSlot>,
+    recorder: Option<Arc<Recorder>>,
+    slots: BTreeMap<Key, RecordSlot>,
 }
+
+type Key = (AdapterId, Epoch, Recorded);
 
 /// Reads a file, also while it is written, and after its writer died. Records that never saw a frame are left out.
 pub fn read_flight_records(path: &Path) -> Result<Vec<FlightRecord>, StartError> {
     let recorder = Recorder::open(path)?;
     Ok(recorder.used().filter_map(|slot| recorder.read(slot)).filter(|it| it.frames > 0).collect())
+}
+
+impl RecorderIndex {
+    pub fn new(recorder: Option<Arc<Recorder>>) -> Self {
+        let records = recorder.iter().flat_map(|it| it.used().filter_map(|slot| Some((it.read(slot)?, slot))));
+        let slots = records.map(|(it, slot)| ((it.adapter, it.epoch, it.what), slot)).collect();
+        Self { recorder, slots }
+    }
+
+    /// Finds or makes a record. None: there is no recorder, or its file is full, which is added to `problems`.
+    pub fn slot(&mut self, key: Key, problems: &mut Vec<Problem>) -> Option<RecordSlot> {
+        let recorder = self.recorder.as_ref()?;
+        let slot = self.slots.get(&key).copied().or_else(|| recorder.add(key));
+        match slot {
+            Some(slot) => _ = self.slots.insert(key, slot),
+            None => problems.push(Problem::RecorderFull { adapter: key.0, epoch: key.1 }),
+        }
+        slot
+    }
 }
 
 impl Recorder {
@@ -85,27 +107,17 @@ impl Recorder {
         Ok(Self { file })
     }
 
-    pub fn index(&self) -> RecorderIndex {
-        let known = self.used().filter_map(|slot| self.read(slot).map(|it| ((it.adapter, it.epoch, it.what), slot)));
-        RecorderIndex { slots: known.collect() }
-    }
-
-    /// The record for these, made if it is not there; None: the file is full.
-    pub fn slot(&self, index: &mut RecorderIndex, key: (AdapterId, Epoch, Recorded)) -> Option<RecordSlot> {
-        if let Some(&slot) = index.slots.get(&key) {
-            return Some(slot);
-        }
+    /// A new record; None: the file is full.
+    fn add(&self, (adapter, epoch, what): Key) -> Option<RecordSlot> {
         let used = self.file.words()[USED].load(Ordering::Relaxed);
         if used >= RECORDS as u64 {
             return None;
         }
         let slot = RecordSlot(used as u32);
-        let (adapter, epoch, what) = key;
         let words = self.words(slot);
         words[1].store(epoch.0, Ordering::Relaxed);
         words[0].store(u64::from(adapter.0) | (what as u64) << 32, Ordering::Relaxed);
         self.file.words()[USED].store(used + 1, Ordering::Release);
-        index.slots.insert(key, slot);
         Some(slot)
     }
 
@@ -147,22 +159,25 @@ impl Recorder {
 mod tests {
     use super::*;
 
+    fn open(path: &Path) -> (Arc<Recorder>, RecorderIndex) {
+        let recorder = Arc::new(Recorder::open(path).unwrap());
+        (Arc::clone(&recorder), RecorderIndex::new(Some(recorder)))
+    }
+
     #[test]
     fn records_outlive_the_one_who_wrote_them() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("flight");
         let key = (AdapterId(7), Epoch(3), Recorded::ToLan);
         {
-            let recorder = Recorder::open(&path).unwrap();
-            let mut index = recorder.index();
-            let slot = recorder.slot(&mut index, key).unwrap();
-            recorder.slot(&mut index, (AdapterId(8), Epoch(1), Recorded::Announced)).unwrap();
+            let (recorder, mut index) = open(&path);
+            let slot = index.slot(key, &mut Vec::new()).unwrap();
+            index.slot((AdapterId(8), Epoch(1), Recorded::Announced), &mut Vec::new()).unwrap();
             recorder.note(slot, 100);
             recorder.note(slot, 200);
         }
-        let recorder = Recorder::open(&path).unwrap();
-        let mut index = recorder.index();
-        let again = recorder.slot(&mut index, key).unwrap();
+        let (recorder, mut index) = open(&path);
+        let again = index.slot(key, &mut Vec::new()).unwrap();
         recorder.note(again, 300);
         let expected = FlightRecord {
             adapter: AdapterId(7),
@@ -178,12 +193,11 @@ mod tests {
     #[test]
     fn a_full_file_takes_no_more_and_a_foreign_one_is_refused() {
         let folder = tempfile::tempdir().unwrap();
-        let recorder = Recorder::open(&folder.path().join("flight")).unwrap();
-        let mut index = recorder.index();
+        let (_, mut index) = open(&folder.path().join("flight"));
         for id in 0..RECORDS as u32 {
-            assert!(recorder.slot(&mut index, (AdapterId(id), Epoch(1), Recorded::ToLan)).is_some());
+            assert!(index.slot((AdapterId(id), Epoch(1), Recorded::ToLan), &mut Vec::new()).is_some());
         }
-        assert!(recorder.slot(&mut index, (AdapterId(0), Epoch(2), Recorded::ToLan)).is_none());
+        assert!(index.slot((AdapterId(0), Epoch(2), Recorded::ToLan), &mut Vec::new()).is_none());
         let foreign = folder.path().join("foreign");
         std::fs::write(&foreign, b"something else").unwrap();
         assert!(matches!(read_flight_records(&foreign), Err(StartError::ForeignRecorder { .. })));

@@ -55,8 +55,8 @@ impl Waiter {
     }
 }
 
-/// Rounded up to whole ms, which is what epoll counts in.
-fn left(until: Nanos) -> Duration {
+/// The time left, rounded up to whole ms, which is what epoll counts in.
+pub(crate) fn left(until: Nanos) -> Duration {
     Duration::from_millis(until.saturating_sub(monotonic_ns()).div_ceil(1_000_000))
 }
 

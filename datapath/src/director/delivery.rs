@@ -1,7 +1,5 @@
 //! Delivery of a frame from a director to the adapter's server. Both threads use it.
 
-use std::sync::Arc;
-
 use twinrail_proto::rail::RecordHeader;
 
 use super::forwarding::{Adapter, Forwarding};
@@ -19,7 +17,7 @@ pub(super) struct Delivery<'t> {
     pub table: &'t Forwarding,
     pub arena: &'t mut Arena,
     pub outbox: &'t mut Outbox,
-    pub tally: &'t Arc<MachineTally>,
+    pub tally: &'t MachineTally,
     pub now: Nanos,
 }
 
@@ -73,18 +71,14 @@ impl Delivery<'_> {
 
     /// Sends offload header and frame as they were stored.
     fn send_stored(&mut self, adapter: &Adapter, body: &[u8]) -> Result<(), Cause> {
-        let slot = match self.arena.take() {
-            Some(slot) => slot,
-            None => {
-                self.outbox.flush(self.arena, self.now);
-                self.arena.take().ok_or(Cause::NoBuffer)?
-            }
-        };
-        self.arena.bytes_mut(slot)[..body.len()].copy_from_slice(body);
+        if self.arena.free_slots() == 0 {
+            self.outbox.flush(self.arena, self.now);
+        }
+        let stored = self.arena.store(body).ok_or(Cause::NoBuffer)?;
         let head = Head::EMPTY.with(&record(adapter).encode(body.len()));
         let flow = crate::flow::flow_hash(&body[10..]);
-        let sent = self.send(adapter, flow, head, Some(Piece::new(slot, 0..body.len())));
-        self.arena.release(slot);
+        let sent = self.send(adapter, flow, head, Some(stored));
+        self.arena.release(stored.slot);
         sent
     }
 

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use twinrail_datapath_sys::Readiness;
-use twinrail_proto::domain::Rail;
-use twinrail_proto::rail::{RecordHeader, next_record};
+use twinrail_proto::rail::RecordHeader;
 
 use super::delivery::{Delivery, Switched};
 use super::forwarding::{Adapter, Forwarding};
@@ -14,34 +13,33 @@ use super::uplinks::UplinkQueues;
 use crate::Cause;
 use crate::arena::Piece;
 use crate::counters::MachineTally;
-use crate::driver::{Engine, RAIL};
+use crate::driver::Engine;
 use crate::event::{Event, Events};
 use crate::exchange::Adopted;
 use crate::flow::flow_hash;
 use crate::frame::FrameView;
 use crate::head::Head;
+use crate::lease::Lease;
+use crate::parts::Shared;
 use crate::rail::Nanos;
-use crate::rail_side::{RailSide, RecordsFrom};
+use crate::rail_side::RailSide;
+use crate::recorder::Recorded;
 
 pub(crate) struct FromRails {
-    pub(super) adopted: Adopted<Forwarding>,
-    pub(super) side: RailSide,
-    pub(super) uplinks: UplinkQueues,
-    pub(super) gate: LeaseGate,
-    pub(super) tally: Arc<MachineTally>,
-    pub(super) events: Arc<Events>,
-    pub(super) records: Vec<RecordsFrom>,
+    adopted: Adopted<Forwarding>,
+    pub side: RailSide,
+    uplinks: UplinkQueues,
+    gate: LeaseGate,
+    tally: Arc<MachineTally>,
+    events: Arc<Events>,
 }
 
 impl Engine for FromRails {
     fn begin(&mut self, now: Nanos) {
-        if let Some(former) = self.adopted.refresh() {
-            let table = self.adopted.table();
+        self.adopted.refresh(|table| {
             self.side.adopt(&table.peers);
-            self.uplinks.adopt(&table);
-            drop(former);
-            self.adopted.acknowledge();
-        }
+            self.uplinks.adopt(table);
+        });
         self.side.begin();
         if let Some(for_ns) = self.gate.begin(now) {
             (self.events)(Event::Stalled { for_ns });
@@ -49,18 +47,12 @@ impl Engine for FromRails {
     }
 
     fn ready(&mut self, readiness: Readiness, now: Nanos) {
-        let Some(rail) = Rail::ALL.into_iter().find(|it| RAIL + it.index() as u64 == readiness.token) else { return };
         let table = self.adopted.table();
-        if readiness.error {
-            self.side.read_refusals(rail, &table.peers, now);
+        self.side.receive(readiness, &table.peers, now);
+        while let Some((peer, header, body)) = self.side.next_record() {
+            self.forward(&table, peer, &header, body, now);
+            self.uplinks.flush_full(&mut self.side.arena, &table, &mut self.gate);
         }
-        let mut records = std::mem::take(&mut self.records);
-        self.side.receive(rail, &table.peers, now, &mut records);
-        for from in records.drain(..) {
-            self.forward(&table, from, now);
-            self.side.arena.release(from.records.slot);
-        }
-        self.records = records;
     }
 
     fn tick(&mut self, now: Nanos) {
@@ -84,22 +76,12 @@ impl Engine for FromRails {
 }
 
 impl FromRails {
-    fn forward(&mut self, table: &Forwarding, from: RecordsFrom, now: Nanos) {
-        let mut at = 0;
-        while let Some(record) = next_record(self.side.arena.piece(from.records), at) {
-            let record = match record {
-                Ok(record) => record,
-                Err(error) => return self.tally.dropped(None, error.into()),
-            };
-            at = record.body.end;
-            let start = from.records.start as usize;
-            let body = Piece::new(from.records.slot, start + record.body.start..start + record.body.end);
-            self.one(table, from.peer, &record.header, body, now);
-            self.uplinks.flush_full(&mut self.side.arena, table, &mut self.gate);
-        }
+    pub fn new(adopted: Adopted<Forwarding>, side: RailSide, lease: &Arc<Lease>, shared: &Shared) -> Self {
+        let (uplinks, gate) = (UplinkQueues::new(Recorded::ToLan, shared), LeaseGate::new(lease, shared));
+        Self { adopted, side, uplinks, gate, tally: Arc::clone(&shared.tally), events: Arc::clone(&shared.events) }
     }
 
-    fn one(&mut self, table: &Forwarding, peer: u32, header: &RecordHeader, body: Piece, now: Nanos) {
+    fn forward(&mut self, table: &Forwarding, peer: u32, header: &RecordHeader, body: Piece, now: Nanos) {
         match self.gate.closed() {
             Some(_) if header.ready => return,
             Some(cause) => return self.tally.dropped(None, cause),

@@ -19,8 +19,11 @@ use crate::event::{Event, Events};
 use crate::exchange::Adopted;
 use crate::flow::flow_hash;
 use crate::frame::FrameView;
+use crate::lease::Lease;
 use crate::outbox::Outbox;
+use crate::parts::Shared;
 use crate::rail::Nanos;
+use crate::recorder::Recorded;
 
 /// Frames received by one system call.
 const RECEIVE_BATCH: usize = 32;
@@ -46,14 +49,11 @@ pub(crate) struct FromUplinks {
 
 impl Engine for FromUplinks {
     fn begin(&mut self, now: Nanos) {
-        if let Some(former) = self.adopted.refresh() {
-            let table = self.adopted.table();
+        self.adopted.refresh(|table| {
             self.outbox.adopt(&table.peers);
-            self.uplinks.adopt(&table);
-            self.announcer.adopt(&table);
-            drop(former);
-            self.adopted.acknowledge();
-        }
+            self.uplinks.adopt(table);
+            self.announcer.adopt(table);
+        });
         self.more = false;
         if let Some(for_ns) = self.gate.begin(now) {
             (self.events)(Event::Stalled { for_ns });
@@ -96,8 +96,6 @@ impl Engine for FromUplinks {
         self.arrivals = arrivals;
     }
 
-    fn tick(&mut self, _now: Nanos) {}
-
     fn finish(&mut self, now: Nanos, all_seen: bool) {
         let table = self.adopted.table();
         self.outbox.flush(&mut self.arena, now);
@@ -108,8 +106,6 @@ impl Engine for FromUplinks {
     fn next_deadline(&self) -> Option<Nanos> {
         if self.carrying { self.announcer.next_deadline() } else { None }
     }
-
-    fn farewell(&mut self, _now: Nanos) {}
 }
 
 impl FromUplinks {
@@ -117,9 +113,8 @@ impl FromUplinks {
         adopted: Adopted<Forwarding>,
         arena: Arena,
         outbox: Outbox,
-        uplinks: UplinkQueues,
-        gate: LeaseGate,
-        (tally, events): (Arc<MachineTally>, Arc<Events>),
+        lease: &Arc<Lease>,
+        shared: &Shared,
     ) -> Self {
         Self {
             adopted,
@@ -128,14 +123,14 @@ impl FromUplinks {
             receiver: ReceiveQueue::default(),
             lent: Vec::with_capacity(RECEIVE_BATCH),
             arrivals: Vec::with_capacity(RECEIVE_BATCH),
-            uplinks,
+            uplinks: UplinkQueues::new(Recorded::Announced, shared),
             announcer: Announcer::default(),
             due: Vec::new(),
-            gate,
+            gate: LeaseGate::new(lease, shared),
             carrying: false,
             more: false,
-            tally,
-            events,
+            tally: Arc::clone(&shared.tally),
+            events: Arc::clone(&shared.events),
         }
     }
 

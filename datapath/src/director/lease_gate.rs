@@ -3,6 +3,7 @@ use std::sync::Arc;
 use crate::Cause;
 use crate::clock::Clock;
 use crate::lease::{Lease, Pause, StallGuard};
+use crate::parts::Shared;
 use crate::rail::Nanos;
 use crate::tempo::SharedTempo;
 
@@ -17,15 +18,10 @@ pub(super) struct LeaseGate {
 }
 
 impl LeaseGate {
-    pub fn new(lease: Arc<Lease>, clock: Clock, tempo: Arc<SharedTempo>) -> Self {
-        Self {
-            lease,
-            guard: StallGuard::new(tempo.longest_pause()),
-            tempo,
-            clock,
-            closed: Some(Cause::LeaseExpired),
-            now: 0,
-        }
+    pub fn new(lease: &Arc<Lease>, shared: &Shared) -> Self {
+        let (lease, tempo, clock) = (Arc::clone(lease), Arc::clone(&shared.tempo), shared.clock.clone());
+        let guard = StallGuard::new(tempo.longest_pause());
+        Self { lease, guard, tempo, clock, closed: Some(Cause::LeaseExpired), now: 0 }
     }
 
     /// A turn begins. Returns for how long the thread was stopped, when it was.

@@ -33,35 +33,28 @@ mod uplinks;
 use std::sync::Arc;
 
 use twinrail_datapath_sys::{Epoll, monotonic_ns};
-use twinrail_proto::domain::Rail;
 
 pub use hold::LONGEST_HOLD;
 pub use pace::Pace;
 pub use stepped::SteppedDirector;
 pub use table::{Carry, DirectorAdapter, DirectorTable, LanPort};
 
-use crate::clock::Clock;
-use crate::config::{DirectorConfig, RailsConfig};
-use crate::counters::{Counters, MachineTally};
-use crate::driver::{RAIL, Threads, watch};
+use crate::config::DirectorConfig;
+use crate::counters::Counters;
+use crate::driver::{Threads, watch};
 use crate::edge::Ports;
 use crate::edge::kernel::KernelPorts;
-use crate::error::{Problem, StartError};
+use crate::error::{EdgeError, Problem, PublishReport, StartError};
 use crate::event::Events;
 use crate::exchange::{Adopted, Exchange};
 use crate::lease::{Grant, Lease};
+use crate::parts::{Parts, Role};
 use crate::peer::PathState;
-use crate::rail::{RailEnds, Rails};
-use crate::rail_side::{RailSide, own_header};
-use crate::recorder::{Recorded, Recorder};
-use crate::report::PublishReport;
-use crate::tempo::{SharedTempo, Tempo};
+use crate::tempo::Tempo;
 use forwarding::Forwarding;
 use from_rails::FromRails;
 use from_uplinks::FromUplinks;
-use lease_gate::LeaseGate;
 use publisher::Publisher;
-use uplinks::UplinkQueues;
 
 /// A running datapath. Dropping it says goodbye to the peers, and stops and joins the threads.
 pub struct DirectorDatapath {
@@ -69,18 +62,7 @@ pub struct DirectorDatapath {
     threads: Threads<Forwarding>,
     publisher: Publisher,
     lease: Arc<Lease>,
-    tally: Arc<MachineTally>,
-    tempo: Arc<SharedTempo>,
     edges: Arc<Epoll>,
-}
-
-/// What an engine is made of, whoever runs it.
-struct Parts {
-    rails: Rails,
-    ports: Box<dyn Ports>,
-    clock: Clock,
-    recorder: Option<Arc<Recorder>>,
-    events: Arc<Events>,
 }
 
 /// Both engines and what the control plane holds of them.
@@ -89,29 +71,20 @@ struct Assembly {
     from_uplinks: FromUplinks,
     publisher: Publisher,
     lease: Arc<Lease>,
-    tally: Arc<MachineTally>,
-    tempo: Arc<SharedTempo>,
 }
 
 impl DirectorDatapath {
     /// Opens the rails and starts the threads, with an empty table and no lease. `events` is called by the threads.
     pub fn start(config: DirectorConfig, events: Events) -> Result<Self, StartError> {
-        let header = own_header(&config.rails.cluster);
-        let rails = Rails::open(&config.rails, header)?;
-        let recorder = config.recorder.as_deref().map(Recorder::open).transpose()?.map(Arc::new);
-        let ports = Box::new(KernelPorts);
-        let parts = Parts { rails, ports, clock: Clock::Monotonic, recorder, events: Arc::new(events) };
-        let assembly = assemble(&config.rails, header, parts)?;
-        let waiting = |source| StartError::Wait { source };
-        let (rails, edges) = (Arc::new(Epoll::new().map_err(waiting)?), Arc::new(Epoll::new().map_err(waiting)?));
-        for rail in Rail::ALL {
-            watch(&rails, assembly.from_rails.side.fd(rail), RAIL + rail.index() as u64).map_err(waiting)?;
-        }
-        let Assembly { from_rails, from_uplinks, publisher, lease, tally, tempo } = assembly;
-        let mut threads = Threads::new(publisher.exchange());
-        threads.spawn("from-rails", 0, rails, config.rails.tempo.hello_interval, from_rails)?;
-        threads.spawn("from-uplinks", 1, Arc::clone(&edges), config.rails.tempo.hello_interval, from_uplinks)?;
-        Ok(Self { threads, publisher, lease, tally, tempo, edges })
+        let parts = Parts::open(Role::Director, &config.rails, config.recorder.as_deref(), events)?;
+        let tempo = Arc::clone(&parts.shared.tempo);
+        let Assembly { from_rails, from_uplinks, publisher, lease } = assemble(parts, Box::new(KernelPorts))?;
+        let rails = from_rails.side.epoll().map_err(StartError::wait)?;
+        let edges = Arc::new(Epoll::new().map_err(StartError::wait)?);
+        let mut threads = Threads::new(Arc::clone(&publisher.exchange), tempo);
+        threads.spawn("from-rails", rails, from_rails)?;
+        threads.spawn("from-uplinks", Arc::clone(&edges), from_uplinks)?;
+        Ok(Self { threads, publisher, lease, edges })
     }
 
     /// Puts a table in force: opens and closes ports, swaps, and waits until both threads use it (normally below 1 ms).
@@ -119,12 +92,12 @@ impl DirectorDatapath {
     pub fn publish(&self, table: DirectorTable) -> PublishReport {
         let mut problems = Vec::new();
         let new_ports = self.publisher.publish(table, &mut problems);
-        if let Err(time) = self.publisher.wait_adopted() {
+        if let Err(time) = self.publisher.exchange.wait_adopted() {
             problems.push(Problem::NotAdopted(time));
         }
         for port in new_ports {
             if let Err(source) = watch(&self.edges, port.uplink.fd(), port.token) {
-                let source = crate::error::EdgeError::Watch { what: port.device, source };
+                let source = EdgeError::Watch { what: port.device, source };
                 problems.push(Problem::Port { lan: port.lan, source });
             }
         }
@@ -135,12 +108,7 @@ impl DirectorDatapath {
     /// that this director may carry what its table says.
     pub fn extend_lease(&self, grant: Grant) {
         self.lease.extend(grant);
-        self.publisher.exchange().wake();
-    }
-
-    /// Stops carrying at once.
-    pub fn end_lease(&self) {
-        self.lease.end();
+        self.publisher.exchange.wake();
     }
 
     /// Whether frames are carried at this moment.
@@ -150,54 +118,23 @@ impl DirectorDatapath {
 
     /// In force from the next turn of each thread.
     pub fn set_tempo(&self, tempo: Tempo) {
-        self.tempo.set(tempo);
-        if let Err(error) = self.threads.set_interval(tempo.hello_interval) {
-            tracing::error!(%error, "the interval of hellos cannot be changed");
-        }
+        self.threads.set_tempo(tempo);
     }
 
     pub fn paths(&self) -> Vec<PathState> {
-        self.publisher.current().peers.states()
+        self.publisher.exchange.current().peers.states()
     }
 
     pub fn counters(&self) -> Counters {
-        let table = self.publisher.current();
-        self.tally.snapshot(table.adapters().iter().map(|it| (it.id, &it.tally)))
+        self.publisher.counters()
     }
 }
 
-fn assemble(config: &RailsConfig, header: twinrail_proto::rail::Header, parts: Parts) -> Result<Assembly, StartError> {
-    let Parts { rails, ports, clock, recorder, events } = parts;
-    let tally = Arc::<MachineTally>::default();
+fn assemble(Parts { side, arena, outbox, shared }: Parts, ports: Box<dyn Ports>) -> Result<Assembly, StartError> {
     let lease = Arc::<Lease>::default();
-    let exchange = Exchange::new(Forwarding::default()).map_err(|source| StartError::Wait { source })?;
-    let Rails { ends, arenas: [arena0, arena1] } = rails;
-    let [RailEnds { receiver: a, senders: [a0, a1] }, RailEnds { receiver: b, senders: [b0, b1] }] = ends;
-    let tempo = Arc::new(SharedTempo::new(config.tempo));
-    let from_rails = FromRails {
-        adopted: Adopted::new(Arc::clone(&exchange), 0),
-        side: RailSide::new(
-            (header, true),
-            arena0,
-            [a, b],
-            [a0, b0],
-            Arc::clone(&tempo),
-            (Arc::clone(&tally), Arc::clone(&events)),
-        ),
-        uplinks: UplinkQueues::new(recorder.clone(), Recorded::ToLan, Arc::clone(&tally)),
-        gate: LeaseGate::new(Arc::clone(&lease), clock.clone(), Arc::clone(&tempo)),
-        tally: Arc::clone(&tally),
-        events: Arc::clone(&events),
-        records: Vec::with_capacity(256),
-    };
-    let from_uplinks = FromUplinks::new(
-        Adopted::new(Arc::clone(&exchange), 1),
-        arena1,
-        crate::outbox::Outbox::new(header, [a1, b1], Arc::clone(&tally)),
-        UplinkQueues::new(recorder.clone(), Recorded::Announced, Arc::clone(&tally)),
-        LeaseGate::new(Arc::clone(&lease), clock, Arc::clone(&tempo)),
-        (Arc::clone(&tally), events),
-    );
-    let publisher = Publisher::new(exchange, ports, recorder);
-    Ok(Assembly { from_rails, from_uplinks, publisher, lease, tally, tempo })
+    let exchange = Exchange::new(Forwarding::default()).map_err(StartError::wait)?;
+    let adopted = |lane| Adopted::new(Arc::clone(&exchange), lane);
+    let from_rails = FromRails::new(adopted(0), side, &lease, &shared);
+    let from_uplinks = FromUplinks::new(adopted(1), arena, outbox, &lease, &shared);
+    Ok(Assembly { from_rails, from_uplinks, publisher: Publisher::new(exchange, ports, shared), lease })
 }

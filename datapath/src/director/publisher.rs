@@ -3,27 +3,30 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use twinrail_proto::domain::{AdapterId, Name};
+use twinrail_proto::domain::Name;
 
 use super::forwarding::{Adapter, Forwarding, Membership, Port};
 use super::hold::{Hold, HoldBudget};
 use super::table::{Carry, DirectorAdapter, DirectorTable, LanPort};
+use crate::counters::{Counters, MachineTally};
 use crate::driver::FIRST_EDGE;
 use crate::edge::{Ports, Uplink};
 use crate::error::Problem;
 use crate::exchange::Exchange;
-use crate::peer::{Machine, Peer, PeerTable};
-use crate::recorder::{RecordSlot, Recorded, Recorder, RecorderIndex};
+use crate::parts::Shared;
+use crate::peer::{Machine, PeerTable};
+use crate::recorder::{Recorded, RecorderIndex};
 
 pub(super) struct Publisher {
-    exchange: Arc<Exchange<Forwarding>>,
-    ports: Box<dyn Ports>,
-    recorder: Option<Arc<Recorder>>,
+    pub exchange: Arc<Exchange<Forwarding>>,
+    tally: Arc<MachineTally>,
     /// One table at a time.
-    own: Mutex<Own>,
+    builder: Mutex<Builder>,
 }
 
-struct Own {
+/// Makes the ports and the adapters of a forwarding table.
+struct Builder {
+    ports: Box<dyn Ports>,
     next_token: u64,
     index: RecorderIndex,
     budget: Arc<HoldBudget>,
@@ -58,29 +61,27 @@ impl<'a> OpenPorts<'a> {
 }
 
 impl Publisher {
-    pub fn new(exchange: Arc<Exchange<Forwarding>>, ports: Box<dyn Ports>, recorder: Option<Arc<Recorder>>) -> Self {
-        let index = recorder.as_ref().map(|it| it.index()).unwrap_or_default();
-        let own = Mutex::new(Own { next_token: FIRST_EDGE, index, budget: Arc::default() });
-        Self { exchange, ports, recorder, own }
+    pub fn new(exchange: Arc<Exchange<Forwarding>>, ports: Box<dyn Ports>, shared: Shared) -> Self {
+        let index = RecorderIndex::new(shared.recorder);
+        let builder = Mutex::new(Builder { ports, next_token: FIRST_EDGE, index, budget: Arc::default() });
+        Self { exchange, tally: shared.tally, builder }
     }
 
-    pub fn exchange(&self) -> Arc<Exchange<Forwarding>> {
-        Arc::clone(&self.exchange)
-    }
-
-    pub fn current(&self) -> Arc<Forwarding> {
-        self.exchange.current()
+    pub fn counters(&self) -> Counters {
+        self.tally.snapshot(self.exchange.current().adapters().iter().map(|it| (it.id, &it.tally)))
     }
 
     /// Puts the table in force and returns the ports that were opened for it.
     pub fn publish(&self, table: DirectorTable, problems: &mut Vec<Problem>) -> Vec<NewPort> {
-        let own = &mut *self.own.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut builder = self.builder.lock().unwrap_or_else(PoisonError::into_inner);
         let former = self.exchange.current();
         let DirectorTable { directors, servers, lans, adapters } = table;
-        let peers = PeerTable::build(machines(directors, servers), &former.peers, problems);
+        let directors = directors.into_iter().map(|it| (Machine::Director(it.name), it.rails));
+        let servers = servers.into_iter().map(|it| (Machine::Server(it.name), it.rails));
+        let peers = PeerTable::build(directors.chain(servers), &former.peers, problems);
         let mut new_ports = Vec::new();
         let mut open = OpenPorts::of(&former, &lans);
-        let ports = lans.into_iter().map(|it| self.port(own, &mut open, it, &mut new_ports, problems)).collect();
+        let ports = lans.into_iter().map(|it| builder.port(&mut open, it, &mut new_ports, problems)).collect();
         let mut forwarding = Forwarding::new(peers, ports);
         let mut seen = BTreeSet::new();
         for adapter in adapters {
@@ -89,7 +90,7 @@ impl Publisher {
                 problems.push(Problem::SameAdapter { adapter: id });
                 continue;
             }
-            let adapter = self.adapter(own, &former, &forwarding, adapter, problems);
+            let adapter = builder.adapter(&former, &forwarding, adapter, problems);
             if let Some(first) = forwarding.add(adapter) {
                 problems.push(Problem::SameMac { first, second: id });
             }
@@ -97,15 +98,12 @@ impl Publisher {
         self.exchange.swap(forwarding);
         new_ports
     }
+}
 
-    pub fn wait_adopted(&self) -> Result<(), std::time::Duration> {
-        self.exchange.wait_adopted()
-    }
-
+impl Builder {
     /// The port of a LAN: the one that is open, if it still is the right one, else a new one.
     fn port(
-        &self,
-        own: &mut Own,
+        &mut self,
         open: &mut OpenPorts<'_>,
         LanPort { lan, device }: LanPort,
         new_ports: &mut Vec<NewPort>,
@@ -117,8 +115,8 @@ impl Publisher {
         {
             return Port::new(lan, device, Some(Arc::clone(uplink)), token);
         }
-        let token = own.next_token;
-        own.next_token += 1;
+        let token = self.next_token;
+        self.next_token += 1;
         let uplink = match self.ports.open(&device) {
             Ok(uplink) => {
                 let (lan, device) = (lan.clone(), device.clone());
@@ -134,8 +132,7 @@ impl Publisher {
     }
 
     fn adapter(
-        &self,
-        own: &mut Own,
+        &mut self,
         former: &Forwarding,
         forwarding: &Forwarding,
         adapter: DirectorAdapter,
@@ -151,12 +148,12 @@ impl Publisher {
             problems.push(Problem::UnknownPeer { adapter: id, machine: server });
         }
         let known = former.index_of(id).map(|it| former.adapter(it));
-        let hold = known.map_or_else(|| Arc::new(Hold::new(Arc::clone(&own.budget))), |it| Arc::clone(&it.hold));
+        let hold = known.map_or_else(|| Arc::new(Hold::new(Arc::clone(&self.budget))), |it| Arc::clone(&it.hold));
         // What waits, waits for the server to say that it is ready, also when the epoch stayed the same.
         if state == Carry::Hold || !hold.is_empty() {
             hold.close();
         }
-        let mut slot = |what| self.record(own, (id, epoch, what), problems);
+        let mut slot = |what| self.index.slot((id, epoch, what), problems);
         Adapter {
             id,
             epoch,
@@ -171,25 +168,4 @@ impl Publisher {
             announced: slot(Recorded::Announced),
         }
     }
-
-    fn record(
-        &self,
-        own: &mut Own,
-        key: (AdapterId, twinrail_proto::domain::Epoch, Recorded),
-        problems: &mut Vec<Problem>,
-    ) -> Option<RecordSlot> {
-        let slot = self.recorder.as_ref()?.slot(&mut own.index, key);
-        if slot.is_none() {
-            problems.push(Problem::RecorderFull { adapter: key.0, epoch: key.1 });
-        }
-        slot
-    }
-}
-
-fn machines(
-    directors: Vec<Peer>,
-    servers: Vec<Peer>,
-) -> impl Iterator<Item = (Machine, twinrail_proto::domain::RailAddresses)> {
-    let directors = directors.into_iter().map(|it| (Machine::Director(it.name), it.rails));
-    directors.chain(servers.into_iter().map(|it| (Machine::Server(it.name), it.rails)))
 }

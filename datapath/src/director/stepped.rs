@@ -1,30 +1,22 @@
-use std::sync::Arc;
-
-use twinrail_proto::domain::Rail;
-
 use super::table::DirectorTable;
-use super::{Assembly, Parts, assemble};
+use super::{Assembly, assemble};
 use crate::clock::Clock;
 use crate::config::RailsConfig;
 use crate::counters::Counters;
-use crate::driver::RAIL;
+use crate::driver::Stepper;
 use crate::edge::memory::MemoryEdges;
-use crate::error::StartError;
+use crate::error::{PublishReport, StartError};
 use crate::event::Events;
 use crate::lease::Grant;
+use crate::parts::{Parts, Role};
 use crate::peer::PathState;
-use crate::rail::{Nanos, RailEnds, Rails};
-use crate::rail_side::own_header;
-use crate::report::PublishReport;
-use crate::step::turn;
+use crate::rail::RailEnds;
 
 /// The same engines without threads and without a kernel: on rails and ports in memory, run turn by turn by a simulation,
 /// on its clock.
 pub struct SteppedDirector {
     assembly: Assembly,
-    clock: Clock,
-    next_tick: Nanos,
-    interval: Nanos,
+    stepper: Stepper,
 }
 
 impl SteppedDirector {
@@ -35,29 +27,16 @@ impl SteppedDirector {
         clock: Clock,
         events: Events,
     ) -> Result<Self, StartError> {
-        let parts = Parts {
-            rails: Rails::of(rails),
-            ports: Box::new(ports),
-            clock: clock.clone(),
-            recorder: None,
-            events: Arc::new(events),
-        };
-        let assembly = assemble(config, own_header(&config.cluster), parts)?;
-        Ok(Self { assembly, clock, next_tick: 0, interval: config.tempo.hello_interval.as_nanos() as Nanos })
+        let parts = Parts::simulated(Role::Director, config, rails, clock.clone(), events);
+        let assembly = assemble(parts, Box::new(ports))?;
+        Ok(Self { assembly, stepper: Stepper::new(clock, config.tempo) })
     }
 
     /// One turn of both threads.
     pub fn turn(&mut self) {
-        let now = self.clock.now();
-        let tick = now >= self.next_tick;
-        if tick {
-            self.next_tick = now + self.interval;
-        }
         let Assembly { from_rails, from_uplinks, publisher, .. } = &mut self.assembly;
-        let rails = Rail::ALL.map(|it| RAIL + it.index() as u64);
-        turn(from_rails, rails.into_iter(), tick, now);
-        let ports: Vec<u64> = publisher.current().ports().iter().map(|it| it.token).collect();
-        turn(from_uplinks, ports.into_iter(), tick, now);
+        let ports: Vec<u64> = publisher.exchange.current().ports().iter().map(|it| it.token).collect();
+        self.stepper.turn(from_rails, from_uplinks, &ports);
     }
 
     pub fn publish(&self, table: DirectorTable) -> PublishReport {
@@ -70,16 +49,11 @@ impl SteppedDirector {
         self.assembly.lease.extend(grant);
     }
 
-    pub fn carrying(&self) -> bool {
-        self.assembly.lease.check(self.clock.now()).is_ok()
-    }
-
     pub fn paths(&self) -> Vec<PathState> {
-        self.assembly.publisher.current().peers.states()
+        self.assembly.publisher.exchange.current().peers.states()
     }
 
     pub fn counters(&self) -> Counters {
-        let table = self.assembly.publisher.current();
-        self.assembly.tally.snapshot(table.adapters().iter().map(|it| (it.id, &it.tally)))
+        self.assembly.publisher.counters()
     }
 }

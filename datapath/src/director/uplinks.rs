@@ -11,6 +11,7 @@ use crate::arena::{Arena, Piece};
 use crate::counters::MachineTally;
 use crate::edge::UplinkFrame;
 use crate::head::Head;
+use crate::parts::Shared;
 use crate::rail::Nanos;
 use crate::recorder::{RecordSlot, Recorded, Recorder};
 
@@ -30,7 +31,8 @@ pub(super) struct UplinkQueues {
 }
 
 impl UplinkQueues {
-    pub fn new(recorder: Option<Arc<Recorder>>, recorded: Recorded, tally: Arc<MachineTally>) -> Self {
+    pub fn new(recorded: Recorded, shared: &Shared) -> Self {
+        let (recorder, tally) = (shared.recorder.clone(), Arc::clone(&shared.tally));
         Self { queues: Vec::new(), sender: SendQueue::default(), failed: Vec::new(), recorder, recorded, tally }
     }
 
@@ -66,21 +68,21 @@ impl UplinkQueues {
     }
 
     fn flush_port(&mut self, arena: &mut Arena, table: &Forwarding, port: usize, gate: &mut LeaseGate) {
-        let queue = std::mem::take(&mut self.queues[port]);
-        let mut failed = std::mem::take(&mut self.failed);
+        let queue = &self.queues[port];
         match (gate.check_again(), &table.ports()[port].uplink) {
             (Ok(now), Some(uplink)) => {
-                self.record(table, &queue, now);
-                uplink.send(&mut self.sender, arena, &queue, &mut failed);
+                self.record(table, queue, now);
+                uplink.send(&mut self.sender, arena, queue, &mut self.failed);
             }
-            (Ok(_), None) => failed.extend(queue.iter().map(|it| (it.adapter, Cause::NoUplink))),
-            (Err(cause), _) => failed.extend(queue.iter().map(|it| (it.adapter, cause))),
+            (Ok(_), None) => self.failed.extend(queue.iter().map(|it| (it.adapter, Cause::NoUplink))),
+            (Err(cause), _) => self.failed.extend(queue.iter().map(|it| (it.adapter, cause))),
         }
-        for (adapter, cause) in failed.drain(..) {
+        for (adapter, cause) in self.failed.drain(..) {
             self.tally.dropped(Some(&table.adapter(adapter).tally), cause);
         }
-        self.failed = failed;
-        self.give_back(arena, port, queue);
+        for body in self.queues[port].drain(..).filter_map(|it| it.body) {
+            arena.release(body.slot);
+        }
     }
 
     fn record(&self, table: &Forwarding, queue: &[UplinkFrame], now: Nanos) {
@@ -98,13 +100,5 @@ impl UplinkQueues {
             Recorded::Announced => adapter.announced,
             Recorded::ToDevice => None,
         }
-    }
-
-    /// Releases the buffers, and keeps the queue's memory for the next turn.
-    fn give_back(&mut self, arena: &mut Arena, port: usize, mut queue: Vec<UplinkFrame>) {
-        for body in queue.drain(..).filter_map(|it| it.body) {
-            arena.release(body.slot);
-        }
-        self.queues[port] = queue;
     }
 }

@@ -1,8 +1,6 @@
 //! A rail that wraps another and injects seeded faults: drops, duplicates, delays, reordering and cuts. It works in the
 //! simulator and in a real process, and its rules may change while it runs.
 
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
 use std::net::IpAddr;
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
@@ -12,9 +10,10 @@ use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use twinrail_proto::domain::Rail;
 
+use super::sim::Delayed;
 use super::{Incoming, Nanos, Outgoing, RailEnds, RailReceiver, RailSender, ReceiveReport, SendReport};
 use crate::Cause;
-use crate::arena::{Arena, Piece};
+use crate::arena::Arena;
 
 /// Messages that may be delayed at the same time. More are dropped, as a queue in a switch drops them.
 const DELAYED_MESSAGES: usize = 4096;
@@ -73,8 +72,7 @@ impl Faults {
         let RailEnds { receiver, senders } = inner;
         let random = SmallRng::seed_from_u64(self.seed ^ rail.index() as u64);
         let faults = || RailFaults { rules: Arc::clone(&self.rules), rail };
-        let receiver =
-            ChaosReceiver { inner: receiver, faults: faults(), random, sequence: 0, delayed: BinaryHeap::new() };
+        let receiver = ChaosReceiver { inner: receiver, faults: faults(), random, delayed: Delayed::default() };
         let senders = senders.map(|inner| Box::new(ChaosSender { inner, faults: faults() }) as Box<dyn RailSender>);
         RailEnds { receiver: Box::new(receiver), senders }
     }
@@ -131,16 +129,7 @@ struct ChaosReceiver {
     inner: Box<dyn RailReceiver>,
     faults: RailFaults,
     random: SmallRng,
-    sequence: u64,
-    delayed: BinaryHeap<Reverse<Delayed>>,
-}
-
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Delayed {
-    due: Nanos,
-    sequence: u64,
-    from: IpAddr,
-    message: Box<[u8]>,
+    delayed: Delayed,
 }
 
 /// What the rules make of one message.
@@ -160,8 +149,8 @@ impl RailReceiver for ChaosReceiver {
             let fate = self.fate(incoming.from);
             for copy in 0..fate.copies {
                 // The first copy that is not delayed goes on as it is; every other one waits outside of the arena.
-                if copy > 0 || fate.delay > 0 {
-                    self.put_off(arena, incoming, now + fate.delay);
+                if (copy > 0 || fate.delay > 0) && self.delayed.len() < DELAYED_MESSAGES {
+                    self.delayed.push(now + fate.delay, incoming.from, arena.piece(incoming.message).to_vec());
                 }
             }
             if fate.copies > 0 && fate.delay == 0 {
@@ -172,7 +161,7 @@ impl RailReceiver for ChaosReceiver {
             }
         }
         into.truncate(kept);
-        self.deliver_due(arena, now, into);
+        into.extend(std::iter::from_fn(|| self.delayed.pop_due(arena, now)));
         report
     }
 
@@ -189,8 +178,7 @@ impl RailReceiver for ChaosReceiver {
     }
 
     fn next_deadline(&self) -> Option<Nanos> {
-        let own = self.delayed.peek().map(|it| it.0.due);
-        own.into_iter().chain(self.inner.next_deadline()).min()
+        self.delayed.next_due().into_iter().chain(self.inner.next_deadline()).min()
     }
 }
 
@@ -207,22 +195,5 @@ impl ChaosReceiver {
             Fault::Drop { .. } | Fault::Duplicate { .. } | Fault::Reorder { .. } | Fault::CutOut => {}
         });
         fate
-    }
-
-    fn put_off(&mut self, arena: &Arena, incoming: Incoming, due: Nanos) {
-        if self.delayed.len() < DELAYED_MESSAGES {
-            self.sequence += 1;
-            let message = arena.piece(incoming.message).into();
-            self.delayed.push(Reverse(Delayed { due, sequence: self.sequence, from: incoming.from, message }));
-        }
-    }
-
-    fn deliver_due(&mut self, arena: &mut Arena, now: Nanos, into: &mut Vec<Incoming>) {
-        while self.delayed.peek().is_some_and(|it| it.0.due <= now) {
-            let Some(slot) = arena.take() else { return };
-            let Some(Reverse(Delayed { from, message, .. })) = self.delayed.pop() else { return };
-            arena.bytes_mut(slot)[..message.len()].copy_from_slice(&message);
-            into.push(Incoming { from, message: Piece::new(slot, 0..message.len()) });
-        }
     }
 }

@@ -1,8 +1,7 @@
 //! An in-memory rail. It is seeded and takes time as an argument, so a run can be repeated exactly. Each frame has a
 //! random delay within a range; frames from one sender to one receiver stay in order, as on a real fabric.
 
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::Range;
 use std::os::fd::BorrowedFd;
@@ -13,7 +12,7 @@ use rand::{Rng, SeedableRng};
 
 use super::{Incoming, Nanos, Outgoing, RailEnds, RailReceiver, RailSender, ReceiveReport, SendReport};
 use crate::Cause;
-use crate::arena::{Arena, Piece};
+use crate::arena::Arena;
 
 /// Messages on their way to one receiver. More are dropped, as a full socket buffer drops them.
 const MESSAGES_UNDERWAY: usize = 4096;
@@ -30,24 +29,44 @@ pub struct SimFabric {
 struct State {
     random: SmallRng,
     latency: Range<Nanos>,
-    sequence: u64,
-    inboxes: BTreeMap<IpAddr, BinaryHeap<Reverse<Underway>>>,
+    inboxes: BTreeMap<IpAddr, Delayed>,
     last_due: BTreeMap<(IpAddr, IpAddr), Nanos>,
 }
 
-#[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Underway {
-    due: Nanos,
+/// Messages that wait for their time, outside of any arena. Those with the same time keep their order.
+#[derive(Default)]
+pub(super) struct Delayed {
+    messages: BTreeMap<(Nanos, u64), (IpAddr, Vec<u8>)>,
     sequence: u64,
-    from: IpAddr,
-    message: Vec<u8>,
+}
+
+impl Delayed {
+    pub fn len(&self) -> usize {
+        self.messages.len()
+    }
+
+    pub fn push(&mut self, due: Nanos, from: IpAddr, message: Vec<u8>) {
+        self.sequence += 1;
+        self.messages.insert((due, self.sequence), (from, message));
+    }
+
+    pub fn next_due(&self) -> Option<Nanos> {
+        self.messages.keys().next().map(|&(due, _)| due)
+    }
+
+    /// Moves the first message to the arena. None: no message is due, or the arena is full.
+    pub fn pop_due(&mut self, arena: &mut Arena, now: Nanos) -> Option<Incoming> {
+        let first = self.messages.first_entry().filter(|it| it.key().0 <= now)?;
+        let message = arena.store(&first.get().1)?;
+        Some(Incoming { from: first.remove().0, message })
+    }
 }
 
 impl SimFabric {
     pub fn new(seed: u64, latency: Range<Nanos>) -> Self {
         let random = SmallRng::seed_from_u64(seed);
         let (inboxes, last_due) = (BTreeMap::new(), BTreeMap::new());
-        Self { state: Arc::new(Mutex::new(State { random, latency, sequence: 0, inboxes, last_due })) }
+        Self { state: Arc::new(Mutex::new(State { random, latency, inboxes, last_due })) }
     }
 
     /// Attaches a machine. `limit` is the largest datagram that its end takes whole.
@@ -73,8 +92,7 @@ impl State {
         let last_due = self.last_due.entry((from, to)).or_default();
         let due = (now + latency).max(*last_due);
         *last_due = due;
-        self.sequence += 1;
-        inbox.push(Reverse(Underway { due, sequence: self.sequence, from, message }));
+        inbox.push(due, from, message);
         true
     }
 }
@@ -129,13 +147,11 @@ impl RailReceiver for SimReceiver {
         let mut state = self.fabric.lock();
         let Some(inbox) = state.inboxes.get_mut(&self.address) else { return ReceiveReport::default() };
         for _ in 0..RECEIVE_BATCH {
-            if inbox.peek().is_none_or(|it| it.0.due > now) {
+            if inbox.next_due().is_none_or(|due| due > now) {
                 return ReceiveReport::default();
             }
-            let Some(slot) = arena.take() else { break };
-            let Some(Reverse(Underway { from, message, .. })) = inbox.pop() else { break };
-            arena.bytes_mut(slot)[..message.len()].copy_from_slice(&message);
-            into.push(Incoming { from, message: Piece::new(slot, 0..message.len()) });
+            let Some(incoming) = inbox.pop_due(arena, now) else { break };
+            into.push(incoming);
         }
         ReceiveReport { more: true, ..ReceiveReport::default() }
     }
@@ -153,7 +169,6 @@ impl RailReceiver for SimReceiver {
     }
 
     fn next_deadline(&self) -> Option<Nanos> {
-        let state = self.fabric.lock();
-        state.inboxes.get(&self.address)?.peek().map(|it| it.0.due)
+        self.fabric.lock().inboxes.get(&self.address)?.next_due()
     }
 }

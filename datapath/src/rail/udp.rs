@@ -70,8 +70,8 @@ pub fn open(address: IpAddr, port: u16, header: Header, memory: &mut Memory) -> 
 /// The largest UDP payload that leaves by the device with this address unfragmented.
 fn datagram_limit(address: IpAddr) -> u32 {
     let mtu = mtu_of_address(address).ok().flatten().unwrap_or(FALLBACK_MTU);
-    let (headers, largest) = if address.is_ipv4() { (28, 65_535) } else { (48, 65_535) };
-    mtu.clamp(1280, largest) - headers
+    let headers = if address.is_ipv4() { 28 } else { 48 };
+    mtu.clamp(1280, 65_535) - headers
 }
 
 /// How long the kernel waits before it asks again for a neighbour's link address, in ms. Its default is a second, and a

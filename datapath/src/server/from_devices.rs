@@ -17,6 +17,7 @@ use crate::exchange::Adopted;
 use crate::flow::flow_hash;
 use crate::head::Head;
 use crate::outbox::Outbox;
+use crate::parts::Shared;
 use crate::rail::Nanos;
 
 /// Frames of one device in one turn: then the others have theirs.
@@ -37,10 +38,7 @@ pub(crate) struct FromDevices {
 
 impl Engine for FromDevices {
     fn begin(&mut self, now: Nanos) {
-        if let Some(former) = self.adopted.refresh() {
-            self.outbox.adopt(&self.adopted.table().peers);
-            drop(former);
-            self.adopted.acknowledge();
+        if self.adopted.refresh(|table| self.outbox.adopt(&table.peers)) {
             // At once, not only at the next tick: a home may have frames waiting.
             self.say_ready(now);
         }
@@ -91,8 +89,6 @@ impl Engine for FromDevices {
     fn next_deadline(&self) -> Option<Nanos> {
         self.ready.deadline()
     }
-
-    fn farewell(&mut self, _now: Nanos) {}
 }
 
 impl FromDevices {
@@ -100,14 +96,11 @@ impl FromDevices {
         adopted: Adopted<Forwarding>,
         arena: Arena,
         outbox: Outbox,
-        tally: Arc<MachineTally>,
-        events: Arc<Events>,
+        wait: Option<Arc<Epoll>>,
+        shared: &Shared,
     ) -> Self {
-        Self { adopted, arena, outbox, ready: Ready::default(), tally, events, wait: None }
-    }
-
-    pub fn set_wait(&mut self, wait: Arc<Epoll>) {
-        self.wait = Some(wait);
+        let (tally, events) = (Arc::clone(&shared.tally), Arc::clone(&shared.events));
+        Self { adopted, arena, outbox, ready: Ready::default(), tally, events, wait }
     }
 
     /// Somebody removed the device: it would be ready for ever, with nothing but its error.

@@ -3,52 +3,40 @@
 use std::sync::Arc;
 
 use twinrail_datapath_sys::Readiness;
-use twinrail_proto::domain::Rail;
-use twinrail_proto::rail::{OFFLOAD_LENGTH, RecordHeader, next_record};
+use twinrail_proto::rail::{OFFLOAD_LENGTH, RecordHeader};
 
 use super::forwarding::{Adapter, Forwarding};
 use crate::Cause;
 use crate::arena::Piece;
 use crate::clock::Clock;
 use crate::counters::MachineTally;
-use crate::driver::{Engine, RAIL};
+use crate::driver::Engine;
 use crate::exchange::Adopted;
+use crate::parts::Shared;
 use crate::rail::Nanos;
-use crate::rail_side::{RailSide, RecordsFrom};
+use crate::rail_side::RailSide;
 use crate::recorder::Recorder;
 
 pub(crate) struct FromRails {
-    pub(super) adopted: Adopted<Forwarding>,
-    pub(super) side: RailSide,
-    pub(super) tally: Arc<MachineTally>,
-    pub(super) recorder: Option<Arc<Recorder>>,
-    pub(super) clock: Clock,
-    pub(super) records: Vec<RecordsFrom>,
+    adopted: Adopted<Forwarding>,
+    pub side: RailSide,
+    tally: Arc<MachineTally>,
+    recorder: Option<Arc<Recorder>>,
+    clock: Clock,
 }
 
 impl Engine for FromRails {
     fn begin(&mut self, _now: Nanos) {
-        if let Some(former) = self.adopted.refresh() {
-            self.side.adopt(&self.adopted.table().peers);
-            drop(former);
-            self.adopted.acknowledge();
-        }
+        self.adopted.refresh(|table| self.side.adopt(&table.peers));
         self.side.begin();
     }
 
     fn ready(&mut self, readiness: Readiness, now: Nanos) {
-        let Some(rail) = Rail::ALL.into_iter().find(|it| RAIL + it.index() as u64 == readiness.token) else { return };
         let table = self.adopted.table();
-        if readiness.error {
-            self.side.read_refusals(rail, &table.peers, now);
+        self.side.receive(readiness, &table.peers, now);
+        while let Some((peer, header, body)) = self.side.next_record() {
+            self.deliver(&table, peer, &header, body);
         }
-        let mut records = std::mem::take(&mut self.records);
-        self.side.receive(rail, &table.peers, now, &mut records);
-        for from in records.drain(..) {
-            self.forward(&table, from);
-            self.side.arena.release(from.records.slot);
-        }
-        self.records = records;
     }
 
     fn tick(&mut self, now: Nanos) {
@@ -69,18 +57,9 @@ impl Engine for FromRails {
 }
 
 impl FromRails {
-    fn forward(&mut self, table: &Forwarding, from: RecordsFrom) {
-        let mut at = 0;
-        while let Some(record) = next_record(self.side.arena.piece(from.records), at) {
-            let record = match record {
-                Ok(record) => record,
-                Err(error) => return self.tally.dropped(None, error.into()),
-            };
-            at = record.body.end;
-            let start = from.records.start as usize;
-            let body = Piece::new(from.records.slot, start + record.body.start..start + record.body.end);
-            self.deliver(table, from.peer, &record.header, body);
-        }
+    pub fn new(adopted: Adopted<Forwarding>, side: RailSide, shared: &Shared) -> Self {
+        let (tally, recorder, clock) = (Arc::clone(&shared.tally), shared.recorder.clone(), shared.clock.clone());
+        Self { adopted, side, tally, recorder, clock }
     }
 
     fn deliver(&mut self, table: &Forwarding, peer: u32, header: &RecordHeader, body: Piece) {

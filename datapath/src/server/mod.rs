@@ -28,27 +28,20 @@ mod table;
 use std::sync::Arc;
 
 use twinrail_datapath_sys::Epoll;
-use twinrail_proto::domain::Rail;
-use twinrail_proto::rail::Header;
 
 pub use stepped::SteppedServer;
 pub use table::{ServerAdapter, ServerTable};
 
-use crate::clock::Clock;
-use crate::config::{RailsConfig, ServerConfig};
-use crate::counters::{Counters, MachineTally};
-use crate::driver::{RAIL, Threads, watch};
+use crate::config::ServerConfig;
+use crate::counters::Counters;
+use crate::driver::{Threads, watch};
 use crate::edge::Devices;
-use crate::error::{EdgeError, Problem, StartError};
+use crate::error::{EdgeError, Problem, PublishReport, StartError};
 use crate::event::Events;
 use crate::exchange::{Adopted, Exchange};
-use crate::outbox::Outbox;
+use crate::parts::{Parts, Role};
 use crate::peer::PathState;
-use crate::rail::{RailEnds, Rails};
-use crate::rail_side::{RailSide, own_header};
-use crate::recorder::Recorder;
-use crate::report::PublishReport;
-use crate::tempo::{SharedTempo, Tempo};
+use crate::tempo::Tempo;
 use forwarding::Forwarding;
 use from_devices::FromDevices;
 use from_rails::FromRails;
@@ -59,49 +52,27 @@ pub struct ServerDatapath {
     /// First, so that the threads end before what they use goes.
     threads: Threads<Forwarding>,
     publisher: Publisher,
-    tally: Arc<MachineTally>,
-    tempo: Arc<SharedTempo>,
     edges: Arc<Epoll>,
-}
-
-/// What an engine is made of, whoever runs it.
-struct Parts {
-    rails: Rails,
-    devices: Box<dyn Devices>,
-    clock: Clock,
-    recorder: Option<Arc<Recorder>>,
-    events: Arc<Events>,
-    threaded: bool,
 }
 
 struct Assembly {
     from_rails: FromRails,
     from_devices: FromDevices,
     publisher: Publisher,
-    tally: Arc<MachineTally>,
-    tempo: Arc<SharedTempo>,
 }
 
 impl ServerDatapath {
     /// Opens the rails and starts the threads, with an empty table. `events` is called by the threads.
     pub fn start(config: ServerConfig, devices: Box<dyn Devices>, events: Events) -> Result<Self, StartError> {
-        let header = own_header(&config.rails.cluster);
-        let rails = Rails::open(&config.rails, header)?;
-        let recorder = config.recorder.as_deref().map(Recorder::open).transpose()?.map(Arc::new);
-        let events = Arc::new(events);
-        let parts = Parts { rails, devices, clock: Clock::Monotonic, recorder, events, threaded: true };
-        let Assembly { from_rails, mut from_devices, publisher, tally, tempo } =
-            assemble(&config.rails, header, parts)?;
-        let waiting = |source| StartError::Wait { source };
-        let (rails, edges) = (Arc::new(Epoll::new().map_err(waiting)?), Arc::new(Epoll::new().map_err(waiting)?));
-        for rail in Rail::ALL {
-            watch(&rails, from_rails.side.fd(rail), RAIL + rail.index() as u64).map_err(waiting)?;
-        }
-        from_devices.set_wait(Arc::clone(&edges));
-        let mut threads = Threads::new(publisher.exchange());
-        threads.spawn("from-rails", 0, rails, config.rails.tempo.hello_interval, from_rails)?;
-        threads.spawn("from-devices", 1, Arc::clone(&edges), config.rails.tempo.hello_interval, from_devices)?;
-        Ok(Self { threads, publisher, tally, tempo, edges })
+        let parts = Parts::open(Role::Server, &config.rails, config.recorder.as_deref(), events)?;
+        let tempo = Arc::clone(&parts.shared.tempo);
+        let edges = Arc::new(Epoll::new().map_err(StartError::wait)?);
+        let Assembly { from_rails, from_devices, publisher } = assemble(parts, devices, Some(Arc::clone(&edges)))?;
+        let rails = from_rails.side.epoll().map_err(StartError::wait)?;
+        let mut threads = Threads::new(Arc::clone(&publisher.exchange), tempo);
+        threads.spawn("from-rails", rails, from_rails)?;
+        threads.spawn("from-devices", Arc::clone(&edges), from_devices)?;
+        Ok(Self { threads, publisher, edges })
     }
 
     /// Puts a table in force: removes and makes devices in the network namespace of the calling thread, swaps, and waits
@@ -119,47 +90,25 @@ impl ServerDatapath {
 
     /// In force from the next turn of each thread.
     pub fn set_tempo(&self, tempo: Tempo) {
-        self.tempo.set(tempo);
-        if let Err(error) = self.threads.set_interval(tempo.hello_interval) {
-            tracing::error!(%error, "the interval of hellos cannot be changed");
-        }
+        self.threads.set_tempo(tempo);
     }
 
     pub fn paths(&self) -> Vec<PathState> {
-        self.publisher.current().peers.states()
+        self.publisher.exchange.current().peers.states()
     }
 
     pub fn counters(&self) -> Counters {
-        let table = self.publisher.current();
-        self.tally.snapshot(table.adapters().iter().map(|it| (it.id, &it.tally)))
+        self.publisher.counters()
     }
 }
 
-fn assemble(config: &RailsConfig, header: Header, parts: Parts) -> Result<Assembly, StartError> {
-    let Parts { rails, devices, clock, recorder, events, threaded } = parts;
-    let tally = Arc::<MachineTally>::default();
-    let exchange = Exchange::new(Forwarding::default()).map_err(|source| StartError::Wait { source })?;
-    let Rails { ends, arenas: [arena0, arena1] } = rails;
-    let [RailEnds { receiver: a, senders: [a0, a1] }, RailEnds { receiver: b, senders: [b0, b1] }] = ends;
-    let tempo = Arc::new(SharedTempo::new(config.tempo));
-    let from_rails = FromRails {
-        adopted: Adopted::new(Arc::clone(&exchange), 0),
-        side: RailSide::new(
-            (header, false),
-            arena0,
-            [a, b],
-            [a0, b0],
-            Arc::clone(&tempo),
-            (Arc::clone(&tally), Arc::clone(&events)),
-        ),
-        tally: Arc::clone(&tally),
-        recorder: recorder.clone(),
-        clock,
-        records: Vec::with_capacity(256),
-    };
-    let outbox = Outbox::new(header, [a1, b1], Arc::clone(&tally));
-    let adopted = Adopted::new(Arc::clone(&exchange), 1);
-    let from_devices = FromDevices::new(adopted, arena1, outbox, Arc::clone(&tally), events);
-    let publisher = Publisher::new(exchange, devices, recorder, threaded);
-    Ok(Assembly { from_rails, from_devices, publisher, tally, tempo })
+/// `wait`: what the thread of the devices waits with; None: a simulation runs the engines.
+fn assemble(parts: Parts, devices: Box<dyn Devices>, wait: Option<Arc<Epoll>>) -> Result<Assembly, StartError> {
+    let Parts { side, arena, outbox, shared } = parts;
+    let threaded = wait.is_some();
+    let exchange = Exchange::new(Forwarding::default()).map_err(StartError::wait)?;
+    let adopted = |lane| Adopted::new(Arc::clone(&exchange), lane);
+    let from_rails = FromRails::new(adopted(0), side, &shared);
+    let from_devices = FromDevices::new(adopted(1), arena, outbox, wait, &shared);
+    Ok(Assembly { from_rails, from_devices, publisher: Publisher::new(exchange, devices, shared, threaded) })
 }

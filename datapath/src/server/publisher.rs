@@ -2,23 +2,24 @@
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 use twinrail_proto::domain::AdapterId;
 
 use super::forwarding::{Adapter, Forwarding};
 use super::reaper::Reaper;
 use super::table::{ServerAdapter, ServerTable};
+use crate::counters::{Counters, MachineTally};
 use crate::edge::{Device, DeviceSpec, Devices};
 use crate::error::Problem;
 use crate::exchange::Exchange;
+use crate::parts::Shared;
 use crate::peer::{Machine, PeerTable};
-use crate::recorder::{Recorded, Recorder, RecorderIndex};
+use crate::recorder::{Recorded, RecorderIndex};
 
 pub(super) struct Publisher {
-    exchange: Arc<Exchange<Forwarding>>,
+    pub exchange: Arc<Exchange<Forwarding>>,
     devices: Box<dyn Devices>,
-    recorder: Option<Arc<Recorder>>,
+    tally: Arc<MachineTally>,
     reaper: Reaper,
     /// One table at a time.
     index: Mutex<RecorderIndex>,
@@ -35,22 +36,13 @@ pub(super) struct NewDevice {
 }
 
 impl Publisher {
-    pub fn new(
-        exchange: Arc<Exchange<Forwarding>>,
-        devices: Box<dyn Devices>,
-        recorder: Option<Arc<Recorder>>,
-        threaded: bool,
-    ) -> Self {
-        let index = recorder.as_ref().map(|it| it.index()).unwrap_or_default();
-        Self { exchange, devices, recorder, reaper: Reaper::default(), index: Mutex::new(index), threaded }
+    pub fn new(exchange: Arc<Exchange<Forwarding>>, devices: Box<dyn Devices>, shared: Shared, threaded: bool) -> Self {
+        let index = Mutex::new(RecorderIndex::new(shared.recorder));
+        Self { exchange, devices, tally: shared.tally, reaper: Reaper::default(), index, threaded }
     }
 
-    pub fn exchange(&self) -> Arc<Exchange<Forwarding>> {
-        Arc::clone(&self.exchange)
-    }
-
-    pub fn current(&self) -> Arc<Forwarding> {
-        self.exchange.current()
+    pub fn counters(&self) -> Counters {
+        self.tally.snapshot(self.exchange.current().adapters().iter().map(|it| (it.id, &it.tally)))
     }
 
     /// Puts the table in force in two steps: first devices go, so that their names are free, then new ones are made.
@@ -114,13 +106,7 @@ impl Publisher {
             }
             Some(device)
         });
-        let record = self.recorder.as_ref().and_then(|it| {
-            let slot = it.slot(index, (id, epoch, Recorded::ToDevice));
-            if slot.is_none() {
-                problems.push(Problem::RecorderFull { adapter: id, epoch });
-            }
-            slot
-        });
+        let record = index.slot((id, epoch, Recorded::ToDevice), problems);
         let tally = known.map(|it| Arc::clone(&it.tally)).unwrap_or_default();
         Adapter { id, epoch, home, paused, spec, device, tally, record }
     }
@@ -151,10 +137,7 @@ impl Publisher {
         let former = self.exchange.current();
         self.exchange.swap(forwarding);
         if self.threaded {
-            let adopted: Result<(), Duration> = self.exchange.wait_adopted();
-            problems.extend(adopted.err().map(Problem::NotAdopted));
-        }
-        if self.threaded {
+            problems.extend(self.exchange.wait_adopted().err().map(Problem::NotAdopted));
             self.reaper.bury(former);
         }
     }

@@ -21,7 +21,6 @@ pub struct Events {
 pub struct Readiness {
     /// What was given when the descriptor was added.
     pub token: u64,
-    pub readable: bool,
     /// An error waits to be read.
     pub error: bool,
 }
@@ -52,11 +51,7 @@ impl Epoll {
     }
 
     pub fn remove(&self, fd: &impl AsFd) -> io::Result<()> {
-        // SAFETY: both descriptors are open as long as they are borrowed; EPOLL_CTL_DEL ignores the event.
-        let result = unsafe {
-            libc::epoll_ctl(self.fd.as_raw_fd(), libc::EPOLL_CTL_DEL, fd.as_fd().as_raw_fd(), std::ptr::null_mut())
-        };
-        check(result).map(drop)
+        self.control(libc::EPOLL_CTL_DEL, fd, 0, 0)
     }
 
     /// Waits until something is ready or the time is over; None: for ever. A signal ends the wait with nothing ready.
@@ -91,11 +86,7 @@ impl Events {
     pub fn iter(&self) -> impl Iterator<Item = Readiness> + '_ {
         self.events[..self.count].iter().map(|event| {
             let (flags, token) = (event.events as libc::c_int, event.u64);
-            Readiness {
-                token,
-                readable: flags & (libc::EPOLLIN | libc::EPOLLHUP) != 0,
-                error: flags & libc::EPOLLERR != 0,
-            }
+            Readiness { token, error: flags & libc::EPOLLERR != 0 }
         })
     }
 }

@@ -1,4 +1,4 @@
-use std::ffi::{CString, c_int};
+use std::ffi::{CStr, CString, c_int};
 use std::io;
 use std::mem::zeroed;
 use std::net::IpAddr;
@@ -22,20 +22,16 @@ pub fn interface_name(index: c_int) -> io::Result<String> {
     let mut name = [0; libc::IF_NAMESIZE];
     // SAFETY: `name` has the room that the function asks for, and it writes a string that ends with a zero octet.
     let found = unsafe { libc::if_indextoname(index as libc::c_uint, name.as_mut_ptr()) };
-    if found.is_null() { Err(io::Error::last_os_error()) } else { Ok(text(name)) }
+    if found.is_null() {
+        return Err(io::Error::last_os_error());
+    }
+    // SAFETY: the call succeeded, so it points to the string in `name`.
+    Ok(unsafe { CStr::from_ptr(found) }.to_string_lossy().into_owned())
 }
 
 /// Whether the device is set up, and whether what it is plugged into is up too.
 pub fn interface_flags(device: &str) -> io::Result<InterfaceFlags> {
-    let name = CString::new(device)?;
-    let mut padded = [0; libc::IFNAMSIZ];
-    if name.as_bytes().len() >= padded.len() {
-        return Err(io::ErrorKind::NotFound.into());
-    }
-    for (to, from) in padded.iter_mut().zip(name.as_bytes()) {
-        *to = *from as libc::c_char;
-    }
-    let request = ask_device(padded, libc::SIOCGIFFLAGS)?;
+    let request = ask_device(&CString::new(device)?, libc::SIOCGIFFLAGS)?;
     // SAFETY: the call succeeded, so the kernel wrote the flags there.
     let flags = c_int::from(unsafe { request.ifr_ifru.ifru_flags });
     Ok(InterfaceFlags { up: flags & libc::IFF_UP != 0, running: flags & libc::IFF_RUNNING != 0 })
@@ -50,20 +46,15 @@ pub struct InterfaceFlags {
 
 /// The MTU of the device that has this address; None: no device has it.
 pub fn mtu_of_address(address: IpAddr) -> io::Result<Option<u32>> {
-    with_address(address)?.map(mtu_of_device).transpose()
+    with_address(address)?.as_deref().map(mtu_of_device).transpose()
 }
 
 /// The name of the device that has this address; None: no device has it.
 pub fn device_of_address(address: IpAddr) -> io::Result<Option<String>> {
-    Ok(with_address(address)?.map(text))
+    Ok(with_address(address)?.map(|name| name.to_string_lossy().into_owned()))
 }
 
-fn text(name: [libc::c_char; libc::IFNAMSIZ]) -> String {
-    let octets: Vec<u8> = name.iter().map(|&it| it as u8).take_while(|&it| it != 0).collect();
-    String::from_utf8_lossy(&octets).into_owned()
-}
-
-fn with_address(address: IpAddr) -> io::Result<Option<[libc::c_char; libc::IFNAMSIZ]>> {
+fn with_address(address: IpAddr) -> io::Result<Option<CString>> {
     let mut list: *mut libc::ifaddrs = null_mut();
     // SAFETY: `list` is a valid place for the pointer that getifaddrs writes.
     check(unsafe { libc::getifaddrs(&raw mut list) })?;
@@ -74,18 +65,13 @@ fn with_address(address: IpAddr) -> io::Result<Option<[libc::c_char; libc::IFNAM
 }
 
 /// The name of the device with the address, copied out of the list.
-fn find_device(list: *mut libc::ifaddrs, address: IpAddr) -> Option<[libc::c_char; libc::IFNAMSIZ]> {
+fn find_device(list: *mut libc::ifaddrs, address: IpAddr) -> Option<CString> {
     let mut next = list;
     // SAFETY: getifaddrs gives a list that ends with null; each entry is valid until it is freed by the caller.
     while let Some(entry) = unsafe { next.as_ref() } {
         if address_of(entry) == Some(address) {
             // SAFETY: the name of an entry is a string that ends with a zero octet.
-            let name = unsafe { std::ffi::CStr::from_ptr(entry.ifa_name) };
-            let mut copy = [0; libc::IFNAMSIZ];
-            for (to, from) in copy.iter_mut().zip(name.to_bytes().iter().take(libc::IFNAMSIZ - 1)) {
-                *to = *from as libc::c_char;
-            }
-            return Some(copy);
+            return Some(unsafe { CStr::from_ptr(entry.ifa_name) }.into());
         }
         next = entry.ifa_next;
     }
@@ -108,21 +94,29 @@ fn address_of(entry: &libc::ifaddrs) -> Option<IpAddr> {
     }
 }
 
-fn mtu_of_device(name: [libc::c_char; libc::IFNAMSIZ]) -> io::Result<u32> {
+fn mtu_of_device(name: &CStr) -> io::Result<u32> {
     let request = ask_device(name, libc::SIOCGIFMTU)?;
     // SAFETY: the call succeeded, so the kernel wrote the MTU there.
     Ok(unsafe { request.ifr_ifru.ifru_mtu } as u32)
 }
 
 /// Asks for one thing of a device by a SIOCGIF… call: the answer is in the request that comes back.
-fn ask_device(name: [libc::c_char; libc::IFNAMSIZ], what: libc::Ioctl) -> io::Result<libc::ifreq> {
+fn ask_device(name: &CStr, what: libc::Ioctl) -> io::Result<libc::ifreq> {
+    let mut request = request_for(name.to_bytes()).ok_or(io::ErrorKind::NotFound)?;
     let fd = socket::open(libc::AF_INET, libc::SOCK_DGRAM, 0)?;
-    // SAFETY: all-zero octets are a valid ifreq.
-    let mut request: libc::ifreq = unsafe { zeroed() };
-    request.ifr_name = name;
     // SAFETY: the calls that this is used with read and write an ifreq, and `request` is one.
     check(unsafe { libc::ioctl(fd.as_raw_fd(), what, &raw mut request) })?;
     Ok(request)
+}
+
+/// An empty request about the device of this name; None: the name is too long.
+pub(crate) fn request_for(name: &[u8]) -> Option<libc::ifreq> {
+    // SAFETY: all-zero octets are a valid ifreq.
+    let mut request: libc::ifreq = unsafe { zeroed() };
+    for (to, from) in request.ifr_name.iter_mut().zip(name) {
+        *to = *from as libc::c_char;
+    }
+    (name.len() < libc::IFNAMSIZ).then_some(request)
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@
 //!   event    eventfd: wake a waiting thread         timer    timerfd: wake at an interval
 //!   tap      a TAP device with offload headers      link     its address, MTU, queue and limits, by rtnetlink
 //!   packet   AF_PACKET on a LAN port                udp      the socket of a rail
-//!   batch    sendmmsg and recvmmsg                  thread   priority and network namespace of a thread
+//!   batch    sendmmsg and recvmmsg                  thread   the priority of a thread
 //!   mapped   a file in shared memory                 hole     fallocate: give a file's storage back
 //!   tcp      begin and tune a TCP connection        poll     wait for a few descriptors, both ways
 //!   pages    memory in buffers that never move      verbs    RDMA (only with the feature `verbs`)
@@ -52,7 +52,7 @@ pub use poll::{Interest, Ready, wait_ready};
 pub use route::device_towards;
 pub use tap::Tap;
 pub use tcp::{begin_connection, discard_on_close, set_backlog, tune_tcp};
-pub use thread::{enter_network_namespace, set_nice};
+pub use thread::set_nice;
 pub use timer::TimerFd;
 pub use udp::{Refusal, UdpSocket};
 

@@ -25,16 +25,19 @@ const LINK: usize = size_of::<libc::ifinfomsg>();
 
 /// Sets all of it and takes the device up. A kernel that does not know the limit for super-frames ignores it.
 pub fn configure_link(device: &str, settings: &LinkSettings) -> io::Result<()> {
-    let index = interface_index(device)?;
+    acknowledged(&ask(&request(interface_index(device)?, settings))?)
+}
+
+/// Sends an rtnetlink request, and returns the answer.
+pub(crate) fn ask(message: &[u8]) -> io::Result<Vec<u8>> {
     let fd = socket::open(libc::AF_NETLINK, libc::SOCK_RAW, libc::NETLINK_ROUTE)?;
-    let message = request(index, settings);
     // SAFETY: `message` is readable for its whole length.
     let sent = unsafe { libc::send(fd.as_raw_fd(), message.as_ptr().cast(), message.len(), 0) };
     check_length(sent)?;
     let mut answer = [0u8; 4096];
     // SAFETY: `answer` is writable for its whole length. The kernel answers rtnetlink requests before send returns.
     let length = check_length(unsafe { libc::recv(fd.as_raw_fd(), answer.as_mut_ptr().cast(), answer.len(), 0) })?;
-    acknowledged(&answer[..length])
+    Ok(answer[..length].to_vec())
 }
 
 fn request(index: i32, settings: &LinkSettings) -> Vec<u8> {

@@ -1,11 +1,9 @@
 use std::io;
 use std::net::IpAddr;
-use std::os::fd::AsRawFd;
 
 use libc::{NLM_F_REQUEST, RTA_DST, RTA_OIF, RTA_SRC, RTM_GETROUTE, RTM_NEWROUTE};
 
-use crate::link::{HEADER, acknowledged, attribute, finish};
-use crate::{check_length, socket};
+use crate::link::{HEADER, acknowledged, ask, attribute, finish};
 
 /// `struct rtmsg`.
 const ROUTE: usize = 12;
@@ -13,15 +11,7 @@ const ROUTE: usize = 12;
 /// The number of the device by which packets from one address of this machine leave for another machine. The kernel's rules for
 /// sources count too. An error: there is no way.
 pub fn device_towards(from: IpAddr, to: IpAddr) -> io::Result<i32> {
-    let fd = socket::open(libc::AF_NETLINK, libc::SOCK_RAW, libc::NETLINK_ROUTE)?;
-    let message = request(from, to);
-    // SAFETY: `message` is readable for its whole length.
-    let sent = unsafe { libc::send(fd.as_raw_fd(), message.as_ptr().cast(), message.len(), 0) };
-    check_length(sent)?;
-    let mut answer = [0u8; 4096];
-    // SAFETY: `answer` is writable for its whole length. The kernel answers rtnetlink requests before send returns.
-    let length = check_length(unsafe { libc::recv(fd.as_raw_fd(), answer.as_mut_ptr().cast(), answer.len(), 0) })?;
-    outgoing_device(&answer[..length])
+    outgoing_device(&ask(&request(from, to))?)
 }
 
 fn request(from: IpAddr, to: IpAddr) -> Vec<u8> {

@@ -16,6 +16,12 @@ pub(crate) fn open(domain: c_int, kind: c_int, protocol: c_int) -> io::Result<Ow
     Ok(unsafe { OwnedFd::from_raw_fd(fd) })
 }
 
+pub(crate) fn bind(fd: &OwnedFd, address: SocketAddr) -> io::Result<()> {
+    let (name, length) = to_kernel(address);
+    // SAFETY: `name` holds an address of `length` octets and outlives the call.
+    check(unsafe { libc::bind(fd.as_raw_fd(), (&raw const name).cast(), length) }).map(drop)
+}
+
 /// Sets an option whose value is plain data.
 pub(crate) fn set_option<T: Copy>(fd: &OwnedFd, level: c_int, name: c_int, value: T) -> io::Result<()> {
     let length = size_of::<T>() as socklen_t;

@@ -1,11 +1,11 @@
 use std::ffi::{c_int, c_uint};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
-use std::mem::zeroed;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::os::unix::fs::OpenOptionsExt;
 
 use crate::check;
+use crate::interface::request_for;
 
 /// A TAP device of ours. Each read gives and each write takes one frame with an offload header of 10 octets before it.
 /// The device goes away with the value.
@@ -29,14 +29,9 @@ impl Tap {
             .write(true)
             .custom_flags(libc::O_NONBLOCK | libc::O_CLOEXEC)
             .open("/dev/net/tun")?;
-        // SAFETY: all-zero octets are a valid ifreq.
-        let mut request: libc::ifreq = unsafe { zeroed() };
-        if name.is_empty() || name.len() >= request.ifr_name.len() {
+        let Some(mut request) = request_for(name.as_bytes()).filter(|_| !name.is_empty()) else {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "a device name has 1 to 15 octets"));
-        }
-        for (to, from) in request.ifr_name.iter_mut().zip(name.bytes()) {
-            *to = from as libc::c_char;
-        }
+        };
         let flags = libc::IFF_TAP | libc::IFF_NO_PI | libc::IFF_VNET_HDR | libc::IFF_TUN_EXCL;
         request.ifr_ifru.ifru_flags = flags as i16;
         // SAFETY: TUNSETIFF reads and writes an ifreq, and `request` is one.

@@ -15,12 +15,10 @@ pub fn begin_connection(from: Option<IpAddr>, to: SocketAddr) -> io::Result<TcpS
     let domain = if to.is_ipv6() { libc::AF_INET6 } else { libc::AF_INET };
     let fd = socket::open(domain, libc::SOCK_STREAM, 0)?;
     if let Some(from) = from {
-        let (name, length) = socket::to_kernel(SocketAddr::new(from, 0));
-        // SAFETY: `name` holds an address of `length` octets and outlives the call.
-        check(unsafe { libc::bind(fd.as_raw_fd(), (&raw const name).cast(), length) })?;
+        socket::bind(&fd, SocketAddr::new(from, 0))?;
     }
     let (name, length) = socket::to_kernel(to);
-    // SAFETY: as above.
+    // SAFETY: `name` holds an address of `length` octets and outlives the call.
     match check(unsafe { libc::connect(fd.as_raw_fd(), (&raw const name).cast(), length) }) {
         Ok(_) => {}
         Err(error) if error.raw_os_error() == Some(libc::EINPROGRESS) => {}

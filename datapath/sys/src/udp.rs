@@ -1,10 +1,10 @@
 use std::io;
 use std::net::SocketAddr;
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use libc::c_int;
 
-use crate::{batch, check, socket};
+use crate::{batch, socket};
 
 /// Buffers of a rail's socket: about 250 super-frames, or 10 ms at 13 Gb/s, which a thread may be kept from running.
 /// When they are full the kernel drops, and counts.
@@ -42,9 +42,7 @@ impl UdpSocket {
         socket::set_option(&fd, level, errors, 1 as c_int)?;
         socket::set_option(&fd, libc::SOL_UDP, libc::UDP_GRO, 1 as c_int)?;
         socket::set_buffers(&fd, BUFFER)?;
-        let (name, length) = socket::to_kernel(address);
-        // SAFETY: `name` holds an address of `length` octets and outlives the call.
-        check(unsafe { libc::bind(fd.as_raw_fd(), (&raw const name).cast(), length) })?;
+        socket::bind(&fd, address)?;
         Ok(Self { fd })
     }
 

@@ -44,6 +44,7 @@ pub(super) struct Connector {
     pub udp_port: u16,
     pub header: Header,
     pub socket: UdpSocket,
+    pub sending: SendQueue,
     pub local: LocalPort,
     pub receives: Arc<SharedReceives>,
     /// Of each sending thread, and of the receiver.
@@ -67,11 +68,7 @@ pub(super) enum Stage {
     Waiting,
     /// Its lower address is ours: it was asked.
     Asked(Ours),
-    Connected {
-        ours: Ours,
-        number: u64,
-        answer: Option<Offer>,
-    },
+    Connected(Ours),
 }
 
 /// This end of a path.
@@ -106,7 +103,7 @@ impl Drop for ConnectorThread {
 impl Connector {
     fn run(&mut self, epoll: &Epoll) {
         let mut events = Events::with_room_for(4);
-        let (mut queue, mut sending) = (ReceiveQueue::default(), SendQueue::default());
+        let mut queue = ReceiveQueue::default();
         let mut buffers: Vec<Box<[u8]>> = (0..DATAGRAMS).map(|_| vec![0; DATAGRAM_ROOM].into()).collect();
         while !self.exchange.stop.load(Ordering::Acquire) {
             let waits = !self.unexplained.is_empty() || !self.closed.is_empty();
@@ -117,9 +114,9 @@ impl Connector {
             }
             self.exchange.connector.clear();
             self.read_refusals();
-            self.read_datagrams(&mut queue, &mut sending, &mut buffers);
+            self.read_datagrams(&mut queue, &mut buffers);
             self.read_events();
-            self.serve_requests(&mut sending);
+            self.serve_requests();
             self.end_broken();
             self.let_go();
             while self.exchange.done.pop().is_some() {}
@@ -153,11 +150,11 @@ impl Connector {
         }
     }
 
-    fn serve_requests(&mut self, sending: &mut SendQueue) {
+    fn serve_requests(&mut self) {
         while let Some(request) = self.exchange.requests.pop() {
             match request {
-                Request::Connect(peer) => self.want(peer, sending),
-                Request::Probe(peer) => self.say(peer, Connection::Probe, sending),
+                Request::Connect(peer) => self.want(peer),
+                Request::Probe(peer) => self.say(peer, Connection::Probe),
                 Request::Forget(peer) => {
                     self.close(peer, Cause::RailClosed);
                     self.peers.remove(&peer);
@@ -167,28 +164,28 @@ impl Connector {
     }
 
     /// There is something to send to a peer that there is no path to.
-    fn want(&mut self, peer: IpAddr, sending: &mut SendQueue) {
+    fn want(&mut self, peer: IpAddr) {
         let message = match self.peers.entry(peer).or_insert(Stage::Waiting) {
             Stage::Waiting => Connection::Call,
             Stage::Asked(ours) => Connection::Connect(ours.offer),
             // The datapath cannot use it yet, as nothing was heard from the peer: perhaps it is gone.
-            Stage::Connected { .. } => Connection::Probe,
+            Stage::Connected(_) => Connection::Probe,
         };
-        self.say(peer, message, sending);
+        self.say(peer, message);
     }
 
     /// The peer is there, wants a path, and waits to be asked for it.
-    fn ask(&mut self, peer: IpAddr, sending: &mut SendQueue) {
+    fn ask(&mut self, peer: IpAddr) {
         if matches!(self.peers.get(&peer), Some(Stage::Waiting)) {
             match self.make(peer, None) {
                 Ok(ours) => drop(self.peers.insert(peer, Stage::Asked(ours))),
                 Err(error) => return tracing::warn!(%peer, %error, "cannot make a queue pair"),
             }
         }
-        self.want(peer, sending);
+        self.want(peer);
     }
 
-    fn read_datagrams(&mut self, queue: &mut ReceiveQueue, sending: &mut SendQueue, buffers: &mut [Box<[u8]>]) {
+    fn read_datagrams(&mut self, queue: &mut ReceiveQueue, buffers: &mut [Box<[u8]>]) {
         // One batch a turn: a peer that never stops does not keep the others waiting.
         let count = queue.receive(&self.socket, buffers.iter_mut().map(|it| &mut it[..])).unwrap_or(0);
         for (at, buffer) in buffers.iter().enumerate().take(count) {
@@ -199,14 +196,14 @@ impl Connector {
             };
             let size = received.segment.unwrap_or(received.length).max(1);
             for datagram in buffer[..received.length.min(buffer.len())].chunks(size) {
-                if let Err(cause) = self.hear(from.ip(), datagram, sending) {
+                if let Err(cause) = self.hear(from.ip(), datagram) {
                     self.count(cause, Some(from.ip()));
                 }
             }
         }
     }
 
-    fn hear(&mut self, from: IpAddr, datagram: &[u8], sending: &mut SendQueue) -> Result<(), Cause> {
+    fn hear(&mut self, from: IpAddr, datagram: &[u8]) -> Result<(), Cause> {
         let (header, message) = parse(datagram)?;
         let Message::Connection(connection) = message else { return Err(Cause::OtherRail) };
         if header.cluster != self.header.cluster {
@@ -216,10 +213,10 @@ impl Connector {
             return Err(Cause::UnknownPeer);
         }
         match connection {
-            Connection::Connect(offer) if from < self.own => self.on_connect(from, offer, sending),
+            Connection::Connect(offer) if from < self.own => self.on_connect(from, offer),
             Connection::Accept(offer) if self.own < from => self.on_accept(from, offer),
             Connection::Call => {
-                self.on_call(from, sending);
+                self.on_call(from);
                 Ok(())
             }
             Connection::Probe => Ok(()),
@@ -227,12 +224,11 @@ impl Connector {
         }
     }
 
-    fn on_connect(&mut self, from: IpAddr, offer: Offer, sending: &mut SendQueue) -> Result<(), Cause> {
-        if let Some(Stage::Connected { number, answer: Some(answer), .. }) = self.peers.get(&from)
-            && *number == offer.number
+    fn on_connect(&mut self, from: IpAddr, offer: Offer) -> Result<(), Cause> {
+        if let Some(Stage::Connected(ours)) = self.peers.get(&from)
+            && ours.offer.number == offer.number
         {
-            let answer = *answer;
-            self.say(from, Connection::Accept(answer), sending);
+            self.say(from, Connection::Accept(ours.offer));
             return Ok(());
         }
         self.close(from, Cause::RailClosed);
@@ -242,8 +238,8 @@ impl Connector {
             return Err(self.abandon(from, &ours, &error));
         }
         let answer = ours.offer;
-        self.install(from, ours, offer.number, Some(answer));
-        self.say(from, Connection::Accept(answer), sending);
+        self.install(from, ours);
+        self.say(from, Connection::Accept(answer));
         Ok(())
     }
 
@@ -264,17 +260,17 @@ impl Connector {
         if let Err(error) = self.connect(&ours, &offer) {
             return Err(self.abandon(from, &ours, &error));
         }
-        self.install(from, ours, offer.number, None);
+        self.install(from, ours);
         Ok(())
     }
 
     /// The peer has no path with us: whatever we have is left from before.
-    fn on_call(&mut self, from: IpAddr, sending: &mut SendQueue) {
-        if matches!(self.peers.get(&from), Some(Stage::Connected { .. })) {
+    fn on_call(&mut self, from: IpAddr) {
+        if matches!(self.peers.get(&from), Some(Stage::Connected(_))) {
             self.close(from, Cause::RailClosed);
             self.refuse(from);
         }
-        if self.own < from { self.ask(from, sending) } else { self.want(from, sending) }
+        if self.own < from { self.ask(from) } else { self.want(from) }
     }
 
     /// Makes this end of a path. `theirs`: the peer's window, where it is known; ours is not larger.
@@ -321,7 +317,7 @@ impl Connector {
         Ok(())
     }
 
-    fn install(&mut self, peer: IpAddr, ours: Ours, number: u64, answer: Option<Offer>) {
+    fn install(&mut self, peer: IpAddr, ours: Ours) {
         for (lane, queue) in self.exchange.for_senders.iter().enumerate() {
             self.numbers.insert(ours.path.queue_pairs[lane].number(), peer);
             if queue.push(Arc::clone(&ours.path)).is_err() {
@@ -329,13 +325,13 @@ impl Connector {
             }
         }
         tracing::info!(%peer, window = ours.path.window, "an RDMA path is connected");
-        self.peers.insert(peer, Stage::Connected { ours, number, answer });
+        self.peers.insert(peer, Stage::Connected(ours));
     }
 
     /// A path broke, for this reason, and the datapath is told.
     fn end(&mut self, path: &Arc<Path>, cause: Cause) {
         let current = match self.peers.get(&path.peer) {
-            Some(Stage::Connected { ours, .. }) => Arc::ptr_eq(&ours.path, path),
+            Some(Stage::Connected(ours)) => Arc::ptr_eq(&ours.path, path),
             _ => false,
         };
         self.break_off(path);
@@ -365,7 +361,7 @@ impl Connector {
     /// Ends whatever there is with a peer.
     fn close(&mut self, peer: IpAddr, cause: Cause) {
         match self.peers.get(&peer) {
-            Some(Stage::Connected { ours, .. }) => {
+            Some(Stage::Connected(ours)) => {
                 let path = Arc::clone(&ours.path);
                 path.give_up();
                 self.end(&path, cause);
@@ -398,7 +394,7 @@ impl Connector {
                 AsyncEvent::QueueFailed | AsyncEvent::DeviceFailed => {
                     tracing::error!(own = %self.own, "an RDMA device has failed: this rail is lost until a restart");
                 }
-                AsyncEvent::PortChanged { .. } | AsyncEvent::Other => {}
+                AsyncEvent::Other => {}
             }
         }
     }
@@ -409,9 +405,8 @@ impl Connector {
             QueuePairEvent::RequestError => Some(Cause::RailRequest),
             // Comes with the completion of what failed, which says more.
             QueuePairEvent::Failed => None,
-            QueuePairEvent::Established | QueuePairEvent::LastReceive | QueuePairEvent::Other => return,
         };
-        if let Some(Stage::Connected { ours, .. }) = self.numbers.get(&number).and_then(|it| self.peers.get(it)) {
+        if let Some(Stage::Connected(ours)) = self.numbers.get(&number).and_then(|it| self.peers.get(it)) {
             self.exchange.break_path(&ours.path, cause);
         }
     }
@@ -437,10 +432,10 @@ impl Connector {
     }
 
     /// A datagram that does not go is said again: whoever asks for a path goes on asking.
-    fn say(&self, to: IpAddr, connection: Connection, sending: &mut SendQueue) {
+    fn say(&mut self, to: IpAddr, connection: Connection) {
         let header = Header { kind: Kind::Connection, ..self.header }.encode();
         let body = connection.encode();
-        let mut batch = sending.start();
+        let mut batch = self.sending.start();
         batch.message(Some(SocketAddr::new(to, self.udp_port)), None);
         batch.part(&header);
         batch.part(&body);

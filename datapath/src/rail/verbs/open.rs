@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use twinrail_datapath_sys::verbs::{CompletionQueue, Completions, Domain, Region, SharedReceives, WorkList};
-use twinrail_datapath_sys::{Epoll, UdpSocket};
+use twinrail_datapath_sys::{Epoll, SendQueue, UdpSocket};
 use twinrail_proto::rail::Header;
 
 use super::config::VerbsConfig;
@@ -46,11 +46,8 @@ pub fn open(
 ) -> Result<RailEnds, StartError> {
     let failed = |source| StartError::OpenVerbs { address, source };
     let local = LocalPort::find(address, config).map_err(failed)?;
-    let socket = UdpSocket::bind(SocketAddr::new(address, port)).map_err(|source| StartError::OpenRail {
-        address,
-        port,
-        source,
-    })?;
+    let socket = UdpSocket::bind(SocketAddr::new(address, port));
+    let socket = socket.map_err(|source| StartError::OpenRail { address, port, source })?;
     open_port(address, port, header, config, (local, socket), memory).map_err(failed)
 }
 
@@ -104,6 +101,7 @@ fn open_port(
         udp_port,
         header,
         socket,
+        sending: SendQueue::default(),
         local,
         receives: Arc::clone(&receives),
         sends,

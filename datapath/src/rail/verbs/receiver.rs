@@ -139,11 +139,7 @@ impl VerbsReceiver {
             self.exchange.break_path(path, why_not_received(error));
             return None;
         }
-        let Some(told) = completion.immediate() else {
-            self.exchange.break_path(path, Some(Cause::RailCredit));
-            return None;
-        };
-        if !path.hear(told) {
+        if !completion.immediate().is_some_and(|told| path.hear(told)) {
             self.exchange.break_path(path, Some(Cause::RailCredit));
             return None;
         }

@@ -1,6 +1,5 @@
 use std::ffi::CString;
 use std::io;
-use std::mem::zeroed;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::ptr::NonNull;
 use std::sync::Arc;
@@ -34,8 +33,6 @@ pub enum LinkLayer {
 /// A port at one moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Port {
-    pub number: u8,
-    pub active: bool,
     pub link_layer: LinkLayer,
     /// Where an InfiniBand subnet finds it; 0 on Ethernet.
     pub lid: u16,
@@ -43,7 +40,6 @@ pub struct Port {
     pub mtu: u8,
     /// The largest that it can ever take.
     pub most_mtu: u8,
-    pub gids: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,12 +63,8 @@ pub struct GidEntry {
 /// How much of each object the device allows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    pub ports: u8,
-    pub work_requests: u32,
     pub completions: u32,
     pub shared_receives: u32,
-    /// RDMA reads that may be under way to a queue pair of ours.
-    pub reads: u8,
 }
 
 /// GIDs that are asked for at once: more than any port's table holds.
@@ -98,40 +90,28 @@ impl Context {
     }
 
     pub fn limits(&self) -> io::Result<Limits> {
-        // SAFETY: all-zero octets are a valid value.
-        let mut it: ffi::ibv_device_attr = unsafe { zeroed() };
+        let mut it = ffi::ibv_device_attr::default();
         // SAFETY: the device is open, and `it` is a valid place for the answer.
         check_number(unsafe { ffi::ibv_query_device(self.raw.as_ptr(), &raw mut it) })?;
-        Ok(Limits {
-            ports: it.phys_port_cnt,
-            work_requests: it.max_qp_wr.max(0) as u32,
-            completions: it.max_cqe.max(0) as u32,
-            shared_receives: it.max_srq_wr.max(0) as u32,
-            reads: it.max_qp_rd_atom.clamp(0, 255) as u8,
-        })
+        Ok(Limits { completions: it.max_cqe.max(0) as u32, shared_receives: it.max_srq_wr.max(0) as u32 })
     }
 
     pub fn port(&self, number: u8) -> io::Result<Port> {
-        // SAFETY: all-zero octets are a valid value.
-        let mut it: ffi::ibv_port_attr = unsafe { zeroed() };
+        let mut it = ffi::ibv_port_attr::default();
         // SAFETY: the device is open; the call writes a prefix of `it`, which is what its compatible type stands for.
         check_number(unsafe { ffi::ibv_query_port(self.raw.as_ptr(), number, (&raw mut it).cast()) })?;
         let ethernet = u32::from(it.link_layer) == ffi::IBV_LINK_LAYER_ETHERNET;
         Ok(Port {
-            number,
-            active: it.state == ffi::ibv_port_state::IBV_PORT_ACTIVE,
             link_layer: if ethernet { LinkLayer::Ethernet } else { LinkLayer::InfiniBand },
             lid: it.lid,
             mtu: it.active_mtu as u8,
             most_mtu: it.max_mtu as u8,
-            gids: it.gid_tbl_len.max(0) as u32,
         })
     }
 
     /// The addresses of all ports.
     pub fn gids(&self) -> io::Result<Vec<GidEntry>> {
-        // SAFETY: all-zero octets are a valid value.
-        let mut entries = vec![unsafe { zeroed::<ffi::ibv_gid_entry>() }; GIDS];
+        let mut entries = vec![ffi::ibv_gid_entry::default(); GIDS];
         // SAFETY: the device is open, and `entries` has room for as many entries of this size as are said.
         let count = unsafe {
             let size = size_of::<ffi::ibv_gid_entry>();

@@ -1,5 +1,5 @@
 use std::io;
-use std::mem::{forget, take, zeroed};
+use std::mem::{forget, take};
 use std::ops::Range;
 use std::ptr::{NonNull, null_mut};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -25,8 +25,8 @@ pub struct QueuePair {
     /// Buffers that RDMA reads are under way to.
     reading: Mutex<Slab>,
     inline: u32,
-    receives: Arc<SharedReceives>,
-    /// Where it reports: they outlive it.
+    /// Where it receives, and where it reports: they outlive it.
+    _receives: Arc<SharedReceives>,
     _completions: [Arc<CompletionQueue>; 2],
     domain: Arc<Domain>,
 }
@@ -93,8 +93,7 @@ impl QueuePair {
         if [sends, receptions].iter().any(|it| !Arc::ptr_eq(it.context(), domain.context())) {
             return Err(io::ErrorKind::InvalidInput.into());
         }
-        // SAFETY: all-zero octets are a valid value.
-        let mut attributes: ffi::ibv_qp_init_attr = unsafe { zeroed() };
+        let mut attributes = ffi::ibv_qp_init_attr::default();
         (attributes.send_cq, attributes.recv_cq) = (sends.raw.as_ptr(), receptions.raw.as_ptr());
         attributes.srq = receives.raw.as_ptr();
         attributes.cap.max_send_wr = size.requests;
@@ -116,7 +115,7 @@ impl QueuePair {
             raw,
             reading: Mutex::default(),
             inline: attributes.cap.max_inline_data.min(size.inline),
-            receives: Arc::clone(receives),
+            _receives: Arc::clone(receives),
             _completions: [Arc::clone(sends), Arc::clone(receptions)],
             domain: Arc::clone(domain),
         }))
@@ -130,10 +129,6 @@ impl QueuePair {
     /// The largest request whose octets go along with it: what was asked for, or less where the device takes less.
     pub fn inline(&self) -> usize {
         self.inline as usize
-    }
-
-    pub fn receives(&self) -> &Arc<SharedReceives> {
-        &self.receives
     }
 
     /// Connects it to the peer's end. It receives when this returns; it may send when the peer receives.
@@ -193,16 +188,6 @@ impl QueuePair {
         self.modify(attributes(ffi::ibv_qp_state::IBV_QPS_ERR), ffi::ibv_qp_attr_mask(0))
     }
 
-    /// Whether it has broken.
-    pub fn is_broken(&self) -> io::Result<bool> {
-        // SAFETY: all-zero octets are valid values of both.
-        let (mut it, mut initial): (ffi::ibv_qp_attr, ffi::ibv_qp_init_attr) = unsafe { (zeroed(), zeroed()) };
-        let what = ffi::ibv_qp_attr_mask::IBV_QP_STATE.0 as i32;
-        // SAFETY: the queue pair is there, and both are valid places for the answer.
-        check_number(unsafe { ffi::ibv_query_qp(self.raw.as_ptr(), &raw mut it, what, &raw mut initial) })?;
-        Ok(it.qp_state == ffi::ibv_qp_state::IBV_QPS_ERR)
-    }
-
     /// Reads from the peer's memory to a stretch of the buffer, which comes back by [`finish_read`](Self::finish_read); at
     /// once when the work cannot be posted. Its completion is always reported.
     pub fn read(
@@ -218,8 +203,7 @@ impl QueuePair {
         }
         let mut segment = region.segment(&buffer, range).raw;
         let id = reading.put(buffer);
-        // SAFETY: all-zero octets are a valid value.
-        let mut request: ffi::ibv_send_wr = unsafe { zeroed() };
+        let mut request = ffi::ibv_send_wr::default();
         (request.wr_id, request.sg_list, request.num_sge) = (id, &raw mut segment, 1);
         request.opcode = ffi::ibv_wr_opcode::IBV_WR_RDMA_READ;
         request.send_flags = ffi::ibv_send_flags::IBV_SEND_SIGNALED.0;
@@ -261,10 +245,7 @@ impl QueuePair {
 }
 
 fn attributes(state: ffi::ibv_qp_state::Type) -> ffi::ibv_qp_attr {
-    // SAFETY: all-zero octets are a valid value.
-    let mut it: ffi::ibv_qp_attr = unsafe { zeroed() };
-    it.qp_state = state;
-    it
+    ffi::ibv_qp_attr { qp_state: state, ..Default::default() }
 }
 
 impl Drop for QueuePair {

@@ -1,5 +1,5 @@
 use std::io;
-use std::mem::{forget, take, zeroed};
+use std::mem::{forget, take};
 use std::ptr::{NonNull, null_mut};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -27,8 +27,7 @@ unsafe impl Sync for SharedReceives {}
 impl SharedReceives {
     /// Room for so many buffers.
     pub fn new(domain: &Arc<Domain>, room: u32) -> io::Result<Arc<Self>> {
-        // SAFETY: all-zero octets are a valid value.
-        let mut attributes: ffi::ibv_srq_init_attr = unsafe { zeroed() };
+        let mut attributes = ffi::ibv_srq_init_attr::default();
         (attributes.attr.max_wr, attributes.attr.max_sge) = (room, 1);
         // SAFETY: the domain is there, and the attributes are valid.
         let raw = check_object(unsafe { ffi::ibv_create_srq(domain.raw.as_ptr(), &raw mut attributes) })?;
@@ -57,11 +56,6 @@ impl SharedReceives {
     /// The buffer of a receive that ended; None: this was not a receive of this queue, or was shown before.
     pub fn take(&self, completion: &Completion) -> Option<Buffer> {
         self.posted().take(completion.id())
-    }
-
-    /// How many buffers the hardware has.
-    pub fn posted_count(&self) -> usize {
-        self.posted().len()
     }
 
     pub fn domain(&self) -> &Arc<Domain> {

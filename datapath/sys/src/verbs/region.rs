@@ -41,10 +41,6 @@ impl Region {
         Ok(Arc::new(Self { raw, key, pages: Arc::clone(pages), domain: Arc::clone(domain) }))
     }
 
-    pub fn pages(&self) -> &Arc<Pages> {
-        &self.pages
-    }
-
     /// A stretch of a buffer of this region. Panics when the buffer is of other memory, or the range not in it.
     pub fn segment(&self, buffer: &Buffer, range: Range<usize>) -> Segment {
         assert!(buffer.pages().is_some_and(|it| Arc::ptr_eq(it, &self.pages)), "a buffer of other memory");
@@ -55,16 +51,6 @@ impl Region {
 
     pub(super) fn is_of(&self, domain: &Arc<Domain>) -> bool {
         Arc::ptr_eq(&self.domain, domain)
-    }
-}
-
-impl Segment {
-    pub fn len(&self) -> usize {
-        self.raw.length as usize
-    }
-
-    pub fn is_empty(&self) -> bool {
-        self.raw.length == 0
     }
 }
 

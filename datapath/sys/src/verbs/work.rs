@@ -1,6 +1,5 @@
 use std::io;
 use std::marker::PhantomData;
-use std::mem::zeroed;
 use std::ptr::null_mut;
 
 use super::OWNED;
@@ -76,8 +75,7 @@ impl<'a> WorkBatch<'a> {
 
     fn add(&mut self, token: u64, first: usize, opcode: u32, immediate: Option<u32>, reported: bool) {
         assert!(token & OWNED == 0, "a token that looks like an id of the wrappers");
-        // SAFETY: all-zero octets are a valid value.
-        let mut request: ffi::ibv_send_wr = unsafe { zeroed() };
+        let mut request = ffi::ibv_send_wr::default();
         (request.wr_id, request.opcode) = (token, opcode);
         request.num_sge = (self.list.segments.len() - first) as i32;
         request.__bindgen_anon_1.imm_data = immediate.unwrap_or(0).to_be();
