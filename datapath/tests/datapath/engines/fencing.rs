@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use super::world::{MS, World, carried, frame, server_rails, used};
+use super::world::{MS, World, carried, director_rails, frame, server_rails, used};
 use twinrail_datapath::arena::Arena;
 use twinrail_datapath::head::Head;
 use twinrail_datapath::rail::Outgoing;
@@ -14,15 +14,19 @@ use twinrail_proto::rail::{ClusterTag, Header, Incarnation, Kind, RecordHeader};
 
 const HOST: u32 = 99;
 
-/// Sends a frame as a machine with this address would, whatever its own engine thinks of it.
+/// Sends a frame to director 0 as a machine with this address would, whatever its own engine thinks of it.
 fn forge(world: &World, from: IpAddr, cluster: &str, adapter: u32, epoch: u64, body: &[u8]) {
+    let record = RecordHeader { adapter: AdapterId(adapter), epoch: Epoch(epoch), ready: false };
+    forge_record(world, from, 0, cluster, record, body);
+}
+
+fn forge_record(world: &World, from: IpAddr, director: usize, cluster: &str, record: RecordHeader, body: &[u8]) {
     let [mut sender, _] = world.attach(from).senders;
     let header =
         Header { kind: Kind::Frames, cluster: ClusterTag::of(cluster), incarnation: Incarnation::from_random(1) };
-    let record = RecordHeader { adapter: AdapterId(adapter), epoch: Epoch(epoch), ready: false };
     let head = Head::EMPTY.with(&header.encode()).with(&record.encode(body.len())).with(body);
     let mut arena = Arena::new(1);
-    sender.post(&mut arena, Outgoing { to: [10, 1, 0, 1].into(), limit: 65_507, head, body: None });
+    sender.post(&mut arena, Outgoing { to: director_rails(director).a, limit: 65_507, head, body: None });
     sender.flush(&mut arena, world.now());
 }
 
@@ -60,7 +64,8 @@ fn a_server_takes_frames_from_the_home_with_its_epoch_only() {
     world.run(100 * MS);
     world.clear();
     // Another director believes that it is the home, with the same epoch: the server has not heard of that.
-    forge_ready(&world, 1);
+    let ready = RecordHeader { adapter: AdapterId(1), epoch: Epoch(1), ready: true };
+    forge_record(&world, server_rails(0).a, 1, "world", ready, &[]);
     world.port(1).put(frame(HOST, 1, None, b"not the home"));
     world.run(5 * MS);
     assert_eq!(world.dropped_at_server(0, Cause::WrongHome), 1);
@@ -69,18 +74,6 @@ fn a_server_takes_frames_from_the_home_with_its_epoch_only() {
     world.run(5 * MS);
     assert_eq!(world.dropped_at_server(0, Cause::StaleEpoch), 1);
     assert!(World::taken(&world.device(0, 1)).is_empty());
-}
-
-/// Tells director 1 that server 0 is ready for epoch 1 of adapter 1.
-fn forge_ready(world: &World, director: u8) {
-    let [mut sender, _] = world.attach(server_rails(0).a).senders;
-    let (kind, cluster) = (Kind::Frames, ClusterTag::of("world"));
-    let header = Header { kind, cluster, incarnation: Incarnation::from_random(1) };
-    let record = RecordHeader { adapter: AdapterId(1), epoch: Epoch(1), ready: true };
-    let head = Head::EMPTY.with(&header.encode()).with(&record.encode(0));
-    let mut arena = Arena::new(1);
-    sender.post(&mut arena, Outgoing { to: [10, 1, 0, 1 + director].into(), limit: 65_507, head, body: None });
-    sender.flush(&mut arena, world.now());
 }
 
 #[test]

@@ -5,11 +5,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use twinrail_datapath::edge::memory::{MemoryEdge, MemoryEdges};
+use twinrail_datapath::rail::RailEnds;
 use twinrail_datapath::rail::chaos::{FaultRule, Faults};
 use twinrail_datapath::rail::sim::SimFabric;
 use twinrail_datapath::{
     Carry, Cause, Clock, DirectorAdapter, DirectorTable, Event, Events, Grant, LanPort, Nanos, Peer, RailsConfig,
-    ServerAdapter, ServerTable, SteppedDirector, SteppedServer, Tempo,
+    ServerAdapter, ServerTable, StartError, SteppedDirector, SteppedServer, Tempo,
 };
 use twinrail_proto::domain::{AdapterId, Epoch, MacAddress, Mtu, Name, Rail, RailAddresses, VlanId, VlanMode};
 use twinrail_proto::rail::OffloadHeader;
@@ -20,6 +21,9 @@ const STEP: Nanos = MS / 5;
 
 /// What a datapath said, and when.
 pub type Noted = Arc<Mutex<Vec<(Nanos, Event)>>>;
+
+/// The constructor of a stepped director or server.
+type New<T> = fn(&RailsConfig, [RailEnds; 2], MemoryEdges, Clock, Events) -> Result<T, StartError>;
 
 pub struct World {
     time: Arc<AtomicU64>,
@@ -42,25 +46,21 @@ pub struct Node<T> {
 }
 
 impl World {
-    pub fn new(seed: u64) -> Self {
-        Self {
-            time: Arc::new(AtomicU64::new(MS)),
-            fabric: SimFabric::new(seed, 1_000..50_000),
-            faults: Faults::new(seed, Vec::new()),
-            directors: Vec::new(),
-            servers: Vec::new(),
-            leases: true,
-            tempo: Tempo::default(),
-        }
-    }
-
     /// One director and two servers, each with an adapter (1 and 2) on the native VLAN; everything is up.
     pub fn small(seed: u64) -> Self {
         Self::with_tempo(seed, Tempo::default())
     }
 
     pub fn with_tempo(seed: u64, tempo: Tempo) -> Self {
-        let mut world = Self { tempo, ..Self::new(seed) };
+        let mut world = Self {
+            time: Arc::new(AtomicU64::new(MS)),
+            fabric: SimFabric::new(seed, 1_000..50_000),
+            faults: Faults::new(seed, Vec::new()),
+            directors: Vec::new(),
+            servers: Vec::new(),
+            leases: true,
+            tempo,
+        };
         world.add_director();
         world.add_server();
         world.add_server();
@@ -77,30 +77,20 @@ impl World {
     }
 
     pub fn add_director(&mut self) {
-        let (config, clock, edges) = self.parts(director_rails(self.directors.len()));
-        let (events, callback) = self.events();
-        let rails = self.rails(&config);
-        let datapath = SteppedDirector::new(&config, rails, edges.clone(), clock, callback).unwrap();
-        self.directors.push(Node { datapath, edges, events, stopped: false });
+        self.directors.push(self.node(director_rails(self.directors.len()), SteppedDirector::new));
     }
 
     pub fn add_server(&mut self) {
-        let (config, clock, edges) = self.parts(server_rails(self.servers.len()));
-        let (events, callback) = self.events();
-        let rails = self.rails(&config);
-        let datapath = SteppedServer::new(&config, rails, edges.clone(), clock, callback).unwrap();
-        self.servers.push(Node { datapath, edges, events, stopped: false });
+        self.servers.push(self.node(server_rails(self.servers.len()), SteppedServer::new));
     }
 
-    /// The ends of a foreign machine, for messages that no engine would send.
-    pub fn attach(&self, address: IpAddr) -> twinrail_datapath::rail::RailEnds {
+    /// The ends of a machine on the fabric, without faults. Tests use them for messages that no engine would send.
+    pub fn attach(&self, address: IpAddr) -> RailEnds {
         self.fabric.attach(address, 65_507)
     }
 
     pub fn publish_director(&mut self, director: usize, adapters: Vec<DirectorAdapter>) {
-        let peer = |(number, name): (usize, Name)| Peer { name, rails: director_rails(number) };
-        let others = (0..self.directors.len()).filter(|&it| it != director);
-        let directors = others.map(|it| peer((it, director_name(it)))).collect();
+        let directors = (0..self.directors.len()).filter(|&it| it != director).map(director_peer).collect();
         let servers =
             (0..self.servers.len()).map(|it| Peer { name: server_name(it), rails: server_rails(it) }).collect();
         let lans = vec![LanPort { lan: lan(), device: "lan0".into() }];
@@ -110,8 +100,7 @@ impl World {
     }
 
     pub fn publish_server(&mut self, server: usize, adapters: Vec<ServerAdapter>) {
-        let directors =
-            (0..self.directors.len()).map(|it| Peer { name: director_name(it), rails: director_rails(it) }).collect();
+        let directors = (0..self.directors.len()).map(director_peer).collect();
         let report = self.servers[server].datapath.publish(ServerTable { directors, adapters });
         assert!(report.problems.is_empty(), "{:?}", report.problems);
     }
@@ -176,19 +165,14 @@ impl World {
         }
     }
 
-    fn parts(&self, addresses: RailAddresses) -> (RailsConfig, Clock, MemoryEdges) {
+    fn node<T>(&self, addresses: RailAddresses, new: New<T>) -> Node<T> {
         let config = RailsConfig { tempo: self.tempo, ..RailsConfig::new("world", addresses) };
-        (config, Clock::Virtual(Arc::clone(&self.time)), MemoryEdges::default())
-    }
-
-    fn rails(&self, config: &RailsConfig) -> [twinrail_datapath::rail::RailEnds; 2] {
-        Rail::ALL.map(|rail| self.faults.wrap(rail, self.fabric.attach(config.addresses.on(rail), 65_507)))
-    }
-
-    fn events(&self) -> (Noted, Events) {
-        let events = Noted::default();
+        let rails = Rail::ALL.map(|rail| self.faults.wrap(rail, self.attach(addresses.on(rail))));
+        let (edges, events) = (MemoryEdges::default(), Noted::default());
         let (kept, time) = (Arc::clone(&events), Arc::clone(&self.time));
-        (events, Box::new(move |event| kept.lock().unwrap().push((time.load(Ordering::Relaxed), event))))
+        let note = Box::new(move |event| kept.lock().unwrap().push((time.load(Ordering::Relaxed), event)));
+        let datapath = new(&config, rails, edges.clone(), Clock::Virtual(Arc::clone(&self.time)), note).unwrap();
+        Node { datapath, edges, events, stopped: false }
     }
 }
 
@@ -230,6 +214,10 @@ pub fn server_rails(number: usize) -> RailAddresses {
 
 fn rails(number: u8) -> RailAddresses {
     RailAddresses { a: [10, 1, 0, number].into(), b: [10, 2, 0, number].into() }
+}
+
+fn director_peer(number: usize) -> Peer {
+    Peer { name: director_name(number), rails: director_rails(number) }
 }
 
 fn director_name(number: usize) -> Name {

@@ -48,7 +48,8 @@ impl Lab {
 
     pub fn add_namespace(&mut self, name: &str) {
         let namespace = self.namespace(name);
-        execute(&["ip", "netns", "add", &namespace]);
+        let added = netns(&["add", &namespace]);
+        assert!(added.status.success(), "ip netns add {namespace} (root is needed): {}", text(&added.stderr));
         self.namespaces.push(namespace);
         self.run(name, "ip link set lo up");
         self.run(name, "sysctl -q -w net.ipv6.conf.all.disable_ipv6=1 net.ipv6.conf.default.disable_ipv6=1");
@@ -75,17 +76,19 @@ impl Lab {
     }
 
     pub fn try_run(&self, name: &str, line: &str) -> Output {
-        let mut command = Command::new("ip");
-        command.args(["netns", "exec", &self.namespace(name)]).args(line.split_whitespace());
-        command.output().unwrap_or_else(|error| panic!("cannot run ip: {error}"))
+        self.command(name, line).output().expect("ip can be run")
     }
 
     /// Starts a program in a namespace, to be ended by the caller.
     pub fn start(&self, name: &str, line: &str) -> Child {
+        let mut command = self.command(name, line);
+        command.stdout(Stdio::piped()).stderr(Stdio::piped()).stdin(Stdio::null()).spawn().expect("ip can be run")
+    }
+
+    fn command(&self, name: &str, line: &str) -> Command {
         let mut command = Command::new("ip");
         command.args(["netns", "exec", &self.namespace(name)]).args(line.split_whitespace());
-        command.stdout(Stdio::piped()).stderr(Stdio::piped()).stdin(Stdio::null());
-        command.spawn().unwrap_or_else(|error| panic!("cannot run ip: {error}"))
+        command
     }
 
     /// Starts the datapath of a machine. `more`: further arguments.
@@ -102,12 +105,11 @@ impl Lab {
 
 /// Removes what a test that was ended by a signal left: namespaces whose process is gone.
 fn remove_orphans() {
-    let listed = Command::new("ip").args(["netns", "list"]).output().expect("ip can be run");
-    let listed = String::from_utf8_lossy(&listed.stdout).into_owned();
+    let listed = text(&netns(&["list"]).stdout);
     for name in listed.lines().filter_map(|line| line.split_whitespace().next()) {
         let owner = name.strip_prefix("twd").and_then(|rest| u32::from_str_radix(rest.split('-').next()?, 16).ok());
         if owner.is_some_and(|pid| !Path::new(&format!("/proc/{pid}")).exists()) {
-            let _ = Command::new("ip").args(["netns", "del", name]).output();
+            netns(&["del", name]);
         }
     }
 }
@@ -152,8 +154,10 @@ impl Machine {
         self.child.wait().expect("it ends");
     }
 
-    pub fn pid(&self) -> u32 {
-        self.child.id()
+    /// `ip netns exec` becomes the program that it starts, so the child's pid is the machine's own.
+    pub fn signal(&self, name: &str) {
+        let status = Command::new("kill").args([format!("-{name}"), self.child.id().to_string()]).status();
+        assert!(status.is_ok_and(|it| it.success()), "kill -{name}");
     }
 }
 
@@ -183,10 +187,8 @@ pub fn eventually(what: &str, mut is_so: impl FnMut() -> bool) {
     }
 }
 
-fn execute(words: &[&str]) {
-    let output = Command::new(words[0]).args(&words[1..]).output();
-    let output = output.unwrap_or_else(|error| panic!("cannot run {}: {error}", words[0]));
-    assert!(output.status.success(), "{} (root is needed): {}", words.join(" "), text(&output.stderr));
+fn netns(words: &[&str]) -> Output {
+    Command::new("ip").arg("netns").args(words).output().expect("ip can be run")
 }
 
 pub fn text(bytes: &[u8]) -> String {

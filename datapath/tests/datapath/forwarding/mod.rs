@@ -185,8 +185,6 @@ fn a_stopped_process_emits_nothing_old_when_it_wakes() {
     // The server goes on sending to it.
     let mut site = Site::with_options(65_535, [&[], &["--missed-hellos", "500"]]);
     site.lab.run("s1", "ping -c 3 -i 0.05 -W 1 10.9.0.1");
-    let pid = site.director.pid();
-    let signal = |name: &str| assert!(lab_kill(name, pid), "kill -{name} {pid}");
     let ping = site.lab.start("s1", "ping -c 400 -i 0.01 -W 1 10.9.0.1");
     let server = &mut site.servers[0];
     let mut sends = |frames: u64| {
@@ -194,10 +192,10 @@ fn a_stopped_process_emits_nothing_old_when_it_wakes() {
         eventually("ping sends", || server.counter("1:from") >= before + frames);
     };
     sends(5);
-    signal("STOP");
+    site.director.signal("STOP");
     sends(40);
     std::thread::sleep(std::time::Duration::from_millis(500));
-    signal("CONT");
+    site.director.signal("CONT");
     let said = text(&ping.wait_with_output().unwrap().stdout);
     let stalled = site.director.counter("stalled");
     assert!(stalled > 0, "what waited in the sockets was dropped; {said}");
@@ -235,14 +233,6 @@ fn a_killed_director_is_noticed_at_once_and_leaves_its_record() {
     let sent = find(1, Recorded::ToLan).expect("frames of adapter 1 went out");
     assert!(sent.epoch == Epoch(1) && sent.frames >= 5 && sent.first_ns < sent.last_ns, "{sent:?}");
     assert!(find(2, Recorded::Announced).is_some_and(|it| it.frames >= 1), "{records:?}");
-}
-
-fn lab_kill(signal: &str, pid: u32) -> bool {
-    // `ip netns exec` becomes the program that it starts: the pid is the machine's own.
-    std::process::Command::new("kill")
-        .args([format!("-{signal}"), pid.to_string()])
-        .status()
-        .is_ok_and(|it| it.success())
 }
 
 fn received(ping: &str) -> u64 {

@@ -1,9 +1,9 @@
 //! Peers that break the protocol. Their paths are closed and counted; a good peer's path is not affected.
 
 use twinrail_datapath::Cause;
-use twinrail_proto::rail::{Connection, HEADER_LENGTH, Kind, Offer, QueuePairOffer};
+use twinrail_proto::rail::{Connection, HEADER_LENGTH, Offer, QueuePairOffer};
 
-use super::machine::{Machine, address, connect, devices, header, message, until};
+use super::machine::{Machine, address, connected_pair, connection, devices, message, until};
 use super::raw_peer::{RawPeer, WINDOW};
 
 const BAD: u8 = 9;
@@ -11,10 +11,8 @@ const BAD: u8 = 9;
 /// A machine with a good peer and a path to a bad one, which does something; then the cause is counted, the bad peer's path is
 /// refused and only it, and the good peer still gets what is sent to it.
 fn misbehave(receives: usize, act: impl FnOnce(&mut Machine, &mut RawPeer), causes: &[Cause]) {
-    let [first, second] = devices();
-    let (mut machine, mut good) = (Machine::new(1, &first, 128), Machine::new(2, &second, 128));
-    connect(&mut machine, &mut good);
-    let mut bad = RawPeer::new(BAD, &second, receives);
+    let (mut machine, mut good) = connected_pair(128);
+    let mut bad = RawPeer::new(BAD, &devices()[1], receives);
     bad.accept(&mut machine);
     assert_eq!((&machine.causes[..], &machine.refused[..]), (&[][..], &[][..]));
     act(&mut machine, &mut bad);
@@ -111,12 +109,9 @@ fn many_peers_that_take_nothing_leave_buffers_for_the_others() {
 #[test]
 #[ignore = "needs RDMA devices: the guest runs it"]
 fn datagrams_that_make_no_sense_are_counted_and_change_nothing() {
-    let [first, second] = devices();
-    let (mut machine, mut good) = (Machine::new(1, &first, 128), Machine::new(2, &second, 128));
-    connect(&mut machine, &mut good);
+    let (mut machine, mut good) = connected_pair(128);
     machine.bad_peers.clear();
-    let bad = RawPeer::new(BAD, &second, 0);
-    let connection = |it: Connection| [&header(Kind::Connection).encode()[..], &it.encode()].concat();
+    let bad = RawPeer::new(BAD, &devices()[1], 0);
     let offer = Offer {
         number: 1,
         gid: [1; 16],

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 use twinrail_datapath::monotonic_ns;
 use twinrail_proto::rail::MAX_MESSAGE;
 
-use super::machine::{Machine, connect, devices, message, until};
+use super::machine::{Machine, connected_pair, message, until};
 
 /// Sends these lengths from one machine to the other, by both threads in turn, and compares every octet there.
 fn carry(one: &mut Machine, other: &mut Machine, lengths: impl Iterator<Item = usize>) {
@@ -46,9 +46,7 @@ fn check(at: &mut Machine, expected: &mut [VecDeque<Vec<u8>>; 2]) {
 #[test]
 #[ignore = "needs RDMA devices: the guest runs it"]
 fn frames_of_every_size_arrive_byte_equal() {
-    let [first, second] = devices();
-    let (mut one, mut other) = (Machine::new(1, &first, 128), Machine::new(2, &second, 128));
-    connect(&mut one, &mut other);
+    let (mut one, mut other) = connected_pair(128);
     carry(&mut one, &mut other, 60..=9000);
     carry(&mut other, &mut one, (60..=9000).step_by(7));
 }
@@ -56,9 +54,7 @@ fn frames_of_every_size_arrive_byte_equal() {
 #[test]
 #[ignore = "needs RDMA devices: the guest runs it"]
 fn super_frames_arrive_whole_and_byte_equal() {
-    let [first, second] = devices();
-    let (mut one, mut other) = (Machine::new(1, &first, 128), Machine::new(2, &second, 128));
-    connect(&mut one, &mut other);
+    let (mut one, mut other) = connected_pair(128);
     carry(&mut one, &mut other, (9000..=MAX_MESSAGE).step_by(977).chain([MAX_MESSAGE]));
     carry(&mut other, &mut one, [MAX_MESSAGE, 20, MAX_MESSAGE, 4096].into_iter());
 }
@@ -67,9 +63,7 @@ fn super_frames_arrive_whole_and_byte_equal() {
 #[test]
 #[ignore = "needs RDMA devices: the guest runs it"]
 fn a_slow_receiver_breaks_nothing() {
-    let [first, second] = devices();
-    let (mut one, mut other) = (Machine::new(1, &first, 64), Machine::new(2, &second, 64));
-    connect(&mut one, &mut other);
+    let (mut one, mut other) = connected_pair(64);
     let (mut sent, mut full) = (VecDeque::new(), 0);
     let until_ns = monotonic_ns() + 3_000_000_000;
     while monotonic_ns() < until_ns {
@@ -96,9 +90,7 @@ fn a_slow_receiver_breaks_nothing() {
 #[test]
 #[ignore = "needs RDMA devices: the guest runs it"]
 fn a_second_of_super_frames() {
-    let [first, second] = devices();
-    let (mut one, mut other) = (Machine::new(1, &first, 256), Machine::new(2, &second, 256));
-    connect(&mut one, &mut other);
+    let (mut one, mut other) = connected_pair(256);
     let (frame, start, mut octets) = (message(0, 60_000), Instant::now(), 0);
     while start.elapsed() < Duration::from_secs(1) {
         one.send(0, other.address, &frame, 0);

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
-use twinrail_datapath::arena::{Arena, Memory, Piece};
+use twinrail_datapath::arena::{Arena, Memory};
 use twinrail_datapath::head::Head;
 use twinrail_datapath::rail::verbs::{self, VerbsConfig};
 use twinrail_datapath::rail::{Incoming, Outgoing, RailEnds, RailReceiver, RailSender, SendReport};
 use twinrail_datapath::{Cause, monotonic_ns};
-use twinrail_proto::rail::{ClusterTag, HEADER_LENGTH, Header, Hello, Incarnation, Kind};
+use twinrail_proto::rail::{ClusterTag, Connection, HEADER_LENGTH, Header, Hello, Incarnation, Kind};
 
 pub const PORT: u16 = 7403;
 
@@ -40,6 +40,10 @@ pub fn devices() -> [String; 2] {
 
 pub fn header(kind: Kind) -> Header {
     Header { kind, cluster: ClusterTag::of("guest"), incarnation: Incarnation::from_random(rand::random()) }
+}
+
+pub fn connection(it: Connection) -> Vec<u8> {
+    [&header(Kind::Connection).encode()[..], &it.encode()].concat()
 }
 
 pub fn address(number: u8) -> IpAddr {
@@ -96,16 +100,14 @@ impl Machine {
     /// Sends one message by one of its threads. `head` octets of it go apart from the others. False: the rail takes none now.
     pub fn send(&mut self, lane: usize, to: IpAddr, message: &[u8], head: usize) -> bool {
         let arena = &mut self.arenas[lane];
-        let Some(slot) = arena.take() else {
+        let Some(stored) = arena.store(&message[head..]) else {
             self.flush(lane);
             return false;
         };
-        let body = &message[head..];
-        arena.bytes_mut(slot)[..body.len()].copy_from_slice(body);
-        let body = (!body.is_empty()).then(|| Piece::new(slot, 0..body.len()));
+        let body = (!stored.is_empty()).then_some(stored);
         let outgoing = Outgoing { to, limit: u32::MAX, head: Head::EMPTY.with(&message[..head]), body };
         self.senders[lane].post(arena, outgoing);
-        arena.release(slot);
+        arena.release(stored.slot);
         self.flush(lane).sent == 1
     }
 
@@ -163,6 +165,14 @@ pub fn until(what: &str, mut step: impl FnMut() -> bool) {
     }
 }
 
+/// Machines 1 and 2, one on each device, with a path between them.
+pub fn connected_pair(receives: u16) -> (Machine, Machine) {
+    let [first, second] = devices();
+    let (mut one, mut other) = (Machine::new(1, &first, receives), Machine::new(2, &second, receives));
+    connect(&mut one, &mut other);
+    (one, other)
+}
+
 /// Waits until messages go both ways between these two.
 pub fn connect(one: &mut Machine, other: &mut Machine) {
     let mut got = [false, false];
@@ -177,17 +187,14 @@ pub fn connect(one: &mut Machine, other: &mut Machine) {
         got[1] |= !other.receive().is_empty();
         got == [true, true]
     });
-    settle(&mut [one, other]);
+    // Takes whatever is still under way.
+    let start = Instant::now();
+    while start.elapsed() < Duration::from_millis(200) {
+        one.receive();
+        other.receive();
+    }
     // Who asks for a path before the other one wants it is a stranger to it, for a moment.
     for machine in [one, other] {
         machine.causes.retain(|&it| it != Cause::UnknownPeer);
-    }
-}
-
-/// Takes whatever is still under way.
-pub fn settle(machines: &mut [&mut Machine]) {
-    let until = Instant::now() + Duration::from_millis(200);
-    while Instant::now() < until {
-        machines.iter_mut().for_each(|it| drop(it.receive()));
     }
 }

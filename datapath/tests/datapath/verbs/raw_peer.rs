@@ -10,9 +10,9 @@ use twinrail_datapath_sys::verbs::{
     RemoteSegment, Route, SharedReceives, WorkError, WorkList,
 };
 use twinrail_datapath_sys::{Buffer, Pages};
-use twinrail_proto::rail::{Connection, Kind, Message, Offer, QueuePairOffer, parse};
+use twinrail_proto::rail::{Connection, Message, Offer, QueuePairOffer, parse};
 
-use super::machine::{Machine, PORT, address, header, until};
+use super::machine::{Machine, PORT, address, connection, until};
 
 /// Messages that each of a machine's threads may send to it beyond those that it says it took.
 pub const WINDOW: u16 = 32;
@@ -43,7 +43,7 @@ impl RawPeer {
         let completions = CompletionQueue::new(&context, 1024).unwrap();
         let size = QueuePairSize { requests: 64, segments: 1, inline: 64 };
         let queue_pairs = [(); 2].map(|()| QueuePair::new([&completions, &completions], &queue, size).unwrap());
-        let buffers = Pages::allocate(receives + 1, SLOT_LENGTH).unwrap();
+        let mut buffers = Pages::allocate(receives + 1, SLOT_LENGTH).unwrap();
         let regions = vec![Region::new(&domain, buffers[0].pages().unwrap()).unwrap()];
         let offer = Offer {
             number: 0,
@@ -71,23 +71,10 @@ impl RawPeer {
             reads: 1,
             remote_reads: false,
         };
-        let mut peer = Self {
-            socket,
-            queue_pairs,
-            offer,
-            domain,
-            receives: queue,
-            completions,
-            regions,
-            buffers,
-            route,
-            token: 0,
-        };
         for _ in 0..receives {
-            let buffer = peer.buffers.pop().unwrap();
-            peer.receives.post(&peer.regions[0], buffer).unwrap();
+            queue.post(&regions[0], buffers.pop().unwrap()).unwrap();
         }
-        peer
+        Self { socket, queue_pairs, offer, domain, receives: queue, completions, regions, buffers, route, token: 0 }
     }
 
     pub fn say(&self, to: &Machine, octets: &[u8]) {
@@ -105,10 +92,7 @@ impl RawPeer {
             let length = self.socket.recv_from(&mut octets).map_or(0, |it| it.0);
             match parse(&octets[..length]) {
                 Ok((_, Message::Connection(Connection::Connect(offer)))) => asked = Some(offer),
-                Ok((_, Message::Connection(Connection::Call))) => {
-                    let call = [&header(Kind::Connection).encode()[..], &Connection::Call.encode()].concat();
-                    self.say(by, &call);
-                }
+                Ok((_, Message::Connection(Connection::Call))) => self.say(by, &connection(Connection::Call)),
                 _ => {}
             }
             asked.is_some()
@@ -121,7 +105,7 @@ impl RawPeer {
         }
         let window = self.offer.window.min(asked.window);
         let answer = Connection::Accept(Offer { number: asked.number, window, ..self.offer });
-        self.say(by, &[&header(Kind::Connection).encode()[..], &answer.encode()].concat());
+        self.say(by, &connection(answer));
         until("the path", || {
             by.greet(&[own]);
             by.receive();
