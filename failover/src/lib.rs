@@ -42,3 +42,14 @@ pub mod uplinks;
 
 pub use health::Health;
 pub use time::Moment;
+
+#[cfg(test)]
+mod testing {
+    pub fn name(text: &str) -> twinrail_proto::domain::Name {
+        text.parse().unwrap()
+    }
+
+    pub fn at(millis: u64) -> crate::Moment {
+        crate::Moment::from_millis(millis)
+    }
+}

@@ -100,13 +100,10 @@ fn each(a: Timing, b: Timing, choose: fn(u64, u64) -> u64) -> Timing {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testing::at;
 
     fn leased(lease_ms: u64) -> Timing {
         Timing { lease_ms, ..Timing::default() }
-    }
-
-    fn at(millis: u64) -> Moment {
-        Moment::from_millis(millis)
     }
 
     /// One machine learns of each change up to ten seconds after the other; whatever the changes are, nobody carries for longer than another

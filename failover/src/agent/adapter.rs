@@ -1,6 +1,7 @@
-use twinrail_proto::domain::Name;
+use std::collections::BTreeMap;
 
-use super::paths::Paths;
+use twinrail_proto::domain::{Name, Rail};
+
 use super::{FOLLOW_GRACE, Route};
 use crate::Moment;
 
@@ -82,5 +83,23 @@ impl Followed {
     fn switch(&mut self) -> Option<Route> {
         self.route = self.pending.take()?.route;
         Some(self.route.clone())
+    }
+}
+
+/// The paths of this server that are up. An unknown director has no path up.
+#[derive(Clone, Debug, Default, Hash)]
+pub(super) struct Paths(BTreeMap<Name, [bool; 2]>);
+
+impl Paths {
+    pub fn set(&mut self, director: &Name, rail: Rail, up: bool) {
+        let paths = self.0.entry(director.clone()).or_default();
+        paths[rail.index()] = up;
+        if *paths == [false; 2] {
+            self.0.remove(director);
+        }
+    }
+
+    pub fn reaches(&self, director: &Name) -> bool {
+        self.0.contains_key(director)
     }
 }

@@ -26,8 +26,6 @@
 //! * An adapter that gets its first home, or loses its last one, does so at once: there is nothing to wait for.
 
 mod adapter;
-mod effects;
-mod paths;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -35,9 +33,7 @@ use std::time::Duration;
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Rail, Revision, UnixMillis};
 
 use crate::Moment;
-use adapter::{Followed, Told};
-use effects::Effects;
-use paths::Paths;
+use adapter::{Followed, Paths, Told};
 
 /// How long to wait for the new home's own word after another director told of it. Directors apply a commit within a few
 /// milliseconds of each other. Frames wait in their device meanwhile; a home that is slow refuses what comes too early.
@@ -143,6 +139,20 @@ pub enum Effect {
     Refuse(Refusal),
 }
 
+impl Effect {
+    /// Its place in the order of execution: traffic first, then devices (the old ones before the new ones, which may have the
+    /// same name), then the disk, then what relies on it.
+    fn rank(&self) -> u8 {
+        match self {
+            Self::Switch { .. } => 0,
+            Self::Remove { .. } => 1,
+            Self::Create { .. } => 2,
+            Self::Persist => 3,
+            Self::AcknowledgeRelease { .. } | Self::Refuse(_) => 4,
+        }
+    }
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
     #[error("director {from} is of a cluster that was founded anew")]
@@ -172,29 +182,27 @@ impl Agent {
 
     /// A director pushed an assignment. From an old one only its word about what it carries counts.
     pub fn on_assignment(&mut self, assignment: &Assignment, now: Moment) -> Vec<Effect> {
-        let mut effects = Effects::default();
         let Assignment { from, founded, revision, profiles } = assignment;
         let known = self.memory.founded;
         if !self.memory.admits(*founded) {
-            effects.refuse(Refusal::OtherCluster { from: from.clone() });
-            return effects.in_order();
+            return vec![Effect::Refuse(Refusal::OtherCluster { from: from.clone() })];
         }
+        let mut effects = Vec::new();
+        let mut persist = self.memory.founded != known;
         if *revision < self.memory.revision {
             let (revision, newest) = (*revision, self.memory.revision);
-            effects.refuse(Refusal::OldRevision { from: from.clone(), revision, newest });
+            effects.push(Effect::Refuse(Refusal::OldRevision { from: from.clone(), revision, newest }));
         } else {
-            self.accept(from, *revision, profiles, now, &mut effects);
+            persist |= self.accept(assignment, now, &mut effects);
         }
-        if self.memory.founded != known {
-            effects.persist();
-        }
+        effects.extend(persist.then_some(Effect::Persist));
         let carried = profiles.iter().flat_map(|it| &it.adapters).filter(|it| it.carrying);
         for it in carried.filter(|it| it.route.home.as_ref() == Some(from)) {
-            if let Some(followed) = self.adapters.get_mut(&it.adapter) {
-                effects.switch(it.adapter, followed.on_carrying(&it.route));
-            }
+            let route = self.adapters.get_mut(&it.adapter).and_then(|followed| followed.on_carrying(&it.route));
+            effects.extend(route.map(|route| Effect::Switch { adapter: it.adapter, route }));
         }
-        effects.in_order()
+        effects.sort_by_key(Effect::rank);
+        effects
     }
 
     /// A path between this server and a director changed.
@@ -205,11 +213,11 @@ impl Agent {
 
     /// Switches what has waited long enough, or for a home that cannot be reached any more.
     pub fn tick(&mut self, now: Moment) -> Vec<Effect> {
-        let mut effects = Effects::default();
+        let mut effects = Vec::new();
         for (&adapter, followed) in &mut self.adapters {
-            effects.switch(adapter, followed.on_time(&self.paths, now));
+            effects.extend(followed.on_time(&self.paths, now).map(|route| Effect::Switch { adapter, route }));
         }
-        effects.in_order()
+        effects
     }
 
     /// When `tick` should be called next, if nothing comes before.
@@ -243,56 +251,35 @@ impl Agent {
         &self.memory
     }
 
-    fn accept(
-        &mut self,
-        from: &Name,
-        revision: Revision,
-        profiles: &[AssignedProfile],
-        now: Moment,
-        effects: &mut Effects,
-    ) {
-        let active = profiles.iter().filter(|it| it.phase == Phase::Active);
+    /// Returns whether the memory must be written to disk.
+    fn accept(&mut self, assignment: &Assignment, now: Moment, effects: &mut Vec<Effect>) -> bool {
+        let in_phase = |phase| assignment.profiles.iter().filter(move |it| it.phase == phase);
         let wanted: BTreeMap<AdapterId, &AssignedAdapter> =
-            active.flat_map(|it| &it.adapters).map(|it| (it.adapter, it)).collect();
-        self.remove_all_but(&wanted, effects);
-        for it in wanted.into_values() {
-            self.follow(from, it, now, effects);
+            in_phase(Phase::Active).flat_map(|it| &it.adapters).map(|it| (it.adapter, it)).collect();
+        let gone = self.adapters.extract_if(.., |adapter, _| !wanted.contains_key(adapter));
+        effects.extend(gone.map(|(adapter, _)| Effect::Remove { adapter }));
+        effects.extend(wanted.into_values().filter_map(|it| self.follow(&assignment.from, it, now)));
+        for it in in_phase(Phase::Releasing) {
+            effects.push(Effect::AcknowledgeRelease { profile: it.profile.clone(), revision: it.revision });
         }
-        let changed = self.remember(revision, profiles);
-        let releasing = profiles.iter().filter(|it| it.phase == Phase::Releasing);
-        for it in releasing.clone() {
-            effects.acknowledge(it.profile.clone(), it.revision);
-        }
-        if changed || releasing.count() > 0 {
-            effects.persist();
-        }
+        let changed = self.remember(assignment.revision, &assignment.profiles);
+        changed || in_phase(Phase::Releasing).count() > 0
     }
 
-    fn remove_all_but(&mut self, wanted: &BTreeMap<AdapterId, &AssignedAdapter>, effects: &mut Effects) {
-        let gone: Vec<AdapterId> = self.adapters.keys().filter(|it| !wanted.contains_key(it)).copied().collect();
-        for adapter in gone {
-            self.adapters.remove(&adapter);
-            effects.remove(adapter);
+    fn follow(&mut self, from: &Name, told: &AssignedAdapter, now: Moment) -> Option<Effect> {
+        let &AssignedAdapter { adapter, ref route, ref successors, carrying: _ } = told;
+        let (epoch, newest) = (route.epoch, self.memory.epochs.get(&adapter).copied().unwrap_or_default());
+        if epoch < newest {
+            return Some(Effect::Refuse(Refusal::OldEpoch { from: from.clone(), adapter, epoch, newest }));
         }
-    }
-
-    fn follow(&mut self, from: &Name, told: &AssignedAdapter, now: Moment, effects: &mut Effects) {
-        let AssignedAdapter { adapter, route, successors, carrying: _ } = told;
-        let newest = self.memory.epochs.get(adapter).copied().unwrap_or_default();
-        if route.epoch < newest {
-            let (adapter, epoch) = (*adapter, route.epoch);
-            return effects.refuse(Refusal::OldEpoch { from: from.clone(), adapter, epoch, newest });
-        }
-        let Some(followed) = self.adapters.get_mut(adapter) else {
-            self.adapters.insert(*adapter, Followed::new(route.clone(), successors.clone()));
-            return effects.create(*adapter, route.clone());
+        let Some(followed) = self.adapters.get_mut(&adapter) else {
+            self.adapters.insert(adapter, Followed::new(route.clone(), successors.clone()));
+            return Some(Effect::Create { adapter, route: route.clone() });
         };
         match followed.on_told(route, successors, &self.paths, now) {
-            Told::Known => {}
-            Told::Switch(route) => effects.switch(*adapter, Some(route)),
-            Told::Conflict => {
-                effects.refuse(Refusal::Conflict { from: from.clone(), adapter: *adapter, epoch: route.epoch });
-            }
+            Told::Known => None,
+            Told::Switch(route) => Some(Effect::Switch { adapter, route }),
+            Told::Conflict => Some(Effect::Refuse(Refusal::Conflict { from: from.clone(), adapter, epoch })),
         }
     }
 

@@ -1,14 +1,7 @@
 use super::*;
+use crate::testing::{at, name};
 
 const A: AdapterId = AdapterId(7);
-
-fn name(text: &str) -> Name {
-    text.parse().unwrap()
-}
-
-fn at(millis: u64) -> Moment {
-    Moment::from_millis(millis)
-}
 
 fn route(home: &str, epoch: u64) -> Route {
     let home = if home == "-" { None } else { Some(name(home)) };
@@ -66,77 +59,56 @@ fn agents() -> [Agent; 3] {
     agents
 }
 
+fn hear(agent: &mut Agent, assignment: Assignment) -> Vec<Effect> {
+    agent.on_assignment(&assignment, at(1001))
+}
+
 type Event = (&'static str, fn(&mut Agent) -> Vec<Effect>, [&'static str; 3]);
 
 /// Columns: absent, following d1 in epoch 5, pending for d2 in epoch 6.
 const TABLE: [Event; 14] = [
-    (
-        "the same",
-        |it| it.on_assignment(&told("d1", 60, "d1", 5, true), at(1001)),
-        ["create 5, persist", "", "old epoch"],
-    ),
-    (
-        "newer, from another",
-        |it| it.on_assignment(&told("d3", 60, "d2", 6, false), at(1001)),
-        ["create 6, persist", "persist", ""],
-    ),
+    ("the same", |it| hear(it, told("d1", 60, "d1", 5, true)), ["create 5, persist", "", "old epoch"]),
+    ("newer, from another", |it| hear(it, told("d3", 60, "d2", 6, false)), ["create 6, persist", "persist", ""]),
     (
         "newer, from its home, not carrying yet",
-        |it| it.on_assignment(&told("d2", 60, "d2", 6, false), at(1001)),
+        |it| hear(it, told("d2", 60, "d2", 6, false)),
         ["create 6, persist", "persist", ""],
     ),
     (
         "newer, from its home, carrying",
-        |it| it.on_assignment(&told("d2", 60, "d2", 6, true), at(1001)),
+        |it| hear(it, told("d2", 60, "d2", 6, true)),
         ["create 6, persist", "switch d2 6, persist", "switch d2 6"],
     ),
     (
         "its home carries, in an old assignment",
-        |it| it.on_assignment(&told("d2", 49, "d2", 6, true), at(1001)),
+        |it| hear(it, told("d2", 49, "d2", 6, true)),
         ["create 6, persist", "old revision", "switch d2 6, old revision"],
     ),
     (
         "somebody else claims to carry",
-        |it| it.on_assignment(&told("d3", 60, "d2", 6, true), at(1001)),
+        |it| hear(it, told("d3", 60, "d2", 6, true)),
         ["create 6, persist", "persist", ""],
     ),
     (
         "another home in epoch 6",
-        |it| it.on_assignment(&told("d3", 60, "d3", 6, true), at(1001)),
+        |it| hear(it, told("d3", 60, "d3", 6, true)),
         ["create 6, persist", "switch d3 6, persist", "conflict"],
     ),
-    (
-        "still newer",
-        |it| it.on_assignment(&told("d1", 70, "d3", 7, false), at(1001)),
-        ["create 7, persist", "persist", "persist"],
-    ),
+    ("still newer", |it| hear(it, told("d1", 70, "d3", 7, false)), ["create 7, persist", "persist", "persist"]),
     (
         "no home any more",
-        |it| it.on_assignment(&told("d3", 70, "-", 7, false), at(1001)),
+        |it| hear(it, told("d3", 70, "-", 7, false)),
         ["create 7, persist", "switch - 7, persist", "switch - 7, persist"],
     ),
     ("the old home is out of reach", |it| it.on_path(&name("d1"), Rail::A, false, at(1001)), ["", "", "switch d2 6"]),
     ("time passes", |it| it.tick(at(1045)), ["", "", "switch d2 6"]),
     (
         "release",
-        |it| {
-            it.on_assignment(
-                &assignment("d3", 70, vec![profile(Phase::Releasing, vec![assigned(route("d2", 6), false)])]),
-                at(1001),
-            )
-        },
+        |it| hear(it, assignment("d3", 70, vec![profile(Phase::Releasing, vec![assigned(route("d2", 6), false)])])),
         ["persist, acknowledge web 40", "remove, persist, acknowledge web 40", "remove, persist, acknowledge web 40"],
     ),
-    (
-        "gone",
-        |it| it.on_assignment(&assignment("d3", 70, vec![]), at(1001)),
-        ["", "remove, persist", "remove, persist"],
-    ),
-    (
-        "gone, but long ago",
-        |it| it.on_assignment(&assignment("d3", 49, vec![]), at(1001)),
-        ["", "old revision", "old revision"],
-    ),
+    ("gone", |it| hear(it, assignment("d3", 70, vec![])), ["", "remove, persist", "remove, persist"]),
+    ("gone, but long ago", |it| hear(it, assignment("d3", 49, vec![])), ["", "old revision", "old revision"]),
 ];
 
 #[test]

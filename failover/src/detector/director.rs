@@ -44,7 +44,7 @@ pub(super) enum Verdict {
     Returned,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Watched {
     state: PeerState,
     up: [bool; 2],
@@ -87,7 +87,7 @@ impl Watched {
                 self.last_seen = self.last_seen.max(last_heard);
             }
         }
-        self.state = next(self.state, self.up != [false; 2], now);
+        self.state = next(self.state, self.is_heard(), now);
     }
 
     pub fn tick(&mut self, now: Moment, timing: &Timing) -> Option<Verdict> {
@@ -150,9 +150,7 @@ mod tests {
             with(PeerState::Returning { since }, &up),
             with(PeerState::Relapsed { since }, &down),
         ]
-        .into_iter()
-        .flatten()
-        .collect()
+        .concat()
     }
 
     fn letter(state: PeerState) -> char {
@@ -166,16 +164,16 @@ mod tests {
         }
     }
 
-    fn row(watched: impl Fn() -> Watched) -> String {
+    fn row(watched: &Watched) -> String {
         let down = PathChange::Down { last_heard: T };
-        let mut row = format!("{}{:?}:", letter(watched().state), watched().up.map(u8::from));
+        let mut row = format!("{}{:?}:", letter(watched.state), watched.up.map(u8::from));
         for (rail, change) in [(Rail::A, PathChange::Up), (Rail::B, PathChange::Up), (Rail::A, down), (Rail::B, down)] {
-            let mut it = watched();
+            let mut it = watched.clone();
             it.on_path(rail, change, T);
             row.push(letter(it.state));
         }
         for after in [0, 100, 400, 4000] {
-            let mut it = watched();
+            let mut it = watched.clone();
             let verdict = it.tick(T + std::time::Duration::from_millis(after), &Timing::default());
             row.push(letter(it.state));
             if verdict.is_some() {
@@ -188,8 +186,7 @@ mod tests {
     /// Columns: A up, B up, A down, B down, then a tick after 10, 110, 410 and 4010 ms in the state; `!` marks a verdict.
     #[test]
     fn the_whole_table() {
-        let count = states().len();
-        let table: Vec<String> = (0..count).map(|index| row(|| states().swap_remove(index))).collect();
+        let table: Vec<String> = states().iter().map(row).collect();
         let expected = [
             "U[0, 0]:AAUUUUUL!",
             "A[1, 0]:AADAAAAA",

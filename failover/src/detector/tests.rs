@@ -1,12 +1,5 @@
 use super::*;
-
-fn name(text: &str) -> Name {
-    text.parse().unwrap()
-}
-
-fn at(millis: u64) -> Moment {
-    Moment::from_millis(millis)
-}
+use crate::testing::{at, name};
 
 fn down(millis: u64) -> PathChange {
     PathChange::Down { last_heard: at(millis) }

@@ -1,11 +1,8 @@
 use super::*;
+use crate::testing::at;
 
 const ROLES: [DirectorRole; 5] =
     [DirectorRole::Witness, DirectorRole::Active, DirectorRole::Active, DirectorRole::Spare, DirectorRole::Active];
-
-fn at(millis: u64) -> Moment {
-    Moment::from_millis(millis)
-}
 
 fn names() -> [Name; 5] {
     ["w1", "d2", "d3", "d4", "d5"].map(|it| it.parse().unwrap())

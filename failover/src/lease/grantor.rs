@@ -63,10 +63,7 @@ impl Grantor {
 mod tests {
     use super::*;
     use crate::lease::LEASE;
-
-    fn name(text: &str) -> Name {
-        text.parse().unwrap()
-    }
+    use crate::testing::name;
 
     #[test]
     fn a_new_leader_waits_for_the_grants_of_the_one_before() {

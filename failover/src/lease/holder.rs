@@ -109,11 +109,6 @@ impl Holder {
         self.carry_until.filter(|_| self.applied >= self.required)
     }
 
-    /// When carrying ends unless another grant comes.
-    pub fn next_deadline(&self, now: Moment) -> Option<Moment> {
-        self.carry_until.filter(|&until| now < until)
-    }
-
     fn is_running(&self, now: Moment) -> bool {
         self.carry_until.is_some_and(|until| now < until)
     }
@@ -123,10 +118,7 @@ impl Holder {
 mod tests {
     use super::*;
     use crate::lease::{LEASE, renew_within};
-
-    fn at(millis: u64) -> Moment {
-        Moment::from_millis(millis)
-    }
+    use crate::testing::at;
 
     /// A holder in each of its three states at 1000 ms, with request 2 sent at 900 ms and not answered.
     fn holders() -> [(&'static str, Holder); 3] {

@@ -1,5 +1,5 @@
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::{BitAnd, BitOr, Sub};
+use std::ops::{BitAnd, Sub};
 
 use twinrail_proto::domain::{AdapterId, DirectorRole, HomeMove, MAX_DIRECTORS, Name};
 
@@ -78,17 +78,14 @@ impl<'v> LoadTable<'v> {
         servers.dedup();
         servers.sort();
         servers.dedup();
-        let pick = |wanted: &dyn Fn(&DirectorView) -> bool| -> DirectorSet {
-            (0..directors.len()).filter(|&it| wanted(directors[it])).collect()
-        };
-        let keeping = pick(&|it| may_be_home(it).is_ok() && it.health != Health::Failed);
+        let keeping = pick(&directors, |it| may_be_home(it).is_ok() && it.health != Health::Failed);
         let count = directors.len();
         Self {
             view,
             reached: servers.iter().map(|it| reached(view, &directors, it)).collect(),
             networks: BTreeMap::new(),
-            active: pick(&|it| it.role == DirectorRole::Active),
-            fit: keeping & pick(&|it| it.health == Health::Alive),
+            active: pick(&directors, |it| it.role == DirectorRole::Active),
+            fit: keeping & pick(&directors, |it| it.health == Health::Alive),
             keeping,
             load: vec![0; count],
             spread: vec![0; count * servers.len()],
@@ -123,11 +120,14 @@ impl<'v> LoadTable<'v> {
         self.last_server
     }
 
-    /// The pieces of the view that traffic flows to and from, by server and id.
+    /// The pieces of the view that traffic flows to and from.
     pub fn carried(&mut self) -> Vec<Piece<'v>> {
-        let view = self.view;
-        let carried = view.adapters.iter().filter(|it| it.is_carried());
-        let mut pieces: Vec<Piece> = carried.filter_map(|it| self.piece(it)).collect();
+        self.pieces(self.view.adapters.iter().filter(|it| it.is_carried()))
+    }
+
+    /// By server and id, however they were given.
+    pub fn pieces(&mut self, adapters: impl IntoIterator<Item = &'v AdapterView<'v>>) -> Vec<Piece<'v>> {
+        let mut pieces: Vec<Piece> = adapters.into_iter().filter_map(|it| self.piece(it)).collect();
         pieces.sort_by_key(|it| (it.server, it.adapter.id));
         pieces
     }
@@ -145,16 +145,13 @@ impl<'v> LoadTable<'v> {
     fn network(&mut self, adapter: &AdapterView<'v>) -> Network {
         let directors = &self.directors;
         if !adapter.needs_uplink {
-            let all = (0..directors.len()).collect();
+            let all = pick(directors, |_| true);
             return Network { meant: all, working: all, reliable: all };
         }
         let look = || {
-            let pick = |wanted: &dyn Fn(&DirectorView) -> bool| {
-                (0..directors.len()).filter(|&it| wanted(directors[it])).collect()
-            };
-            let meant: DirectorSet = pick(&|it| it.uplinks.contains(&adapter.network));
-            let down: DirectorSet = pick(&|it| it.uplinks_down.contains(&adapter.network));
-            let in_doubt = pick(&|it| it.uplinks_in_doubt.contains(&adapter.network));
+            let meant = pick(directors, |it| it.uplinks.contains(&adapter.network));
+            let down = pick(directors, |it| it.uplinks_down.contains(&adapter.network));
+            let in_doubt = pick(directors, |it| it.uplinks_in_doubt.contains(&adapter.network));
             Network { meant, working: meant - down, reliable: meant - down - in_doubt }
         };
         *self.networks.entry(adapter.network).or_insert_with(look)
@@ -230,12 +227,8 @@ impl<'v> LoadTable<'v> {
 
     /// What the piece's place on the table means for the state.
     pub fn home_move(&self, piece: &Piece, successors: Vec<Name>) -> HomeMove {
-        HomeMove {
-            adapter: piece.adapter.id,
-            expected: piece.adapter.home.epoch,
-            to: piece.home.map(|it| self.name_of(it).clone()),
-            successors,
-        }
+        let to = piece.home.map(|it| self.name_of(it).clone());
+        HomeMove { adapter: piece.adapter.id, expected: piece.adapter.home.epoch, to, successors }
     }
 
     pub fn has_moved(&self, piece: &Piece) -> bool {
@@ -249,8 +242,12 @@ impl<'v> LoadTable<'v> {
 
 /// A server that reaches nobody tells nothing about directors (its own cables are out): planned for as though unknown.
 fn reached<'v>(view: &View<'v>, directors: &[&DirectorView<'v>], server: &Name) -> DirectorSet {
-    let set: DirectorSet = (0..directors.len()).filter(|&it| view.reach.allows(server, directors[it].name)).collect();
-    if set.is_empty() { (0..directors.len()).collect() } else { set }
+    let set = pick(directors, |it| view.reach.allows(server, it.name));
+    if set.is_empty() { pick(directors, |_| true) } else { set }
+}
+
+fn pick(directors: &[&DirectorView], wanted: impl Fn(&DirectorView) -> bool) -> DirectorSet {
+    DirectorSet((0..directors.len()).filter(|&it| wanted(directors[it])).map(|it| 1 << it).sum())
 }
 
 /// A director's place in the list sorted by name. Comparing places compares names.
@@ -284,23 +281,10 @@ impl DirectorSet {
     }
 }
 
-impl FromIterator<Place> for DirectorSet {
-    fn from_iter<I: IntoIterator<Item = Place>>(directors: I) -> Self {
-        directors.into_iter().fold(Self::default(), |set, it| set | Self::one(it))
-    }
-}
-
 impl BitAnd for DirectorSet {
     type Output = Self;
     fn bitand(self, other: Self) -> Self {
         Self(self.0 & other.0)
-    }
-}
-
-impl BitOr for DirectorSet {
-    type Output = Self;
-    fn bitor(self, other: Self) -> Self {
-        Self(self.0 | other.0)
     }
 }
 

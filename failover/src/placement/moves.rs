@@ -27,8 +27,7 @@ pub enum MoveRefused {
 /// is homeless until [`super::refresh`] finds a home for it.
 pub fn place(view: &View, adapters: &[AdapterView]) -> Vec<HomeMove> {
     let mut table = LoadTable::new(view, adapters);
-    let mut pieces = pieces(&mut table, adapters);
-    pieces.iter_mut().for_each(|it| it.home = None);
+    let mut pieces = table.pieces(adapters);
     settle_new(&mut table, &mut pieces);
     named(&mut table, pieces)
 }
@@ -37,14 +36,13 @@ pub fn place(view: &View, adapters: &[AdapterView]) -> Vec<HomeMove> {
 /// new server too (it holds frames for it); the others are placed. Those that stay are in the answer as well.
 pub fn keep_or_place(view: &View, adapters: &[AdapterView]) -> Vec<HomeMove> {
     let mut table = LoadTable::new(view, adapters);
-    let pieces = pieces(&mut table, adapters);
+    let pieces = table.pieces(adapters);
     let stays = |it: &Piece| it.home.is_some_and(|home| (it.able & table.fit).contains(home));
     let (mut staying, mut leaving): (Vec<Piece>, Vec<Piece>) = pieces.into_iter().partition(stays);
     for piece in &mut staying {
         let home = piece.home.take().expect("it stays where it is");
         table.seat(piece, home);
     }
-    leaving.iter_mut().for_each(|it| it.home = None);
     settle_new(&mut table, &mut leaving);
     staying.append(&mut leaving);
     named(&mut table, staying)
@@ -65,19 +63,12 @@ pub fn move_to(view: &View, adapter: AdapterId, to: &Name) -> Result<HomeMove, M
     }
     piece.home = None;
     table.seat(&mut piece, place);
-    let successors = succession(&mut table, &piece);
-    Ok(table.home_move(&piece, successors))
-}
-
-/// By server and id, however they were given.
-fn pieces<'v>(table: &mut LoadTable<'v>, adapters: &'v [AdapterView<'v>]) -> Vec<Piece<'v>> {
-    let mut pieces: Vec<Piece> = adapters.iter().filter_map(|it| table.piece(it)).collect();
-    pieces.sort_by_key(|it| (it.server, it.adapter.id));
-    pieces
+    Ok(move_of(&mut table, &piece))
 }
 
 /// Lifted pieces are not counted on the table, so there is nothing to lift and nowhere to go back to.
 fn settle_new(table: &mut LoadTable, pieces: &mut [Piece]) {
+    pieces.iter_mut().for_each(|it| it.home = None);
     settle(table, pieces);
     even_out(table, pieces);
 }
@@ -85,12 +76,12 @@ fn settle_new(table: &mut LoadTable, pieces: &mut [Piece]) {
 fn named(table: &mut LoadTable, mut pieces: Vec<Piece>) -> Vec<HomeMove> {
     pieces.retain(|it| it.home.is_some());
     pieces.sort_by_key(|it| it.adapter.id);
-    let mut moves = Vec::with_capacity(pieces.len());
-    for piece in &pieces {
-        let successors = succession(table, piece);
-        moves.push(table.home_move(piece, successors));
-    }
-    moves
+    pieces.iter().map(|it| move_of(table, it)).collect()
+}
+
+fn move_of(table: &mut LoadTable, piece: &Piece) -> HomeMove {
+    let successors = succession(table, piece);
+    table.home_move(piece, successors)
 }
 
 /// Everything that a lost director has goes to others. The lists of successors that name it elsewhere are left to
@@ -133,15 +124,9 @@ fn leave(view: &View, director: &Name, which: impl Fn(&Piece) -> bool) -> Plan {
 }
 
 /// The moves of those pieces that have another home now than the state says.
-pub(super) fn moves(table: &mut LoadTable, pieces: &[Piece]) -> Vec<HomeMove> {
-    let mut moves = Vec::new();
-    for piece in pieces.iter().filter(|it| it.home.is_some()) {
-        if table.has_moved(piece) {
-            let successors = succession(table, piece);
-            moves.push(table.home_move(piece, successors));
-        }
-    }
-    moves
+fn moves(table: &mut LoadTable, pieces: &[Piece]) -> Vec<HomeMove> {
+    let moved: Vec<&Piece> = pieces.iter().filter(|it| table.has_moved(it)).collect();
+    moved.into_iter().map(|it| move_of(table, it)).collect()
 }
 
 /// Evens out the loads with as few moves as possible, and gives back to active directors what spares hold for them. The

@@ -1,13 +1,6 @@
 use super::*;
 use crate::lease::{LEASE, grantor_wait};
-
-fn name(text: &str) -> Name {
-    text.parse().unwrap()
-}
-
-fn at(millis: u64) -> Moment {
-    Moment::from_millis(millis)
-}
+use crate::testing::{at, name};
 
 fn releasing(revision: u64) -> Vec<Releasing> {
     vec![Releasing { profile: name("web"), from: name("s1"), revision: Revision(revision) }]

@@ -129,7 +129,7 @@ pub const FINISH_WITHIN: Duration = Duration::from_secs(5);
 pub const LOG_OUT_WITHIN: Duration = Duration::from_secs(1);
 
 /// One vHBA at one SAN, as its home drives it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Takeover {
     /// The highest epoch that anybody named.
     newest: Epoch,
@@ -144,9 +144,10 @@ pub struct Takeover {
     times: Times,
 }
 
-#[derive(Clone, Debug, Hash)]
+#[derive(Clone, Debug, Default, Hash)]
 enum State {
     /// Nothing is assigned, or it has ended.
+    #[default]
     Idle,
     /// Assigned; this director may not carry.
     Lapsed,
@@ -172,20 +173,6 @@ enum State {
 enum Then {
     Release,
     LogIn,
-}
-
-impl Default for Takeover {
-    fn default() -> Self {
-        Self {
-            newest: Epoch(0),
-            assignment: None,
-            lease: false,
-            login: LoginNumber(0),
-            confirmation: 0,
-            state: State::Idle,
-            times: Times::new(Moment::default()),
-        }
-    }
 }
 
 /// All but the times, which decide nothing: machines that differ only in those do the same from here on.

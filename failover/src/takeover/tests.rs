@@ -5,14 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use twinrail_proto::domain::Wwn;
 
 use super::*;
+use crate::testing::at;
 
 const EPOCH: u64 = 5;
 /// Every state below is reached at this time, in ms.
 const REACHED: u64 = 1000;
-
-fn at(millis: u64) -> Moment {
-    Moment::from_millis(millis)
-}
 
 fn lun(number: u8) -> Lun {
     Lun([0, number, 0, 0, 0, 0, 0, 0])
@@ -226,11 +223,11 @@ fn refused_for(seconds: u64) -> Heard {
 #[test]
 fn every_state_meets_every_event() {
     let mut table = String::new();
-    for (position, (name, _)) in states().iter().enumerate() {
+    for (name, reached) in states() {
         table.push_str(&format!("{name}\n"));
         let mut nothing = Vec::new();
         for (event, make, now) in EVENTS {
-            let (_, mut takeover) = states().swap_remove(position);
+            let mut takeover = reached.clone();
             let before = state(&takeover);
             let effects = takeover.on_event(make(&takeover), at(now));
             let after = state(&takeover);
@@ -249,18 +246,18 @@ fn every_state_meets_every_event() {
 /// Beside the table, in words of its own: what no state and no event may do.
 #[test]
 fn commands_go_out_only_at_the_end_of_the_way() {
-    for (position, (name, _)) in states().iter().enumerate() {
+    for (name, reached) in states() {
         for (event, make, now) in EVENTS {
-            let (_, mut takeover) = states().swap_remove(position);
+            let mut takeover = reached.clone();
             let effects = takeover.on_event(make(&takeover), at(now));
             for effect in &effects {
                 let expected = match effect {
                     Effect::Replay(_) => {
-                        (*name, event) == ("Confirmation", "confirmed")
-                            || *name == "Reservations, confirmed" && event.starts_with("regist")
-                            || *name == "Reservations, confirmed" && event == "LUNs 2 and 4"
+                        (name, event) == ("Confirmation", "confirmed")
+                            || name == "Reservations, confirmed" && event.starts_with("regist")
+                            || name == "Reservations, confirmed" && event == "LUNs 2 and 4"
                     }
-                    Effect::Admit(_) => (*name, event) == ("Replay", "replayed"),
+                    Effect::Admit(_) => (name, event) == ("Replay", "replayed"),
                     _ => true,
                 };
                 assert!(expected, "{name} meets {event}: {effects:?}");
@@ -271,9 +268,9 @@ fn commands_go_out_only_at_the_end_of_the_way() {
 
 #[test]
 fn who_has_to_stop_does_and_hears_nothing_more() {
-    for (position, (name, _)) in states().iter().enumerate() {
+    for (name, reached) in states() {
         for stop in [Event::LeaseLapsed, Event::NewerEpoch(Epoch(9))] {
-            let (_, mut takeover) = states().swap_remove(position);
+            let mut takeover = reached.clone();
             let had_connection = takeover.has_connection();
             let effects = takeover.on_event(stop, at(1001));
             assert_eq!(effects.first() == Some(&Effect::Stop), had_connection, "{name}");
@@ -290,9 +287,9 @@ fn who_has_to_stop_does_and_hears_nothing_more() {
 
 #[test]
 fn what_is_heard_of_a_former_session_changes_nothing() {
-    for (position, (name, _)) in states().iter().enumerate() {
+    for (name, reached) in states() {
         for (event, make, now) in EVENTS {
-            let (_, mut takeover) = states().swap_remove(position);
+            let mut takeover = reached.clone();
             let Event::Session { heard, .. } = make(&takeover) else { continue };
             let before = format!("{takeover:?}");
             let event_of_former = former(&takeover, heard);

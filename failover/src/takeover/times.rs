@@ -52,7 +52,7 @@ pub struct Span {
 
 /// The phases of one takeover, for the receipt of the failover: up to the first admission. LUNs that come later do not
 /// change them; a session that is lost afterwards begins a new takeover. A phase that had nothing to do took no time.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Times {
     began: Moment,
     restarts: u32,
@@ -70,7 +70,7 @@ struct Watch {
 
 impl Times {
     pub(super) fn new(now: Moment) -> Self {
-        Self { began: now, restarts: 0, spans: Default::default(), current: None }
+        Self { began: now, ..Self::default() }
     }
 
     /// When the vHBA was assigned; or, after it had been admitted, when the session or the lease was lost.
@@ -105,7 +105,7 @@ impl Times {
     pub(super) fn restart(&mut self, now: Moment) {
         *self = match self.span(Phase::Admitted) {
             Some(_) => Self::new(now),
-            None => Self { restarts: self.restarts + 1, ..Self { began: self.began, ..Self::new(now) } },
+            None => Self { restarts: self.restarts + 1, ..Self::new(self.began) },
         };
     }
 

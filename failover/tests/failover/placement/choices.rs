@@ -35,8 +35,7 @@ fn a_returned_director_gets_nothing_back_until_asked() {
     let mut world = World::uniform(3, 30, 2).settled();
     assert_eq!(loads(&world), [20, 20, 20]);
     world.director("d1").health = Health::Failed;
-    let plan = on_director_lost(&world.view(), &name("d1"));
-    world.apply(&plan);
+    let plan = world.commit(|view| on_director_lost(view, &name("d1")));
     assert_eq!((plan.moves.len(), loads(&world)), (20, vec![0, 30, 30]));
     let repaired = refresh(&world.view());
     assert_eq!((repaired.moves.len(), repaired.successors.len()), (0, 40), "the others' lists no longer name it");
@@ -46,8 +45,7 @@ fn a_returned_director_gets_nothing_back_until_asked() {
     let returned = refresh(&world.view());
     assert_eq!((returned.moves.len(), returned.successors.len()), (0, 60), "a successor again, and no more");
     world.apply(&returned);
-    let plan = rebalance(&world.view());
-    world.apply(&plan);
+    let plan = world.commit(rebalance);
     assert_eq!((plan.moves.len(), loads(&world)), (20, vec![20, 20, 20]));
 }
 
@@ -86,13 +84,11 @@ fn a_spare_stands_in_and_is_relieved_only_on_request() {
     world.apply(&lost);
     assert_eq!(loads(&world), [0, 4, 0], "an active director can");
     world.director("d2").health = Health::Failed;
-    let plan = refresh(&world.view());
-    world.apply(&plan);
+    world.commit(refresh);
     assert_eq!(loads(&world), [0, 0, 4]);
     world.director("d1").health = Health::Alive;
     assert_eq!(refresh(&world.view()).moves, []);
-    let back = rebalance(&world.view());
-    world.apply(&back);
+    world.commit(rebalance);
     assert_eq!(loads(&world), [4, 0, 0]);
 }
 
@@ -107,12 +103,10 @@ fn a_director_whose_port_fails_gives_away_that_lan_alone_and_takes_nothing_back(
     }
     let before = homes(&world);
     world.director("d1").uplinks_down.insert(name("lan"));
-    let plan = on_uplink_lost(&world.view(), &name("d1"), lan(&name("lan")));
-    world.apply(&plan);
+    let plan = world.commit(|view| on_uplink_lost(view, &name("d1"), lan(&name("lan"))));
     let moved: Vec<u32> = plan.moves.iter().map(|it| it.adapter.0).collect();
     assert_eq!((moved, plan.stranded.len()), (vec![1], 0));
-    let refreshed = refresh(&world.view());
-    world.apply(&refreshed);
+    let refreshed = world.commit(refresh);
     assert!(refreshed.moves.is_empty());
     assert!(world.adapters[..3].iter().all(|it| !it.home.successors.contains(&name("d1"))), "no successor of that LAN");
     world.director("d1").uplinks_down.clear();
@@ -168,8 +162,7 @@ fn what_no_port_reaches_stays_until_one_does_and_a_spare_s_counts() {
     assert_eq!((plan.moves.len(), plan.stranded.len()), (0, 2));
     assert!(refresh(&world.view()).moves.is_empty());
     world.director("d3").uplinks_down.clear();
-    let plan = refresh(&world.view());
-    world.apply(&plan);
+    world.commit(refresh);
     assert_eq!(loads(&world), [0, 0, 4], "the spare's port works");
 }
 
@@ -180,8 +173,7 @@ fn two_actives_with_a_witness_never_use_the_witness() {
     let mut world = world.settled();
     for lost in ["d1", "d2"] {
         world.director(lost).health = Health::Failed;
-        let plan = on_director_lost(&world.view(), &name(lost));
-        world.apply(&plan);
+        let plan = world.commit(|view| on_director_lost(view, &name(lost)));
         assert_eq!(plan.stranded.len(), if lost == "d2" { 4 } else { 0 });
     }
     assert_eq!(loads(&world), [0, 4, 0], "they wait where they were");
@@ -190,8 +182,7 @@ fn two_actives_with_a_witness_never_use_the_witness() {
 #[test]
 fn a_drained_director_is_emptied_and_stays_empty() {
     let mut world = World::uniform(2, 4, 1).settled();
-    let plan = drain(&world.view(), &name("d1"));
-    world.apply(&plan);
+    world.commit(|view| drain(view, &name("d1")));
     world.director("d1").admin_state = AdminState::Drained;
     assert_eq!(loads(&world), [0, 4]);
     assert!(rebalance(&world.view()).is_empty());

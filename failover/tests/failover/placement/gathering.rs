@@ -61,11 +61,9 @@ impl Leader {
         }
         let lost = self.world.directors.iter().filter(|it| it.health == Health::Failed);
         for director in lost.map(|it| it.name.clone()).collect::<Vec<_>>() {
-            let plan = on_director_lost(&self.world.view(), &director);
-            self.world.apply(&plan);
+            self.world.commit(|view| on_director_lost(view, &director));
         }
-        let plan = refresh(&self.world.view());
-        self.world.apply(&plan);
+        self.world.commit(refresh);
     }
 
     /// Everybody is lost for a while.
@@ -86,11 +84,6 @@ impl Leader {
             self.turn();
         }
         self.turns(OUTAGE);
-    }
-
-    fn gap(&self) -> i64 {
-        let loads = self.world.loads();
-        loads.values().max().unwrap() - loads.values().min().unwrap()
     }
 }
 
@@ -122,7 +115,7 @@ proptest! {
         }
         leader.return_all(&returns);
         prop_assert!(leader.world.adapters.iter().all(|it| it.home.director.is_some()));
-        prop_assert!(leader.gap() <= 1, "{:?}", leader.world.loads());
+        prop_assert!(leader.world.gap() <= 1, "{:?}", leader.world.loads());
     }
 
     /// One that does not come back is waited for, and not for ever; the others share what it had.

@@ -26,10 +26,7 @@ fn check_moves(world: &World, moves: &[HomeMove]) -> Result<(), TestCaseError> {
 /// The successors are exactly the others that could have it, active ones first.
 fn check_successors(world: &World, it: &HomeMove, home: &Name) -> Result<(), TestCaseError> {
     let adapter = world.adapter(it.adapter);
-    let mut hopeful = world.clone();
-    for director in hopeful.directors.iter_mut().filter(|it| it.health == Health::Suspect) {
-        director.health = Health::Alive;
-    }
+    let hopeful = hopeful(world);
     let able = hopeful.directors.iter().filter(|it| hopeful.fits(it, adapter) && it.name != *home);
     let able: BTreeSet<&Name> = able.map(|it| &it.name).collect();
     prop_assert_eq!(&able, &it.successors.iter().collect(), "successors of {:?}", adapter);
@@ -174,8 +171,7 @@ proptest! {
 
     #[test]
     fn a_rebalance_ends_even_and_empties_spares(mut world in world()) {
-        let plan = rebalance(&world.view());
-        world.apply(&plan);
+        world.commit(rebalance);
         prop_assert_eq!(rebalance(&world.view()).moves, vec![]);
         for adapter in world.adapters.iter().filter(|it| it.used == Use::Carried && fits_where_it_is(&world, it)) {
             let home = adapter.home.director.clone().unwrap();
@@ -196,10 +192,9 @@ proptest! {
             adapter.home.director = Some(super::world::name(format!("d{}", home % directors + 1)));
         }
         let fewest = fewest_moves(world.loads().values().copied().collect());
-        let plan = rebalance(&world.view());
-        world.apply(&plan);
+        let plan = world.commit(rebalance);
         prop_assert_eq!(plan.moves.len() as i64, fewest);
-        prop_assert!(gap(&world) <= 1);
+        prop_assert!(world.gap() <= 1);
     }
 
     #[test]
@@ -208,7 +203,7 @@ proptest! {
         let moves = place(&world.view(), &world.view().adapters);
         prop_assert_eq!(moves.len(), servers * vnics);
         world.change(&moves);
-        prop_assert!(gap(&world) <= 1);
+        prop_assert!(world.gap() <= 1);
         for adapter in &world.adapters {
             let home = adapter.home.director.as_ref().unwrap();
             prop_assert!(world.spread(&adapter.server, home) <= vnics.div_ceil(directors));
@@ -230,27 +225,27 @@ proptest! {
         let share = plan.moves.iter().filter(inherited).count();
         prop_assert!(share * 4 >= plan.moves.len() * 3, "{share} of {}", plan.moves.len());
         world.apply(&plan);
-        prop_assert!(gap(&world) <= 1, "{:?}", world.loads());
+        prop_assert!(world.gap() <= 1, "{:?}", world.loads());
     }
 }
 
 /// A home that may keep the adapter: suspect directors may, lost ones may not.
 fn keeps(world: &World, adapter: &super::world::Adapter) -> bool {
+    fits_where_it_is(&hopeful(world), adapter)
+}
+
+/// The same world, with its suspect directors alive.
+fn hopeful(world: &World) -> World {
     let mut hopeful = world.clone();
     for director in hopeful.directors.iter_mut().filter(|it| it.health == Health::Suspect) {
         director.health = Health::Alive;
     }
-    fits_where_it_is(&hopeful, adapter)
+    hopeful
 }
 
 fn fits_where_it_is(world: &World, adapter: &super::world::Adapter) -> bool {
     let home = world.directors.iter().find(|it| Some(&it.name) == adapter.home.director.as_ref());
     home.is_some_and(|it| world.fits(it, adapter))
-}
-
-fn gap(world: &World) -> i64 {
-    let loads = world.loads();
-    loads.values().max().unwrap() - loads.values().min().unwrap()
 }
 
 /// Fullest directors keep the odd ones: what is above their share must go.

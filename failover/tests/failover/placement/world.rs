@@ -98,9 +98,15 @@ impl World {
     }
 
     pub fn settled(mut self) -> Self {
-        let plan = twinrail_failover::placement::refresh(&self.view());
-        self.apply(&plan);
+        self.commit(twinrail_failover::placement::refresh);
         self
+    }
+
+    /// Makes a plan and applies it.
+    pub fn commit(&mut self, plan: impl FnOnce(&View) -> Plan) -> Plan {
+        let plan = plan(&self.view());
+        self.apply(&plan);
+        plan
     }
 
     /// What the replicated state does with a plan: a stale epoch is refused, a new home raises the epoch.
@@ -128,6 +134,12 @@ impl World {
             *loads.entry(home.clone()).or_default() += 1;
         }
         loads
+    }
+
+    /// The difference between the highest and the lowest load.
+    pub fn gap(&self) -> i64 {
+        let loads = self.loads();
+        loads.values().max().unwrap() - loads.values().min().unwrap()
     }
 
     /// How many adapters of a server are at a director.
