@@ -1,5 +1,5 @@
-use super::header::bit;
-use super::{Header, PduError, Serial, Stage};
+use super::header::{CONTINUES, LAST, bit};
+use super::{Header, PduError, Serial, Stage, login_flags};
 
 /// What an initiator sends: the headers, by meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -126,215 +126,108 @@ const TEXT: u8 = 0x04;
 const DATA_OUT: u8 = 0x05;
 const LOGOUT: u8 = 0x06;
 
-const LAST: u8 = 0x80;
-const CONTINUES: u8 = 0x40;
+/// Flags of a SCSI Command.
+const READ: u8 = 0x40;
+const WRITE: u8 = 0x20;
 
 impl FromInitiator {
     /// The header, with a DataSegmentLength of 0.
     pub fn header(&self) -> Header {
         match self {
-            Self::NopOut(it) => it.header(),
-            Self::ScsiCommand(it) => it.header(),
-            Self::TaskManagement(it) => it.header(),
-            Self::Login(it) => it.header(),
-            Self::Text(it) => it.header(),
-            Self::DataOut(it) => it.header(),
-            Self::Logout(it) => it.header(),
+            Self::NopOut(it) => Header::new(NOP_OUT, LAST, it.task_tag)
+                .with_order(it.immediate, it.numbers)
+                .with_transfer(it.lun, it.transfer_tag),
+            Self::ScsiCommand(it) => {
+                let flags = bit(it.last, LAST) | bit(it.read, READ) | bit(it.write, WRITE) | it.attribute & 7;
+                Header::new(SCSI_COMMAND, flags, it.task_tag)
+                    .with_order(it.immediate, it.numbers)
+                    .with(8, &it.lun)
+                    .with_u32(20, it.expected_length)
+                    .with(32, &it.cdb)
+            }
+            Self::TaskManagement(it) => Header::new(TASK_MANAGEMENT, LAST | it.function & 0x7f, it.task_tag)
+                .with_order(it.immediate, it.numbers)
+                .with(8, &it.lun)
+                .with_u32(20, it.referenced_tag)
+                .with_u32(32, it.referenced_cmd_sn.0),
+            Self::Login(it) => {
+                Header::new(LOGIN, login_flags(it.transit, it.continues, it.stage, it.next_stage), it.task_tag)
+                    .with_order(true, it.numbers)
+                    .with(8, &it.isid)
+                    .with_u16(14, it.session)
+                    .with_u16(20, it.connection)
+            }
+            Self::Text(it) => Header::new(TEXT, bit(it.last, LAST) | bit(it.continues, CONTINUES), it.task_tag)
+                .with_order(it.immediate, it.numbers)
+                .with_transfer(it.lun, it.transfer_tag),
+            Self::DataOut(it) => Header::new(DATA_OUT, bit(it.last, LAST), it.task_tag)
+                .with_transfer(it.lun, it.transfer_tag)
+                .with_u32(28, it.exp_stat_sn.0)
+                .with_u32(36, it.data_sn.0)
+                .with_u32(40, it.offset),
+            Self::Logout(it) => Header::new(LOGOUT, LAST | it.reason & 0x7f, it.task_tag)
+                .with_order(it.immediate, it.numbers)
+                .with_u16(20, it.connection),
         }
     }
 
     pub fn parse(header: &Header) -> Result<Self, PduError> {
+        // These fields are at the same place in every PDU that has them.
+        let (immediate, flags) = (header.is_immediate(), header.0[1]);
+        let (last, continues) = (header.flag(LAST), header.flag(CONTINUES));
+        let (lun, task_tag, transfer_tag) = (header.array(8), header.u32(16), header.u32(20));
+        let numbers = InitiatorNumbers { cmd_sn: Serial(header.u32(24)), exp_stat_sn: Serial(header.u32(28)) };
         Ok(match header.opcode() {
-            NOP_OUT => Self::NopOut(NopOut::parse(header)),
-            SCSI_COMMAND => Self::ScsiCommand(ScsiCommand::parse(header)),
-            TASK_MANAGEMENT => Self::TaskManagement(TaskManagementRequest::parse(header)),
-            LOGIN => Self::Login(LoginRequest::parse(header)?),
-            TEXT => Self::Text(TextRequest::parse(header)),
-            DATA_OUT => Self::DataOut(DataOut::parse(header)),
-            LOGOUT => Self::Logout(LogoutRequest::parse(header)),
+            NOP_OUT => Self::NopOut(NopOut { immediate, lun, task_tag, transfer_tag, numbers }),
+            SCSI_COMMAND => Self::ScsiCommand(ScsiCommand {
+                immediate,
+                last,
+                read: header.flag(READ),
+                write: header.flag(WRITE),
+                attribute: flags & 7,
+                lun,
+                task_tag,
+                expected_length: header.u32(20),
+                numbers,
+                cdb: header.array(32),
+            }),
+            TASK_MANAGEMENT => Self::TaskManagement(TaskManagementRequest {
+                immediate,
+                function: flags & 0x7f,
+                lun,
+                task_tag,
+                referenced_tag: header.u32(20),
+                numbers,
+                referenced_cmd_sn: Serial(header.u32(32)),
+            }),
+            LOGIN => Self::Login(LoginRequest {
+                transit: last,
+                continues,
+                stage: Stage::parse("Login Request", "CSG", flags >> 2 & 3)?,
+                next_stage: Stage::parse("Login Request", "NSG", flags & 3)?,
+                isid: header.array(8),
+                session: header.u16(14),
+                task_tag,
+                connection: header.u16(20),
+                numbers,
+            }),
+            TEXT => Self::Text(TextRequest { immediate, last, continues, lun, task_tag, transfer_tag, numbers }),
+            DATA_OUT => {
+                let (exp_stat_sn, data_sn, offset) = (numbers.exp_stat_sn, Serial(header.u32(36)), header.u32(40));
+                Self::DataOut(DataOut { last, lun, task_tag, transfer_tag, exp_stat_sn, data_sn, offset })
+            }
+            LOGOUT => {
+                let (reason, connection) = (flags & 0x7f, header.u16(20));
+                Self::Logout(LogoutRequest { immediate, reason, task_tag, connection, numbers })
+            }
             other => return Err(PduError::Opcode(other)),
         })
     }
 }
 
-impl InitiatorNumbers {
-    fn put(self, header: &mut Header) {
-        header.put_u32(24, self.cmd_sn.0);
-        header.put_u32(28, self.exp_stat_sn.0);
-    }
-
-    fn parse(header: &Header) -> Self {
-        Self { cmd_sn: Serial(header.u32(24)), exp_stat_sn: Serial(header.u32(28)) }
-    }
-}
-
-impl NopOut {
-    fn header(&self) -> Header {
-        let mut header = Header::new(NOP_OUT, LAST).with_immediate(self.immediate);
-        header.put(8, &self.lun);
-        header.put_u32(16, self.task_tag);
-        header.put_u32(20, self.transfer_tag);
-        self.numbers.put(&mut header);
-        header
-    }
-
-    fn parse(header: &Header) -> Self {
-        Self {
-            immediate: header.is_immediate(),
-            lun: header.array(8),
-            task_tag: header.u32(16),
-            transfer_tag: header.u32(20),
-            numbers: InitiatorNumbers::parse(header),
-        }
-    }
-}
-
-impl ScsiCommand {
-    fn header(&self) -> Header {
-        let flags = bit(self.last, LAST) | bit(self.read, 0x40) | bit(self.write, 0x20) | self.attribute & 7;
-        let mut header = Header::new(SCSI_COMMAND, flags).with_immediate(self.immediate);
-        header.put(8, &self.lun);
-        header.put_u32(16, self.task_tag);
-        header.put_u32(20, self.expected_length);
-        self.numbers.put(&mut header);
-        header.put(32, &self.cdb);
-        header
-    }
-
-    fn parse(header: &Header) -> Self {
-        Self {
-            immediate: header.is_immediate(),
-            last: header.flag(LAST),
-            read: header.flag(0x40),
-            write: header.flag(0x20),
-            attribute: header.0[1] & 7,
-            lun: header.array(8),
-            task_tag: header.u32(16),
-            expected_length: header.u32(20),
-            numbers: InitiatorNumbers::parse(header),
-            cdb: header.array(32),
-        }
-    }
-}
-
-impl TaskManagementRequest {
-    fn header(&self) -> Header {
-        let flags = LAST | self.function & 0x7f;
-        let mut header = Header::new(TASK_MANAGEMENT, flags).with_immediate(self.immediate);
-        header.put(8, &self.lun);
-        header.put_u32(16, self.task_tag);
-        header.put_u32(20, self.referenced_tag);
-        self.numbers.put(&mut header);
-        header.put_u32(32, self.referenced_cmd_sn.0);
-        header
-    }
-
-    fn parse(header: &Header) -> Self {
-        Self {
-            immediate: header.is_immediate(),
-            function: header.0[1] & 0x7f,
-            lun: header.array(8),
-            task_tag: header.u32(16),
-            referenced_tag: header.u32(20),
-            numbers: InitiatorNumbers::parse(header),
-            referenced_cmd_sn: Serial(header.u32(32)),
-        }
-    }
-}
-
-impl LoginRequest {
-    fn header(&self) -> Header {
-        let next = if self.transit { self.next_stage.code() } else { 0 };
-        let flags = bit(self.transit, LAST) | bit(self.continues, CONTINUES) | self.stage.code() << 2 | next;
-        let mut header = Header::new(LOGIN, flags).with_immediate(true);
-        header.put(8, &self.isid);
-        header.put_u16(14, self.session);
-        header.put_u32(16, self.task_tag);
-        header.put_u16(20, self.connection);
-        self.numbers.put(&mut header);
-        header
-    }
-
-    fn parse(header: &Header) -> Result<Self, PduError> {
-        Ok(Self {
-            transit: header.flag(LAST),
-            continues: header.flag(CONTINUES),
-            stage: Stage::parse("Login Request", "CSG", header.0[1] >> 2 & 3)?,
-            next_stage: Stage::parse("Login Request", "NSG", header.0[1] & 3)?,
-            isid: header.array(8),
-            session: header.u16(14),
-            task_tag: header.u32(16),
-            connection: header.u16(20),
-            numbers: InitiatorNumbers::parse(header),
-        })
-    }
-}
-
-impl TextRequest {
-    fn header(&self) -> Header {
-        let flags = bit(self.last, LAST) | bit(self.continues, CONTINUES);
-        let mut header = Header::new(TEXT, flags).with_immediate(self.immediate);
-        header.put(8, &self.lun);
-        header.put_u32(16, self.task_tag);
-        header.put_u32(20, self.transfer_tag);
-        self.numbers.put(&mut header);
-        header
-    }
-
-    fn parse(header: &Header) -> Self {
-        Self {
-            immediate: header.is_immediate(),
-            last: header.flag(LAST),
-            continues: header.flag(CONTINUES),
-            lun: header.array(8),
-            task_tag: header.u32(16),
-            transfer_tag: header.u32(20),
-            numbers: InitiatorNumbers::parse(header),
-        }
-    }
-}
-
-impl DataOut {
-    fn header(&self) -> Header {
-        let mut header = Header::new(DATA_OUT, bit(self.last, LAST));
-        header.put(8, &self.lun);
-        header.put_u32(16, self.task_tag);
-        header.put_u32(20, self.transfer_tag);
-        header.put_u32(28, self.exp_stat_sn.0);
-        header.put_u32(36, self.data_sn.0);
-        header.put_u32(40, self.offset);
-        header
-    }
-
-    fn parse(header: &Header) -> Self {
-        Self {
-            last: header.flag(LAST),
-            lun: header.array(8),
-            task_tag: header.u32(16),
-            transfer_tag: header.u32(20),
-            exp_stat_sn: Serial(header.u32(28)),
-            data_sn: Serial(header.u32(36)),
-            offset: header.u32(40),
-        }
-    }
-}
-
-impl LogoutRequest {
-    fn header(&self) -> Header {
-        let mut header = Header::new(LOGOUT, LAST | self.reason & 0x7f).with_immediate(self.immediate);
-        header.put_u32(16, self.task_tag);
-        header.put_u16(20, self.connection);
-        self.numbers.put(&mut header);
-        header
-    }
-
-    fn parse(header: &Header) -> Self {
-        Self {
-            immediate: header.is_immediate(),
-            reason: header.0[1] & 0x7f,
-            task_tag: header.u32(16),
-            connection: header.u16(20),
-            numbers: InitiatorNumbers::parse(header),
-        }
+impl Header {
+    /// Sets what places a request among the others: the immediate bit, CmdSN and ExpStatSN.
+    fn with_order(self, immediate: bool, numbers: InitiatorNumbers) -> Self {
+        self.with_immediate(immediate).with_u32(24, numbers.cmd_sn.0).with_u32(28, numbers.exp_stat_sn.0)
     }
 }

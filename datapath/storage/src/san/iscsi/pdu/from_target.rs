@@ -1,5 +1,5 @@
-use super::header::bit;
-use super::{Header, NO_TAG, PduError, Residual, Serial, Stage, TargetNumbers};
+use super::header::{CONTINUES, LAST, bit};
+use super::{Header, NO_TAG, PduError, Serial, Stage, login_flags};
 
 /// What a target sends: the headers, by meaning.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,6 +14,24 @@ pub enum FromTarget {
     ReadyToTransfer(ReadyToTransfer),
     Async(AsyncMessage),
     Reject(Reject),
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TargetNumbers {
+    pub stat_sn: Serial,
+    pub exp_cmd_sn: Serial,
+    pub max_cmd_sn: Serial,
+}
+
+/// How the data that moved differs from what the initiator expected, in octets (RFC 7143, 11.4.5).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Residual {
+    #[default]
+    None,
+    /// So much less moved.
+    Under(u32),
+    /// So much more would have moved.
+    Over(u32),
 }
 
 /// RFC 7143, 11.19. The data segment is ping data.
@@ -152,39 +170,104 @@ const READY_TO_TRANSFER: u8 = 0x31;
 const ASYNC: u8 = 0x32;
 const REJECT: u8 = 0x3f;
 
-const LAST: u8 = 0x80;
-const CONTINUES: u8 = 0x40;
+/// Flags of a SCSI Response and of a SCSI Data-In.
+const OVERFLOW: u8 = 0x04;
+const UNDERFLOW: u8 = 0x02;
 const HAS_STATUS: u8 = 0x01;
 
 impl FromTarget {
     /// The header, with a DataSegmentLength of 0.
     pub fn header(&self) -> Header {
-        match self {
-            Self::NopIn(it) => it.header(),
-            Self::ScsiResponse(it) => it.header(),
-            Self::TaskManagement(it) => it.header(),
-            Self::Login(it) => it.header(),
-            Self::Text(it) => it.header(),
-            Self::DataIn(it) => it.header(),
-            Self::Logout(it) => it.header(),
-            Self::ReadyToTransfer(it) => it.header(),
-            Self::Async(it) => it.header(),
-            Self::Reject(it) => it.header(),
-        }
+        let header = match self {
+            Self::NopIn(it) => Header::new(NOP_IN, LAST, it.task_tag).with_transfer(it.lun, it.transfer_tag),
+            Self::ScsiResponse(it) => Header::new(SCSI_RESPONSE, LAST, it.task_tag)
+                .with(2, &[it.response, it.status])
+                .with_u32(36, it.exp_data_sn.0)
+                .with_residual(it.residual),
+            Self::TaskManagement(it) => Header::new(TASK_MANAGEMENT, LAST, it.task_tag).with(2, &[it.response]),
+            Self::Login(it) => {
+                Header::new(LOGIN, login_flags(it.transit, it.continues, it.stage, it.next_stage), it.task_tag)
+                    .with(2, &it.versions)
+                    .with(8, &it.isid)
+                    .with_u16(14, it.session)
+                    .with(36, &it.status)
+            }
+            Self::Text(it) => Header::new(TEXT, bit(it.last, LAST) | bit(it.continues, CONTINUES), it.task_tag)
+                .with_transfer(it.lun, it.transfer_tag),
+            Self::DataIn(it) => {
+                Header::new(DATA_IN, bit(it.last, LAST) | bit(it.status.is_some(), HAS_STATUS), it.task_tag)
+                    .with(3, &[it.status.unwrap_or(0)])
+                    .with_transfer(it.lun, it.transfer_tag)
+                    .with_u32(36, it.data_sn.0)
+                    .with_u32(40, it.offset)
+                    .with_residual(it.residual)
+            }
+            Self::Logout(it) => Header::new(LOGOUT, LAST, it.task_tag)
+                .with(2, &[it.response])
+                .with_u16(40, it.time_to_wait)
+                .with_u16(42, it.time_to_retain),
+            Self::ReadyToTransfer(it) => Header::new(READY_TO_TRANSFER, LAST, it.task_tag)
+                .with_transfer(it.lun, it.transfer_tag)
+                .with_u32(36, it.r2t_sn.0)
+                .with_u32(40, it.offset)
+                .with_u32(44, it.length),
+            Self::Async(it) => Header::new(ASYNC, LAST, NO_TAG)
+                .with(8, &it.lun)
+                .with(36, &[it.event, it.vendor_code])
+                .with(38, it.parameters.map(u16::to_be_bytes).as_flattened()),
+            Self::Reject(it) => Header::new(REJECT, LAST, NO_TAG).with(2, &[it.reason]).with_u32(36, it.data_sn.0),
+        };
+        let TargetNumbers { stat_sn, exp_cmd_sn, max_cmd_sn } = self.numbers();
+        header.with_u32(24, stat_sn.0).with_u32(28, exp_cmd_sn.0).with_u32(32, max_cmd_sn.0)
     }
 
     pub fn parse(header: &Header) -> Result<Self, PduError> {
+        // These fields are at the same place in every PDU that has them.
+        let [_, flags, response, status] = header.array(0);
+        let (last, continues) = (header.flag(LAST), header.flag(CONTINUES));
+        let (lun, task_tag, transfer_tag) = (header.array(8), header.u32(16), header.u32(20));
+        let serial = |at| Serial(header.u32(at));
+        let numbers = TargetNumbers { stat_sn: serial(24), exp_cmd_sn: serial(28), max_cmd_sn: serial(32) };
         Ok(match header.opcode() {
-            NOP_IN => Self::NopIn(NopIn::parse(header)),
-            SCSI_RESPONSE => Self::ScsiResponse(ScsiResponse::parse(header)?),
-            TASK_MANAGEMENT => Self::TaskManagement(TaskManagementResponse::parse(header)),
-            LOGIN => Self::Login(LoginResponse::parse(header)?),
-            TEXT => Self::Text(TextResponse::parse(header)),
-            DATA_IN => Self::DataIn(DataIn::parse(header)?),
-            LOGOUT => Self::Logout(LogoutResponse::parse(header)),
-            READY_TO_TRANSFER => Self::ReadyToTransfer(ReadyToTransfer::parse(header)),
-            ASYNC => Self::Async(AsyncMessage::parse(header)),
-            REJECT => Self::Reject(Reject::parse(header)),
+            NOP_IN => Self::NopIn(NopIn { lun, task_tag, transfer_tag, numbers }),
+            SCSI_RESPONSE => {
+                let (exp_data_sn, residual) = (serial(36), header.residual("SCSI Response")?);
+                Self::ScsiResponse(ScsiResponse { response, status, task_tag, numbers, exp_data_sn, residual })
+            }
+            TASK_MANAGEMENT => Self::TaskManagement(TaskManagementResponse { response, task_tag, numbers }),
+            LOGIN => Self::Login(LoginResponse {
+                transit: last,
+                continues,
+                stage: Stage::parse("Login Response", "CSG", flags >> 2 & 3)?,
+                next_stage: Stage::parse("Login Response", "NSG", flags & 3)?,
+                versions: header.array(2),
+                isid: header.array(8),
+                session: header.u16(14),
+                task_tag,
+                numbers,
+                status: header.array(36),
+            }),
+            TEXT => Self::Text(TextResponse { last, continues, lun, task_tag, transfer_tag, numbers }),
+            DATA_IN => {
+                let status = header.flag(HAS_STATUS).then_some(status);
+                let residual = if status.is_some() { header.residual("SCSI Data-In")? } else { Residual::None };
+                let (data_sn, offset) = (serial(36), header.u32(40));
+                Self::DataIn(DataIn { last, status, lun, task_tag, transfer_tag, numbers, data_sn, offset, residual })
+            }
+            LOGOUT => {
+                let (time_to_wait, time_to_retain) = (header.u16(40), header.u16(42));
+                Self::Logout(LogoutResponse { response, task_tag, numbers, time_to_wait, time_to_retain })
+            }
+            READY_TO_TRANSFER => {
+                let (r2t_sn, offset, length) = (serial(36), header.u32(40), header.u32(44));
+                Self::ReadyToTransfer(ReadyToTransfer { lun, task_tag, transfer_tag, numbers, r2t_sn, offset, length })
+            }
+            ASYNC => {
+                let [event, vendor_code] = header.array(36);
+                let parameters = [38, 40, 42].map(|at| header.u16(at));
+                Self::Async(AsyncMessage { lun, numbers, event, vendor_code, parameters })
+            }
+            REJECT => Self::Reject(Reject { reason: response, numbers, data_sn: serial(36) }),
             other => return Err(PduError::Opcode(other)),
         })
     }
@@ -221,230 +304,26 @@ impl FromTarget {
     }
 }
 
-impl NopIn {
-    fn header(&self) -> Header {
-        let mut header = Header::new(NOP_IN, LAST);
-        header.put(8, &self.lun);
-        header.put_u32(16, self.task_tag);
-        header.put_u32(20, self.transfer_tag);
-        self.numbers.put(&mut header);
-        header
+impl Header {
+    fn with_residual(mut self, residual: Residual) -> Self {
+        let (flag, count) = match residual {
+            Residual::None => (0, 0),
+            Residual::Under(count) => (UNDERFLOW, count),
+            Residual::Over(count) => (OVERFLOW, count),
+        };
+        self.0[1] |= flag;
+        self.with_u32(44, count)
     }
 
-    fn parse(header: &Header) -> Self {
-        Self {
-            lun: header.array(8),
-            task_tag: header.u32(16),
-            transfer_tag: header.u32(20),
-            numbers: TargetNumbers::parse(header),
-        }
-    }
-}
-
-impl ScsiResponse {
-    fn header(&self) -> Header {
-        let mut header = Header::new(SCSI_RESPONSE, LAST);
-        header.0[2] = self.response;
-        header.0[3] = self.status;
-        header.put_u32(16, self.task_tag);
-        self.numbers.put(&mut header);
-        header.put_u32(36, self.exp_data_sn.0);
-        self.residual.put(&mut header);
-        header
-    }
-
-    fn parse(header: &Header) -> Result<Self, PduError> {
-        Ok(Self {
-            response: header.0[2],
-            status: header.0[3],
-            task_tag: header.u32(16),
-            numbers: TargetNumbers::parse(header),
-            exp_data_sn: Serial(header.u32(36)),
-            residual: Residual::parse("SCSI Response", header)?,
-        })
-    }
-}
-
-impl TaskManagementResponse {
-    fn header(&self) -> Header {
-        let mut header = Header::new(TASK_MANAGEMENT, LAST);
-        header.0[2] = self.response;
-        header.put_u32(16, self.task_tag);
-        self.numbers.put(&mut header);
-        header
-    }
-
-    fn parse(header: &Header) -> Self {
-        Self { response: header.0[2], task_tag: header.u32(16), numbers: TargetNumbers::parse(header) }
-    }
-}
-
-impl LoginResponse {
-    fn header(&self) -> Header {
-        let next = if self.transit { self.next_stage.code() } else { 0 };
-        let flags = bit(self.transit, LAST) | bit(self.continues, CONTINUES) | self.stage.code() << 2 | next;
-        let mut header = Header::new(LOGIN, flags);
-        header.put(2, &self.versions);
-        header.put(8, &self.isid);
-        header.put_u16(14, self.session);
-        header.put_u32(16, self.task_tag);
-        self.numbers.put(&mut header);
-        header.put(36, &self.status);
-        header
-    }
-
-    fn parse(header: &Header) -> Result<Self, PduError> {
-        Ok(Self {
-            transit: header.flag(LAST),
-            continues: header.flag(CONTINUES),
-            stage: Stage::parse("Login Response", "CSG", header.0[1] >> 2 & 3)?,
-            next_stage: Stage::parse("Login Response", "NSG", header.0[1] & 3)?,
-            versions: header.array(2),
-            isid: header.array(8),
-            session: header.u16(14),
-            task_tag: header.u32(16),
-            numbers: TargetNumbers::parse(header),
-            status: header.array(36),
-        })
-    }
-}
-
-impl TextResponse {
-    fn header(&self) -> Header {
-        let mut header = Header::new(TEXT, bit(self.last, LAST) | bit(self.continues, CONTINUES));
-        header.put(8, &self.lun);
-        header.put_u32(16, self.task_tag);
-        header.put_u32(20, self.transfer_tag);
-        self.numbers.put(&mut header);
-        header
-    }
-
-    fn parse(header: &Header) -> Self {
-        Self {
-            last: header.flag(LAST),
-            continues: header.flag(CONTINUES),
-            lun: header.array(8),
-            task_tag: header.u32(16),
-            transfer_tag: header.u32(20),
-            numbers: TargetNumbers::parse(header),
-        }
-    }
-}
-
-impl DataIn {
-    fn header(&self) -> Header {
-        let mut header = Header::new(DATA_IN, bit(self.last, LAST) | bit(self.status.is_some(), HAS_STATUS));
-        header.0[3] = self.status.unwrap_or(0);
-        header.put(8, &self.lun);
-        header.put_u32(16, self.task_tag);
-        header.put_u32(20, self.transfer_tag);
-        self.numbers.put(&mut header);
-        header.put_u32(36, self.data_sn.0);
-        header.put_u32(40, self.offset);
-        self.residual.put(&mut header);
-        header
-    }
-
-    fn parse(header: &Header) -> Result<Self, PduError> {
-        let status = header.flag(HAS_STATUS).then_some(header.0[3]);
-        let residual = if status.is_some() { Residual::parse("SCSI Data-In", header)? } else { Residual::None };
-        Ok(Self {
-            last: header.flag(LAST),
-            status,
-            lun: header.array(8),
-            task_tag: header.u32(16),
-            transfer_tag: header.u32(20),
-            numbers: TargetNumbers::parse(header),
-            data_sn: Serial(header.u32(36)),
-            offset: header.u32(40),
-            residual,
-        })
-    }
-}
-
-impl ReadyToTransfer {
-    fn header(&self) -> Header {
-        let mut header = Header::new(READY_TO_TRANSFER, LAST);
-        header.put(8, &self.lun);
-        header.put_u32(16, self.task_tag);
-        header.put_u32(20, self.transfer_tag);
-        self.numbers.put(&mut header);
-        header.put_u32(36, self.r2t_sn.0);
-        header.put_u32(40, self.offset);
-        header.put_u32(44, self.length);
-        header
-    }
-
-    fn parse(header: &Header) -> Self {
-        Self {
-            lun: header.array(8),
-            task_tag: header.u32(16),
-            transfer_tag: header.u32(20),
-            numbers: TargetNumbers::parse(header),
-            r2t_sn: Serial(header.u32(36)),
-            offset: header.u32(40),
-            length: header.u32(44),
-        }
-    }
-}
-
-impl AsyncMessage {
-    fn header(&self) -> Header {
-        let mut header = Header::new(ASYNC, LAST);
-        header.put(8, &self.lun);
-        header.put_u32(16, NO_TAG);
-        self.numbers.put(&mut header);
-        header.put(36, &[self.event, self.vendor_code]);
-        for (at, parameter) in [38, 40, 42].into_iter().zip(self.parameters) {
-            header.put_u16(at, parameter);
-        }
-        header
-    }
-
-    fn parse(header: &Header) -> Self {
-        Self {
-            lun: header.array(8),
-            numbers: TargetNumbers::parse(header),
-            event: header.0[36],
-            vendor_code: header.0[37],
-            parameters: [38, 40, 42].map(|at| header.u16(at)),
-        }
-    }
-}
-
-impl Reject {
-    fn header(&self) -> Header {
-        let mut header = Header::new(REJECT, LAST);
-        header.0[2] = self.reason;
-        header.put_u32(16, NO_TAG);
-        self.numbers.put(&mut header);
-        header.put_u32(36, self.data_sn.0);
-        header
-    }
-
-    fn parse(header: &Header) -> Self {
-        Self { reason: header.0[2], numbers: TargetNumbers::parse(header), data_sn: Serial(header.u32(36)) }
-    }
-}
-
-impl LogoutResponse {
-    fn header(&self) -> Header {
-        let mut header = Header::new(LOGOUT, LAST);
-        header.0[2] = self.response;
-        header.put_u32(16, self.task_tag);
-        self.numbers.put(&mut header);
-        header.put_u16(40, self.time_to_wait);
-        header.put_u16(42, self.time_to_retain);
-        header
-    }
-
-    fn parse(header: &Header) -> Self {
-        Self {
-            response: header.0[2],
-            task_tag: header.u32(16),
-            numbers: TargetNumbers::parse(header),
-            time_to_wait: header.u16(40),
-            time_to_retain: header.u16(42),
+    fn residual(&self, pdu: &'static str) -> Result<Residual, PduError> {
+        match (self.flag(OVERFLOW), self.flag(UNDERFLOW)) {
+            (false, false) => Ok(Residual::None),
+            (false, true) => Ok(Residual::Under(self.u32(44))),
+            (true, false) => Ok(Residual::Over(self.u32(44))),
+            (true, true) => {
+                let must = "overflow and underflow exclude each other";
+                Err(PduError::Field { pdu, field: "flags", value: self.0[1].into(), must })
+            }
         }
     }
 }

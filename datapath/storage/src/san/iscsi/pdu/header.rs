@@ -8,14 +8,16 @@ pub const LARGEST_SEGMENT: u32 = (1 << 24) - 1;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header(pub [u8; HEADER_LENGTH]);
 
+/// In the first octet.
 const IMMEDIATE: u8 = 0x40;
+/// In the second octet: the F bit (the T bit of a login), and the C bit.
+pub(super) const LAST: u8 = 0x80;
+pub(super) const CONTINUES: u8 = 0x40;
 
 impl Header {
-    pub(super) fn new(opcode: u8, flags: u8) -> Self {
-        let mut octets = [0; HEADER_LENGTH];
-        octets[0] = opcode;
-        octets[1] = flags;
-        Self(octets)
+    /// A header with the fields that every PDU has.
+    pub(super) fn new(opcode: u8, flags: u8, task_tag: u32) -> Self {
+        Self([0; HEADER_LENGTH]).with(0, &[opcode, flags]).with_u32(16, task_tag)
     }
 
     /// The opcode, without the immediate bit.
@@ -35,11 +37,10 @@ impl Header {
     /// # Panics
     ///
     /// With more than [`LARGEST_SEGMENT`] octets.
-    pub fn with_data_length(mut self, length: u32) -> Self {
+    pub fn with_data_length(self, length: u32) -> Self {
         assert!(length <= LARGEST_SEGMENT, "a data segment has at most 24 bits of length");
         let additional = u32::from(self.0[4]) << 24;
-        self.put_u32(4, additional | length);
-        self
+        self.with_u32(4, additional | length)
     }
 
     pub(super) fn is_immediate(&self) -> bool {
@@ -47,7 +48,7 @@ impl Header {
     }
 
     pub(super) fn with_immediate(mut self, immediate: bool) -> Self {
-        self.0[0] |= if immediate { IMMEDIATE } else { 0 };
+        self.0[0] |= bit(immediate, IMMEDIATE);
         self
     }
 
@@ -67,16 +68,22 @@ impl Header {
         u32::from_be_bytes(self.array(at))
     }
 
-    pub(super) fn put(&mut self, at: usize, octets: &[u8]) {
+    pub(super) fn with(mut self, at: usize, octets: &[u8]) -> Self {
         self.0[at..at + octets.len()].copy_from_slice(octets);
+        self
     }
 
-    pub(super) fn put_u16(&mut self, at: usize, value: u16) {
-        self.put(at, &value.to_be_bytes());
+    pub(super) fn with_u16(self, at: usize, value: u16) -> Self {
+        self.with(at, &value.to_be_bytes())
     }
 
-    pub(super) fn put_u32(&mut self, at: usize, value: u32) {
-        self.put(at, &value.to_be_bytes());
+    pub(super) fn with_u32(self, at: usize, value: u32) -> Self {
+        self.with(at, &value.to_be_bytes())
+    }
+
+    /// Sets the LUN and the Target Transfer Tag.
+    pub(super) fn with_transfer(self, lun: [u8; 8], transfer_tag: u32) -> Self {
+        self.with(8, &lun).with_u32(20, transfer_tag)
     }
 }
 

@@ -15,19 +15,18 @@ mod from_initiator;
 mod from_target;
 mod header;
 mod serial;
-mod target_fields;
 
 pub use from_initiator::{
     DataOut, FromInitiator, InitiatorNumbers, LoginRequest, LogoutRequest, NopOut, ScsiCommand, TaskManagementRequest,
     TextRequest,
 };
 pub use from_target::{
-    AsyncMessage, DataIn, FromTarget, LoginResponse, LogoutResponse, NopIn, ReadyToTransfer, Reject, ScsiResponse,
-    TaskManagementResponse, TextResponse,
+    AsyncMessage, DataIn, FromTarget, LoginResponse, LogoutResponse, NopIn, ReadyToTransfer, Reject, Residual,
+    ScsiResponse, TargetNumbers, TaskManagementResponse, TextResponse,
 };
+use header::{CONTINUES, LAST, bit};
 pub use header::{HEADER_LENGTH, Header, LARGEST_SEGMENT};
 pub use serial::Serial;
-pub use target_fields::{Residual, TargetNumbers};
 
 /// The tag that names no task (RFC 7143, 11.2.1.8), and no transfer.
 pub const NO_TAG: u32 = u32::MAX;
@@ -35,9 +34,9 @@ pub const NO_TAG: u32 = u32::MAX;
 /// A stage of the login (RFC 7143, 11.12.3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
-    Security,
-    Operational,
-    FullFeature,
+    Security = 0,
+    Operational = 1,
+    FullFeature = 3,
 }
 
 /// What of a PDU cannot be so.
@@ -60,15 +59,12 @@ pub fn padding(length: usize) -> usize {
     length.wrapping_neg() & 3
 }
 
-impl Stage {
-    fn code(self) -> u8 {
-        match self {
-            Self::Security => 0,
-            Self::Operational => 1,
-            Self::FullFeature => 3,
-        }
-    }
+/// The second octet of a Login Request and of a Login Response.
+fn login_flags(transit: bool, continues: bool, stage: Stage, next_stage: Stage) -> u8 {
+    bit(transit, LAST | next_stage as u8) | bit(continues, CONTINUES) | (stage as u8) << 2
+}
 
+impl Stage {
     fn parse(pdu: &'static str, field: &'static str, code: u8) -> Result<Self, PduError> {
         match code {
             0 => Ok(Self::Security),
