@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use twinrail_datapath::Nanos;
 
 use super::limits;
-use super::unit::{Inquiry, Learned, Unit};
+use super::unit::{Inquiry, Learned, Unit, hex};
+use crate::commands::target::parse_luns;
 use crate::nbd::scsi::{Verdict, judge};
 use crate::scsi::{Cdb, Command, Lun, Response};
 
@@ -143,12 +144,9 @@ impl Discovery {
 
     /// SPC-4, 6.33: the length of the list, four reserved octets, LUNs of eight.
     fn take_list(&mut self, data: &[u8]) {
-        let listed = data.get(..4).map_or(0, |it| it.iter().fold(0, |sum, &octet| sum << 8 | usize::from(octet)));
-        let entries = data.get(8..).unwrap_or_default();
-        let entries = &entries[..entries.len().min(listed)];
+        let listed = data.first_chunk().map_or(0, |it| u32::from_be_bytes(*it) as usize);
         let mut luns: BTreeMap<u16, Vec<Lun>> = BTreeMap::new();
-        for entry in entries.as_chunks::<8>().0 {
-            let lun = Lun::from_octets(*entry);
+        for lun in parse_luns(data) {
             if let Some(number) = lun.number().filter(|it| self.mask.is_empty() || self.mask.contains(it)) {
                 luns.entry(number).or_default().push(lun);
             }
@@ -185,8 +183,7 @@ fn report_luns() -> Command {
 
 /// A unit in two forms of address may be two units: writing to either could be writing to the wrong one.
 fn clash(number: u16, luns: &[Lun]) -> String {
-    let octets = |lun: &Lun| lun.octets().map(|it| format!("{it:02x}")).concat();
-    let forms: Vec<String> = luns.iter().map(octets).collect();
+    let forms: Vec<String> = luns.iter().map(|it| hex(&it.octets())).collect();
     format!(
         "the SAN shows several units as LUN {number} ({}); give each a number of its own at the array, then rescan",
         forms.join(", ")

@@ -1,13 +1,12 @@
 use std::collections::VecDeque;
 
-use bytes::Bytes;
 use twinrail_datapath::Nanos;
 
 use super::unit::Unit;
 use crate::commands::initiator::Timeouts;
+use crate::nbd::Request;
 use crate::nbd::scsi::{CommandTag, Patience, Translator};
-use crate::nbd::{Errno, Request};
-use crate::scsi::{Command, Response};
+use crate::scsi::Command;
 
 /// Whether the vHBA's home is away, and how long that is borne.
 #[derive(Clone, Copy, Debug)]
@@ -32,7 +31,8 @@ pub(super) struct Disk<T> {
     /// Since when requests that were begun wait for that.
     doubted_since: Option<Nanos>,
     waiting: VecDeque<(Nanos, Request, T)>,
-    translator: Translator<T>,
+    /// Has the requests that were begun.
+    pub translator: Translator<T>,
 }
 
 impl<T> Disk<T> {
@@ -79,31 +79,9 @@ impl<T> Disk<T> {
         None
     }
 
-    pub fn next_finished(&mut self) -> Option<(T, Result<Bytes, Errno>)> {
-        self.translator.next_finished()
-    }
-
-    /// The path did not take the command: it is the next one again.
-    pub fn refused(&mut self, tag: CommandTag) {
-        self.translator.refused(tag);
-    }
-
-    pub fn lost(&mut self, tag: CommandTag) {
-        self.translator.lost(tag);
-    }
-
-    pub fn completed(&mut self, tag: CommandTag, response: &Response, now: Nanos) {
-        self.translator.completed(tag, response, now);
-    }
-
     /// Requests that were not begun.
     pub fn waiting(&self) -> usize {
         self.waiting.len()
-    }
-
-    /// Nothing was begun that has not ended.
-    pub fn is_idle(&self) -> bool {
-        self.translator.is_idle()
     }
 
     /// Takes requests that have waited for their time.
@@ -121,7 +99,7 @@ impl<T> Disk<T> {
     }
 
     pub fn gives_up_at(&self, away: &Away) -> Option<Nanos> {
-        Some(self.doubted_since?.saturating_add(away.timeouts.array.max(away.timeouts.director)))
+        Some(self.doubted_since?.saturating_add(away.timeouts.longest()))
     }
 
     /// When the first of what waits has waited for its time. It counts from when the disk could not be reached; where it can be, what waits
@@ -131,11 +109,7 @@ impl<T> Disk<T> {
         match away.since {
             Some(since) => Some(away.timeouts.expiry(since.max(*came), away.fencing)),
             None if self.confirmed => None,
-            None => Some(came.saturating_add(away.timeouts.array.max(away.timeouts.director))),
+            None => Some(came.saturating_add(away.timeouts.longest())),
         }
-    }
-
-    pub fn next_deadline(&self) -> Option<Nanos> {
-        self.translator.next_deadline()
     }
 }

@@ -16,7 +16,7 @@ use crate::commands::initiator::{Attachment, Effect, NotTaken, Timeouts, nobody_
 use crate::commands::target::LIST_AGAIN;
 use crate::nbd::scsi::{CommandTag, Patience};
 use crate::nbd::{Errno, Request};
-use crate::scsi::{Command, Response, SenseCode};
+use crate::scsi::{Response, SenseCode};
 
 /// Whose a command is, and since when it is under way.
 #[derive(Clone, Copy, Debug)]
@@ -70,7 +70,7 @@ impl<T> Engine<T> {
     /// `remembered`: units that were served before; they are served at once, and nothing is sent to them before they were
     /// seen to be the same ones.
     pub fn new(timeouts: Timeouts, mask: BTreeSet<u16>, remembered: BTreeMap<u16, Unit>, now: Nanos) -> Self {
-        let hold = std::time::Duration::from_nanos(timeouts.array.max(timeouts.director));
+        let hold = std::time::Duration::from_nanos(timeouts.longest());
         let mut engine = Self {
             disks: BTreeMap::new(),
             lacking: BTreeMap::new(),
@@ -99,14 +99,10 @@ impl<T> Engine<T> {
         engine
     }
 
-    /// A client's request for this generation of a disk. Gives the token back when that is gone.
-    pub fn submit(&mut self, lun: u16, generation: u64, request: Request, token: T, now: Nanos) -> Option<T> {
-        match self.disks.get_mut(&lun).filter(|it| it.generation == generation) {
-            Some(disk) => {
-                disk.submit(request, token, now);
-                None
-            }
-            None => Some(token),
+    /// A client's request for this generation of a disk. If that is gone the token is dropped, and a ticket answers with an error.
+    pub fn submit(&mut self, lun: u16, generation: u64, request: Request, token: T, now: Nanos) {
+        if let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.generation == generation) {
+            disk.submit(request, token, now);
         }
     }
 
@@ -130,7 +126,8 @@ impl<T> Engine<T> {
     /// Nothing is under way, as far as can be waited for.
     pub fn has_ended(&self, now: Nanos) -> bool {
         let over = self.farewell().is_some_and(|it| now >= it);
-        self.closed_since.is_some() && (over || self.sent.is_empty() && self.disks.values().all(Disk::is_idle))
+        self.closed_since.is_some()
+            && (over || self.sent.is_empty() && self.disks.values().all(|it| it.translator.is_idle()))
     }
 
     /// Until when a closed vHBA waits for a home.
@@ -143,21 +140,19 @@ impl<T> Engine<T> {
         initiator.attachment() != self.attachment
     }
 
-    /// Gives the initiator what it may have now. Returns whether it took anything.
-    pub fn feed(&mut self, initiator: &mut Initiator, now: Nanos) -> bool {
+    /// Gives the initiator what it may have now.
+    pub fn feed(&mut self, initiator: &mut Initiator, now: Nanos) {
         self.look_at(initiator.attachment(), now);
         self.begin_discovery(now);
-        let asked = self.ask(initiator, now);
-        let mut fed = asked;
+        self.ask(initiator, now);
         let later: Vec<u16> = self.disks.range(self.first..).map(|it| *it.0).collect();
         let earlier: Vec<u16> = self.disks.range(..self.first).map(|it| *it.0).collect();
         for lun in later.into_iter().chain(earlier) {
-            if !self.feed_disk(lun, initiator, &mut fed, now) {
+            if !self.feed_disk(lun, initiator, now) {
                 self.first = lun;
                 break;
             }
         }
-        fed
     }
 
     /// Something that the owner of the commands has to know.
@@ -188,7 +183,7 @@ impl<T> Engine<T> {
         let finished = self.disks.values_mut().find_map(|it| {
             it.give_up(&away, now);
             let expired = |disk: &mut Disk<T>| disk.expired(&away, now).map(|token| (token, Err(Errno::Io)));
-            it.next_finished().or_else(|| expired(it))
+            it.translator.next_finished().or_else(|| expired(it))
         });
         self.counts.errors += u64::from(matches!(finished, Some((_, Err(_)))));
         finished
@@ -196,8 +191,9 @@ impl<T> Engine<T> {
 
     pub fn next_deadline(&self) -> Option<Nanos> {
         let disks = self.disks.values();
-        let disks =
-            disks.flat_map(|it| [it.expiry(&self.away), it.gives_up_at(&self.away), it.next_deadline()]).flatten();
+        let disks = disks
+            .flat_map(|it| [it.expiry(&self.away), it.gives_up_at(&self.away), it.translator.next_deadline()])
+            .flatten();
         let discovery = match (&self.discovery, self.due, self.attachment) {
             (Some(discovery), ..) => discovery.next_deadline(),
             (None, Due::At(at), Some(_)) => Some(at),
@@ -272,43 +268,39 @@ impl<T> Engine<T> {
 
     /// One that is closed has to know only whether a disk for which something was begun is still the same.
     fn has_work(&self) -> bool {
-        self.closed_since.is_none() || self.disks.values().any(|it| !it.confirmed && !it.is_idle())
+        self.closed_since.is_none() || self.disks.values().any(|it| !it.confirmed && !it.translator.is_idle())
     }
 
-    fn ask(&mut self, initiator: &mut Initiator, now: Nanos) -> bool {
-        let Some(discovery) = &mut self.discovery else { return false };
-        let mut asked = false;
+    fn ask(&mut self, initiator: &mut Initiator, now: Nanos) {
+        let Some(discovery) = &mut self.discovery else { return };
         while let Some((question, command)) = discovery.next_question(now) {
             match initiator.submit(command, now) {
                 Ok(number) => {
                     let owner = Owner::Discovery { serial: self.serial, question };
                     self.sent.insert(number, Sent { owner, since: now, reads: 0, writes: 0 });
-                    asked = true;
                 }
                 Err(_) => discovery.refused(question, now),
             }
         }
-        asked
     }
 
     /// False: the initiator takes no more now.
-    fn feed_disk(&mut self, lun: u16, initiator: &mut Initiator, fed: &mut bool, now: Nanos) -> bool {
+    fn feed_disk(&mut self, lun: u16, initiator: &mut Initiator, now: Nanos) -> bool {
         let Some(disk) = self.disks.get_mut(&lun) else { return true };
         // Without a home a request waits here, where its time counts from when it came.
         let open = self.closed_since.is_none() && self.attachment.is_some();
         while let Some((tag, command)) = disk.next_command(open, now) {
-            let (reads, writes) = moved(&command);
+            let (reads, writes) = (command.data_in_length.into(), command.data_out.len() as u64);
             match initiator.submit(command, now) {
                 Ok(number) => {
                     let owner = Owner::Disk { lun, generation: disk.generation, tag };
                     self.sent.insert(number, Sent { owner, since: now, reads, writes });
-                    *fed = true;
                 }
                 Err(NotTaken::Full) => {
-                    disk.refused(tag);
+                    disk.translator.refused(tag);
                     return false;
                 }
-                Err(NotTaken::TooLong) => disk.lost(tag),
+                Err(NotTaken::TooLong) => disk.translator.lost(tag),
             }
         }
         true
@@ -327,9 +319,9 @@ impl<T> Engine<T> {
                 self.count(response, reads, writes);
                 let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.generation == generation) else { return };
                 if ran_out {
-                    disk.lost(tag)
+                    disk.translator.lost(tag)
                 } else {
-                    disk.completed(tag, response, now)
+                    disk.translator.completed(tag, response, now)
                 }
                 if response.sense_code().is_some_and(may_mean_another_unit) {
                     // Nothing is sent again before that. An array may say it for one unit and mean all.
@@ -423,10 +415,6 @@ fn is_served(mask: &BTreeSet<u16>, lun: u16) -> bool {
 fn describe(unit: &Unit) -> String {
     let facts = &unit.facts;
     format!("{} blocks of {} octets, {:?}, {}", facts.blocks, facts.block_length, unit.identity, unit.product)
-}
-
-fn moved(command: &Command) -> (u64, u64) {
-    (command.data_in_length.into(), command.data_out.len() as u64)
 }
 
 /// The array may have given numbers to other volumes.

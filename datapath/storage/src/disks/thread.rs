@@ -94,9 +94,8 @@ impl Thread {
         let mut goes_on = true;
         for order in orders.drain(..) {
             match order {
-                // The token that comes back is dropped, which answers with an error.
                 Order::Request { lun, generation, request, ticket } => {
-                    drop(self.engine.submit(lun, generation, request, ticket, now));
+                    self.engine.submit(lun, generation, request, ticket, now);
                 }
                 Order::Home(home) => self.rails.initiator().set_home(home, now),
                 Order::Path(rail, up) => self.rails.initiator().set_path(rail, up, now),

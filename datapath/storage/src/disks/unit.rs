@@ -1,7 +1,5 @@
 //! The identity and properties of one logical unit, and the queries that read them.
 
-use std::fmt::Write;
-
 use super::limits;
 use crate::nbd::scsi::{Probe, ProbeError, Probed, UnitFacts, Verdict, judge};
 use crate::scsi::{Cdb, Command, Lun, Response, SenseKey, Status};
@@ -185,11 +183,8 @@ fn identity(page: &[u8]) -> String {
     best.1
 }
 
-fn hex(octets: &[u8]) -> String {
-    octets.iter().fold(String::new(), |mut text, octet| {
-        write!(text, "{octet:02x}").expect("a string takes all");
-        text
-    })
+pub(super) fn hex(octets: &[u8]) -> String {
+    octets.iter().map(|it| format!("{it:02x}")).collect()
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 use bytes::Bytes;
 
-use super::{Cdb, Lun, Sense, SenseCode, Status, TaskAttribute};
+use super::{Cdb, Lun, Sense, SenseCode, Status};
 
 /// A SCSI command with its data, for one logical unit. A clone shares the data.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,6 +12,20 @@ pub struct Command {
     pub data_out: Bytes,
     /// The most octets that the initiator takes in return: the size of its Data-In buffer.
     pub data_in_length: u32,
+}
+
+/// How a command stands to the others of its task set (SAM-5, clause 8.9).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
+pub enum TaskAttribute {
+    /// In any order among other simple ones.
+    #[default]
+    Simple,
+    /// After all that came before it, before all that comes after it.
+    Ordered,
+    /// Before all that waits.
+    HeadOfQueue,
+    /// While an auto contingent allegiance lasts.
+    Aca,
 }
 
 impl Command {

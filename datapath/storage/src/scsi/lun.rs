@@ -26,24 +26,18 @@ const HEX_DIGITS: usize = 16;
 
 impl Lun {
     pub const ZERO: Self = Self([0; 8]);
-    /// REPORT LUNS, the well-known logical unit (SPC-4, clause 8.2).
-    pub const REPORT_LUNS: Self = Self([0xc1, 0x01, 0, 0, 0, 0, 0, 0]);
     /// The largest plain number: flat space addressing has 14 bits.
     pub const MAX: u16 = 0x3fff;
 
     /// A plain number in the form that most initiators use: up to 255 by peripheral addressing on bus 0 (SAM-5, 4.7.7.2),
     /// above that in flat space (4.7.7.3).
     pub fn new(number: u16) -> Result<Self, LunError> {
+        let [high, low] = number.to_be_bytes();
         match number {
-            0..=0xff => Ok(Self([0, number as u8, 0, 0, 0, 0, 0, 0])),
-            0x100..=Self::MAX => Ok(Self::flat(number)),
+            0..=0xff => Ok(Self([0, low, 0, 0, 0, 0, 0, 0])),
+            0x100..=Self::MAX => Ok(Self([FLAT << 6 | high, low, 0, 0, 0, 0, 0, 0])),
             _ => Err(LunError::TooLarge(number)),
         }
-    }
-
-    fn flat(number: u16) -> Self {
-        let [high, low] = number.to_be_bytes();
-        Self([FLAT << 6 | high, low, 0, 0, 0, 0, 0, 0])
     }
 
     /// As it stands in a frame, a CDB or a list. Every eight octets are a LUN, though perhaps nobody's.
@@ -67,15 +61,11 @@ impl Lun {
             _ => None,
         }
     }
-
-    fn is_canonical(self) -> bool {
-        self.number().is_some_and(|number| Self::new(number) == Ok(self))
-    }
 }
 
 impl fmt::Display for Lun {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self.number().filter(|_| self.is_canonical()) {
+        match self.number().filter(|&number| Self::new(number) == Ok(*self)) {
             Some(number) => f.pad(&number.to_string()),
             None => f.pad(&format!("{:016x}", number(&self.0))),
         }

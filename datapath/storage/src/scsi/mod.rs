@@ -9,7 +9,6 @@
 //!
 //! [`replay`] decides which commands may be sent again when their outcome is unknown.
 
-mod attribute;
 mod build;
 mod cdb;
 mod command;
@@ -21,9 +20,8 @@ mod sense_code;
 mod status;
 mod task_management;
 
-pub use attribute::TaskAttribute;
 pub use cdb::{Cdb, CdbError, Transfer};
-pub use command::{Command, Residual, Response};
+pub use command::{Command, Residual, Response, TaskAttribute};
 pub use lun::{Lun, LunError};
 pub use opcode::Opcode;
 pub use sense::{Sense, SenseError, SenseKey};
@@ -32,7 +30,7 @@ pub use status::{Status, UnknownStatus};
 pub use task_management::{TaskAnswer, TaskFunction, TaskManagement};
 
 /// The number that big-endian octets spell; at most eight of them.
-fn number(octets: &[u8]) -> u64 {
+pub(crate) fn number(octets: &[u8]) -> u64 {
     debug_assert!(octets.len() <= 8);
     octets.iter().fold(0, |number, &octet| number << 8 | u64::from(octet))
 }

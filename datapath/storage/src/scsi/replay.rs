@@ -127,16 +127,3 @@ fn reason(opcode: Opcode) -> Reason {
         _ => Reason::Unknown,
     }
 }
-
-impl Reason {
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Conditional => "acts on a condition",
-            Self::ReadsWhatItWrites => "reads what it writes",
-            Self::Reservation => "decides who may use the logical unit",
-            Self::ChangesDevice => "changes the device",
-            Self::Lasting => "may go on in the background",
-            Self::Unknown => "is not known",
-        }
-    }
-}

@@ -84,6 +84,11 @@ impl Sense {
         Self { key_specific: Some([VALID | in_cdb | bit, high, low]), ..Self::illegal_request(code) }
     }
 
+    /// [`Sense::invalid_field`] for a field of the CDB.
+    pub fn invalid_cdb(octet: usize, bit: Option<u8>) -> Self {
+        Self::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, octet, bit)
+    }
+
     pub fn with_information(self, information: u64) -> Self {
         Self { information: Some(information), ..self }
     }

@@ -49,18 +49,6 @@ impl TaskAnswer {
     }
 }
 
-impl fmt::Display for TaskFunction {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::AbortTask { tag } => write!(f, "ABORT TASK {tag}"),
-            Self::AbortTaskSet => f.pad("ABORT TASK SET"),
-            Self::ClearTaskSet => f.pad("CLEAR TASK SET"),
-            Self::ClearAca => f.pad("CLEAR ACA"),
-            Self::LunReset => f.pad("LOGICAL UNIT RESET"),
-        }
-    }
-}
-
 impl fmt::Display for TaskAnswer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {

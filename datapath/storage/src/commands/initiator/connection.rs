@@ -1,6 +1,7 @@
 use twinrail_datapath::Nanos;
 use twinrail_proto::domain::{DirectorId, Epoch, Rail};
 
+use super::Effect;
 use crate::commands::LinkId;
 
 /// Who carries the adapter, as the control plane says.
@@ -68,14 +69,6 @@ enum State {
     Connecting { link: LinkId, rail: Rail, since: Nanos },
     Attaching { link: LinkId, rail: Rail, since: Nanos },
     Attached { link: LinkId, rail: Rail },
-}
-
-/// What to open.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Opening {
-    pub link: LinkId,
-    pub director: DirectorId,
-    pub rail: Rail,
 }
 
 impl Default for Connection {
@@ -239,7 +232,7 @@ impl Connection {
     }
 
     /// What is to be opened now, if anything.
-    pub fn open(&mut self, now: Nanos) -> Option<Opening> {
+    pub fn open(&mut self, now: Nanos) -> Option<Effect> {
         let State::Idle { until } = self.state else { return None };
         let (home, rail) = (self.home?, self.usable_rail()?);
         if now < until {
@@ -248,7 +241,7 @@ impl Connection {
         self.links += 1;
         let link = LinkId(self.links);
         self.state = State::Connecting { link, rail, since: now };
-        Some(Opening { link, director: home.director, rail })
+        Some(Effect::Connect { link, director: home.director, rail })
     }
 
     pub fn next_deadline(&self) -> Option<Nanos> {

@@ -33,7 +33,6 @@ use twinrail_datapath::Nanos;
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail};
 use twinrail_proto::rail::command::{
     Acknowledge, Answer, Attach, Attached, Body, CommandNumber, Head, Notice, RefusalCause, Refused,
-    TaskAnswer as WireAnswer,
 };
 use twinrail_proto::rail::{ClusterTag, Incarnation};
 
@@ -234,7 +233,7 @@ impl Initiator {
             Body::Attached(it) => self.attached(link, it, now),
             Body::Refused(it) => self.refused(link, it, now),
             Body::Answer(it) if attached => self.answered(link, &it, data, now),
-            Body::TaskAnswer(it) if attached => self.function_answered(&it),
+            Body::TaskAnswer(it) if attached => self.end_function(it.number, convert::result_from_wire(it.result)),
             Body::Credit(it) if attached => self.window.set_limit(it),
             Body::Notice(it) if attached => self.effects.push(Effect::Notice(it)),
             _ => self.give_up(link, now),
@@ -248,19 +247,11 @@ impl Initiator {
             self.give_up(link, now);
         }
         self.expire(now);
-        if let Some(connection::Opening { link, director, rail }) = self.connection.open(now) {
-            self.effects.push(Effect::Connect { link, director, rail });
-        }
+        self.effects.extend(self.connection.open(now));
     }
 
     pub fn next_deadline(&self) -> Option<Nanos> {
-        let expiry = self.next_expiry();
-        [self.connection.next_deadline(), expiry].into_iter().flatten().min()
-    }
-
-    /// The rail by which the home has attached this agent, if it has.
-    pub fn attached_by(&self) -> Option<Rail> {
-        self.attachment().map(|it| it.rail)
+        [self.connection.next_deadline(), self.next_expiry()].into_iter().flatten().min()
     }
 
     /// The home that has attached this agent, if one has, and how.
@@ -315,10 +306,6 @@ impl Initiator {
         let Some(room) = asked.map(|it| it.command.data_in_length) else { return self.give_up(link, now) };
         let response = convert::answer_from_wire(answer, data, room).unwrap_or_else(answer_without_sense);
         self.complete(answer.number, response);
-    }
-
-    fn function_answered(&mut self, answer: &WireAnswer) {
-        self.end_function(answer.number, convert::result_from_wire(answer.result));
     }
 
     /// Answers the command to its owner, unless that was done.
@@ -402,28 +389,23 @@ impl Initiator {
         let commands = commands.filter(|(_, it)| !it.on_link && !it.orphan && late(it.held_since));
         for (number, sent) in commands.map(|(&number, it)| (number, it.sent)).collect::<Vec<_>>() {
             let response = if sent { timed_out() } else { nobody_took_it() };
-            match self.window.has_sent(number) {
-                true => self.orphan(number, response),
-                false => self.complete(number, response),
+            if self.window.has_sent(number) {
+                self.table.make_orphan(number);
+                self.effects.push(Effect::Completed { number, response });
+            } else {
+                self.complete(number, response);
             }
         }
         self.pump();
-    }
-
-    fn orphan(&mut self, number: CommandNumber, response: Response) {
-        self.table.make_orphan(number);
-        self.effects.push(Effect::Completed { number, response });
     }
 
     /// Sends what may be sent.
     fn pump(&mut self) {
         let Some(link) = self.connection.attached() else { return };
         while let Some(&turn) = self.turns.first() {
-            let sent = match turn.what() {
-                Ok(function) => self.send_function(link, function),
-                Err(number) => self.send_command(link, number),
-            };
-            if !sent {
+            if let Some(function) = turn.function {
+                self.send_function(link, function);
+            } else if !self.send_command(link, turn.after) {
                 break;
             }
             self.turns.remove(&turn);
@@ -435,10 +417,7 @@ impl Initiator {
     fn send_command(&mut self, link: LinkId, number: CommandNumber) -> bool {
         let cost = cost(&self.table.commands[&number].command);
         if !self.window.has_sent(number) {
-            if self.table.has_orphans() {
-                return false;
-            }
-            if !self.make_room(link, cost) {
+            if self.table.has_orphans() || !self.make_room(link, cost) {
                 return false;
             }
             self.window.send(number, cost);
@@ -452,13 +431,12 @@ impl Initiator {
         true
     }
 
-    fn send_function(&mut self, link: LinkId, number: u64) -> bool {
+    fn send_function(&mut self, link: LinkId, number: u64) {
         if let Some(waiting) = self.table.functions.get_mut(&number) {
             waiting.on_link = true;
             let body = convert::function_to_wire(number, &waiting.request);
             self.send(link, Body::TaskManagement(body));
         }
-        true
     }
 
     fn send(&mut self, link: LinkId, body: Body) {

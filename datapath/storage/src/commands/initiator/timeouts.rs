@@ -16,7 +16,11 @@ impl Timeouts {
     /// When that ends which is held since then. `fencing`: when a director last said that it carries the vHBA, and is not ready at the array.
     pub fn expiry(&self, since: Nanos, fencing: Option<Nanos>) -> Nanos {
         let without_director = fencing.map_or(since, |it| it.max(since)).saturating_add(self.director);
-        without_director.min(since.saturating_add(self.array.max(self.director)))
+        without_director.min(since.saturating_add(self.longest()))
+    }
+
+    pub fn longest(&self) -> Nanos {
+        self.array.max(self.director)
     }
 }
 

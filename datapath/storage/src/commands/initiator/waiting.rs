@@ -54,8 +54,9 @@ pub struct Table {
 /// What takes its turn to be sent: functions after the commands that were sent before them, all else by number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Turn {
-    after: CommandNumber,
-    function: Option<u64>,
+    /// The command itself, or the last one that was sent before the function.
+    pub after: CommandNumber,
+    pub function: Option<u64>,
 }
 
 pub fn cost(command: &Command) -> u64 {
@@ -69,11 +70,6 @@ impl Turn {
 
     pub fn function(number: u64, after: CommandNumber) -> Self {
         Self { after, function: Some(number) }
-    }
-
-    /// The function, or the command that it is.
-    pub fn what(self) -> Result<u64, CommandNumber> {
-        self.function.ok_or(self.after)
     }
 }
 

@@ -49,7 +49,7 @@ impl Target {
         self.queue.retain(|it| *it >= attach.first);
         self.functions.acknowledge(attach.first_function.saturating_sub(1));
         let TargetConfig { instance, credits, array, .. } = self.config;
-        self.send(link, Body::Attached(Attached { attempt: attach.attempt, instance, credits, array }), Bytes::new());
+        self.send(Body::Attached(Attached { attempt: attach.attempt, instance, credits, array }), Bytes::new());
     }
 
     /// What waited for the former agent is forgotten; what is at the SAN is waited for.

@@ -1,9 +1,7 @@
 use std::collections::VecDeque;
-use std::time::Duration;
 
 use twinrail_datapath::Nanos;
 
-use crate::san::SessionEnd;
 use crate::scsi::{Cdb, Command, Lun, Response, SenseKey, Status};
 
 /// What the home itself wants to know of the array, or to be done there.
@@ -79,12 +77,8 @@ impl FenceCommand {
 }
 
 impl FenceCommands {
-    pub fn ask(&mut self, fence_command: FenceCommand, now: Nanos) {
-        self.waiting.push_back(Waiting { fence_command, since: now, not_before: now });
-    }
-
-    /// What was sent and not executed.
-    pub fn again(&mut self, fence_command: FenceCommand, since: Nanos, not_before: Nanos) {
+    /// Adds a new one, or one that was sent and not executed.
+    pub fn push(&mut self, fence_command: FenceCommand, since: Nanos, not_before: Nanos) {
         self.waiting.push_back(Waiting { fence_command, since, not_before });
     }
 
@@ -124,11 +118,6 @@ pub const BUSY_FOR: Nanos = 2_000_000_000;
 
 /// When a list that lacks LUNs is read again before it is believed. Arrays forget some for a moment, when a controller takes over for another one, say.
 pub const LIST_AGAIN: Nanos = 1_000_000_000;
-
-/// The end of a session whose target has lost a question.
-pub fn silent() -> SessionEnd {
-    SessionEnd::Silent(Duration::from_nanos(WITHIN))
-}
 
 #[cfg(test)]
 mod tests {

@@ -2,6 +2,7 @@
 //! commands to them, holds commands back, and logs out. It reports the results as [`News`].
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use twinrail_datapath::Nanos;
 use twinrail_proto::rail::command::{Notice, RefusalCause};
@@ -79,7 +80,7 @@ impl Target {
     }
 
     fn begin_fence_command(&mut self, fence_command: FenceCommand, now: Nanos) {
-        self.fence_commands.ask(fence_command, now);
+        self.fence_commands.push(fence_command, now, now);
         self.pump(now);
     }
 
@@ -126,8 +127,8 @@ impl Target {
             (FenceCommand::TestUnitReady(lun), Meaning::Later) if now >= since + fence_commands::BUSY_FOR => {
                 self.tell(News::Busy(lun));
             }
-            (_, Meaning::UnitAttention) => self.fence_commands.again(fence_command, since, now),
-            (_, Meaning::Later) => self.fence_commands.again(fence_command, since, now + fence_commands::RETRY),
+            (_, Meaning::UnitAttention) => self.fence_commands.push(fence_command, since, now),
+            (_, Meaning::Later) => self.fence_commands.push(fence_command, since, now + fence_commands::RETRY),
             (FenceCommand::Reset(_), Meaning::Done) => unreachable!("a function is not a command"),
         }
     }
@@ -135,7 +136,7 @@ impl Target {
     fn luns_reported(&mut self, luns: BTreeSet<Lun>, now: Nanos) {
         let again = *self.lacking_since.get_or_insert(now) + fence_commands::LIST_AGAIN;
         if !self.listed.is_subset(&luns) && now < again {
-            return self.fence_commands.again(FenceCommand::ReportLuns, now, again);
+            return self.fence_commands.push(FenceCommand::ReportLuns, now, again);
         }
         (self.listed, self.lacking_since) = (luns.clone(), None);
         let shown: BTreeSet<Lun> = luns.iter().copied().filter(|&it| is_shown(it, &self.config.mask)).collect();
@@ -178,7 +179,7 @@ impl Target {
         };
         for (_, Flight { owner, since, .. }) in self.tags.extract_if(.., |_, it| own(it)) {
             if let Owner::Home(fence_command) = owner {
-                self.fence_commands.again(fence_command, since, since);
+                self.fence_commands.push(fence_command, since, since);
             }
         }
     }
@@ -190,7 +191,7 @@ impl Target {
             fence_command.command().is_some() && now >= since + fence_commands::WITHIN
         };
         if self.fence_commands.waiting().chain(flying).any(lost) {
-            return self.session_ended(fence_commands::silent());
+            return self.session_ended(SessionEnd::Silent(Duration::from_nanos(fence_commands::WITHIN)));
         }
         let late = |(tag, fence_command, since): (Tag, FenceCommand, Nanos)| match fence_command {
             FenceCommand::Reset(lun) if now >= since + RESET_WITHIN && !self.told_resets.contains(&tag) => {

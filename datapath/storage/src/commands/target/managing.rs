@@ -117,9 +117,7 @@ impl Target {
     }
 
     fn tell_result(&mut self, number: u64, answer: TaskAnswer) {
-        if let Some(link) = self.link {
-            let result = convert::result_to_wire(answer);
-            self.send(link, Body::TaskAnswer(WireAnswer { number, result }), Bytes::new());
-        }
+        let result = convert::result_to_wire(answer);
+        self.send(Body::TaskAnswer(WireAnswer { number, result }), Bytes::new());
     }
 }

@@ -23,8 +23,6 @@ impl Target {
         self.config.credits = credits;
         self.granted.commands = self.granted.commands.max(credits.commands);
         self.granted.octets = self.granted.octets.max(credits.octets);
-        if let Some(link) = self.link {
-            self.send(link, Body::Credit(credits), Bytes::new());
-        }
+        self.send(Body::Credit(credits), Bytes::new());
     }
 }

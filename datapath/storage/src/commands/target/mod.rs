@@ -52,6 +52,7 @@ use crate::san::{Report, Session, SessionEnd, Tag};
 use crate::scsi::{Lun, Response, Sense, SenseCode, Status, TaskAnswer};
 use admission::Admission;
 use executions::{Arrival, Executions, State};
+pub(crate) use fence_commands::parse_luns;
 pub use fence_commands::{BUSY_FOR, LIST_AGAIN};
 use fence_commands::{FenceCommand, FenceCommands};
 use functions::Functions;
@@ -199,8 +200,8 @@ pub struct Target {
 impl Target {
     /// `session`: logging in. Nobody is admitted yet.
     pub fn new(config: TargetConfig, session: Box<dyn Session>) -> Self {
-        let granted = config.credits;
         Self {
+            granted: config.credits,
             config,
             session,
             closed: Some(RefusalCause::Fencing),
@@ -209,7 +210,6 @@ impl Target {
             agent: None,
             attempt: 0,
             replaced: VecDeque::new(),
-            granted,
             crowded: false,
             executions: Executions::default(),
             functions: Functions::default(),
@@ -394,10 +394,7 @@ impl Target {
 
     fn answer_again(&mut self, number: CommandNumber) {
         let Some(State::Answered(answer, data)) = self.executions.state(number) else { return };
-        let (body, data) = (Body::Answer(answer.clone()), data.clone());
-        if let Some(link) = self.link {
-            self.send(link, body, data);
-        }
+        self.send(Body::Answer(answer.clone()), data.clone());
     }
 
     fn answer(&mut self, number: CommandNumber, response: Response) {
@@ -458,12 +455,12 @@ impl Target {
     }
 
     fn notify(&mut self, notice: Notice) {
-        if let Some(link) = self.link {
-            self.send(link, Body::Notice(notice), Bytes::new());
-        }
+        self.send(Body::Notice(notice), Bytes::new());
     }
 
-    fn send(&mut self, link: LinkId, body: Body, data: Bytes) {
+    /// Sends to the agent, if one is attached.
+    fn send(&mut self, body: Body, data: Bytes) {
+        let Some(link) = self.link else { return };
         let head = Head { adapter: self.config.adapter, epoch: self.config.epoch, body };
         self.effects.push(Effect::Send { link, parcel: Parcel { head, data } });
     }

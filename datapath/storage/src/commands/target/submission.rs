@@ -7,7 +7,7 @@ use super::admission::Verdict;
 use super::executions::State;
 use super::functions::Managing;
 use super::{Flight, Owner, Target, overdue};
-use crate::san::{NotTaken, Tag};
+use crate::san::Tag;
 use crate::scsi::{Lun, Response, Sense, SenseCode, Status};
 
 impl Target {
@@ -78,7 +78,6 @@ impl Target {
                 true
             }
             Err(refused) => {
-                debug_assert!(matches!(refused.why, NotTaken::Full | NotTaken::NotOpen));
                 self.executions.replace(number, State::Waiting(refused.command));
                 false
             }

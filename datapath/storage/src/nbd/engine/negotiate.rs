@@ -137,6 +137,7 @@ impl Engine {
 
     /// Size and flags, and the block sizes, always, since they are enforced; the rest when asked for.
     fn describe(&mut self, option: u32, export: &Export, asked: &[u16]) {
+        let flags = export.flags(self.structured);
         let mut item = |kind: u16, content: &[&[u8]]| {
             let data = [&kind.to_be_bytes()[..], &content.concat()].concat();
             self.answer_option(option, answer::INFO, &data);
@@ -149,9 +150,7 @@ impl Engine {
         }
         let sizes = [export.block, export.preferred_block, limits::PAYLOAD].map(u32::to_be_bytes);
         item(info::BLOCK_SIZE, &[sizes.as_flattened()]);
-        let flags = export.flags(self.structured);
-        let export = [&export.size.to_be_bytes()[..], &flags.to_be_bytes()].concat();
-        self.answer_option(option, answer::INFO, &[&info::EXPORT.to_be_bytes()[..], &export].concat());
+        item(info::EXPORT, &[&export.size.to_be_bytes(), &flags.to_be_bytes()]);
     }
 
     fn refuse_option(&mut self, option: u32, code: u32, why: &str) {

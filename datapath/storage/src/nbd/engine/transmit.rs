@@ -28,20 +28,16 @@ impl Engine {
         }
         let header = Header::parse(octets);
         let verdict = header.check(self.exports.get(export), self.structured);
-        match (header.command, verdict) {
-            (command::WRITE, Ok(())) => return self.write(export, header),
-            (_, Ok(())) => {
-                self.input.advance(REQUEST_HEADER);
-                self.take(export, header, Bytes::new());
-            }
-            (command::WRITE, Err(errno)) => {
-                self.input.advance(REQUEST_HEADER);
-                self.refuse_data(header.length, AfterSkip::RefuseWrite { cookie: header.cookie, errno });
-            }
-            (_, Err(errno)) => {
-                self.input.advance(REQUEST_HEADER);
-                self.refuse(header.cookie, errno);
-            }
+        let is_write = header.command == command::WRITE;
+        if is_write && verdict.is_ok() {
+            return self.write(export, header);
+        }
+        self.input.advance(REQUEST_HEADER);
+        let Header { cookie, length, .. } = header;
+        match verdict {
+            Ok(()) => self.take(export, header, Bytes::new()),
+            Err(errno) if is_write => self.refuse_data(length, AfterSkip::RefuseWrite { cookie, errno }),
+            Err(errno) => self.refuse(cookie, errno),
         }
         true
     }

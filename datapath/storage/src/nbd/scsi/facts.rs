@@ -54,8 +54,4 @@ impl UnitFacts {
             ..Export::plain(name, size, self.block_length)
         }
     }
-
-    pub(super) fn may_unmap_zeroes(&self) -> bool {
-        self.write_same.is_some_and(|it| it.unmaps)
-    }
 }

@@ -4,7 +4,7 @@ use bytes::{Bytes, BytesMut};
 
 use super::UnitFacts;
 use super::probe::TRANSFER;
-use crate::nbd::{Errno, Request};
+use crate::nbd::{Errno, Request, Zeroing};
 use crate::scsi::{Cdb, Command, Response};
 
 /// One NBD request on its way: what of it has not been made into commands yet, and what came back.
@@ -29,7 +29,7 @@ enum Kind {
     Read,
     Write { data: Bytes, fua: bool },
     Unmap,
-    Zero { may_unmap: bool, only_if_fast: bool },
+    Zero(Zeroing),
     Nothing,
 }
 
@@ -87,9 +87,7 @@ impl<T> Job<T> {
             }
             Request::Flush => (0, 0, true, Kind::Nothing),
             Request::Trim { offset, length, fua } => (offset, length, fua, Kind::Unmap),
-            Request::WriteZeroes { offset, length, how } => {
-                (offset, length, how.fua, Kind::Zero { may_unmap: how.may_unmap, only_if_fast: how.only_if_fast })
-            }
+            Request::WriteZeroes { offset, length, how } => (offset, length, how.fua, Kind::Zero(how)),
             Request::Cache { .. } => (0, 0, false, Kind::Nothing),
         };
         let block = u64::from(facts.block_length);
@@ -121,9 +119,9 @@ impl<T> Job<T> {
                 let blocks = most(facts.unmap?.largest);
                 (blocks, unmap(facts, lba, blocks), Purpose::Unmap)
             }
-            Kind::Zero { may_unmap, .. } => match facts.write_same {
+            Kind::Zero(how) => match facts.write_same {
                 Some(same) => {
-                    let (blocks, unmapping) = (most(same.largest), *may_unmap && same.unmaps);
+                    let (blocks, unmapping) = (most(same.largest), how.may_unmap && same.unmaps);
                     (blocks, write_same(facts, lba, blocks, unmapping), Purpose::Same { lba, unmapping })
                 }
                 None => {
@@ -150,10 +148,8 @@ impl<T> Job<T> {
 
     /// FAST_ZERO was asked for, and cannot be had.
     pub fn is_too_slow(&self, facts: &UnitFacts) -> bool {
-        match self.kind {
-            Kind::Zero { may_unmap, only_if_fast } => only_if_fast && !(may_unmap && facts.may_unmap_zeroes()),
-            Kind::Read | Kind::Write { .. } | Kind::Unmap | Kind::Nothing => false,
-        }
+        let Kind::Zero(how) = self.kind else { return false };
+        how.only_if_fast && !(how.may_unmap && facts.write_same.is_some_and(|it| it.unmaps))
     }
 
     /// Nothing is to be cut off any more.

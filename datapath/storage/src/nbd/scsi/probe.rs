@@ -246,6 +246,5 @@ fn page(data: &[u8], page: u8) -> &[u8] {
 
 /// The number in `length` octets from `offset` on; 0 if the data is too short.
 fn number(data: &[u8], offset: usize, length: usize) -> u64 {
-    let octets = data.get(offset..offset + length).unwrap_or_default();
-    octets.iter().fold(0, |number, &octet| number << 8 | u64::from(octet))
+    data.get(offset..offset + length).map_or(0, crate::scsi::number)
 }

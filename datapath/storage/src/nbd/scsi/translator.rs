@@ -77,11 +77,6 @@ impl<T> Translator<T> {
         }
     }
 
-    /// What is known of the unit: it may have refused what it had promised.
-    pub fn facts(&self) -> &UnitFacts {
-        &self.facts
-    }
-
     /// The unit has said of itself something else since. Its blocks must be as long as before: requests were cut by that.
     pub fn set_facts(&mut self, facts: UnitFacts) {
         assert_eq!(facts.block_length, self.facts.block_length, "another disk");

@@ -5,7 +5,7 @@ mod listen;
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 
 use twinrail_datapath_sys::{EventFd, Interest, wait_ready};
@@ -64,11 +64,7 @@ struct Shared {
     stop: EventFd,
 }
 
-#[derive(Default)]
-struct Clients {
-    stopped: bool,
-    running: Vec<(Arc<Connection>, JoinHandle<()>)>,
-}
+type Clients = Vec<(Arc<Connection>, JoinHandle<()>)>;
 
 impl Server {
     pub fn start(config: &ServerConfig, offers: Vec<Offer>) -> Result<Self, ServerError> {
@@ -93,18 +89,15 @@ impl Server {
     /// judged by it, and who connects anew sees it.
     pub fn update(&self, exports: Vec<Export>) -> Result<(), ExportError> {
         let exports = Arc::new(Exports::new(exports)?);
-        let mut clients = self.shared.clients.lock().unwrap_or_else(PoisonError::into_inner);
-        clients.reap();
+        let clients = self.shared.clients();
         *self.shared.exports.lock().unwrap_or_else(PoisonError::into_inner) = Arc::clone(&exports);
-        clients.running.iter().for_each(|(connection, _)| connection.update(&exports));
+        clients.iter().for_each(|(connection, _)| connection.update(&exports));
         Ok(())
     }
 
     /// Clients that are connected now.
     pub fn clients(&self) -> usize {
-        let mut clients = self.shared.clients.lock().unwrap_or_else(PoisonError::into_inner);
-        clients.reap();
-        clients.running.len()
+        self.shared.clients().len()
     }
 }
 
@@ -115,10 +108,8 @@ impl Drop for Server {
             // It ends by a panic only when there is a fault in here, which has been printed.
             let _ = thread.join();
         }
-        let mut clients = self.shared.clients.lock().unwrap_or_else(PoisonError::into_inner);
-        clients.stopped = true;
-        let running = std::mem::take(&mut clients.running);
-        drop(clients);
+        // Only that thread lets clients in, so no more can come.
+        let running = std::mem::take(&mut *self.shared.clients());
         running.iter().for_each(|(connection, _)| connection.stop());
         for (_, thread) in running {
             let _ = thread.join();
@@ -154,22 +145,22 @@ impl Shared {
                 return;
             }
         };
-        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
-        clients.reap();
-        if clients.stopped || clients.running.len() >= self.most {
+        let mut clients = self.clients();
+        if clients.len() >= self.most {
             tracing::warn!(most = self.most, "nbd: one client too many");
             return;
         }
         let exports = Arc::clone(&self.exports.lock().unwrap_or_else(PoisonError::into_inner));
         match Connection::start(stream, exports, self.devices.clone()) {
-            Ok(running) => clients.running.push(running),
+            Ok(running) => clients.push(running),
             Err(error) => tracing::warn!(%error, "nbd: cannot serve a client"),
         }
     }
-}
 
-impl Clients {
-    fn reap(&mut self) {
-        self.running.retain(|(_, thread)| !thread.is_finished());
+    /// The clients whose threads still run.
+    fn clients(&self) -> MutexGuard<'_, Clients> {
+        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
+        clients.retain(|(_, thread)| !thread.is_finished());
+        clients
     }
 }

@@ -16,7 +16,7 @@ const LATE_WRITE: Nanos = 1_000_000;
 /// One login: its session at the inner SAN, and what is held up of it.
 pub struct Branch {
     pub identity: Identity,
-    inner: Box<dyn Session>,
+    pub inner: Box<dyn Session>,
     /// In the order in which they are due.
     held: VecDeque<Held>,
     /// Writes that were held, on their way at last.
@@ -79,10 +79,6 @@ impl Branch {
     pub fn check_open(&self) -> Result<(), NotTaken> {
         let open = !self.over && self.admitted && self.answer_login_at.is_none();
         if open { Ok(()) } else { Err(NotTaken::NotOpen) }
-    }
-
-    pub fn inner(&mut self) -> &mut dyn Session {
-        &mut *self.inner
     }
 
     pub fn hold(&mut self, due: Nanos, tag: Tag, command: Command) {
@@ -159,8 +155,7 @@ impl Branch {
     }
 
     fn submit_due(&mut self, now: Nanos) {
-        while let Some(held) = self.held.pop_front_if(|it| it.due <= now) {
-            let Held { tag, command, .. } = held;
+        while let Some(Held { tag, command, .. }) = self.held.pop_front_if(|it| it.due <= now) {
             let lun = command.lun;
             match self.inner.submit(tag, command, now) {
                 Ok(()) => {

@@ -89,7 +89,7 @@ impl San for ChaosSan {
         let inner = self.inner.log_in(Identity { session: SessionId(session), ..identity }, since, now)?;
         let (epoll, event) = session::waiting(&*inner).map_err(|error| SessionEnd::Unavailable(error.to_string()))?;
         state.admit(number, identity, inner, Arc::clone(&event), now);
-        Ok(Box::new(ChaosSession::new(Arc::clone(&self.state), number, epoll, event)))
+        Ok(Box::new(ChaosSession { state: Arc::clone(&self.state), number, epoll, event }))
     }
 
     fn array(&self, wwpn: Wwn) -> u32 {

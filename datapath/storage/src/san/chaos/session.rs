@@ -12,11 +12,11 @@ use crate::scsi::{Command, TaskManagement};
 
 /// One login, as its thread has it. What it does is in the shared state, which outlives it.
 pub struct ChaosSession {
-    state: Arc<Mutex<State>>,
-    number: u64,
+    pub state: Arc<Mutex<State>>,
+    pub number: u64,
     /// Readable when the inner session is, or when the event is.
-    epoll: Epoll,
-    event: Arc<EventFd>,
+    pub epoll: Epoll,
+    pub event: Arc<EventFd>,
 }
 
 /// What a session waits on: its inner one, and an event of its own.
@@ -27,12 +27,6 @@ pub fn waiting(inner: &dyn Session) -> io::Result<(Epoll, Arc<EventFd>)> {
         epoll.add(&fd, 1)?;
     }
     Ok((epoll, event))
-}
-
-impl ChaosSession {
-    pub fn new(state: Arc<Mutex<State>>, number: u64, epoll: Epoll, event: Arc<EventFd>) -> Self {
-        Self { state, number, epoll, event }
-    }
 }
 
 impl Session for ChaosSession {

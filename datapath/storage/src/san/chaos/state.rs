@@ -49,7 +49,7 @@ impl State {
         }
         match slow {
             true => branch.hold(now + faults.slow_write_for, tag, command),
-            false => branch.inner().submit(tag, command, now)?,
+            false => branch.inner.submit(tag, command, now)?,
         }
         if ends {
             branch.end(SessionEnd::Closed);
@@ -79,7 +79,7 @@ impl State {
             TaskFunction::ClearAca => {}
         }
         let own = self.branches.get_mut(&number).ok_or(NotTaken::NotOpen)?;
-        own.inner().manage(tag, request, now)
+        own.inner.manage(tag, request, now)
     }
 
     /// One session's poll. It drives those that are over as well, since nobody else does.

@@ -20,12 +20,12 @@ const REPORT_LUNS_USAGE: [u8; 12] = [0xff, 0, 0xff, 0, 0, 0, 0xff, 0xff, 0xff, 0
 pub fn report_luns(command: &Command, luns: impl Iterator<Item = Lun>) -> Response {
     let octets = command.cdb.padded();
     if let Some(wrong) = (0..REPORT_LUNS_USAGE.len()).find(|&it| octets[it] & !REPORT_LUNS_USAGE[it] != 0) {
-        return Response::check_condition(Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, wrong, None));
+        return Response::check_condition(Sense::invalid_cdb(wrong, None));
     }
     let luns: Vec<u8> = match octets[2] {
         ADDRESSED | ALL => luns.flat_map(Lun::octets).collect(),
         WELL_KNOWN => Vec::new(),
-        _ => return Response::check_condition(Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, 2, None)),
+        _ => return Response::check_condition(Sense::invalid_cdb(2, None)),
     };
     let mut data = (luns.len() as u32).to_be_bytes().to_vec();
     data.extend([0; 4]);

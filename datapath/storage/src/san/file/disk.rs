@@ -23,7 +23,7 @@ pub struct Geometry {
 #[derive(Debug)]
 pub struct Disk {
     file: File,
-    geometry: Geometry,
+    pub geometry: Geometry,
     /// Something was written since the last sync.
     unsynced: bool,
     /// A sync failed. The kernel forgets what it could not write, so that a later sync that succeeds proves nothing.
@@ -71,10 +71,6 @@ impl Disk {
             sync_folder_of(path).map_err(failure("make durable the folder of"))?;
         }
         Ok(Self { file, geometry, unsynced: false, failed: false })
-    }
-
-    pub fn geometry(&self) -> Geometry {
-        self.geometry
     }
 
     /// Nothing that it says can be trusted any more.

@@ -10,9 +10,10 @@ use crate::scsi::{Response, TaskAnswer};
 /// One login, as the session and the disks' threads share it: the reports on their way to the session.
 #[derive(Debug)]
 pub struct Nexus {
-    identity: Identity,
+    pub identity: Identity,
     mailbox: Mutex<Mailbox>,
-    event: EventFd,
+    /// Readable when there are reports.
+    pub event: EventFd,
 }
 
 #[derive(Debug, Default)]
@@ -24,14 +25,6 @@ struct Mailbox {
 impl Nexus {
     pub fn new(identity: Identity) -> io::Result<Self> {
         Ok(Self { identity, mailbox: Mutex::default(), event: EventFd::new()? })
-    }
-
-    pub fn identity(&self) -> Identity {
-        self.identity
-    }
-
-    pub fn event(&self) -> &EventFd {
-        &self.event
     }
 
     /// Commands of a login that has ended are not executed any more.

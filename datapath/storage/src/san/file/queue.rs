@@ -65,7 +65,7 @@ impl Job {
             (Self::LunsChanged(new), Self::LunsChanged(old))
             | (Self::LunsReported(new), Self::LunsReported(old))
             | (Self::Departure(new), Self::Departure(old)) => new == old,
-            (Self::Arrival(new), Self::Arrival(old)) => new.nexus.identity() == old.nexus.identity(),
+            (Self::Arrival(new), Self::Arrival(old)) => new.nexus.identity == old.nexus.identity,
             (Self::Arrival(_) | Self::Departure(_), Self::Task(task)) => !task.nexus.is_alive(),
             _ => false,
         }
@@ -166,7 +166,7 @@ mod tests {
             queue.push_task(Task { nexus: nexus.clone(), tag: Tag(tag), command }).expect("taken");
         };
         push(1, TaskAttribute::Simple);
-        queue.push(Job::LunsChanged(nexus.identity()));
+        queue.push(Job::LunsChanged(nexus.identity));
         push(2, TaskAttribute::Simple);
         push(3, TaskAttribute::Ordered);
         push(4, TaskAttribute::HeadOfQueue);

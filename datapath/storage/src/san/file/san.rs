@@ -19,7 +19,8 @@ use crate::scsi::{Lun, Response, Sense, SenseCode};
 const LUNS: usize = 256;
 
 /// For each WWPN its LUNs, by number, and the disk behind each.
-type Masks = BTreeMap<Wwn, BTreeMap<u16, String>>;
+type Masks = BTreeMap<Wwn, Mask>;
+type Mask = BTreeMap<u16, String>;
 
 /// A SAN of files. A clone is the same one; its threads end with the last clone and the last session.
 #[derive(Clone)]
@@ -110,7 +111,7 @@ impl Shared {
     fn admit(&self, nexus: &Arc<Nexus>) {
         // Held to the end, so that two logins come to all disks in the same order.
         let mut logins = self.logins();
-        if let Some(former) = logins.insert(nexus.identity(), Arc::clone(nexus)) {
+        if let Some(former) = logins.insert(nexus.identity, Arc::clone(nexus)) {
             former.end(SessionEnd::Replaced);
         }
         if self.disks.is_empty() {
@@ -118,17 +119,17 @@ impl Shared {
         }
         let arrival = Arc::new(Arrival::new(Arc::clone(nexus), self.disks.len()));
         for disk in self.disks.values() {
-            disk.queue().push(Job::Arrival(Arc::clone(&arrival)));
+            disk.queue.push(Job::Arrival(Arc::clone(&arrival)));
         }
     }
 
     /// A session is over.
     pub fn forget(&self, nexus: &Arc<Nexus>) {
         let mut logins = self.logins();
-        if logins.get(&nexus.identity()).is_some_and(|it| Arc::ptr_eq(it, nexus)) {
-            logins.remove(&nexus.identity());
+        if logins.get(&nexus.identity).is_some_and(|it| Arc::ptr_eq(it, nexus)) {
+            logins.remove(&nexus.identity);
             for disk in self.disks.values() {
-                disk.queue().push(Job::Departure(nexus.identity()));
+                disk.queue.push(Job::Departure(nexus.identity));
             }
         }
     }
@@ -147,23 +148,18 @@ impl Shared {
         shown.filter_map(|(number, name)| Some((*number, self.disks.get(name)?))).collect()
     }
 
-    fn change(
-        &self,
-        identity: Identity,
-        before: Option<&BTreeMap<u16, String>>,
-        after: Option<&BTreeMap<u16, String>>,
-    ) {
-        let names = |mask: Option<&BTreeMap<u16, String>>| -> BTreeSet<String> {
+    fn change(&self, identity: Identity, before: Option<&Mask>, after: Option<&Mask>) {
+        let names = |mask: Option<&Mask>| -> BTreeSet<String> {
             mask.into_iter().flat_map(BTreeMap::values).cloned().collect()
         };
         for name in names(before).difference(&names(after)) {
-            for task in self.disks[name].queue().withdraw(|it| it.nexus.identity() == identity, |_| None) {
+            for task in self.disks[name].queue.withdraw(|it| it.nexus.identity == identity, |_| None) {
                 let sense = Sense::illegal_request(SenseCode::LUN_NOT_SUPPORTED);
                 task.nexus.complete(task.tag, Response::check_condition(sense));
             }
         }
         for name in names(after) {
-            self.disks[&name].queue().push(Job::LunsChanged(identity));
+            self.disks[&name].queue.push(Job::LunsChanged(identity));
         }
     }
 

@@ -45,11 +45,11 @@ impl FileSession {
         if command.cdb.opcode() != Opcode::REPORT_LUNS {
             return absent::absent(command);
         }
-        let luns = self.shared.luns(self.nexus.identity().wwpn);
+        let luns = self.shared.luns(self.nexus.identity.wwpn);
         let response = absent::report_luns(command, luns.keys().filter_map(|&number| Lun::new(number).ok()));
         if response.is_good() {
             for disk in luns.values() {
-                disk.queue().push(Job::LunsReported(self.nexus.identity()));
+                disk.queue.push(Job::LunsReported(self.nexus.identity));
             }
         }
         response
@@ -85,12 +85,12 @@ impl Session for FileSession {
             return Err(Refused { command, why });
         }
         self.take_off(tag);
-        let disk = self.shared.disk(self.nexus.identity().wwpn, command.lun);
+        let disk = self.shared.disk(self.nexus.identity.wwpn, command.lun);
         match disk.filter(|_| command.cdb.opcode() != Opcode::REPORT_LUNS) {
             None => self.nexus.complete(tag, self.answer_here(&command)),
             Some(disk) => {
                 let task = Task { nexus: Arc::clone(&self.nexus), tag, command };
-                if let Err(task) = disk.queue().push_task(task) {
+                if let Err(task) = disk.queue.push_task(task) {
                     self.nexus.complete(task.tag, Response::with_status(Status::TaskSetFull));
                 }
             }
@@ -101,17 +101,16 @@ impl Session for FileSession {
     fn manage(&mut self, tag: Tag, request: TaskManagement, _now: Nanos) -> Result<(), NotTaken> {
         self.room()?;
         self.take_off(tag);
-        let Some(disk) = self.shared.disk(self.nexus.identity().wwpn, request.lun) else {
+        let Some(disk) = self.shared.disk(self.nexus.identity.wwpn, request.lun) else {
             self.nexus.managed(tag, TaskAnswer::NoSuchLun);
             return Ok(());
         };
-        for task in self.end_tasks(tag, request.function, disk.queue()) {
-            match Arc::ptr_eq(&task.nexus, &self.nexus) {
-                true => {
-                    self.in_flight.remove(&task.tag);
-                }
+        for task in self.end_tasks(tag, request.function, &disk.queue) {
+            if Arc::ptr_eq(&task.nexus, &self.nexus) {
+                self.in_flight.remove(&task.tag);
+            } else {
                 // TAS in the control mode page: others are told.
-                false => task.nexus.complete(task.tag, Response::with_status(Status::TaskAborted)),
+                task.nexus.complete(task.tag, Response::with_status(Status::TaskAborted));
             }
         }
         Ok(())
@@ -137,7 +136,7 @@ impl Session for FileSession {
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {
-        Some(self.nexus.event().as_fd())
+        Some(self.nexus.event.as_fd())
     }
 
     fn next_deadline(&self) -> Option<Nanos> {

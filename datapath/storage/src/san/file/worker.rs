@@ -16,7 +16,7 @@ const SYNC_TOGETHER: usize = 256;
 /// A disk and its thread. Dropping it finishes what waits, then stops the thread.
 #[derive(Debug)]
 pub struct Worker {
-    queue: Arc<Queue>,
+    pub queue: Arc<Queue>,
     thread: Option<JoinHandle<()>>,
 }
 
@@ -33,10 +33,6 @@ impl Worker {
         let server = Server { unit, queue: Arc::clone(&queue), unsynced: Vec::new() };
         let thread = std::thread::Builder::new().name(format!("disk {name}")).spawn(move || server.run())?;
         Ok(Self { queue, thread: Some(thread) })
-    }
-
-    pub fn queue(&self) -> &Queue {
-        &self.queue
     }
 }
 
@@ -81,7 +77,7 @@ impl Server {
         if !nexus.is_alive() {
             return;
         }
-        let outcome = self.unit.execute(nexus.identity(), &command);
+        let outcome = self.unit.execute(nexus.identity, &command);
         for identity in outcome.aborted {
             self.abort(identity);
         }
@@ -96,7 +92,7 @@ impl Server {
 
     /// PREEMPT AND ABORT: ends what waits of this initiator (SPC-4, 5.13.11.2.6). With TAS, it is told.
     fn abort(&self, identity: Identity) {
-        for task in self.queue.withdraw(|it| it.nexus.identity() == identity, |_| None) {
+        for task in self.queue.withdraw(|it| it.nexus.identity == identity, |_| None) {
             task.nexus.complete(task.tag, Response::with_status(Status::TaskAborted));
         }
     }
@@ -125,7 +121,7 @@ impl Server {
                 nexus.managed(tag, TaskAnswer::Complete);
             }
             Job::Arrival(arrival) => {
-                self.unit.arrive(arrival.nexus.identity());
+                self.unit.arrive(arrival.nexus.identity);
                 arrival.passed();
             }
             Job::Departure(identity) => self.unit.depart(identity),

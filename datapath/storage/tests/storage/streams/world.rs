@@ -145,6 +145,6 @@ impl World {
     }
 
     pub fn attached_by(&mut self) -> Option<Rail> {
-        self.agent.initiator().attached_by()
+        self.agent.initiator().attachment().map(|it| it.rail)
     }
 }

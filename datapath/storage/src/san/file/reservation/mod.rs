@@ -21,11 +21,11 @@ use std::collections::BTreeMap;
 
 pub use access::Access;
 pub use kind::{Kind, LOGICAL_UNIT_SCOPE};
-pub use report::{Report, report};
 pub use reservation_file::ReservationFile;
 
+use super::unit::Refusal;
 use crate::san::Identity;
-use crate::scsi::SenseCode;
+use crate::scsi::{Sense, SenseCode};
 
 /// I_T nexuses that may be registered with one logical unit. One more is told so by 55/04.
 pub const REGISTRATIONS: usize = 128;
@@ -54,14 +54,6 @@ pub struct Keys {
     pub own: u64,
     /// SERVICE ACTION RESERVATION KEY.
     pub service: u64,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
-    /// RESERVATION CONFLICT.
-    Conflict,
-    /// CHECK CONDITION, ILLEGAL REQUEST.
-    Illegal(SenseCode),
 }
 
 /// What an accepted service action leaves to be done.
@@ -128,7 +120,7 @@ impl Reservations {
             return Err(Refusal::Conflict);
         }
         if before.is_none() && keys.service != 0 && self.registered.len() >= REGISTRATIONS {
-            return Err(Refusal::Illegal(SenseCode::INSUFFICIENT_REGISTRATION_RESOURCES));
+            return Err(Sense::illegal_request(SenseCode::INSUFFICIENT_REGISTRATION_RESOURCES).into());
         }
         self.kept = aptpl;
         if before.is_none() && keys.service == 0 {
@@ -173,7 +165,7 @@ impl Reservations {
     fn release(&mut self, by: Identity, kind: Kind) -> Result<Change, Refusal> {
         let Some(reservation) = self.reservation.filter(|_| self.is_holder(by)) else { return Ok(Change::default()) };
         if reservation.kind != kind {
-            return Err(Refusal::Illegal(SenseCode::INVALID_RELEASE));
+            return Err(Sense::illegal_request(SenseCode::INVALID_RELEASE).into());
         }
         self.reservation = None;
         let told = kind.for_registrants_only() || kind.for_all_registrants();

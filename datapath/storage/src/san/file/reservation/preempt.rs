@@ -3,18 +3,18 @@
 
 use super::{Change, Kind, Refusal, Reservation, Reservations};
 use crate::san::Identity;
-use crate::scsi::SenseCode;
+use crate::scsi::{Sense, SenseCode};
 
 impl Reservations {
     pub(super) fn preempt(&mut self, by: Identity, kind: Kind, key: u64, abort: bool) -> Result<Change, Refusal> {
         let all_registrants = self.reservation.filter(|it| it.kind.for_all_registrants());
         let holder_key = self.reservation.and_then(|it| self.registered.get(&it.by).copied());
-        let change = match (all_registrants, key) {
+        let Change { attentions, aborted } = match (all_registrants, key) {
             (Some(former), 0) => {
                 let victims = self.registered_where(|nexus, _| nexus != by);
                 self.take_over(by, kind, former, victims)
             }
-            (None, 0) => return Err(Refusal::Illegal(SenseCode::INVALID_FIELD_IN_PARAMETERS)),
+            (None, 0) => return Err(Sense::illegal_request(SenseCode::INVALID_FIELD_IN_PARAMETERS).into()),
             (None, key) if holder_key == Some(key) => {
                 let former = self.reservation.expect("it has a holder");
                 let victims = self.registered_where(|nexus, it| it == key && nexus != by);
@@ -23,26 +23,22 @@ impl Reservations {
             (_, key) => self.take_registrations(by, key)?,
         };
         self.generation = self.generation.wrapping_add(1);
-        let aborted = match abort {
-            true => change.1,
-            false => Vec::new(),
-        };
-        Ok(Change { attentions: change.0, aborted })
+        Ok(Change { attentions, aborted: if abort { aborted } else { Vec::new() } })
     }
 
     /// The reservation goes to the preempting nexus (table 71, "preempt the persistent reservation").
-    fn take_over(&mut self, by: Identity, kind: Kind, former: Reservation, victims: Vec<Identity>) -> Taken {
+    fn take_over(&mut self, by: Identity, kind: Kind, former: Reservation, victims: Vec<Identity>) -> Change {
         let mut attentions = self.remove(by, &victims);
         self.reservation = Some(Reservation { kind, by });
         if former.kind != kind {
             let others = self.registered_where(|nexus, _| nexus != by);
             attentions.extend(others.into_iter().map(|it| (it, SenseCode::RESERVATIONS_RELEASED)));
         }
-        (attentions, victims)
+        Change { attentions, aborted: victims }
     }
 
     /// Only registrations go; the reservation stays, unless nobody is left to hold it.
-    fn take_registrations(&mut self, by: Identity, key: u64) -> Result<Taken, Refusal> {
+    fn take_registrations(&mut self, by: Identity, key: u64) -> Result<Change, Refusal> {
         let victims = self.registered_where(|_, it| it == key);
         if victims.is_empty() {
             return Err(Refusal::Conflict);
@@ -51,7 +47,7 @@ impl Reservations {
         if self.registered.is_empty() {
             self.reservation = None;
         }
-        Ok((attentions, victims.into_iter().filter(|&it| it != by).collect()))
+        Ok(Change { attentions, aborted: victims.into_iter().filter(|&it| it != by).collect() })
     }
 
     fn remove(&mut self, by: Identity, victims: &[Identity]) -> Vec<(Identity, SenseCode)> {
@@ -66,6 +62,3 @@ impl Reservations {
         self.registered.iter().filter(|&(&nexus, &key)| which(nexus, key)).map(|(&nexus, _)| nexus).collect()
     }
 }
-
-/// Unit attentions, and who lost a registration.
-type Taken = (Vec<(Identity, SenseCode)>, Vec<Identity>);

@@ -4,13 +4,10 @@ use super::{Kind, LOGICAL_UNIT_SCOPE, Reservations};
 use crate::san::Identity;
 
 /// Service actions (SPC-4, table 201).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Report {
-    Keys,
-    Reservation,
-    Capabilities,
-    FullStatus,
-}
+const READ_KEYS: u8 = 0;
+const READ_RESERVATION: u8 = 1;
+const REPORT_CAPABILITIES: u8 = 2;
+const READ_FULL_STATUS: u8 = 3;
 
 /// REPORT CAPABILITIES (table 208): no compatible handling of RESERVE(6), SPEC_I_PT not taken; ALL_TG_PT (there is one port)
 /// and APTPL taken.
@@ -28,31 +25,18 @@ const HOLDER: u8 = 0x01;
 /// ALL_TG_PT.
 const ALL_PORTS: u8 = 0x02;
 
-impl Report {
-    /// None: reserved.
-    pub fn from_bits(service_action: u8) -> Option<Self> {
-        Some(match service_action {
-            0 => Self::Keys,
-            1 => Self::Reservation,
-            2 => Self::Capabilities,
-            3 => Self::FullStatus,
+impl Reservations {
+    /// The whole parameter data. None: the service action is reserved.
+    pub fn report(&self, service_action: u8) -> Option<Vec<u8>> {
+        let body: Vec<u8> = match service_action {
+            READ_KEYS => self.registered.values().flat_map(|key| key.to_be_bytes()).collect(),
+            READ_RESERVATION => reservation(self),
+            REPORT_CAPABILITIES => return Some(capabilities(self)),
+            READ_FULL_STATUS => self.registered.keys().flat_map(|&it| full_status(self, it)).collect(),
             _ => return None,
-        })
+        };
+        Some([&self.generation.to_be_bytes()[..], &(body.len() as u32).to_be_bytes(), &body].concat())
     }
-}
-
-/// The parameter data, whole.
-pub fn report(reservations: &Reservations, what: Report) -> Vec<u8> {
-    let body = match what {
-        Report::Capabilities => return capabilities(reservations),
-        Report::Keys => reservations.registered.values().flat_map(|key| key.to_be_bytes()).collect(),
-        Report::Reservation => reservation(reservations),
-        Report::FullStatus => reservations.registered.keys().flat_map(|&it| full_status(reservations, it)).collect(),
-    };
-    let mut data = reservations.generation.to_be_bytes().to_vec();
-    data.extend((body.len() as u32).to_be_bytes());
-    data.extend::<Vec<u8>>(body);
-    data
 }
 
 fn capabilities(reservations: &Reservations) -> Vec<u8> {

@@ -118,7 +118,7 @@ pub fn find(cdb: &Cdb) -> Result<&'static Supported, Sense> {
         return Err(Sense::illegal_request(SenseCode::INVALID_OPCODE));
     }
     let entry = of_opcode.find(|it| it.service_action == cdb.service_action());
-    entry.ok_or_else(|| Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, 1, Some(4)))
+    entry.ok_or_else(|| Sense::invalid_cdb(1, Some(4)))
 }
 
 /// The first octet with a bit that means nothing to us is pointed at.
@@ -127,16 +127,12 @@ pub fn check_fields(supported: &Supported, cdb: &Cdb) -> Result<(), Sense> {
     for (index, (octet, usage)) in cdb.octets().iter().zip(supported.usage).enumerate().skip(from) {
         let wrong = octet & !usage;
         if wrong != 0 {
-            let highest = 7 - wrong.leading_zeros() as u8;
-            return Err(Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, index, Some(highest)));
+            return Err(Sense::invalid_cdb(index, Some(wrong.ilog2() as u8)));
         }
     }
-    match supported.service_action {
-        Some(_) if cdb.octets()[1] & 0xe0 != 0 => Err(Sense::invalid_field(
-            SenseCode::INVALID_FIELD_IN_CDB,
-            1,
-            Some(7 - cdb.octets()[1].leading_zeros() as u8),
-        )),
-        _ => Ok(()),
+    let second = cdb.octets()[1];
+    if supported.service_action.is_some() && second & 0xe0 != 0 {
+        return Err(Sense::invalid_cdb(1, Some(second.ilog2() as u8)));
     }
+    Ok(())
 }

@@ -1,7 +1,7 @@
 //! INQUIRY: what this device is (SPC-4, 6.6 and 7.8; SBC-3, 6.5).
 
 use super::{Answer, Done, LogicalUnit, limits};
-use crate::scsi::{Cdb, Sense, SenseCode};
+use crate::scsi::{Cdb, Sense};
 
 const VENDOR: &[u8; 8] = b"TWINRAIL";
 const PRODUCT: &[u8; 16] = b"FILE LUN        ";
@@ -28,11 +28,9 @@ impl LogicalUnit {
     pub(super) fn inquiry(&self, cdb: &Cdb) -> Answer {
         let octets = cdb.octets();
         let (vital, page) = (octets[1] & 1 != 0, octets[2]);
+        let no_such_page = || Sense::invalid_cdb(2, Some(7)).into();
         if !vital {
-            return match page {
-                0 => Ok(Done::Data(standard())),
-                _ => Err(Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, 2, Some(7)).into()),
-            };
+            return if page == 0 { Ok(Done::Data(standard())) } else { Err(no_such_page()) };
         }
         let content = match page {
             SUPPORTED_PAGES => PAGES.to_vec(),
@@ -41,7 +39,7 @@ impl LogicalUnit {
             BLOCK_LIMITS => self.block_limits(),
             CHARACTERISTICS => characteristics(),
             PROVISIONING => provisioning(),
-            _ => return Err(Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, 2, Some(7)).into()),
+            _ => return Err(no_such_page()),
         };
         let mut data = vec![0, page];
         data.extend((content.len() as u16).to_be_bytes());
@@ -67,7 +65,7 @@ impl LogicalUnit {
     /// Page B0h. An optimal granularity of 4 KiB, as file systems have it.
     fn block_limits(&self) -> Vec<u8> {
         const WRITE_SAME_OF_ZERO_BLOCKS_REFUSED: u8 = 0x01;
-        let block = u64::from(self.disk.geometry().block_length);
+        let block = u64::from(self.disk.geometry.block_length);
         let blocks = |octets: u64| octets / block;
         let granularity = blocks(4096) as u32;
         let mut data = vec![0; 60];

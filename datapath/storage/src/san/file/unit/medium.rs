@@ -56,13 +56,13 @@ impl LogicalUnit {
         const NO_DATA_OUT: u8 = 0x01;
         let cdb = &command.cdb;
         let (lba, blocks) = self.range(cdb)?;
-        let most = limits::WRITE_SAME / u64::from(self.disk.geometry().block_length);
+        let most = limits::WRITE_SAME / u64::from(self.disk.geometry.block_length);
         if blocks == 0 || u64::from(blocks) > most {
             let field = if cdb.opcode() == Opcode::WRITE_SAME_10 { 7 } else { 10 };
-            return Err(Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, field, None).into());
+            return Err(Sense::invalid_cdb(field, None).into());
         }
         let flags = cdb.octets()[1];
-        let zeros = vec![0; self.disk.geometry().block_length as usize];
+        let zeros = vec![0; self.disk.geometry.block_length as usize];
         let block = match flags & NO_DATA_OUT {
             0 => self.data_out(command, 1)?,
             _ => &zeros,
@@ -80,7 +80,7 @@ impl LogicalUnit {
     fn compare_and_write(&mut self, command: &Command) -> Answer {
         let (lba, blocks) = self.range(&command.cdb)?;
         if blocks > limits::COMPARE {
-            return Err(Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, 13, None).into());
+            return Err(Sense::invalid_cdb(13, None).into());
         }
         let data = self.data_out(command, 2 * u64::from(blocks))?;
         let (expected, new) = data.split_at(data.len() / 2);
@@ -90,8 +90,7 @@ impl LogicalUnit {
     }
 
     fn unmap(&mut self, command: &Command) -> Answer {
-        let ranges = self.unmap_ranges(command)?;
-        for (lba, blocks) in ranges {
+        for (lba, blocks) in self.unmap_ranges(command)? {
             self.disk.unmap(lba, blocks).map_err(|error| self.write_failure(error))?;
         }
         Ok(Done::Good)
@@ -137,20 +136,20 @@ impl LogicalUnit {
     /// The same, of a command whose blocks are held in memory.
     pub(super) fn transfer_range(&self, cdb: &Cdb) -> Result<(u64, u32), Refusal> {
         let (lba, blocks) = self.range(cdb)?;
-        if self.disk.geometry().octets(blocks.into()) > limits::TRANSFER {
+        if self.disk.geometry.octets(blocks.into()) > limits::TRANSFER {
             let field = match cdb.octets().len() {
                 6 => 4,
                 10 => 7,
                 12 => 6,
                 _ => 10,
             };
-            return Err(Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, field, None).into());
+            return Err(Sense::invalid_cdb(field, None).into());
         }
         Ok((lba, blocks))
     }
 
     fn check_range(&self, lba: u64, blocks: u64) -> Result<(), Refusal> {
-        match lba.checked_add(blocks).is_some_and(|end| end <= self.disk.geometry().blocks) {
+        match lba.checked_add(blocks).is_some_and(|end| end <= self.disk.geometry.blocks) {
             true => Ok(()),
             false => Err(Sense::illegal_request(SenseCode::LBA_OUT_OF_RANGE).into()),
         }
@@ -158,7 +157,7 @@ impl LogicalUnit {
 
     /// So many blocks of what came with the command. If it is less than the CDB says, nothing can be executed.
     pub(super) fn data_out<'a>(&self, command: &'a Command, blocks: u64) -> Result<&'a [u8], Refusal> {
-        let length = self.disk.geometry().octets(blocks) as usize;
+        let length = self.disk.geometry.octets(blocks) as usize;
         let data = command.data_out.get(..length);
         data.ok_or_else(|| Sense::illegal_request(SenseCode::INVALID_FIELD_IN_UNIT).into())
     }
@@ -181,7 +180,7 @@ impl LogicalUnit {
 
     /// SBC-3, 5.15.
     pub(super) fn read_capacity_10(&self) -> Answer {
-        let geometry = self.disk.geometry();
+        let geometry = self.disk.geometry;
         let last = u32::try_from(geometry.blocks - 1).unwrap_or(u32::MAX);
         Ok(Done::Data([last.to_be_bytes(), geometry.block_length.to_be_bytes()].concat()))
     }
@@ -189,7 +188,7 @@ impl LogicalUnit {
     /// SBC-3, 5.16: no protection, thin (LBPME), deallocated blocks read as zeros (LBPRZ).
     pub(super) fn read_capacity_16(&self) -> Answer {
         const LBPME_LBPRZ: u8 = 0xc0;
-        let geometry = self.disk.geometry();
+        let geometry = self.disk.geometry;
         let mut data = (geometry.blocks - 1).to_be_bytes().to_vec();
         data.extend(geometry.block_length.to_be_bytes());
         data.extend([0, 0, LBPME_LBPRZ]);

@@ -53,8 +53,11 @@ pub struct Outcome {
 }
 
 /// Why a command was not executed.
-enum Refusal {
+#[derive(Debug)]
+pub enum Refusal {
+    /// CHECK CONDITION.
     Sense(Sense),
+    /// RESERVATION CONFLICT.
     Conflict,
 }
 
@@ -149,7 +152,7 @@ impl LogicalUnit {
     /// GOOD without data from the device, and how much of the data for it was more than it takes.
     fn good(&self, command: &Command) -> Response {
         let response = Response::data(Bytes::new(), command);
-        match command.cdb.transfer(self.disk.geometry().block_length) {
+        match command.cdb.transfer(self.disk.geometry.block_length) {
             Some(Transfer::Out(length)) => {
                 let residual = Residual::between(length as usize, command.data_out.len());
                 Response { residual, ..response }
@@ -219,7 +222,7 @@ impl LogicalUnit {
         const START: u8 = 0x01;
         let octet = cdb.octets()[4];
         if octet & (POWER_CONDITION | LOAD_OR_EJECT) != 0 {
-            return Err(Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, 4, None).into());
+            return Err(Sense::invalid_cdb(4, None).into());
         }
         self.stopped = octet & START == 0;
         Ok(if self.stopped { Done::Durable } else { Done::Good })

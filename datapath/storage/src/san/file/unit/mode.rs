@@ -51,7 +51,7 @@ impl LogicalUnit {
 
     /// SBC-3, 6.4.2.
     fn block_descriptor(&self, long: bool) -> Vec<u8> {
-        let geometry = self.disk.geometry();
+        let geometry = self.disk.geometry;
         let mut data = match long {
             true => [geometry.blocks.to_be_bytes(), [0; 8]].concat(),
             false => [u32::try_from(geometry.blocks).unwrap_or(u32::MAX).to_be_bytes(), [0; 4]].concat(),
@@ -67,7 +67,7 @@ fn pages(control: u8, page: u8, subpage: u8) -> Result<Vec<u8>, Sense> {
         return Err(Sense::illegal_request(SenseCode::SAVING_NOT_SUPPORTED));
     }
     if subpage != 0 && subpage != ALL_SUBPAGES {
-        return Err(Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, 3, Some(7)));
+        return Err(Sense::invalid_cdb(3, Some(7)));
     }
     let mut data = Vec::new();
     for content in PAGES.iter().filter(|it| page == ALL_PAGES || page == it[0]) {
@@ -75,7 +75,7 @@ fn pages(control: u8, page: u8, subpage: u8) -> Result<Vec<u8>, Sense> {
         data.extend(content[2..].iter().map(|&octet| if control == CHANGEABLE { 0 } else { octet }));
     }
     if data.is_empty() {
-        return Err(Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, 2, Some(5)));
+        return Err(Sense::invalid_cdb(2, Some(5)));
     }
     Ok(data)
 }

@@ -2,7 +2,7 @@
 
 use super::commands::{COMMANDS, Supported};
 use super::{Answer, Done};
-use crate::scsi::{Cdb, Opcode, Sense, SenseCode};
+use crate::scsi::{Cdb, Opcode, Sense};
 
 /// REPORTING OPTIONS (table 245).
 const ALL: u8 = 0b000;
@@ -48,18 +48,18 @@ fn report_operations(cdb: &Cdb, timeouts: bool) -> Result<Vec<u8>, Sense> {
     let octets = cdb.octets();
     let opcode = Opcode(octets[3]);
     let action = u16::from_be_bytes([octets[4], octets[5]]);
-    let wrong = |octet| Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, octet, None);
+    let wrong_options = Sense::invalid_cdb(2, None);
     let has_actions = opcode.has_service_action() && of(opcode).next().is_some();
     let by_action = || of(opcode).find(|it| it.service_action.map(u16::from) == Some(action));
     match octets[2] & 0x07 {
         ALL => Ok(all(timeouts)),
-        BY_OPCODE if has_actions => Err(wrong(2)),
+        BY_OPCODE if has_actions => Err(wrong_options),
         BY_OPCODE => Ok(one(of(opcode).next(), timeouts)),
-        BY_SERVICE_ACTION if !has_actions => Err(wrong(2)),
+        BY_SERVICE_ACTION if !has_actions => Err(wrong_options),
         BY_SERVICE_ACTION => Ok(one(by_action(), timeouts)),
         BY_EITHER if has_actions => Ok(one(by_action(), timeouts)),
         BY_EITHER => Ok(one(of(opcode).next().filter(|_| action == 0), timeouts)),
-        _ => Err(wrong(2)),
+        _ => Err(wrong_options),
     }
 }
 

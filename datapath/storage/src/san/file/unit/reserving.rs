@@ -1,8 +1,6 @@
 //! RESERVE(6), RELEASE(6) and persistent reservations, as commands.
 
-use super::super::reservation::{
-    Access, Action, Change, Keys, Kind, LOGICAL_UNIT_SCOPE, Refusal as Refused, Report, report,
-};
+use super::super::reservation::{Access, Action, Change, Keys, Kind, LOGICAL_UNIT_SCOPE};
 use super::{Answer, Done, LogicalUnit, Refusal, needed};
 use crate::san::Identity;
 use crate::scsi::{Cdb, Command, Opcode, Sense, SenseCode, SenseKey};
@@ -53,16 +51,15 @@ impl LogicalUnit {
     }
 
     pub(super) fn persistent_reserve_in(&self, cdb: &Cdb) -> Answer {
-        let what = cdb.service_action().and_then(Report::from_bits);
-        let what = what.ok_or_else(|| Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, 1, Some(4)))?;
-        Ok(Done::Data(report(&self.reservations, what)))
+        let data = cdb.service_action().and_then(|it| self.reservations.report(it));
+        data.map(Done::Data).ok_or_else(|| Sense::invalid_cdb(1, Some(4)).into())
     }
 
     /// Whatever is to survive a power loss is durable before anything changes in memory.
     pub(super) fn persistent_reserve_out(&mut self, by: Identity, command: &Command) -> Answer {
         let (action, keys) = parse(command)?;
         let mut next = self.reservations.clone();
-        let Change { attentions, aborted } = next.change(by, action, keys).map_err(Refusal::from)?;
+        let Change { attentions, aborted } = next.change(by, action, keys)?;
         if let Err(error) = self.keeper.store(&next) {
             tracing::error!(%error, disk = self.name, "could not keep the reservations");
             return Err(Sense::new(SenseKey::HardwareError, SenseCode::INTERNAL_TARGET_FAILURE).into());
@@ -72,15 +69,6 @@ impl LogicalUnit {
             self.attentions.establish(identity, code);
         }
         Ok(Done::Aborting(aborted))
-    }
-}
-
-impl From<Refused> for Refusal {
-    fn from(refused: Refused) -> Self {
-        match refused {
-            Refused::Conflict => Self::Conflict,
-            Refused::Illegal(code) => Self::Sense(Sense::illegal_request(code)),
-        }
     }
 }
 
@@ -103,7 +91,7 @@ fn parse(command: &Command) -> Result<(Action, Keys), Refusal> {
         Some(2) => Action::Release(kind(cdb)?),
         Some(3) => Action::Clear,
         Some(service @ (4 | 5)) => Action::Preempt { kind: kind(cdb)?, abort: service == 5 },
-        _ => return Err(Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, 1, Some(4)).into()),
+        _ => return Err(Sense::invalid_cdb(1, Some(4)).into()),
     };
     Ok((action, Keys { own: key(0), service: key(8) }))
 }
@@ -112,5 +100,5 @@ fn parse(command: &Command) -> Result<(Action, Keys), Refusal> {
 fn kind(cdb: &Cdb) -> Result<Kind, Sense> {
     let octet = cdb.octets()[2];
     let kind = Kind::from_bits(octet & 0x0f).filter(|_| octet >> 4 == LOGICAL_UNIT_SCOPE);
-    kind.ok_or_else(|| Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, 2, None))
+    kind.ok_or_else(|| Sense::invalid_cdb(2, None))
 }

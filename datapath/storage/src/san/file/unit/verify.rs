@@ -52,5 +52,5 @@ impl LogicalUnit {
 }
 
 fn invalid_byte_check() -> Refusal {
-    Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, 1, Some(2)).into()
+    Sense::invalid_cdb(1, Some(2)).into()
 }

@@ -180,21 +180,15 @@ impl Engine {
 
     fn on_async(&mut self, message: &AsyncMessage, segment: &[u8]) -> Result<(), Failure> {
         match message.event {
-            0 => {
-                let code = sense(segment)?.map(|it| it.code);
-                if code == Some(SenseCode::REPORTED_LUNS_CHANGED) {
-                    self.events.push_back(Event::LunsChanged);
-                }
-                Ok(())
+            0 if sense(segment)?.is_some_and(|it| it.code == SenseCode::REPORTED_LUNS_CHANGED) => {
+                self.events.push_back(Event::LunsChanged);
             }
-            1 | 4 => {
-                self.leave(Failure::SentAway(message.event));
-                Ok(())
-            }
-            2 | 3 => Err(Failure::SentAway(message.event)),
-            // Vendor specific: what they mean is unknown, and what they ask for is not done.
-            _ => Ok(()),
+            1 | 4 => self.leave(Failure::SentAway(message.event)),
+            2 | 3 => return Err(Failure::SentAway(message.event)),
+            // Other sense data asks for nothing. The meaning of vendor specific events is unknown.
+            _ => {}
         }
+        Ok(())
     }
 
     /// The way to end is [`Failure`], for good reasons as well.

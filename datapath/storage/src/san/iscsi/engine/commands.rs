@@ -18,13 +18,11 @@ impl Engine {
     /// Hands a command over: it is sent at once, or when the target's window opens. One with data in both directions, or
     /// with more than [`LARGEST_TRANSFER`], is answered here with ILLEGAL REQUEST.
     pub fn submit(&mut self, tag: Tag, command: Command) -> Result<(), Refused> {
-        let why = match self.phase {
-            Phase::Open if self.tasks.room_for_commands(self.waiting.len()) > 0 => None,
-            Phase::Open => Some(NotTaken::Full),
-            _ => Some(NotTaken::NotOpen),
-        };
-        if let Some(why) = why {
-            return Err(Refused { command, why });
+        if !matches!(self.phase, Phase::Open) {
+            return Err(Refused { command, why: NotTaken::NotOpen });
+        }
+        if self.tasks.room_for_commands(self.waiting.len()) == 0 {
+            return Err(Refused { command, why: NotTaken::Full });
         }
         if let Some(code) = cannot_carry(&command) {
             let response = Response::check_condition(Sense::illegal_request(code));

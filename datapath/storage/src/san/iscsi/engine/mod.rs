@@ -224,7 +224,7 @@ impl Engine {
     }
 
     fn consume(&mut self, mut input: &[u8]) -> Result<(), Failure> {
-        while !matches!(self.phase, Phase::Ended) {
+        while !self.has_ended() {
             let had = self.receiver.data_had();
             match self.receiver.next(&mut input)? {
                 Found::Nothing => break,
@@ -265,16 +265,20 @@ impl Engine {
             self.window.begin(pdu.numbers());
         }
         let mut segment = std::mem::take(&mut self.segment);
-        let result = match (&pdu, &self.phase) {
-            (FromTarget::Login(response), Phase::Login(_)) if refused(response.status) => self.on_login(&pdu, &segment),
-            _ => self.window.on_pdu(&pdu).map_err(Failure::from).and_then(|()| match self.phase {
-                Phase::Login(_) => self.on_login(&pdu, &segment),
-                _ => self.on_answer(&pdu, &segment, length),
-            }),
-        };
+        let result = self.on_pdu(&pdu, &segment, length);
         segment.clear();
         self.segment = segment;
         result
+    }
+
+    fn on_pdu(&mut self, pdu: &FromTarget, segment: &[u8], length: u32) -> Result<(), Failure> {
+        let logging_in = matches!(self.phase, Phase::Login(_));
+        // Targets that refuse a login do not care for their numbers.
+        let refused = logging_in && matches!(pdu, FromTarget::Login(response) if response.status[0] != 0);
+        if !refused {
+            self.window.on_pdu(pdu)?;
+        }
+        if logging_in { self.on_login(pdu, segment) } else { self.on_answer(pdu, segment, length) }
     }
 
     fn on_login(&mut self, pdu: &FromTarget, segment: &[u8]) -> Result<(), Failure> {
@@ -368,7 +372,7 @@ impl Engine {
 
     /// Ends the session for a reason that only its driver knows.
     pub fn end(&mut self, failure: Failure) {
-        if !matches!(self.phase, Phase::Ended) {
+        if !self.has_ended() {
             self.close();
             self.events.push_back(Event::Ended(failure));
         }
@@ -378,7 +382,7 @@ impl Engine {
         self.phase = Phase::Ended;
         self.outbox.clear();
         self.waiting.clear();
-        self.tasks.clear();
+        self.tasks = Tasks::new();
         self.incoming = None;
     }
 
@@ -438,11 +442,6 @@ impl Engine {
             Phase::Ended => {}
         }
     }
-}
-
-/// Targets that refuse a login do not care for their numbers.
-fn refused(status: [u8; 2]) -> bool {
-    status[0] != 0
 }
 
 fn after(time: Nanos, more: Duration) -> Nanos {

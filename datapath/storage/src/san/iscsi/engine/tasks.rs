@@ -150,10 +150,6 @@ impl Tasks {
     pub fn has_ended(&self, tag: u32) -> bool {
         self.ended.contains(&tag)
     }
-
-    pub fn clear(&mut self) {
-        *self = Self::new();
-    }
 }
 
 #[cfg(test)]

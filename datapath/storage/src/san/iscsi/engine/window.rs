@@ -11,7 +11,6 @@ use crate::san::iscsi::pdu::{FromTarget, InitiatorNumbers, NO_TAG, Serial, Targe
 #[derive(Clone, Debug)]
 pub(super) struct Window {
     cmd_sn: Serial,
-    exp_cmd_sn: Serial,
     max_cmd_sn: Serial,
     exp_stat_sn: Serial,
 }
@@ -23,7 +22,7 @@ impl Window {
     /// Closed, until the target opens it.
     pub fn new() -> Self {
         let closed = Serial(FIRST.0 - 1);
-        Self { cmd_sn: FIRST, exp_cmd_sn: FIRST, max_cmd_sn: closed, exp_stat_sn: Serial(0) }
+        Self { cmd_sn: FIRST, max_cmd_sn: closed, exp_stat_sn: Serial(0) }
     }
 
     /// For a PDU that is not counted: immediate ones, and Data-Out.
@@ -62,7 +61,7 @@ impl Window {
         self.move_to(numbers)
     }
 
-    /// RFC 7143, 4.2.2.1: both are ignored when they contradict each other, and neither goes back.
+    /// RFC 7143, 4.2.2.1: both are ignored when they contradict each other, and the window never goes back.
     fn move_to(&mut self, numbers: TargetNumbers) -> Result<(), Violation> {
         let TargetNumbers { exp_cmd_sn, max_cmd_sn, .. } = numbers;
         if max_cmd_sn.next().is_before(exp_cmd_sn) {
@@ -70,9 +69,6 @@ impl Window {
         }
         if self.cmd_sn.is_before(exp_cmd_sn) {
             return Err(Violation::ExpCmdSn { said: exp_cmd_sn, next: self.cmd_sn });
-        }
-        if self.exp_cmd_sn.is_before(exp_cmd_sn) {
-            self.exp_cmd_sn = exp_cmd_sn;
         }
         if self.max_cmd_sn.is_before(max_cmd_sn) {
             self.max_cmd_sn = max_cmd_sn;

@@ -186,9 +186,8 @@ impl Login {
 
     /// Takes a response and its whole data segment.
     pub fn on_response(&mut self, response: &LoginResponse, data: &[u8]) -> Result<Step, LoginError> {
-        let state = self.state;
         let step = self.step(response, data);
-        if !matches!(step, Ok(Step::Send(_))) && state != State::Done {
+        if !matches!(step, Ok(Step::Send(_))) {
             self.state = State::Done;
         }
         step
