@@ -6,12 +6,11 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 use twinrail_storage::san::chaos::{ChaosSan, SanFaults};
-use twinrail_storage::san::file::{DiskConfig, FileSan, FileSanConfig};
-use twinrail_storage::san::{Identity, NotTaken, Report, San, Session, SessionEnd, SessionId, Tag};
-use twinrail_storage::scsi::{Cdb, Command, Lun, Response, Status, TaskAnswer, TaskFunction, TaskManagement};
+use twinrail_storage::san::{NotTaken, Report, San, SessionEnd, Tag};
+use twinrail_storage::scsi::{Cdb, Command, Lun, Status, TaskAnswer, TaskFunction};
 
-const BLOCK: usize = 512;
-const MS: u64 = 1_000_000;
+use crate::support::{BLOCK, Host, MS, disk, initiator, san_of, write};
+
 const SLOW: SanFaults = SanFaults { slow_write: 1.0, slow_write_for: 150 * MS, ..NONE };
 const NONE: SanFaults = SanFaults {
     slow_write: 0.0,
@@ -21,11 +20,6 @@ const NONE: SanFaults = SanFaults {
     end_session: 0.0,
     lose_answer: 0.0,
 };
-
-fn identity(number: u64) -> Identity {
-    let wwpn = twinrail_proto::domain::Wwn::new(0x5001_4380_0000_0000 | number).expect("a WWPN");
-    Identity { wwpn, session: SessionId([0x80, 0, 0, 0, 0, 1]) }
-}
 
 struct World {
     san: ChaosSan,
@@ -39,15 +33,7 @@ impl World {
 
     fn seeded(seed: u64, faults: SanFaults) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
-        let disk = DiskConfig {
-            name: "disk".into(),
-            path: folder.path().join("disk"),
-            octets: 64 * BLOCK as u64,
-            block_length: BLOCK as u32,
-        };
-        let mask = |number| (identity(number).wwpn, [(0, "disk".to_owned())].into());
-        let config = FileSanConfig { disks: vec![disk], masks: [mask(1), mask(2)].into() };
-        let inner = FileSan::open(&config).expect("a SAN");
+        let inner = san_of(disk(folder.path(), "disk"), &[1, 2]);
         Self { san: ChaosSan::new(Arc::new(inner), seed, faults), folder }
     }
 
@@ -75,66 +61,9 @@ impl World {
     }
 
     fn login(&self, number: u64, now: u64) -> Host {
-        let session = self.san.log_in(identity(number), 0, now).expect("admitted");
-        Host { session, now, tag: 0, reports: Vec::new() }
-    }
-}
-
-struct Host {
-    session: Box<dyn Session>,
-    now: u64,
-    tag: u64,
-    reports: Vec<Report>,
-}
-
-impl Host {
-    fn submit(&mut self, command: Command) -> Tag {
-        self.tag += 1;
-        self.session.submit(Tag(self.tag), command, self.now).expect("taken");
-        Tag(self.tag)
-    }
-
-    fn write(&mut self, lba: u64, octet: u8) -> Tag {
-        self.submit(Command::sending(Lun::ZERO, Cdb::write_16(lba, 1, false), vec![octet; BLOCK]))
-    }
-
-    fn run(&mut self, command: Command) -> Response {
-        let sent = self.submit(command);
-        self.answer(sent)
-    }
-
-    fn answer(&mut self, sent: Tag) -> Response {
-        match self.wait_for(|it| matches!(it, Report::Completed { tag, .. } if *tag == sent)) {
-            Report::Completed { response, .. } => response,
-            other => panic!("{other:?}"),
-        }
-    }
-
-    fn manage(&mut self, function: TaskFunction) -> TaskAnswer {
-        self.tag += 1;
-        let asked = Tag(self.tag);
-        self.session.manage(asked, TaskManagement { lun: Lun::ZERO, function }, self.now).expect("taken");
-        match self.wait_for(|it| matches!(it, Report::Managed { tag, .. } if *tag == asked)) {
-            Report::Managed { answer, .. } => answer,
-            other => panic!("{other:?}"),
-        }
-    }
-
-    fn poll(&mut self) -> &mut Vec<Report> {
-        self.session.poll(self.now, &mut self.reports);
-        &mut self.reports
-    }
-
-    fn wait_for(&mut self, which: impl Fn(&Report) -> bool) -> Report {
-        let deadline = Instant::now() + Duration::from_secs(20);
-        while Instant::now() < deadline {
-            let reports = self.poll();
-            if let Some(index) = reports.iter().position(&which) {
-                return reports.remove(index);
-            }
-            std::thread::sleep(Duration::from_micros(200));
-        }
-        panic!("it was not reported; but {:?} was", self.reports);
+        let mut host = Host::new(self.san.log_in(initiator(number), 0, now).expect("admitted"));
+        host.now = now;
+        host
     }
 }
 
@@ -143,12 +72,11 @@ impl Host {
 fn a_held_write_overwrites_what_was_acknowledged_after_a_mere_login() {
     let world = World::new(SLOW);
     let mut old = world.host(1, 0);
-    old.write(3, 0xaa);
+    old.submit(write(0, 3, 0xaa));
     drop(old);
     world.san.set(NONE);
     let mut new = world.host(1, 10 * MS);
-    let sent = new.write(3, 0xbb);
-    assert!(new.answer(sent).is_good());
+    assert!(new.run(write(0, 3, 0xbb)).is_good());
     assert_eq!((world.block(3), world.san.held()), (0xbb, 1));
     assert_eq!(world.san.drive(20 * MS), Some(150 * MS));
     world.settles_at(3, 0xaa, 150 * MS);
@@ -159,17 +87,16 @@ fn after_a_lun_reset_it_does_not() {
     let world = World::new(SLOW);
     let mut old = world.host(1, 0);
     for lba in 0..8 {
-        old.write(lba, 0xaa);
+        old.submit(write(0, lba, 0xaa));
     }
     drop(old);
     world.san.set(NONE);
     let mut new = world.host(1, 10 * MS);
     assert_eq!(world.san.held(), 8);
-    assert_eq!(new.manage(TaskFunction::LunReset), TaskAnswer::Complete);
+    assert_eq!(new.manage(Lun::ZERO, TaskFunction::LunReset), TaskAnswer::Complete);
     assert_eq!(world.san.held(), 0);
     new.run(Command::without_data(Lun::ZERO, Cdb::test_unit_ready()));
-    let sent = new.write(3, 0xbb);
-    assert!(new.answer(sent).is_good());
+    assert!(new.run(write(0, 3, 0xbb)).is_good());
     assert_eq!(world.san.drive(10_000 * MS), None);
     std::thread::sleep(Duration::from_millis(5));
     assert_eq!((world.block(3), world.block(4)), (0xbb, 0));
@@ -179,7 +106,7 @@ fn after_a_lun_reset_it_does_not() {
 fn a_held_write_is_answered_when_it_is_executed() {
     let world = World::new(SLOW);
     let mut host = world.host(1, 0);
-    let sent = host.write(3, 0xaa);
+    let sent = host.submit(write(0, 3, 0xaa));
     host.now = 149 * MS;
     std::thread::sleep(Duration::from_millis(5));
     assert!(host.poll().is_empty());
@@ -188,14 +115,14 @@ fn a_held_write_is_answered_when_it_is_executed() {
     assert!(host.answer(sent).is_good());
     assert_eq!(world.block(3), 0xaa);
     // Reads are not held up.
-    assert!(host.run(Command::reading(Lun::ZERO, Cdb::read_16(3, 1), BLOCK as u32)).is_good());
+    assert!(host.read(0, 3).is_good());
 }
 
 #[test]
 fn the_same_identity_ends_the_former_session_and_not_what_it_holds() {
     let world = World::new(SLOW);
     let mut old = world.host(1, 0);
-    old.write(3, 0xaa);
+    old.submit(write(0, 3, 0xaa));
     let _new = world.host(1, MS);
     old.wait_for(|it| *it == Report::Ended(SessionEnd::Replaced));
     let refused = old.session.submit(Tag(99), Command::without_data(Lun::ZERO, Cdb::test_unit_ready()), MS);
@@ -208,9 +135,9 @@ fn the_same_identity_ends_the_former_session_and_not_what_it_holds() {
 fn others_are_told_of_held_commands_that_a_reset_ended() {
     let world = World::new(SLOW);
     let (mut first, mut second) = (world.host(1, 0), world.host(2, 0));
-    let sent = second.write(3, 0xaa);
-    let own = first.write(4, 0xbb);
-    assert_eq!(first.manage(TaskFunction::LunReset), TaskAnswer::Complete);
+    let sent = second.submit(write(0, 3, 0xaa));
+    let own = first.submit(write(0, 4, 0xbb));
+    assert_eq!(first.manage(Lun::ZERO, TaskFunction::LunReset), TaskAnswer::Complete);
     assert_eq!(second.answer(sent).status, Status::TaskAborted);
     assert!(!first.poll().iter().any(|it| matches!(it, Report::Completed { tag, .. } if *tag == own)));
     assert_eq!(world.san.held(), 0);
@@ -220,11 +147,11 @@ fn others_are_told_of_held_commands_that_a_reset_ended() {
 fn abort_task_reaches_a_held_command_of_its_own_session() {
     let world = World::new(SLOW);
     let mut host = world.host(1, 0);
-    let sent = host.write(3, 0xaa);
-    host.write(4, 0xbb);
-    assert_eq!(host.manage(TaskFunction::AbortTask { tag: sent.0 }), TaskAnswer::Complete);
+    let sent = host.submit(write(0, 3, 0xaa));
+    host.submit(write(0, 4, 0xbb));
+    assert_eq!(host.manage(Lun::ZERO, TaskFunction::AbortTask { tag: sent.0 }), TaskAnswer::Complete);
     assert_eq!(world.san.held(), 1);
-    assert_eq!(host.manage(TaskFunction::AbortTask { tag: sent.0 }), TaskAnswer::NoSuchTask);
+    assert_eq!(host.manage(Lun::ZERO, TaskFunction::AbortTask { tag: sent.0 }), TaskAnswer::NoSuchTask);
 }
 
 #[test]
@@ -247,7 +174,7 @@ fn a_login_is_answered_late() {
 fn a_login_may_wait_for_the_former_sessions_writes() {
     let world = World::new(SanFaults { login_waits_for_writes: true, ..SLOW });
     let mut old = world.host(1, 0);
-    old.write(3, 0xaa);
+    old.submit(write(0, 3, 0xaa));
     drop(old);
     let mut new = world.login(1, 10 * MS);
     for _ in 0..20 {
@@ -271,7 +198,7 @@ fn a_session_ends_and_an_answer_is_lost() {
     let world = World::new(NONE);
     let mut host = world.host(1, 0);
     world.san.set(SanFaults { lose_answer: 1.0, ..NONE });
-    host.write(3, 0xaa);
+    host.submit(write(0, 3, 0xaa));
     // Executed all the same.
     world.settles_at(3, 0xaa, 0);
     for _ in 0..100 {
@@ -280,7 +207,7 @@ fn a_session_ends_and_an_answer_is_lost() {
     }
     assert!(host.poll().is_empty());
     world.san.set(SanFaults { end_session: 1.0, ..NONE });
-    host.write(4, 0xbb);
+    host.submit(write(0, 4, 0xbb));
     host.wait_for(|it| *it == Report::Ended(SessionEnd::Closed));
 }
 
@@ -292,7 +219,7 @@ fn the_same_seed_holds_the_same_writes() {
         world.san.set(SanFaults { slow_write: 0.3, slow_write_for: MS, ..NONE });
         let mut pattern = Vec::new();
         for lba in 0..60 {
-            host.write(lba, 1);
+            host.submit(write(0, lba, 1));
             pattern.push(world.san.held());
         }
         pattern

@@ -11,3 +11,4 @@ mod nbd;
 mod rdma;
 mod scsi;
 mod streams;
+mod support;

@@ -1,6 +1,6 @@
 //! Commands of vHBAs on rails over verbs: their data go by RDMA.
 
-use std::io::{ErrorKind, Read, Write};
+use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
@@ -21,6 +21,7 @@ use twinrail_storage::commands::stream::Inbox;
 use twinrail_storage::scsi::{Cdb, Command, Lun};
 
 use crate::streams::world::{BLOCK, BLOCKS, World, addresses};
+use crate::support::is_closed;
 
 /// Both RDMA devices of the guest.
 fn devices() -> [String; 2] {
@@ -38,10 +39,7 @@ fn world(test: u8) -> World {
         DataPorts::open(addresses(test, machine), &kinds).expect("ports")
     };
     let [first, second] = devices();
-    let mut world = World::new(test, [ports(first, 9), ports(second, 1)]);
-    world.start_director(1);
-    world.move_home(1);
-    world
+    World::with_home(test, [ports(first, 9), ports(second, 1)])
 }
 
 #[test]
@@ -136,7 +134,7 @@ fn a_stale_key_ends_the_connection_of_who_names_it() {
     };
     liar.say(Body::Place(Place { address: 0x1000, key: 0x7ead }));
     liar.say(Body::Command(command));
-    world.until(|_| liar.is_closed());
+    world.until(|_| is_closed(&liar.stream));
     world.holds(100, 1);
     assert_eq!(world.agent.initiator().attachment(), link, "the good connection is the same one");
     assert!(world.refused.is_empty(), "{:?}", world.refused);
@@ -199,12 +197,5 @@ impl Liar {
             met.is_some()
         });
         met.expect("it was just met")
-    }
-
-    fn is_closed(&mut self) -> bool {
-        match self.stream.read(&mut [0; 100]) {
-            Ok(count) => count == 0,
-            Err(error) => error.kind() != ErrorKind::WouldBlock,
-        }
     }
 }

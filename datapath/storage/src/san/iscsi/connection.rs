@@ -224,25 +224,16 @@ mod tests {
     use twinrail_datapath_sys::monotonic_ns;
 
     use super::*;
+    use crate::san::iscsi::engine::tests::peer::login_response;
     use crate::san::iscsi::login::Offer;
-    use crate::san::iscsi::pdu::{FromTarget, LoginResponse, Stage, TargetNumbers};
+    use crate::san::iscsi::pdu::{FromTarget, LoginResponse, Stage};
 
     /// Takes a connection, reads the first request, and sends the initiator elsewhere.
     fn redirect(listener: &TcpListener, to: &str) -> TcpStream {
         let (mut stream, _) = listener.accept().unwrap();
         stream.read_exact(&mut [0; 48]).unwrap();
-        let response = LoginResponse {
-            transit: false,
-            continues: false,
-            stage: Stage::Security,
-            next_stage: Stage::Security,
-            versions: [0, 0],
-            isid: [0; 6],
-            session: 0,
-            task_tag: 0,
-            numbers: TargetNumbers::default(),
-            status: [1, 1],
-        };
+        let response =
+            LoginResponse { session: 0, task_tag: 0, status: [1, 1], ..login_response(Stage::Security, false) };
         let mut text = format!("TargetAddress={to}\0").into_bytes();
         let header = FromTarget::Login(response).header().with_data_length(text.len() as u32);
         text.resize(text.len().next_multiple_of(4), 0);

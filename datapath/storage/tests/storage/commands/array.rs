@@ -127,9 +127,7 @@ fn about_no_block(command: &Command, shown: &BTreeSet<Lun>) -> Vec<u8> {
 
 impl Login {
     fn execute(&mut self, command: &Command) {
-        if !command.data_out.is_empty() {
-            assert!(command.data_out.iter().all(|&it| it == id(command) as u8), "another command's data");
-        }
+        assert!(command.data_out.iter().all(|&it| it == id(command) as u8), "another command's data");
         assert!(self.executed.insert(id(command)), "{} was executed twice by one home", id(command));
     }
 }
@@ -190,19 +188,14 @@ impl Session for ArraySession {
     fn poll(&mut self, now: Nanos, into: &mut Vec<Report>) {
         let mut state = self.array.lock();
         let login = state.logins.get_mut(&self.number).expect("a login");
-        let due: Vec<Tag> = login.flying.iter().filter(|(_, it)| it.1 <= now).map(|it| *it.0).collect();
-        for tag in due {
-            let (command, _) = login.flying.remove(&tag).expect("in flight");
+        for (tag, (command, _)) in login.flying.extract_if(.., |_, it| it.1 <= now).collect::<Vec<_>>() {
             login.execute(&command);
             into.push(Report::Completed { tag, response: stamp(&command, self.number) });
         }
         for (tag, (_, response, _)) in login.asked.extract_if(.., |_, it| it.2 <= now) {
             into.push(Report::Completed { tag, response });
         }
-        let (ready, later) = std::mem::take(&mut login.reports).into_iter().partition(|it| it.0 <= now);
-        login.reports = later;
-        let ready: Vec<_> = ready;
-        into.extend(ready.into_iter().map(|it| it.1));
+        into.extend(login.reports.extract_if(.., |it| it.0 <= now).map(|it| it.1));
     }
 
     fn log_out(&mut self, _now: Nanos) {}

@@ -7,11 +7,8 @@ use twinrail_storage::commands::initiator::outcome_unknown;
 use twinrail_storage::commands::target::{LIST_AGAIN, News, TargetConfig};
 use twinrail_storage::scsi::{Cdb, Command, Lun, SenseCode, Status, TaskAnswer, TaskFunction, TaskManagement};
 
-use super::pair::{MS, Pair, SECOND, target_config, write};
-
-fn lun(number: u16) -> Lun {
-    Lun::new(number).expect("a LUN")
-}
+use super::pair::{Pair, write};
+use crate::support::{MS, SECOND, lun, target_config};
 
 fn luns(numbers: &[u16]) -> BTreeSet<Lun> {
     numbers.iter().map(|&it| lun(it)).collect()
@@ -26,6 +23,14 @@ fn showing(numbers: &[u16]) -> Pair {
     let pair = Pair::fencing(target_config(1));
     pair.array.lock().longest = 0;
     pair.array.lock().shown = luns(numbers);
+    pair
+}
+
+/// The array shows LUN 0 alone. The LUN is admitted, and the agent is attached.
+fn serving_lun_0() -> Pair {
+    let mut pair = showing(&[0]);
+    pair.target.admit(&luns(&[0]), pair.now);
+    pair.pass(SECOND);
     pair
 }
 
@@ -76,9 +81,7 @@ fn what_the_mask_hides_is_not_there_until_the_mask_shows_it() {
 
 #[test]
 fn what_may_have_appeared_waits_until_the_list_is_read_and_the_agent_looks_again() {
-    let mut pair = showing(&[0]);
-    pair.target.admit(&luns(&[0]), pair.now);
-    pair.pass(SECOND);
+    let mut pair = serving_lun_0();
     pair.array.change_luns(luns(&[0, 1]));
     pair.pass(MS);
     assert!(pair.news.contains(&News::LunsChanged));
@@ -97,9 +100,7 @@ fn what_may_have_appeared_waits_until_the_list_is_read_and_the_agent_looks_again
 
 #[test]
 fn a_reset_of_the_home_ends_what_was_there_with_an_outcome_that_nobody_knows() {
-    let mut pair = showing(&[0]);
-    pair.target.admit(&luns(&[0]), pair.now);
-    pair.pass(SECOND);
+    let mut pair = serving_lun_0();
     pair.array.lock().longest = 1000 * SECOND;
     let number = pair.submit(write_to(0, 1));
     pair.array.lock().longest = 0;
@@ -112,16 +113,12 @@ fn a_reset_of_the_home_ends_what_was_there_with_an_outcome_that_nobody_knows() {
 
 #[test]
 fn what_a_function_of_the_agent_ended_of_the_homes_own_is_asked_again() {
-    let mut pair = showing(&[0]);
-    pair.target.admit(&luns(&[0]), pair.now);
-    pair.pass(SECOND);
+    let mut pair = serving_lun_0();
     pair.array.lock().longest = 1000 * SECOND;
     pair.target.report_luns(pair.now);
     pair.array.lock().longest = 0;
     pair.agent.manage(TaskManagement { lun: lun(0), function: TaskFunction::LunReset }, pair.now).expect("taken");
-    for _ in 0..3 {
-        pair.pass(MS);
-    }
+    pair.pass_steps(3, MS);
     assert_eq!(pair.news, [News::LunsReported(luns(&[0]))]);
 }
 
@@ -168,9 +165,7 @@ fn a_unit_that_is_busy_ends_no_session() {
     let mut pair = showing(&[0]);
     pair.array.lock().busy = true;
     pair.target.test_unit_ready(lun(0), pair.now);
-    for _ in 0..300 {
-        pair.pass(10 * MS);
-    }
+    pair.pass_steps(300, 10 * MS);
     assert_eq!((pair.news.as_slice(), pair.ended), (&[News::Busy(lun(0))][..], 0));
 }
 
@@ -214,17 +209,13 @@ fn a_home_that_may_not_carry_has_no_deadline_for_what_waits() {
 
 #[test]
 fn a_home_that_holds_answers_what_is_at_the_san_and_sends_nothing_new() {
-    let mut pair = showing(&[0]);
-    pair.target.admit(&luns(&[0]), pair.now);
-    pair.pass(SECOND);
+    let mut pair = serving_lun_0();
     pair.array.lock().longest = SECOND;
     pair.submit(write_to(0, 1));
     pair.target.hold();
     pair.submit(write_to(0, 2));
     assert!(pair.news.is_empty());
-    for _ in 0..1100 {
-        pair.pass(MS);
-    }
+    pair.pass_steps(1100, MS);
     assert_eq!((pair.answers(), pair.given(2), pair.news.as_slice()), (vec![1], 0, &[News::Drained][..]));
     assert!(pair.at_agent.contains(&Body::Notice(Notice::HomeLeaving)));
 }

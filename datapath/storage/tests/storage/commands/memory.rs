@@ -3,7 +3,8 @@
 use twinrail_proto::rail::command::Body;
 use twinrail_storage::scsi::{Cdb, Command, Lun, Status};
 
-use super::pair::{MS, Pair, write};
+use super::pair::{Pair, write};
+use crate::support::MS;
 
 const MEBIBYTE: u32 = 1 << 20;
 
@@ -35,9 +36,9 @@ fn a_director_without_memory_takes_one_command_at_a_time() {
     let full = |pair: &Pair| pair.completed.iter().filter(|it| it.1.status == Status::TaskSetFull).count();
     assert_eq!((pair.answers(), full(&pair)), (vec![2, 3], 2), "the first one waits for the array");
     pair.array.lock().depth = 8;
-    (0..10).for_each(|_| pair.pass(MS));
+    pair.pass_steps(10, MS);
     pair.submit(write(4));
-    (0..10).for_each(|_| pair.pass(MS));
+    pair.pass_steps(10, MS);
     assert_eq!((pair.answers(), full(&pair)), (vec![2, 3, 1, 4], 2));
     assert_eq!((pair.given(1), pair.given(2), pair.given(4)), (1, 0, 1));
     assert!(!pair.at_agent.iter().any(|it| matches!(it, Body::Refused(_))));

@@ -1,21 +1,16 @@
 //! An agent and a home, joined without a wire.
 
-use std::collections::BTreeSet;
-
 use twinrail_datapath::Nanos;
-use twinrail_proto::domain::{AdapterId, DirectorId, Epoch, Name};
+use twinrail_proto::domain::{DirectorId, Epoch};
 use twinrail_proto::rail::command::{Body, CommandNumber, Refused};
-use twinrail_proto::rail::{ClusterTag, Incarnation};
-use twinrail_storage::commands::initiator::{self, Home, InitiatorConfig, Timeouts};
+use twinrail_storage::commands::initiator::{self, Home};
 use twinrail_storage::commands::target::{self, News, TargetConfig};
 use twinrail_storage::commands::{Initiator, LinkId, Parcel, Target};
 use twinrail_storage::san::Session;
 use twinrail_storage::scsi::{Cdb, Command, Lun, Response};
 
 use super::array::Array;
-
-pub const MS: Nanos = 1_000_000;
-pub const SECOND: Nanos = 1000 * MS;
+use crate::support::{self, SECOND, agent_config, lun, server, target_config};
 
 pub struct Pair {
     pub now: Nanos,
@@ -34,51 +29,15 @@ pub struct Pair {
     pub news: Vec<News>,
 }
 
-pub fn server(name: &str) -> Name {
-    Name::new(name).expect("a name")
-}
-
-pub fn agent_config(incarnation: u64) -> InitiatorConfig {
-    InitiatorConfig {
-        cluster: ClusterTag::of("lab"),
-        server: server("s1"),
-        adapter: AdapterId(5),
-        incarnation: Incarnation::from_random(incarnation),
-        timeouts: Timeouts::DEFAULT,
-    }
-}
-
-pub fn target_config(epoch: u64) -> TargetConfig {
-    target_of_login(epoch, epoch)
-}
-
-/// Of a home that has logged in so often.
-pub fn target_of_login(epoch: u64, login: u64) -> TargetConfig {
-    TargetConfig {
-        cluster: ClusterTag::of("lab"),
-        adapter: AdapterId(5),
-        epoch: Epoch(epoch),
-        server: server("s1"),
-        instance: login,
-        array: 1,
-        credits: TargetConfig::DEFAULT_CREDITS,
-        mask: BTreeSet::new(),
-    }
-}
-
 /// A target whose fence is over.
 pub fn serving(config: TargetConfig, session: Box<dyn Session>) -> Target {
     let mut target = Target::new(config, session);
-    target.admit(&luns(), 0);
+    target.admit(&[0, 1, 2].map(lun).into(), 0);
     target
 }
 
-fn luns() -> BTreeSet<Lun> {
-    (0..3).map(|it| Lun::new(it).expect("a LUN")).collect()
-}
-
 pub fn write(lba: u64) -> Command {
-    Command::sending(Lun::ZERO, Cdb::write_16(lba, 1, false), vec![lba as u8; 512])
+    support::write(0, lba, lba as u8)
 }
 
 pub fn compare_and_write(lba: u64) -> Command {
@@ -88,11 +47,14 @@ pub fn compare_and_write(lba: u64) -> Command {
 impl Pair {
     /// Of epoch 1, attached.
     pub fn new() -> Self {
-        Self::with(target_config(1))
+        Self::joined(|session| serving(target_config(1), session))
     }
 
-    pub fn with(config: TargetConfig) -> Self {
-        Self::joined(|session| serving(config, session))
+    /// The same, with an array that takes at most this time for a command.
+    pub fn with_longest(time: Nanos) -> Self {
+        let pair = Self::new();
+        pair.array.lock().longest = time;
+        pair
     }
 
     /// The home has a session, and its fence is to come.
@@ -102,22 +64,18 @@ impl Pair {
 
     fn joined(target: impl FnOnce(Box<dyn Session>) -> Target) -> Self {
         let array = Array::new(1);
-        let target = target(array.log_in(1));
-        let agent = Initiator::new(agent_config(1));
-        let (completed, refusals, others) = (Vec::new(), Vec::new(), Vec::new());
-        let (at_agent, at_home) = (Vec::new(), Vec::new());
         let mut pair = Self {
             now: SECOND,
+            target: target(array.log_in(1)),
             array,
-            agent,
-            target,
+            agent: Initiator::new(agent_config(1)),
             silent: false,
             link: None,
-            completed,
-            refusals,
-            others,
-            at_agent,
-            at_home,
+            completed: Vec::new(),
+            refusals: Vec::new(),
+            others: Vec::new(),
+            at_agent: Vec::new(),
+            at_home: Vec::new(),
             ended: 0,
             news: Vec::new(),
         };
@@ -138,7 +96,7 @@ impl Pair {
 
     /// The home of epoch 1 has another session at the SAN, after another fence.
     pub fn log_in_again(&mut self, login: u64) {
-        self.target = serving(target_of_login(1, login), self.array.log_in(login));
+        self.target = serving(TargetConfig { instance: login, ..target_config(1) }, self.array.log_in(login));
         self.turn();
     }
 
@@ -151,6 +109,11 @@ impl Pair {
     pub fn pass(&mut self, time: Nanos) {
         self.now += time;
         self.turn();
+    }
+
+    /// Lets so many steps of time pass, with a turn after each.
+    pub fn pass_steps(&mut self, count: usize, step: Nanos) {
+        (0..count).for_each(|_| self.pass(step));
     }
 
     /// Cuts the connection; both ends notice.
@@ -215,6 +178,12 @@ impl Pair {
 
     pub fn answers(&self) -> Vec<u64> {
         self.completed.iter().map(|it| it.0.0).collect()
+    }
+
+    pub fn sorted_answers(&self) -> Vec<u64> {
+        let mut answers = self.answers();
+        answers.sort_unstable();
+        answers
     }
 
     /// How often the array was given this command, by all homes together.

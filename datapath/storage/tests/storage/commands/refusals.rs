@@ -9,7 +9,8 @@ use twinrail_storage::commands::{Initiator, LinkId, Parcel, Target};
 use twinrail_storage::scsi::{Lun, TaskFunction, TaskManagement};
 
 use super::array::Array;
-use super::pair::{MS, Pair, SECOND, agent_config, server, serving, target_config, write};
+use super::pair::{Pair, serving, write};
+use crate::support::{MS, SECOND, agent_config, server, target_config};
 
 fn attach() -> Attach {
     Attach {
@@ -90,8 +91,7 @@ fn an_agent_that_breaks_order_or_credit_loses_its_connection() {
 
 #[test]
 fn a_new_agents_commands_wait_for_those_of_its_predecessor() {
-    let mut pair = Pair::new();
-    pair.array.lock().longest = 0;
+    let mut pair = Pair::with_longest(0);
     pair.array.lock().depth = 1;
     pair.agent.submit(write(1), pair.now).expect("taken");
     pair.array.lock().longest = 10 * SECOND;
@@ -105,16 +105,13 @@ fn a_new_agents_commands_wait_for_those_of_its_predecessor() {
     pair.submit(write(2));
     pair.now = pair.now.max(due.saturating_sub(1));
     let waiting = pair.given(2);
-    for _ in 0..20_000 {
-        pair.pass(MS);
-    }
+    pair.pass_steps(20_000, MS);
     assert_eq!((waiting, pair.given(2), pair.answers()), (0, 1, vec![1]), "the new agent's first");
 }
 
 #[test]
 fn what_a_predecessors_function_ended_is_not_waited_for() {
-    let mut pair = Pair::new();
-    pair.array.lock().longest = 1000 * SECOND;
+    let mut pair = Pair::with_longest(1000 * SECOND);
     pair.submit(write(1));
     while pair.given(1) == 0 {
         pair.pass(1);
@@ -127,9 +124,7 @@ fn what_a_predecessors_function_ended_is_not_waited_for() {
     pair.set_home(1);
     pair.submit(write(2));
     pair.array.lock().longest = 0;
-    for _ in 0..1100 {
-        pair.pass(MS);
-    }
+    pair.pass_steps(1100, MS);
     assert_eq!((pair.given(2), pair.answers()), (1, vec![1]));
 }
 
@@ -139,7 +134,7 @@ fn an_agent_that_is_refused_for_long_asks_less_often() {
     pair.target.pause(RefusalCause::Fencing);
     let refused_in_a_second = |pair: &mut Pair| {
         let before = pair.refusals.len();
-        (0..100).for_each(|_| pair.pass(10 * MS));
+        pair.pass_steps(100, 10 * MS);
         pair.refusals.len() - before
     };
     let first = refused_in_a_second(&mut pair);
@@ -150,6 +145,6 @@ fn an_agent_that_is_refused_for_long_asks_less_often() {
     pair.target.resume(pair.now);
     pair.submit(write(1));
     // It asks again within a second, and the array takes its time.
-    (0..200).for_each(|_| pair.pass(10 * MS));
+    pair.pass_steps(200, 10 * MS);
     assert_eq!(pair.answers(), [1]);
 }

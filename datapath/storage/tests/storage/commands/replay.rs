@@ -1,17 +1,16 @@
 //! Lost responses, and replay to a new home.
 
 use twinrail_proto::rail::command::{CommandNumber, RefusalCause};
-use twinrail_storage::commands::initiator::Effect;
-use twinrail_storage::commands::initiator::{other_array, outcome_unknown};
+use twinrail_storage::commands::initiator::{Effect, other_array, outcome_unknown};
 use twinrail_storage::commands::target::TargetConfig;
 use twinrail_storage::scsi::{Lun, TaskAnswer, TaskFunction, TaskManagement};
 
-use super::pair::{MS, Pair, SECOND, compare_and_write, serving, target_config, write};
+use super::pair::{Pair, compare_and_write, serving, write};
+use crate::support::{MS, SECOND, target_config};
 
 #[test]
 fn an_answer_that_was_lost_is_given_again_and_not_made_again() {
-    let mut pair = Pair::new();
-    pair.array.lock().longest = 0;
+    let mut pair = Pair::with_longest(0);
     pair.silent = true;
     pair.agent.submit(compare_and_write(1), pair.now).expect("taken");
     let parcels = pair.agent.effects();
@@ -31,8 +30,7 @@ fn an_answer_that_was_lost_is_given_again_and_not_made_again() {
 
 #[test]
 fn a_new_home_is_sent_what_may_be_replayed_and_what_nobody_had() {
-    let mut pair = Pair::new();
-    pair.array.lock().longest = 10 * SECOND;
+    let mut pair = Pair::with_longest(10 * SECOND);
     pair.submit(write(1));
     pair.submit(compare_and_write(2));
     pair.submit(write(3));
@@ -42,13 +40,9 @@ fn a_new_home_is_sent_what_may_be_replayed_and_what_nobody_had() {
     assert!(pair.completed.is_empty(), "held");
     pair.array.lock().longest = 0;
     pair.take_over(2);
-    for _ in 0..50 {
-        pair.pass(MS);
-    }
+    pair.pass_steps(50, MS);
     assert_eq!(pair.completed[0], (CommandNumber(2), outcome_unknown()));
-    let mut answers = pair.answers();
-    answers.sort_unstable();
-    assert_eq!(answers, [1, 2, 3, 4]);
+    assert_eq!(pair.sorted_answers(), [1, 2, 3, 4]);
     assert_eq!([1, 2, 3, 4].map(|it| pair.given(it)), [2, 1, 2, 1]);
     let order: Vec<u64> = pair.array.lock().logins[&2].given.iter().map(|it| it.1).collect();
     assert_eq!(order, [1, 3, 4]);
@@ -56,8 +50,7 @@ fn a_new_home_is_sent_what_may_be_replayed_and_what_nobody_had() {
 
 #[test]
 fn another_session_of_the_same_home_is_sent_what_another_home_would_be() {
-    let mut pair = Pair::new();
-    pair.array.lock().longest = 10 * SECOND;
+    let mut pair = Pair::with_longest(10 * SECOND);
     pair.submit(write(1));
     pair.submit(compare_and_write(2));
     pair.submit(write(3));
@@ -68,21 +61,16 @@ fn another_session_of_the_same_home_is_sent_what_another_home_would_be() {
     pair.submit(compare_and_write(4));
     pair.array.lock().longest = 0;
     pair.log_in_again(2);
-    for _ in 0..50 {
-        pair.pass(MS);
-    }
+    pair.pass_steps(50, MS);
     assert!(pair.completed.contains(&(CommandNumber(2), outcome_unknown())), "{:?}", pair.completed);
     assert!(pair.others.contains(&Effect::Managed { number: 1, answer: TaskAnswer::Rejected, ended: vec![] }));
-    let mut answers = pair.answers();
-    answers.sort_unstable();
-    assert_eq!(answers, [1, 2, 3, 4]);
+    assert_eq!(pair.sorted_answers(), [1, 2, 3, 4]);
     assert_eq!([1, 2, 3, 4].map(|it| pair.given(it)), [2, 1, 2, 1]);
 }
 
 #[test]
 fn nothing_that_was_meant_for_one_array_goes_to_another() {
-    let mut pair = Pair::new();
-    pair.array.lock().longest = 10 * SECOND;
+    let mut pair = Pair::with_longest(10 * SECOND);
     pair.submit(write(1));
     pair.submit(compare_and_write(2));
     pair.target.stop(RefusalCause::NewerEpoch);
@@ -103,8 +91,7 @@ fn nothing_that_was_meant_for_one_array_goes_to_another() {
 
 #[test]
 fn what_was_answered_before_is_not_awaited_from_another_session_of_the_same_home() {
-    let mut pair = Pair::new();
-    pair.array.lock().longest = 0;
+    let mut pair = Pair::with_longest(0);
     for lba in 1..=5 {
         pair.submit(write(lba));
         pair.pass(MS);
@@ -122,8 +109,7 @@ fn what_was_answered_before_is_not_awaited_from_another_session_of_the_same_home
 
 #[test]
 fn a_lapsed_lease_loses_nothing_when_it_comes_back_with_the_same_epoch() {
-    let mut pair = Pair::new();
-    pair.array.lock().longest = 0;
+    let mut pair = Pair::with_longest(0);
     pair.array.lock().depth = 0;
     pair.submit(compare_and_write(1));
     pair.target.pause(RefusalCause::NoLease);
@@ -132,16 +118,13 @@ fn a_lapsed_lease_loses_nothing_when_it_comes_back_with_the_same_epoch() {
     assert_eq!((pair.given(1), pair.answers()), (0, vec![]), "nothing goes to the SAN in a pause");
     assert!(pair.refusals.iter().all(|it| it.cause == RefusalCause::NoLease));
     pair.target.resume(pair.now);
-    for _ in 0..100 {
-        pair.pass(MS);
-    }
+    pair.pass_steps(100, MS);
     assert_eq!((pair.given(1), pair.answers()), (1, vec![1]));
 }
 
 #[test]
 fn a_session_that_ends_ends_the_target() {
-    let mut pair = Pair::new();
-    pair.array.lock().longest = 10 * SECOND;
+    let mut pair = Pair::with_longest(10 * SECOND);
     pair.submit(write(1));
     pair.array.end(1);
     pair.pass(SECOND);
@@ -152,12 +135,8 @@ fn a_session_that_ends_ends_the_target() {
     assert_eq!(pair.given(2), 0);
     pair.array.lock().longest = 0;
     pair.take_over(2);
-    for _ in 0..50 {
-        pair.pass(MS);
-    }
-    let mut answers = pair.answers();
-    answers.sort_unstable();
-    assert_eq!(answers, [1, 2]);
+    pair.pass_steps(50, MS);
+    assert_eq!(pair.sorted_answers(), [1, 2]);
 }
 
 #[test]
@@ -174,9 +153,7 @@ fn a_lun_reset_passes_commands_that_wait_and_ends_them() {
     pair.array.lock().longest = 0;
     pair.agent.manage(request, pair.now).expect("taken");
     pair.submit(write(5));
-    for _ in 0..50 {
-        pair.pass(MS);
-    }
+    pair.pass_steps(50, MS);
     let Some(Effect::Managed { answer, ended, .. }) =
         pair.others.iter().find(|it| matches!(it, Effect::Managed { .. }))
     else {

@@ -5,7 +5,8 @@ use twinrail_storage::commands::initiator::{NotTaken, Timeouts, nobody_took_it, 
 use twinrail_storage::commands::target::SLOW;
 use twinrail_storage::scsi::{Command, Lun, SenseCode};
 
-use super::pair::{MS, Pair, SECOND, target_config, write};
+use super::pair::{Pair, write};
+use crate::support::{MS, SECOND};
 
 const IO_TIMEOUT: u64 = Timeouts::DEFAULT.director;
 
@@ -39,8 +40,7 @@ fn an_array_that_is_away_is_waited_for_longer_than_a_director() {
 
 #[test]
 fn nothing_new_overtakes_a_command_whose_owner_has_given_up() {
-    let mut pair = Pair::new();
-    pair.array.lock().longest = 0;
+    let mut pair = Pair::with_longest(0);
     pair.array.lock().depth = 0;
     pair.submit(write(1));
     pair.target.pause(RefusalCause::NoLease);
@@ -52,9 +52,7 @@ fn nothing_new_overtakes_a_command_whose_owner_has_given_up() {
     pair.pass(SECOND);
     assert_eq!((pair.given(1), pair.given(2)), (0, 0), "the array takes nothing, so the home has said nothing of 1");
     pair.array.lock().depth = 8;
-    for _ in 0..100 {
-        pair.pass(MS);
-    }
+    pair.pass_steps(100, MS);
     assert_eq!((pair.answers(), pair.given(1), pair.given(2)), (vec![1, 2], 1, 1));
     let order: Vec<u64> = pair.array.lock().logins[&1].given.iter().map(|it| it.1).collect();
     assert_eq!(order, [1, 2]);
@@ -62,8 +60,7 @@ fn nothing_new_overtakes_a_command_whose_owner_has_given_up() {
 
 #[test]
 fn a_slow_array_is_waited_for_and_the_agent_is_told_once() {
-    let mut pair = Pair::new();
-    pair.array.lock().longest = u64::MAX / 2;
+    let mut pair = Pair::with_longest(u64::MAX / 2);
     pair.submit(write(1));
     pair.pass(SLOW - 1);
     let told = |pair: &Pair| pair.at_agent.iter().filter(|it| matches!(it, Body::Notice(_))).count();
@@ -76,8 +73,7 @@ fn a_slow_array_is_waited_for_and_the_agent_is_told_once() {
 
 #[test]
 fn a_command_that_the_array_forgot_ends_after_its_time_and_no_other_waits_longer() {
-    let mut pair = Pair::new();
-    pair.array.lock().longest = 0;
+    let mut pair = Pair::with_longest(0);
     pair.array.lock().forgets = true;
     let lost = pair.submit(write(1));
     pair.array.lock().forgets = false;
@@ -85,20 +81,18 @@ fn a_command_that_the_array_forgot_ends_after_its_time_and_no_other_waits_longer
         pair.submit(write(lba));
         pair.pass(MS);
     }
-    (0..20).for_each(|_| pair.pass(MS));
-    let mut others = pair.answers();
-    others.sort_unstable();
-    assert_eq!(others, (2..=300).collect::<Vec<_>>(), "the home has room for them, though one before has no answer");
+    pair.pass_steps(20, MS);
+    assert_eq!(
+        pair.sorted_answers(),
+        (2..=300).collect::<Vec<_>>(),
+        "the home has room for them, though one before has no answer"
+    );
     assert!(pair.target.held().0 < 64, "{:?}", pair.target.held());
     let deadline = pair.target.next_deadline().expect("it waits");
     assert!(deadline <= 31 * SECOND, "{deadline}");
     pair.pass(30 * SECOND);
-    for _ in 0..200 {
-        pair.pass(MS);
-    }
-    let mut answers = pair.answers();
-    answers.sort_unstable();
-    assert_eq!(answers, (1..=300).collect::<Vec<_>>());
+    pair.pass_steps(200, MS);
+    assert_eq!(pair.sorted_answers(), (1..=300).collect::<Vec<_>>());
     let ended = pair.completed.iter().find(|it| it.0 == lost);
     assert_eq!(ended, Some(&(lost, outcome_unknown())));
 }
@@ -106,8 +100,7 @@ fn a_command_that_the_array_forgot_ends_after_its_time_and_no_other_waits_longer
 #[test]
 fn after_the_reset_of_another_host_what_the_array_forgot_ends_soon() {
     for code in [SenseCode::POWER_ON_OR_RESET, SenseCode::DEVICE_RESET, SenseCode::COMMANDS_CLEARED] {
-        let mut pair = Pair::new();
-        pair.array.lock().longest = 0;
+        let mut pair = Pair::with_longest(0);
         pair.array.lock().forgets = true;
         let lost = pair.submit(write(1));
         let elsewhere = pair.submit(Command { lun: Lun::new(1).expect("a LUN"), ..write(2) });
@@ -138,18 +131,14 @@ fn a_session_whose_target_ends_no_command_when_it_is_asked_to_is_given_up() {
     pair.array.lock().forgets = false;
     pair.array.lock().manages_nothing = false;
     pair.log_in_again(2);
-    for _ in 0..100 {
-        pair.pass(SECOND / 10);
-    }
-    let mut answers = pair.answers();
-    answers.sort_unstable();
-    assert_eq!(answers, (1..=20).collect::<Vec<_>>(), "they are sent again after the next fence");
+    pair.pass_steps(100, SECOND / 10);
+    assert_eq!(pair.sorted_answers(), (1..=20).collect::<Vec<_>>(), "they are sent again after the next fence");
 }
 
 #[test]
 fn an_array_that_takes_nothing_pushes_back_to_the_agent() {
     let credits = Credits { commands: 4, ..Credits::LEAST };
-    let mut pair = Pair::with(target_config(1));
+    let mut pair = Pair::new();
     pair.target.set_credits(credits);
     pair.array.lock().depth = 0;
     for lba in 1..=20 {
@@ -163,9 +152,7 @@ fn an_array_that_takes_nothing_pushes_back_to_the_agent() {
         pair.pass(MS);
         assert!(pair.target.held().0 <= 4);
     }
-    let mut answers = pair.answers();
-    answers.sort_unstable();
-    assert_eq!(answers, (1..=20).collect::<Vec<_>>());
+    assert_eq!(pair.sorted_answers(), (1..=20).collect::<Vec<_>>());
 }
 
 #[test]

@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use twinrail_datapath::Nanos;
-use twinrail_proto::domain::{AdapterId, DirectorId, Epoch, Name, Rail};
+use twinrail_proto::domain::{DirectorId, Epoch, Rail};
 use twinrail_proto::rail::command::{Body, CommandNumber, Credits, Head, RefusalCause, Refused};
-use twinrail_proto::rail::{ClusterTag, Incarnation};
-use twinrail_storage::commands::initiator::{self, Home, InitiatorConfig, Timeouts, outcome_unknown};
+use twinrail_storage::commands::initiator::{self, Home, outcome_unknown};
 use twinrail_storage::commands::target::{self, TargetConfig};
 use twinrail_storage::commands::{Initiator, LinkId, Parcel, Target};
 use twinrail_storage::scsi::replay::{Replay, replay};
@@ -17,11 +16,11 @@ use twinrail_storage::scsi::{Cdb, Command, Lun, Response, Status, TaskFunction, 
 use super::array::{Array, id};
 use super::pair::serving;
 use super::wire::Connection;
+use crate::support::{MS, agent_config, server, target_config};
 
-const MS: Nanos = 1_000_000;
 const CREDITS: Credits = Credits { commands: 6, octets: Credits::LEAST.octets };
 
-/// How the commands of a run ended.
+/// How the commands of all runs so far ended.
 #[derive(Debug, Default)]
 struct Tally {
     good: usize,
@@ -56,20 +55,13 @@ struct World {
 }
 
 impl World {
-    fn new(seed: u64) -> Self {
-        let config = InitiatorConfig {
-            cluster: ClusterTag::of("lab"),
-            server: server(),
-            adapter: AdapterId(5),
-            incarnation: Incarnation::from_random(seed),
-            timeouts: Timeouts::DEFAULT,
-        };
+    fn new(seed: u64, tally: Tally) -> Self {
         let mut world = Self {
             now: MS,
             random: SmallRng::seed_from_u64(seed),
             faults: true,
             array: Array::new(seed),
-            agent: Initiator::new(config),
+            agent: Initiator::new(agent_config(seed)),
             epoch: 0,
             director: 0,
             logins: 0,
@@ -79,7 +71,7 @@ impl World {
             open: BTreeMap::new(),
             submitted: 0,
             conditional: BTreeSet::new(),
-            tally: Tally::default(),
+            tally,
         };
         world.move_home();
         world
@@ -217,16 +209,7 @@ impl World {
 
     fn log_in(&mut self) {
         self.logins += 1;
-        let config = TargetConfig {
-            cluster: ClusterTag::of("lab"),
-            adapter: AdapterId(5),
-            epoch: Epoch(self.epoch),
-            server: server(),
-            instance: self.logins,
-            array: 1,
-            credits: CREDITS,
-            mask: BTreeSet::new(),
-        };
+        let config = TargetConfig { instance: self.logins, credits: CREDITS, ..target_config(self.epoch) };
         let session = self.array.log_in(self.logins);
         for connection in self.connections.iter_mut().filter(|it| it.director == self.director) {
             connection.cut = true;
@@ -262,19 +245,17 @@ impl World {
     }
 
     fn at_home(&mut self, link: LinkId, director: u64, parcel: Parcel) {
-        let Body::Attach(attach) = &parcel.head.body else {
-            if let Some(target) = self.targets.get_mut(&director) {
-                target.received(link, parcel, self.now);
+        match (self.targets.get_mut(&director), &parcel.head.body) {
+            (Some(target), Body::Attach(it)) => target.attach(link, parcel.head.epoch, it, &server("s1"), self.now),
+            (Some(target), _) => target.received(link, parcel, self.now),
+            (None, Body::Attach(_)) => {
+                let refused = Refused { cause: RefusalCause::NotHome, known: Epoch(0) };
+                let head = Head { body: Body::Refused(refused), ..parcel.head };
+                self.send_down(link, Parcel { head, data: Default::default() });
+                self.close_home(link);
             }
-            return;
-        };
-        if let Some(target) = self.targets.get_mut(&director) {
-            return target.attach(link, parcel.head.epoch, attach, &server(), self.now);
+            (None, _) => {}
         }
-        let refused = Refused { cause: RefusalCause::NotHome, known: Epoch(0) };
-        let head = Head { body: Body::Refused(refused), ..parcel.head };
-        self.send_down(link, Parcel { head, data: Default::default() });
-        self.close_home(link);
     }
 
     fn send_down(&mut self, link: LinkId, parcel: Parcel) {
@@ -383,13 +364,9 @@ impl World {
     }
 }
 
-fn server() -> Name {
-    Name::new("s1").expect("a name")
-}
-
-/// A safety phase with all faults, then a liveness phase without any: everything has to end.
-fn run(seed: u64, steps: usize) -> Tally {
-    let mut world = World::new(seed);
+/// A safety phase with all faults, then a liveness phase without any: everything has to end. It adds to the tally.
+fn run(seed: u64, steps: usize, tally: Tally) -> Tally {
+    let mut world = World::new(seed, tally);
     for _ in 0..steps {
         world.step();
     }
@@ -416,15 +393,8 @@ fn whatever_wires_and_homes_do_each_command_is_answered_once_and_nothing_is_exec
         Err(_) => (1, 300),
     };
     for seed in first..first + count {
-        let Ok(tally) = std::panic::catch_unwind(|| run(seed, 600)) else { panic!("again with SEED={seed}") };
-        all.good += tally.good;
-        all.unknown += tally.unknown;
-        all.aborted += tally.aborted;
-        all.ended += tally.ended;
-        all.switches += tally.switches;
-        all.cuts += tally.cuts;
-        all.homes += tally.homes;
-        all.sessions += tally.sessions;
+        let Ok(tally) = std::panic::catch_unwind(move || run(seed, 600, all)) else { panic!("again with SEED={seed}") };
+        all = tally;
     }
     println!("{all:?}");
     let seen = [all.good, all.unknown, all.ended, all.switches, all.cuts, all.homes, all.sessions];

@@ -27,8 +27,7 @@ fn fio(world: &World, uri: &str, arguments: &[&str]) -> Command {
 #[test]
 fn fio_verifies_a_disk_whose_home_changes_all_the_time() {
     let mut world = World::new(1, &[(0, "disk", SIZE)]);
-    let vhba = world.vhba(&[], BTreeMap::new());
-    world.move_home(1, &vhba);
+    let vhba = world.vhba_at(1);
     let served = world.serve(&vhba, 0);
     let verifying = [
         "--rw=randwrite",
@@ -64,8 +63,7 @@ fn fio_verifies_a_disk_whose_home_changes_all_the_time() {
 fn requests_wait_for_a_home_and_fail_when_none_comes_in_time() {
     let mut world = World::new(2, &[(0, "disk", SIZE)]);
     world.io_timeout = Duration::from_secs(5);
-    let vhba = world.vhba(&[], BTreeMap::new());
-    world.move_home(1, &vhba);
+    let vhba = world.vhba_at(1);
     let served = world.serve(&vhba, 0);
     served.succeeds(&["write -P 1 0 1M"]);
     world.directors.lose_home();
@@ -83,8 +81,7 @@ fn requests_wait_for_a_home_and_fail_when_none_comes_in_time() {
 #[test]
 fn a_remembered_disk_is_served_at_once_and_waits_until_it_is_seen() {
     let mut world = World::new(3, &[(0, "disk", SIZE)]);
-    let vhba = world.vhba(&[], BTreeMap::new());
-    world.move_home(1, &vhba);
+    let vhba = world.vhba_at(1);
     world.serve(&vhba, 0).succeeds(&["write -P 7 0 4k"]);
     let unit = vhba.disks()[&0].unit.clone().expect("a unit");
     assert!(unit.identity.starts_with("naa.3") && unit.product == "TWINRAIL FILE LUN", "{unit:?}");
@@ -119,8 +116,7 @@ fn a_remembered_disk_is_served_at_once_and_waits_until_it_is_seen() {
 #[test]
 fn what_was_begun_at_one_array_does_not_reach_the_disks_of_another() {
     let mut world = World::new(7, &[(0, "disk", SIZE)]);
-    let vhba = world.vhba(&[], BTreeMap::new());
-    world.move_home(1, &vhba);
+    let vhba = world.vhba_at(1);
     let served = world.serve(&vhba, 0);
     served.succeeds(&["write -P 7 0 4k"]);
     let first = vhba.disks()[&0].generation;
@@ -147,8 +143,7 @@ fn what_was_begun_at_one_array_does_not_reach_the_disks_of_another() {
 #[test]
 fn a_lun_that_grows_is_the_same_disk() {
     let mut world = World::new(6, &[(0, "disk", SIZE)]);
-    let vhba = world.vhba(&[], BTreeMap::new());
-    world.move_home(1, &vhba);
+    let vhba = world.vhba_at(1);
     let served = world.serve(&vhba, 0);
     served.succeeds(&["write -P 7 0 1M"]);
     let mut client = served.connect();
@@ -188,8 +183,7 @@ fn luns_come_and_go_with_a_rescan_as_far_as_the_mask_lets_them() {
 #[test]
 fn a_vhba_that_goes_ends_what_it_began_and_begins_nothing() {
     let mut world = World::new(5, &[(0, "disk", SIZE)]);
-    let vhba = world.vhba(&[], BTreeMap::new());
-    world.move_home(1, &vhba);
+    let vhba = world.vhba_at(1);
     let mut served = world.serve(&vhba, 0);
     let server = served.server.take();
     let (good, text) = std::thread::scope(|scope| {
@@ -203,7 +197,6 @@ fn a_vhba_that_goes_ends_what_it_began_and_begins_nothing() {
     });
     assert!(!good, "{text}");
     drop(vhba);
-    let vhba = world.vhba(&[], BTreeMap::new());
-    world.move_home(2, &vhba);
+    let vhba = world.vhba_at(2);
     world.serve(&vhba, 0).succeeds(&["read -P 5 0 1M", "read -P 0 1M 1M"]);
 }

@@ -10,18 +10,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tempfile::TempDir;
-use twinrail_proto::domain::DirectorId;
-use twinrail_proto::rail::command::COMMAND_PORT;
-use twinrail_proto::rail::{ClusterTag, Incarnation};
 use twinrail_storage::commands::initiator::{InitiatorConfig, Timeouts};
 use twinrail_storage::commands::rdma::DataPorts;
-use twinrail_storage::commands::tcp::AgentAddresses;
 use twinrail_storage::disks::{DiskState, Unit, Vhba, VhbaConfig};
-use twinrail_storage::nbd::{Offer, Server, ServerConfig};
+use twinrail_storage::nbd::{Offer, Server};
 use twinrail_storage::san::file::FileSan;
 
-use super::directors::{ADAPTER, Directors, name, san, until};
-use super::session::addresses;
+use super::directors::{Directors, san, until};
+use crate::nbd::support::{attach, config, error_of, request};
+use crate::streams::world::agent_addresses;
+use crate::support::agent_config;
 
 pub struct World {
     test: u8,
@@ -43,20 +41,19 @@ impl World {
 
     pub fn vhba(&self, mask: &[u16], remembered: BTreeMap<u16, Unit>) -> Arc<Vhba> {
         static AGENTS: AtomicU64 = AtomicU64::new(1);
-        let incarnation = Incarnation::from_random(AGENTS.fetch_add(1, Ordering::Relaxed));
-        let initiator = InitiatorConfig {
-            cluster: ClusterTag::of("lab"),
-            server: name("s1"),
-            adapter: ADAPTER,
-            incarnation,
-            timeouts: Timeouts { director: self.io_timeout.as_nanos() as u64, array: 0 },
-        };
-        let directors = [1, 2].map(|it| (DirectorId(it), addresses(self.test, it as u8))).into();
-        let addresses =
-            AgentAddresses { own: addresses(self.test, 9), directors, port: COMMAND_PORT, data: DataPorts::default() };
+        let timeouts = Timeouts { director: self.io_timeout.as_nanos() as u64, array: 0 };
+        let initiator = InitiatorConfig { timeouts, ..agent_config(AGENTS.fetch_add(1, Ordering::Relaxed)) };
+        let addresses = agent_addresses(self.test, DataPorts::default());
         let mask: BTreeSet<u16> = mask.iter().copied().collect();
         let config = VhbaConfig { initiator, addresses, mask, remembered };
         Arc::new(Vhba::start(config, Box::new(|| {})).expect("a vHBA"))
+    }
+
+    /// A vHBA that has no mask and remembers nothing, with this director as its home.
+    pub fn vhba_at(&mut self, director: u64) -> Arc<Vhba> {
+        let vhba = self.vhba(&[], BTreeMap::new());
+        self.move_home(director, &vhba);
+        vhba
     }
 
     pub fn move_home(&mut self, director: u64, vhba: &Vhba) {
@@ -70,9 +67,8 @@ impl World {
         let DiskState { generation, unit, .. } = state;
         let unit = unit.expect("a unit");
         let path = self.folder.path().join(format!("{lun}-{generation}.sock"));
-        let config = ServerConfig { path: path.clone(), mode: 0o600, owner: None, clients: 8 };
         let offer = Offer { export: unit.facts.export("disk"), device: vhba.disk(lun, generation) };
-        Served { server: Some(Server::start(&config, vec![offer]).expect("a server")), path }
+        Served { server: Some(Server::start(&config(&path), vec![offer]).expect("a server")), path }
     }
 }
 
@@ -103,13 +99,7 @@ impl Served {
 
     /// A client that has chosen the export.
     pub fn connect(&self) -> UnixStream {
-        let mut stream = UnixStream::connect(&self.path).expect("a connection");
-        stream.set_read_timeout(Some(Duration::from_secs(20))).expect("set");
-        // Flags, then GO of the default export; the greeting, BLOCK_SIZE, EXPORT and ACK come back.
-        let go = [&b"\0\0\0\x03IHAVEOPT"[..], &7u32.to_be_bytes(), &6u32.to_be_bytes(), &[0; 6]].concat();
-        stream.write_all(&go).expect("sent");
-        stream.read_exact(&mut [0; 18 + 34 + 32 + 20]).expect("the handshake");
-        stream
+        attach(&self.path, "")
     }
 
     #[track_caller]
@@ -122,14 +112,12 @@ impl Served {
 /// Of reads of so many blocks, one each, from there on.
 pub fn errors_of_reads(stream: &mut UnixStream, from: u64, count: u64) -> Vec<u32> {
     for cookie in 0..count {
-        let head = [0x2560_9513, 0u32].map(u32::to_be_bytes).concat();
-        let place = [cookie, from + 512 * cookie].map(u64::to_be_bytes).concat();
-        stream.write_all(&[head, place, 512u32.to_be_bytes().to_vec()].concat()).expect("sent");
+        stream.write_all(&request(0, 0, cookie, from + 512 * cookie, 512)).expect("sent");
     }
     let mut reply = [0; 16];
     let mut next = || {
         stream.read_exact(&mut reply).expect("a reply");
-        let error = u32::from_be_bytes(reply[4..8].try_into().expect("four octets"));
+        let error = error_of(&reply);
         stream.read_exact(&mut [0; 512][..if error == 0 { 512 } else { 0 }]).expect("its data");
         error
     };

@@ -2,7 +2,8 @@
 
 use twinrail_storage::scsi::{Residual, SenseCode, SenseKey, Status};
 
-use super::support::{BLOCK, BLOCKS, Unit, cdb, initiator};
+use super::support::Unit;
+use crate::support::{BLOCK, BLOCKS, cdb, initiator};
 
 #[test]
 fn inquiry_tells_what_linux_asks_for() {

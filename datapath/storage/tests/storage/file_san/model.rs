@@ -3,7 +3,8 @@
 use proptest::prelude::*;
 use twinrail_storage::scsi::{Cdb, SenseCode};
 
-use super::support::{BLOCK, BLOCKS, Unit};
+use super::support::Unit;
+use crate::support::{BLOCK, BLOCKS};
 
 #[derive(Clone, Debug)]
 enum Step {

@@ -3,7 +3,8 @@
 use twinrail_storage::san::file::{DiskConfig, FileSanError, LogicalUnit};
 use twinrail_storage::scsi::Cdb;
 
-use super::support::{BLOCK, Unit, disk, once_free};
+use super::support::{Unit, once_free};
+use crate::support::{BLOCK, disk};
 
 #[test]
 fn what_was_written_is_there() {

@@ -3,7 +3,8 @@
 use twinrail_storage::san::file::Outcome;
 use twinrail_storage::scsi::{Cdb, SenseCode, Status};
 
-use super::support::{BLOCK, Unit, cdb, initiator};
+use super::support::Unit;
+use crate::support::{BLOCK, cdb, initiator};
 
 const REGISTER: u8 = 0;
 const RESERVE: u8 = 1;
@@ -25,6 +26,16 @@ const REGISTERED: u64 = 2;
 const STRANGER: u64 = 3;
 
 impl Unit {
+    /// The initiators from 1 on are logged in, and are registered with these keys.
+    fn with_keys(keys: &[u64]) -> Self {
+        let mut unit = Self::new(&[]);
+        for (by, &key) in (1..).zip(keys) {
+            unit.log_in(&[by]);
+            unit.register(by, key);
+        }
+        unit
+    }
+
     fn reserve_out(&mut self, by: u64, action: u8, kind: u8, own: u64, service: u64) -> Outcome {
         self.reserve_out_with(by, action, kind, own, service, 0)
     }
@@ -120,8 +131,7 @@ fn only_who_is_registered_with_this_key_may_change_anything() {
         }
         assert_eq!((unit.keys(), unit.reservation()), (vec![0xa, 0xb], None));
     }
-    let mut unit = Unit::new(&[1]);
-    unit.register(1, 0xa);
+    let mut unit = Unit::with_keys(&[0xa]);
     let wrong = unit.reserve_out(1, REGISTER, 0, 0xb, 0xc).response;
     assert_eq!((wrong.status, unit.keys()), (Status::ReservationConflict, vec![0xa]));
     assert!(unit.reserve_out(1, REGISTER, 0, 0xa, 0xc).response.is_good());
@@ -132,9 +142,7 @@ fn only_who_is_registered_with_this_key_may_change_anything() {
 
 #[test]
 fn reserving_again_and_releasing() {
-    let mut unit = Unit::new(&[1, 2]);
-    unit.register(1, 0xa);
-    unit.register(2, 0xb);
+    let mut unit = Unit::with_keys(&[0xa, 0xb]);
     assert!(unit.reserve_out(1, RESERVE, WE_RO, 0xa, 0).response.is_good());
     assert!(unit.reserve_out(1, RESERVE, WE_RO, 0xa, 0).response.is_good(), "the same again");
     assert_eq!(unit.reserve_out(1, RESERVE, EA_RO, 0xa, 0).response.status, Status::ReservationConflict);
@@ -151,17 +159,13 @@ fn reserving_again_and_releasing() {
 #[test]
 fn a_holder_that_unregisters_releases() {
     for (kind, told) in [(WE, None), (EA_RO, Some(SenseCode::RESERVATIONS_RELEASED))] {
-        let mut unit = Unit::new(&[1, 2]);
-        unit.register(1, 0xa);
-        unit.register(2, 0xb);
+        let mut unit = Unit::with_keys(&[0xa, 0xb]);
         assert!(unit.reserve_out(1, RESERVE, kind, 0xa, 0).response.is_good());
         assert!(unit.reserve_out(1, REGISTER, 0, 0xa, 0).response.is_good());
         assert_eq!((unit.reservation(), unit.attention(2)), (None, told), "type {kind}");
     }
     // Of a type for all registrants the last one does.
-    let mut unit = Unit::new(&[1, 2]);
-    unit.register(1, 0xa);
-    unit.register(2, 0xb);
+    let mut unit = Unit::with_keys(&[0xa, 0xb]);
     assert!(unit.reserve_out(1, RESERVE, WE_AR, 0xa, 0).response.is_good());
     assert!(unit.reserve_out(1, REGISTER, 0, 0xa, 0).response.is_good());
     assert_eq!(unit.reservation(), Some((0, WE_AR)));
@@ -172,10 +176,7 @@ fn a_holder_that_unregisters_releases() {
 #[test]
 fn preempting_the_holder_takes_the_reservation() {
     for action in [PREEMPT, PREEMPT_AND_ABORT] {
-        let mut unit = Unit::new(&[1, 2, 3]);
-        for (by, key) in [(1, 0xa), (2, 0xb), (3, 0xc)] {
-            unit.register(by, key);
-        }
+        let mut unit = Unit::with_keys(&[0xa, 0xb, 0xc]);
         assert!(unit.reserve_out(1, RESERVE, WE_RO, 0xa, 0).response.is_good());
         let outcome = unit.reserve_out(2, action, EA_RO, 0xb, 0xa);
         assert!(outcome.response.is_good());
@@ -192,10 +193,7 @@ fn preempting_the_holder_takes_the_reservation() {
 
 #[test]
 fn preempting_others_takes_only_registrations() {
-    let mut unit = Unit::new(&[1, 2, 3]);
-    for (by, key) in [(1, 0xa), (2, 0xb), (3, 0xb)] {
-        unit.register(by, key);
-    }
+    let mut unit = Unit::with_keys(&[0xa, 0xb, 0xb]);
     assert!(unit.reserve_out(1, RESERVE, WE_RO, 0xa, 0).response.is_good());
     let unknown = unit.reserve_out(1, PREEMPT, WE_RO, 0xa, 0xdead).response;
     assert_eq!(unknown.status, Status::ReservationConflict);
@@ -210,10 +208,7 @@ fn preempting_others_takes_only_registrations() {
 
 #[test]
 fn preempting_all_registrants_with_no_key_leaves_one() {
-    let mut unit = Unit::new(&[1, 2, 3]);
-    for (by, key) in [(1, 0xa), (2, 0xb), (3, 0xc)] {
-        unit.register(by, key);
-    }
+    let mut unit = Unit::with_keys(&[0xa, 0xb, 0xc]);
     assert!(unit.reserve_out(1, RESERVE, EA_AR, 0xa, 0).response.is_good());
     assert!(unit.reserve_out(3, PREEMPT, WE, 0xc, 0).response.is_good());
     assert_eq!(unit.attention(1), Some(SenseCode::REGISTRATIONS_PREEMPTED));
@@ -222,9 +217,7 @@ fn preempting_all_registrants_with_no_key_leaves_one() {
 
 #[test]
 fn clearing_tells_the_others() {
-    let mut unit = Unit::new(&[1, 2]);
-    unit.register(1, 0xa);
-    unit.register(2, 0xb);
+    let mut unit = Unit::with_keys(&[0xa, 0xb]);
     assert!(unit.reserve_out(1, RESERVE, EA, 0xa, 0).response.is_good());
     assert!(unit.reserve_out(2, CLEAR, 0, 0xb, 0).response.is_good());
     assert_eq!((unit.attention(1), unit.attention(2)), (Some(SenseCode::RESERVATIONS_PREEMPTED), None));
@@ -246,9 +239,7 @@ fn the_generation_counts_changes_of_registrations() {
 
 #[test]
 fn full_status_names_the_holder_by_its_wwpn() {
-    let mut unit = Unit::new(&[1, 2]);
-    unit.register(1, 0xa);
-    unit.register(2, 0xb);
+    let mut unit = Unit::with_keys(&[0xa, 0xb]);
     assert!(unit.reserve_out(2, RESERVE, WE, 0xb, 0).response.is_good());
     let data = unit.execute(1, Cdb::persistent_reserve_in(3, 1024), vec![]).response.data_in;
     assert_eq!(data[4..8], [0, 0, 0, 96]);

@@ -11,7 +11,8 @@ use twinrail_storage::san::file::{DiskConfig, FileSan, FileSanConfig, FileSanErr
 use twinrail_storage::san::{NotTaken, Report, San, SessionEnd, Tag};
 use twinrail_storage::scsi::{Cdb, Command, Lun, SenseCode, Status, TaskAnswer, TaskFunction, TaskManagement};
 
-use super::support::{BLOCK, Host, disk, initiator, once_free, write};
+use super::support::once_free;
+use crate::support::{BLOCK, Host, disk, initiator, lun, write};
 
 /// Initiator 1 sees disk a as LUN 0 and b as LUN 7; initiator 2 sees b as LUN 0; initiator 3 may log in and sees nothing.
 fn masks() -> BTreeMap<Wwn, BTreeMap<u16, String>> {
@@ -71,8 +72,8 @@ impl World {
         Host::ready(self.san.log_in(initiator(number), 0, 0).expect("admitted"))
     }
 
-    fn block(&self, name: &str, lba: usize) -> u8 {
-        std::fs::read(self.folder.path().join(name)).expect("the disk's file")[lba * BLOCK]
+    fn content(&self, name: &str) -> Vec<u8> {
+        std::fs::read(self.folder.path().join(name)).expect("the disk's file")
     }
 }
 
@@ -85,18 +86,16 @@ fn luns(host: &mut Host) -> Vec<String> {
 fn each_sees_its_own_luns_and_no_other() {
     let world = World::new();
     let (mut first, mut second, mut third) = (world.host(1), world.host(2), world.host(3));
-    assert_eq!((luns(&mut first), luns(&mut second), luns(&mut third)), {
-        (vec!["0".into(), "7".into()], vec!["0".into()], vec![])
-    });
+    assert_eq!([&mut first, &mut second, &mut third].map(luns), [vec!["0", "7"], vec!["0"], vec![]]);
     assert!(first.write(7, 5, 0x77).is_good());
     assert_eq!(second.read(0, 5).data_in[..], [0x77; BLOCK]);
     assert!(first.write(0, 5, 0x11).is_good());
-    assert_eq!((world.block("a", 5), world.block("b", 5)), (0x11, 0x77));
-    for lun in [7, 300] {
-        assert_eq!(second.write(lun, 5, 0x22).sense_code(), Some(SenseCode::LUN_NOT_SUPPORTED));
-        assert_eq!(second.manage(Lun::new(lun).expect("a LUN"), TaskFunction::LunReset), TaskAnswer::NoSuchLun);
+    assert_eq!((world.content("a")[5 * BLOCK], world.content("b")[5 * BLOCK]), (0x11, 0x77));
+    for number in [7, 300] {
+        assert_eq!(second.write(number, 5, 0x22).sense_code(), Some(SenseCode::LUN_NOT_SUPPORTED));
+        assert_eq!(second.manage(lun(number), TaskFunction::LunReset), TaskAnswer::NoSuchLun);
     }
-    let nobody = second.run(Command::reading(Lun::new(7).expect("a LUN"), Cdb::inquiry(36), 36));
+    let nobody = second.run(Command::reading(lun(7), Cdb::inquiry(36), 36));
     assert_eq!((nobody.status, nobody.data_in[0]), (Status::Good, 0x7f));
     let stranger = world.san.log_in(initiator(9), 0, 0).err();
     assert!(matches!(stranger, Some(SessionEnd::Denied(_))), "{stranger:?}");
@@ -153,10 +152,10 @@ fn the_same_identity_again_ends_the_former_commands_first() {
         }
         let mut new = Host::new(world.san.log_in(initiator(1), 0, 0).expect("admitted"));
         new.wait_for(|it| *it == Report::LoggedIn);
-        let at_login = std::fs::read(world.folder.path().join("a")).expect("the disk's file");
+        let at_login = world.content("a");
         assert_eq!(new.read(0, 0).sense_code(), Some(SenseCode::NEXUS_LOSS), "round {round}");
         std::thread::sleep(Duration::from_millis(2));
-        assert!(std::fs::read(world.folder.path().join("a")).expect("the disk's file") == at_login);
+        assert!(world.content("a") == at_login);
         former.wait_for(|it| *it == Report::Ended(SessionEnd::Replaced));
         let refused = former.session.submit(Tag(999), write(0, 0, 0xdd), 0).expect_err("it is over");
         assert_eq!(refused.why, NotTaken::NotOpen);
@@ -189,13 +188,7 @@ fn a_lun_reset_ends_what_waits_and_lets_finish_what_is_executed() {
     let waiting = second.submit(write(0, LONG.into(), 0xdd));
     assert_eq!(first.manage(Lun::ZERO, TaskFunction::LunReset), TaskAnswer::Complete);
     assert_eq!(world.octet(u64::from(LONG) - 1), 0xee, "the answer came before the end of the command");
-    let response = |host: &mut Host, sent: Tag| match host
-        .wait_for(|it| matches!(it, Report::Completed { tag, .. } if *tag == sent))
-    {
-        Report::Completed { response, .. } => response.status,
-        other => panic!("{other:?}"),
-    };
-    assert_eq!((response(&mut first, long), response(&mut second, waiting)), (Status::Good, Status::TaskAborted));
+    assert_eq!((first.answer(long).status, second.answer(waiting).status), (Status::Good, Status::TaskAborted));
     assert_eq!(world.octet(LONG.into()), 0);
 }
 
@@ -208,10 +201,10 @@ fn a_session_that_is_dropped_leaves_nothing_waiting() {
     }
     drop(host);
     let mut next = world.host(1);
-    let before = std::fs::read(world.folder.path().join("a")).expect("the disk's file");
+    let before = world.content("a");
     assert!(next.read(0, 0).is_good());
     std::thread::sleep(Duration::from_millis(2));
-    assert!(std::fs::read(world.folder.path().join("a")).expect("the disk's file") == before);
+    assert!(world.content("a") == before);
 }
 
 #[test]
@@ -219,15 +212,13 @@ fn a_lun_reset_ends_everybodys_commands_and_tells_everybody() {
     let world = World::new();
     let (mut first, mut second) = (world.host(1), world.host(2));
     let sent: Vec<Tag> = (0..200).map(|lba| second.submit(write(0, lba % 60, 0xcc))).collect();
-    let lun = Lun::new(7).expect("a LUN");
-    assert_eq!(first.manage(lun, TaskFunction::LunReset), TaskAnswer::Complete);
-    let after = std::fs::read(world.folder.path().join("b")).expect("the disk's file");
+    assert_eq!(first.manage(lun(7), TaskFunction::LunReset), TaskAnswer::Complete);
+    let after = world.content("b");
     for sent in sent {
-        let report = second.wait_for(|it| matches!(it, Report::Completed { tag, .. } if *tag == sent));
-        let Report::Completed { response, .. } = report else { unreachable!() };
+        let response = second.answer(sent);
         assert!(matches!(response.status, Status::Good | Status::TaskAborted), "{response:?}");
     }
-    assert!(std::fs::read(world.folder.path().join("b")).expect("the disk's file") == after);
+    assert!(world.content("b") == after);
     assert_eq!(second.read(0, 0).sense_code(), Some(SenseCode::DEVICE_RESET));
     assert_eq!(first.read(7, 0).sense_code(), Some(SenseCode::DEVICE_RESET));
     assert!(first.read(0, 0).is_good(), "the other unit was not reset");

@@ -13,9 +13,10 @@ use twinrail_storage::san::iscsi::login::{Chap, DigestOffer, Offer, Secret, Targ
 use twinrail_storage::san::iscsi::{IscsiSan, discover, initiator_name};
 use twinrail_storage::scsi::{Cdb, Command, Lun, SenseKey, TaskAnswer, TaskFunction, TaskManagement};
 
+use crate::support::{BLOCK, lun};
+
 const WWPN: u64 = 0x5001_4380_0000_0001;
 const STRANGER: u64 = 0x5001_4380_0000_0002;
-const BLOCK: usize = 512;
 
 fn san(tgtd: &Tgtd) -> IscsiSan {
     IscsiSan::at(tgtd.portal(), TARGET)
@@ -23,10 +24,6 @@ fn san(tgtd: &Tgtd) -> IscsiSan {
 
 fn name(wwpn: u64) -> String {
     initiator_name(None, identity(wwpn).wwpn)
-}
-
-fn lun(number: u16) -> Lun {
-    Lun::new(number).unwrap()
 }
 
 fn chap(secret: &str, target_secret: Option<&str>) -> Option<Chap> {
@@ -89,7 +86,6 @@ fn exercise(client: &mut Client, at: Lun) {
 #[test]
 fn only_the_named_initiator_gets_in_and_sees_its_luns() {
     with_tgtd("only_the_named_initiator_gets_in_and_sees_its_luns", |tgtd| {
-        tgtd.admit(&name(WWPN));
         let Err(SessionEnd::Denied(why)) = Client::try_log_in(&san(tgtd), identity(STRANGER)) else {
             panic!("a stranger gets in")
         };
@@ -113,7 +109,6 @@ fn only_the_named_initiator_gets_in_and_sees_its_luns() {
 #[test]
 fn chap_in_both_directions() {
     with_tgtd("chap_in_both_directions", |tgtd| {
-        tgtd.admit(&name(WWPN));
         tgtd.account("vhba", "a-secret-of-16-o", false);
         let with = |chap| IscsiSan { chap, ..san(tgtd) };
         let refused = |chap| match Client::try_log_in(&with(chap), identity(WWPN)) {
@@ -136,7 +131,6 @@ fn chap_in_both_directions() {
 #[test]
 fn data_of_every_size_comes_back_with_32_in_flight() {
     with_tgtd("data_of_every_size_comes_back_with_32_in_flight", |tgtd| {
-        tgtd.admit(&name(WWPN));
         let eager = Offer::default();
         let asked = Offer { initial_r2t: true, immediate_data: false, ..Offer::default() };
         let small = Offer { max_receive_segment: 4096, first_burst: 8192, max_burst: 16_384, ..Offer::default() };
@@ -180,7 +174,6 @@ fn reset_while_writing(client: &mut Client, octets: usize) -> usize {
 #[test]
 fn a_lun_reset_is_answered_while_commands_run_and_the_session_goes_on() {
     with_tgtd("a_lun_reset_is_answered_while_commands_run_and_the_session_goes_on", |tgtd| {
-        tgtd.admit(&name(WWPN));
         let mut client = Client::log_in(&san(tgtd), identity(WWPN));
         ready(&mut client, lun(1));
         for _ in 0..20 {
@@ -198,7 +191,6 @@ fn a_lun_reset_is_answered_while_commands_run_and_the_session_goes_on() {
 #[test]
 fn a_controller_takes_a_lun_reset_as_well() {
     with_tgtd("a_controller_takes_a_lun_reset_as_well", |tgtd| {
-        tgtd.admit(&name(WWPN));
         let mut client = Client::log_in(&san(tgtd), identity(WWPN));
         ready(&mut client, lun(0));
         let reset = client.manage(TaskManagement { lun: lun(0), function: TaskFunction::LunReset });
@@ -214,7 +206,6 @@ fn a_controller_takes_a_lun_reset_as_well() {
 #[test]
 fn writes_that_a_reset_has_ended_get_no_more_data() {
     with_tgtd("writes_that_a_reset_has_ended_get_no_more_data", |tgtd| {
-        tgtd.admit(&name(WWPN));
         for _ in 0..5 {
             let mut client = Client::log_in(&san(tgtd), identity(WWPN));
             ready(&mut client, lun(1));
@@ -234,7 +225,6 @@ fn writes_that_a_reset_has_ended_get_no_more_data() {
 #[test]
 fn the_same_identity_again_ends_the_first_session() {
     with_tgtd("the_same_identity_again_ends_the_first_session", |tgtd| {
-        tgtd.admit(&name(WWPN));
         let mut first = Client::log_in(&san(tgtd), identity(WWPN));
         ready(&mut first, lun(1));
         let mut second = Client::log_in(&san(tgtd), identity(WWPN));
@@ -248,7 +238,6 @@ fn the_same_identity_again_ends_the_first_session() {
 #[test]
 fn a_target_that_dies_in_mid_flight_ends_the_session_and_nothing_else() {
     with_tgtd("a_target_that_dies_in_mid_flight_ends_the_session_and_nothing_else", |tgtd| {
-        tgtd.admit(&name(WWPN));
         let mut client = Client::log_in(&san(tgtd), identity(WWPN));
         ready(&mut client, lun(1));
         client.completed.clear();
@@ -271,7 +260,6 @@ fn a_target_that_dies_in_mid_flight_ends_the_session_and_nothing_else() {
 #[test]
 fn discovery_shows_the_targets_of_a_portal() {
     with_tgtd("discovery_shows_the_targets_of_a_portal", |tgtd| {
-        tgtd.admit(&name(WWPN));
         let within = Duration::from_secs(60);
         let targets = discover(tgtd.portal(), &name(WWPN), None, within).unwrap();
         assert_eq!(targets.len(), 1);

@@ -6,6 +6,8 @@ use std::net::{SocketAddr, TcpStream};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use super::{WWPN, name};
+
 /// Set in the process that runs inside.
 const INSIDE: &str = "TWINRAIL_ISCSI_INSIDE";
 
@@ -19,8 +21,8 @@ pub struct Tgtd {
     child: Child,
 }
 
-/// Runs a scenario with a tgtd that has one target with two disks, LUN 1 and 2. `test`: the name of the calling test, which
-/// runs once more, inside.
+/// Runs a scenario with a tgtd that has one target with two disks, LUN 1 and 2, and lets in [`WWPN`] by its name alone.
+/// `test`: the name of the calling test, which runs once more, inside.
 pub fn with_tgtd(test: &str, scenario: impl FnOnce(&mut Tgtd)) {
     if std::env::var_os(INSIDE).is_some() {
         return scenario(&mut Tgtd::start());
@@ -52,6 +54,7 @@ impl Tgtd {
             File::create(&path).and_then(|it| it.set_len(DISK)).expect("there is room for a disk");
             tgtd.admin(&format!("--op new --mode logicalunit --tid 1 --lun {lun} --backing-store {path}"));
         }
+        tgtd.admin(&format!("--op bind --mode target --tid 1 --initiator-name {}", name(WWPN)));
         tgtd
     }
 
@@ -66,11 +69,6 @@ impl Tgtd {
 
     pub fn portal(&self) -> SocketAddr {
         "127.0.0.1:3260".parse().expect("an address")
-    }
-
-    /// Lets one initiator in, by its name alone.
-    pub fn admit(&self, initiator: &str) {
-        self.admin(&format!("--op bind --mode target --tid 1 --initiator-name {initiator}"));
     }
 
     pub fn account(&self, user: &str, password: &str, outgoing: bool) {

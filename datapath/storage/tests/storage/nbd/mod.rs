@@ -6,5 +6,5 @@ mod properties;
 mod refusals;
 mod scsi_disk;
 mod serving;
-mod support;
+pub mod support;
 mod translating;

@@ -7,8 +7,7 @@ use std::sync::Arc;
 use tempfile::TempDir;
 use twinrail_storage::nbd::{BlockDevice, Export, MemoryDevice, Offer, Server};
 
-use super::serving::config;
-use super::support::octets;
+use super::support::{config, octets};
 
 const SIZE: usize = 16 << 20;
 

@@ -1,8 +1,7 @@
 //! NBD over SCSI, end to end: a model, and real clients on a LUN of the file SAN.
 
-use std::collections::BTreeMap;
-use std::sync::mpsc::{Receiver, Sender, TryRecvError, channel};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, TryRecvError, channel};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,18 +9,14 @@ use proptest::collection::vec;
 use proptest::prelude::*;
 use tempfile::TempDir;
 use twinrail_storage::nbd::scsi::{CommandTag, Patience, Probe, ProbeError, Probed, Translator, UnitFacts, WriteSame};
-use twinrail_storage::nbd::{BlockDevice, MemoryDevice, Request, Ticket, Zeroing};
-use twinrail_storage::san::file::{DiskConfig, FileSan, FileSanConfig, LogicalUnit};
-use twinrail_storage::san::{Identity, Report, San, Session, SessionId, Tag};
+use twinrail_storage::nbd::{MemoryDevice, Request, Ticket, Zeroing};
+use twinrail_storage::san::file::{DiskConfig, LogicalUnit};
+use twinrail_storage::san::{Report, San, Session, Tag};
 use twinrail_storage::scsi::{Command, Lun, Response, Sense, SenseCode, SenseKey, Status};
 
 use super::peers::{Served, fio_verifies, succeeds};
-use super::support::octets;
-
-fn initiator() -> Identity {
-    let wwpn = twinrail_proto::domain::Wwn::new(0x5001_4380_0000_0001).expect("a WWPN");
-    Identity { wwpn, session: SessionId([0x80, 0, 0, 0, 0, 1]) }
-}
+use super::support::{Holding, octets};
+use crate::support::{Host, initiator, san_of};
 
 fn disk(folder: &TempDir, octets: u64, block_length: u32) -> DiskConfig {
     DiskConfig { name: "disk".into(), path: folder.path().join("disk"), octets, block_length }
@@ -47,12 +42,12 @@ impl Unit {
     fn new(octets: u64, block_length: u32) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let mut unit = LogicalUnit::open(&disk(&folder, octets, block_length)).expect("a unit");
-        unit.arrive(initiator());
+        unit.arrive(initiator(1));
         Self { unit, _folder: folder }
     }
 
     fn execute(&mut self, command: &Command) -> Response {
-        self.unit.execute(initiator(), command).response
+        self.unit.execute(initiator(1), command).response
     }
 }
 
@@ -177,29 +172,7 @@ proptest! {
     }
 }
 
-/// One LUN of a session, driven by a thread that looks for work every so often. Only for tests: it polls.
-struct SessionDisk(Mutex<Sender<(Request, Ticket)>>);
-
-impl BlockDevice for SessionDisk {
-    fn submit(&self, request: Request, ticket: Ticket) {
-        // A disk that is gone drops the ticket, which is an error to the client.
-        let _ = self.0.lock().expect("no panic").send((request, ticket));
-    }
-}
-
-/// Waits for the report of a command that is the only one.
-fn run(session: &mut dyn Session, tag: u64, command: Command) -> Response {
-    session.submit(Tag(tag), command, 0).expect("taken");
-    let mut reports = Vec::new();
-    loop {
-        session.poll(0, &mut reports);
-        if let Some(Report::Completed { response, .. }) = reports.pop() {
-            return response;
-        }
-        std::thread::sleep(Duration::from_micros(100));
-    }
-}
-
+/// Drives one LUN of a session. It looks for work every so often, which is good enough for tests.
 fn drive(mut session: Box<dyn Session>, mut translator: Translator<Ticket>, requests: &Receiver<(Request, Ticket)>) {
     let mut reports = Vec::new();
     let mut now = 0;
@@ -234,28 +207,17 @@ fn drive(mut session: Box<dyn Session>, mut translator: Translator<Ticket>, requ
 /// A LUN of 16 MiB, logged in to and served.
 fn served(block_length: u32) -> Served {
     let folder = tempfile::tempdir().expect("a folder");
-    let masks = BTreeMap::from([(initiator().wwpn, BTreeMap::from([(0, "disk".to_owned())]))]);
-    let config = FileSanConfig { disks: vec![disk(&folder, 16 << 20, block_length)], masks };
-    let san = FileSan::open(&config).expect("a SAN");
-    let mut session = san.log_in(initiator(), 0, 0).expect("a login");
-    let mut reports = Vec::new();
-    while reports != [Report::LoggedIn] {
-        session.poll(0, &mut reports);
-        std::thread::sleep(Duration::from_micros(100));
-    }
-    let mut tag = 1 << 60;
-    let facts = probe(|command| {
-        tag += 1;
-        run(&mut *session, tag, command)
-    });
-    let facts = facts.expect("facts");
+    let san = san_of(disk(&folder, 16 << 20, block_length), &[1]);
+    let mut host = Host::new(san.log_in(initiator(1), 0, 0).expect("a login"));
+    host.wait_for(|it| *it == Report::LoggedIn);
+    let facts = probe(|command| host.run(command)).expect("facts");
     let (sender, receiver) = channel();
     let (export, translator) = (facts.export("disk"), Translator::new(facts, Patience::default()));
     std::thread::spawn(move || {
-        drive(session, translator, &receiver);
+        drive(host.session, translator, &receiver);
         drop((san, folder));
     });
-    Served::new(export, Arc::new(SessionDisk(Mutex::new(sender))))
+    Served::new(export, Arc::new(Holding(sender)))
 }
 
 #[test]

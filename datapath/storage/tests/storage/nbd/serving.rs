@@ -4,48 +4,24 @@ use std::io::{Read, Write};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::Path;
-use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
+use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
 use twinrail_storage::nbd::{
-    BlockDevice, Export, MemoryDevice, Offer, Owner, Request, Server, ServerConfig, ServerError, SocketError, Ticket,
+    Export, MemoryDevice, Offer, Owner, Request, Server, ServerConfig, ServerError, SocketError, Ticket,
 };
 
-use super::support::{error_of, export, hex, octets, option, request, wish};
-
-pub fn config(path: &Path) -> ServerConfig {
-    ServerConfig { path: path.into(), mode: 0o600, owner: None, clients: 8 }
-}
+use super::support::{Holding, attach, config, error_of, export, octets, request};
 
 fn memory() -> Vec<Offer> {
     vec![Offer { export: export(), device: Arc::new(MemoryDevice::new(64 << 10)) }]
 }
 
-/// Gives every request to the test, which holds it as long as it likes.
-struct Holding(Mutex<Sender<(Request, Ticket)>>);
-
-impl BlockDevice for Holding {
-    fn submit(&self, request: Request, ticket: Ticket) {
-        // Without a test that listens, the ticket is dropped.
-        let _ = self.0.lock().expect("no panic").send((request, ticket));
-    }
-}
-
 fn holding(path: &Path) -> (Server, Receiver<(Request, Ticket)>) {
     let (sender, receiver) = channel();
-    let offer = Offer { export: export(), device: Arc::new(Holding(Mutex::new(sender))) };
+    let offer = Offer { export: export(), device: Arc::new(Holding(sender)) };
     (Server::start(&config(path), vec![offer]).expect("a server"), receiver)
-}
-
-/// A client after the handshake, with simple replies.
-fn attach(path: &Path) -> UnixStream {
-    let mut stream = UnixStream::connect(path).expect("a connection");
-    stream.set_read_timeout(Some(Duration::from_secs(20))).expect("set");
-    stream.write_all(&[hex("00000003"), option(7, &wish("disk", &[]))].concat()).expect("sent");
-    // The greeting, BLOCK_SIZE, EXPORT, ACK.
-    stream.read_exact(&mut [0; 18 + 34 + 32 + 20]).expect("the handshake");
-    stream
 }
 
 fn reply(stream: &mut UnixStream) -> ([u8; 16], u64) {
@@ -62,7 +38,7 @@ fn next(receiver: &Receiver<(Request, Ticket)>) -> (Request, Ticket) {
 fn a_device_answers_when_it_likes_and_in_its_own_order() {
     let folder = tempfile::tempdir().expect("a folder");
     let (server, receiver) = holding(&folder.path().join("s"));
-    let (mut first, mut second) = (attach(server.path()), attach(server.path()));
+    let (mut first, mut second) = (attach(server.path(), "disk"), attach(server.path(), "disk"));
     for cookie in [1, 2, 3] {
         first.write_all(&request(0, 3, cookie, 0, 0)).expect("sent");
     }
@@ -96,7 +72,7 @@ fn large_data_goes_both_ways_though_the_client_is_slow_to_take_it() {
     let export = Export { name: "disk".into(), size: length, ..export() };
     let offer = Offer { export, device: Arc::new(MemoryDevice::new(length as usize)) };
     let server = Server::start(&config(&folder.path().join("s")), vec![offer]).expect("a server");
-    let mut client = attach(server.path());
+    let mut client = attach(server.path(), "disk");
     let data = octets(length as usize, 3);
     client.write_all(&[&request(0, 1, 1, 0, length as u32), &data[..]].concat()).expect("sent");
     assert_eq!(reply(&mut client).1, 1);
@@ -117,7 +93,7 @@ fn a_server_that_stops_says_so_and_leaves_nothing_behind() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("s");
     let (server, receiver) = holding(&path);
-    let mut client = attach(&path);
+    let mut client = attach(&path, "disk");
     client.write_all(&request(0, 3, 1, 0, 0)).expect("sent");
     let (_, ticket) = next(&receiver);
     drop(server);
@@ -133,7 +109,7 @@ fn one_client_too_many_is_hung_up_on_and_may_come_later() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("s");
     let server = Server::start(&ServerConfig { clients: 1, ..config(&path) }, memory()).expect("a server");
-    let first = attach(&path);
+    let first = attach(&path, "disk");
     let mut second = UnixStream::connect(&path).expect("a connection");
     assert_eq!(second.read(&mut [0; 1]).expect("the end"), 0);
     drop(first);
@@ -142,7 +118,7 @@ fn one_client_too_many_is_hung_up_on_and_may_come_later() {
         assert!(Instant::now() < deadline);
         std::thread::sleep(Duration::from_millis(5));
     }
-    attach(&path);
+    attach(&path, "disk");
 }
 
 #[test]
@@ -167,7 +143,7 @@ fn a_dead_socket_is_replaced_and_a_living_one_is_not() {
     let first = Server::start(&config(&path), memory()).expect("the dead one is replaced");
     let second = Server::start(&config(&path), memory()).map(|_| ());
     assert!(matches!(second, Err(ServerError::Socket(SocketError::Served(it))) if it == path));
-    attach(&path);
+    attach(&path, "disk");
     // One that was put in its place is not removed with it.
     std::fs::remove_file(&path).expect("removed");
     let other = UnixListener::bind(&path).expect("bound");

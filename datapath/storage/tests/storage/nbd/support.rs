@@ -1,8 +1,12 @@
-use std::io::IoSlice;
+use std::io::{IoSlice, Read, Write};
+use std::os::unix::net::UnixStream;
+use std::path::Path;
 use std::sync::Arc;
+use std::sync::mpsc::Sender;
+use std::time::Duration;
 
 use bytes::Bytes;
-use twinrail_storage::nbd::{Engine, Export, Exports, MemoryDevice, Request};
+use twinrail_storage::nbd::{BlockDevice, Engine, Export, Exports, MemoryDevice, Request, ServerConfig, Ticket};
 
 /// Octets from hex; blanks are for reading.
 pub fn hex(text: &str) -> Vec<u8> {
@@ -107,4 +111,28 @@ pub fn error_of(reply: &[u8]) -> u32 {
 
 pub fn octets(length: usize, seed: u8) -> Bytes {
     (0..length).map(|it| (it as u8).wrapping_mul(31).wrapping_add(seed)).collect::<Vec<_>>().into()
+}
+
+pub fn config(path: &Path) -> ServerConfig {
+    ServerConfig { path: path.into(), mode: 0o600, owner: None, clients: 8 }
+}
+
+/// Gives every request to the test, which holds it as long as it likes.
+pub struct Holding(pub Sender<(Request, Ticket)>);
+
+impl BlockDevice for Holding {
+    fn submit(&self, request: Request, ticket: Ticket) {
+        // Without a test that listens, the ticket is dropped.
+        let _ = self.0.send((request, ticket));
+    }
+}
+
+/// A client after the handshake, with simple replies.
+pub fn attach(path: &Path, export: &str) -> UnixStream {
+    let mut stream = UnixStream::connect(path).expect("a connection");
+    stream.set_read_timeout(Some(Duration::from_secs(20))).expect("set");
+    stream.write_all(&[hex("00000003"), option(7, &wish(export, &[]))].concat()).expect("sent");
+    // The greeting, BLOCK_SIZE, EXPORT, ACK.
+    stream.read_exact(&mut [0; 18 + 34 + 32 + 20]).expect("the handshake");
+    stream
 }

@@ -43,16 +43,13 @@ fn send(subject: &mut Subject, now: u64) -> Vec<(CommandTag, Command)> {
 
 /// The same, in words.
 fn words(sent: &[(CommandTag, Command)]) -> Vec<String> {
+    let range = |it: &Command| format!("{}+{}", it.cdb.lba().unwrap(), it.cdb.transfer_length().unwrap());
     let octets = |it: &Command| match it.cdb.octets()[0] {
-        0x88 => format!("READ {}+{}", it.cdb.lba().unwrap(), it.cdb.transfer_length().unwrap()),
-        0x8a => {
-            let fua = if it.cdb.force_unit_access() { " FUA" } else { "" };
-            format!("WRITE {}+{}{fua}", it.cdb.lba().unwrap(), it.cdb.transfer_length().unwrap())
-        }
-        0x93 => {
-            let unmap = if it.cdb.octets()[1] & 8 != 0 { " UNMAP" } else { "" };
-            format!("SAME {}+{}{unmap}", it.cdb.lba().unwrap(), it.cdb.transfer_length().unwrap())
-        }
+        0x88 => format!("READ {}", range(it)),
+        0x8a if it.cdb.force_unit_access() => format!("WRITE {} FUA", range(it)),
+        0x8a => format!("WRITE {}", range(it)),
+        0x93 if it.cdb.octets()[1] & 8 != 0 => format!("SAME {} UNMAP", range(it)),
+        0x93 => format!("SAME {}", range(it)),
         0x42 => format!("UNMAP {} {}", it.data_out[15], it.data_out[19]),
         0x91 => "SYNC".into(),
         0x35 => "SYNC(10)".into(),
@@ -155,13 +152,10 @@ fn zeroes_fall_back_step_by_step_and_the_unit_is_not_asked_again() {
     }
     assert_eq!(all, ["SAME 0+8 UNMAP", "SAME 8+2 UNMAP", "SAME 0+8", "SAME 8+2"]);
     let (rest, ends) = run(&mut subject);
-    assert_eq!((rest, ends), (words_of(&["WRITE 0+4", "WRITE 4+4", "WRITE 8+2"]), vec![(1, Ok(0))]));
+    assert_eq!(rest, ["WRITE 0+4", "WRITE 4+4", "WRITE 8+2"]);
+    assert_eq!(ends, [(1, Ok(0))]);
     subject.submit(zeroes(512, UNMAPPING), 2);
     assert_eq!(run(&mut subject).0, ["WRITE 0+1"]);
-}
-
-fn words_of(words: &[&str]) -> Vec<String> {
-    words.iter().map(|it| it.to_string()).collect()
 }
 
 #[test]

@@ -1,10 +1,7 @@
 use proptest::prelude::*;
 use twinrail_storage::scsi::{Cdb, CdbError, Opcode, Transfer};
 
-fn cdb(hex: &str) -> Cdb {
-    let octets: Vec<u8> = hex.split(' ').map(|it| u8::from_str_radix(it, 16).expect("hex")).collect();
-    Cdb::new(&octets).expect("a CDB")
-}
+use crate::support::cdb;
 
 /// CDB; first block; number of blocks; data on a device with blocks of 512 octets.
 type Row = (&'static str, Option<u64>, Option<u32>, Option<Transfer>);

@@ -7,51 +7,18 @@ fn of(opcode: u8, second: u8) -> Replay {
     replay(&Cdb::from_padded(&field).expect("a CDB"))
 }
 
-/// Opcode, service action. Everything that is not in this table must never be replayed.
-const SAFE: &[(u8, u8)] = &[
-    (0x00, 0),
-    (0x03, 0),
-    (0x08, 0),
-    (0x0a, 0),
-    (0x12, 0),
-    (0x1a, 0),
-    (0x25, 0),
-    (0x28, 0),
-    (0x2a, 0),
-    (0x2e, 0),
-    (0x2f, 0),
-    (0x34, 0),
-    (0x35, 0),
-    (0x41, 0),
-    (0x42, 0),
-    (0x4d, 0),
-    (0x5a, 0),
-    (0x5e, 0),
-    (0x88, 0),
-    (0x8a, 0),
-    (0x8e, 0),
-    (0x8f, 0),
-    (0x90, 0),
-    (0x91, 0),
-    (0x93, 0),
-    (0x9e, 0x10),
-    (0x9e, 0x12),
-    (0xa0, 0),
-    (0xa3, 0x0a),
-    (0xa3, 0x0c),
-    (0xa3, 0x0d),
-    (0xa8, 0),
-    (0xaa, 0),
-    (0xae, 0),
-    (0xaf, 0),
+/// Opcodes, and opcodes with a service action. Everything that is in neither table must never be replayed.
+const SAFE: &[u8] = &[
+    0x00, 0x03, 0x08, 0x0a, 0x12, 0x1a, 0x25, 0x28, 0x2a, 0x2e, 0x2f, 0x34, 0x35, 0x41, 0x42, 0x4d, 0x5a, 0x5e, 0x88,
+    0x8a, 0x8e, 0x8f, 0x90, 0x91, 0x93, 0xa0, 0xa8, 0xaa, 0xae, 0xaf,
 ];
+const SAFE_ACTIONS: &[(u8, u8)] = &[(0x9e, 0x10), (0x9e, 0x12), (0xa3, 0x0a), (0xa3, 0x0c), (0xa3, 0x0d)];
 
 #[test]
 fn nothing_but_the_table_is_replayed() {
     for opcode in (0..=255).filter(|&it| !Opcode(it).is_variable()) {
         for action in 0..32 {
-            let tells = matches!(opcode, 0x9e | 0xa3 | 0xa4);
-            let expected = SAFE.contains(&(opcode, if tells { action } else { 0 }));
+            let expected = SAFE.contains(&opcode) || SAFE_ACTIONS.contains(&(opcode, action));
             assert_eq!(of(opcode, action) == Replay::Safe, expected, "{opcode:02x}/{action:02x}");
         }
     }

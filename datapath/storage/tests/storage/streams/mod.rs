@@ -5,7 +5,7 @@ pub mod session;
 pub mod world;
 
 use std::collections::BTreeMap;
-use std::io::{Read, Write};
+use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
@@ -15,13 +15,12 @@ use twinrail_proto::rail::command::{COMMAND_PORT, RefusalCause};
 use twinrail_storage::commands::initiator::Home;
 use twinrail_storage::scsi::{Cdb, Command, Lun};
 
+use crate::support::is_closed;
 use world::{BLOCK, BLOCKS, World, addresses};
 
 #[test]
 fn data_comes_through_and_the_other_rail_takes_over() {
-    let mut world = World::new(8, Default::default());
-    world.start_director(1);
-    world.move_home(1);
+    let mut world = World::with_home(8, Default::default());
     world.write(BLOCKS, 1);
     world.holds(BLOCKS, 1);
     assert_eq!(world.attached_by(), Some(Rail::A), "the first path that is up");
@@ -35,9 +34,7 @@ fn data_comes_through_and_the_other_rail_takes_over() {
 
 #[test]
 fn commands_wait_for_a_home_that_dies_and_go_on_at_the_next() {
-    let mut world = World::new(9, Default::default());
-    world.start_director(1);
-    world.move_home(1);
+    let mut world = World::with_home(9, Default::default());
     world.write(8, 1);
     drop(world.directors.remove(&1));
     let command = Command::sending(Lun::ZERO, Cdb::write_16(0, 8, false), vec![2; 8 * BLOCK]);
@@ -65,9 +62,7 @@ fn a_director_that_is_not_the_home_says_so_until_it_is() {
 
 #[test]
 fn a_machine_that_is_the_server_no_longer_is_cut_off() {
-    let mut world = World::new(12, Default::default());
-    world.start_director(1);
-    world.move_home(1);
+    let mut world = World::with_home(12, Default::default());
     world.write(1, 1);
     world.directors.get_mut(&1).expect("a director").set_servers(BTreeMap::new());
     let waiting = world.submit(Command::reading(Lun::ZERO, Cdb::read_16(0, 1), BLOCK as u32));
@@ -78,24 +73,17 @@ fn a_machine_that_is_the_server_no_longer_is_cut_off() {
 
 #[test]
 fn strangers_and_rubbish_disturb_nobody() {
-    let mut world = World::new(11, Default::default());
-    world.start_director(1);
-    world.move_home(1);
+    let mut world = World::with_home(11, Default::default());
     world.write(1, 1);
     let to = SocketAddr::new(addresses(11, 1).a, COMMAND_PORT);
-    let mut stranger = TcpStream::connect(to).expect("connected");
-    stranger.set_nonblocking(true).expect("set");
+    let stranger = TcpStream::connect(to).expect("connected");
     let own = addresses(11, 9).a;
     let mut rubbish = twinrail_datapath_sys::begin_connection(Some(own), to).expect("begun");
     world.until(|_| rubbish.peer_addr().is_ok());
     rubbish.write_all(&[0x54; 100]).expect("written");
-    for connection in [&mut stranger, &mut rubbish] {
-        let closed = |it: &mut TcpStream| match it.read(&mut [0; 10]) {
-            Ok(count) => count == 0,
-            Err(error) => error.kind() != std::io::ErrorKind::WouldBlock,
-        };
+    for connection in [&stranger, &rubbish] {
         let deadline = Instant::now() + Duration::from_secs(20);
-        while !closed(connection) {
+        while !is_closed(connection) {
             assert!(Instant::now() < deadline, "it was not closed");
             world.turn();
         }

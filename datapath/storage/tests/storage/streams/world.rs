@@ -1,34 +1,31 @@
 //! An agent and directors with a SAN of files, in one process: their command streams go over loopback.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 use twinrail_datapath::monotonic_ns;
-use twinrail_proto::domain::{AdapterId, DirectorId, Epoch, Name, Rail};
+use twinrail_proto::domain::{DirectorId, Epoch, Rail};
 use twinrail_proto::rail::command::{COMMAND_PORT, RefusalCause};
-use twinrail_proto::rail::{ClusterTag, Incarnation};
-use twinrail_storage::commands::initiator::{Effect, Home, InitiatorConfig, Timeouts};
+use twinrail_storage::commands::initiator::{Effect, Home};
 use twinrail_storage::commands::rdma::DataPorts;
-use twinrail_storage::commands::target::TargetConfig;
 use twinrail_storage::commands::tcp::{AgentAddresses, Listening, TcpInitiator, TcpTargets};
 use twinrail_storage::commands::{Initiator, Target};
-use twinrail_storage::san::file::{DiskConfig, FileSan, FileSanConfig};
+use twinrail_storage::san::file::{DiskConfig, FileSan};
 use twinrail_storage::scsi::{Cdb, Command, Lun, Response};
 
 pub use super::session::addresses;
-use super::session::{fenced_session, identity};
+use super::session::fenced_session;
+pub use crate::support::BLOCK;
+use crate::support::{ADAPTER, agent_config, disk, san_of, server, target_config};
 
-pub const BLOCK: usize = 512;
 pub const BLOCKS: usize = 2048;
-pub const ADAPTER: AdapterId = AdapterId(5);
 
 pub struct World {
     test: u8,
     /// Of the agent, and of the directors.
     data: [DataPorts; 2],
-    san: Arc<FileSan>,
+    san: FileSan,
     pub agent: TcpInitiator,
     pub directors: BTreeMap<u64, TcpTargets>,
     epoch: u64,
@@ -37,38 +34,35 @@ pub struct World {
     _folder: TempDir,
 }
 
-fn name(name: &str) -> Name {
-    Name::new(name).expect("a name")
+/// Where the agent of this test and its two directors are.
+pub fn agent_addresses(test: u8, data: DataPorts) -> AgentAddresses {
+    let directors = [1, 2].map(|it| (DirectorId(it), addresses(test, it as u8))).into();
+    AgentAddresses { own: addresses(test, 9), directors, port: COMMAND_PORT, data }
 }
 
 impl World {
     /// `data`: by which the agent's and the directors' data go.
     pub fn new(test: u8, data: [DataPorts; 2]) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
-        let octets = (BLOCKS * BLOCK) as u64;
-        let path = folder.path().join("disk");
-        let disk = DiskConfig { name: "disk".into(), path, octets, block_length: BLOCK as u32 };
-        let masks = [(identity().wwpn, [(0, "disk".to_owned())].into())].into();
-        let san = Arc::new(FileSan::open(&FileSanConfig { disks: vec![disk], masks }).expect("a SAN"));
-        let config = InitiatorConfig {
-            cluster: ClusterTag::of("lab"),
-            server: name("s1"),
-            adapter: ADAPTER,
-            incarnation: Incarnation::from_random(7),
-            timeouts: Timeouts::DEFAULT,
-        };
-        let directors = [1, 2].map(|it| (DirectorId(it), addresses(test, it as u8))).into();
-        let addresses =
-            AgentAddresses { own: addresses(test, 9), directors, port: COMMAND_PORT, data: data[0].clone() };
-        let agent = TcpInitiator::new(Initiator::new(config), addresses).expect("an agent");
+        let san = san_of(DiskConfig { octets: (BLOCKS * BLOCK) as u64, ..disk(folder.path(), "disk") }, &[1]);
+        let addresses = agent_addresses(test, data[0].clone());
+        let agent = TcpInitiator::new(Initiator::new(agent_config(7)), addresses).expect("an agent");
         let (directors, completed, refused) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
         Self { test, data, san, agent, directors, epoch: 0, completed, refused, _folder: folder }
+    }
+
+    /// The same, and the first director is the home.
+    pub fn with_home(test: u8, data: [DataPorts; 2]) -> Self {
+        let mut world = Self::new(test, data);
+        world.start_director(1);
+        world.move_home(1);
+        world
     }
 
     pub fn start_director(&mut self, director: u64) {
         let addresses = addresses(self.test, director as u8);
         let agent = self::addresses(self.test, 9);
-        let servers = [(agent.a, name("s1")), (agent.b, name("s1"))].into();
+        let servers = [(agent.a, server("s1")), (agent.b, server("s1"))].into();
         let data = self.data[1].clone();
         let listening = Listening { addresses, port: COMMAND_PORT, data, servers };
         self.directors.insert(director, TcpTargets::listen(listening).expect("listening"));
@@ -77,17 +71,7 @@ impl World {
     /// The director is home with the next epoch.
     pub fn move_home(&mut self, director: u64) {
         self.epoch += 1;
-        let config = TargetConfig {
-            cluster: ClusterTag::of("lab"),
-            adapter: ADAPTER,
-            epoch: Epoch(self.epoch),
-            server: name("s1"),
-            instance: self.epoch,
-            array: 1,
-            credits: TargetConfig::DEFAULT_CREDITS,
-            mask: BTreeSet::new(),
-        };
-        let mut target = Target::new(config, fenced_session(&*self.san));
+        let mut target = Target::new(target_config(self.epoch), fenced_session(&self.san));
         target.admit(&[Lun::ZERO].into(), monotonic_ns());
         self.directors.get_mut(&director).expect("a director").insert(ADAPTER, target).expect("in its place");
         let home = Home { director: DirectorId(director), epoch: Epoch(self.epoch) };

@@ -112,26 +112,13 @@ impl Outbox {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::san::iscsi::engine::tests::peer::drain;
     use crate::san::iscsi::pdu::{FromInitiator, InitiatorNumbers, NO_TAG, NopOut};
 
     fn nop() -> Header {
         let (task_tag, transfer_tag) = (1, NO_TAG);
         let numbers = InitiatorNumbers::default();
         FromInitiator::NopOut(NopOut { immediate: true, lun: [0; 8], task_tag, transfer_tag, numbers }).header()
-    }
-
-    /// Takes all of it, a few octets a time.
-    fn drain(outbox: &mut Outbox, step: usize) -> Vec<u8> {
-        let mut taken = Vec::new();
-        while !outbox.is_empty() {
-            let mut slices = [IoSlice::new(&[]); 2];
-            let count = outbox.fill(&mut slices);
-            let all: Vec<u8> = slices[..count].iter().flat_map(|it| it.iter().copied()).collect();
-            let some = step.min(all.len());
-            taken.extend(&all[..some]);
-            outbox.wrote(some);
-        }
-        taken
     }
 
     #[test]

@@ -1,7 +1,7 @@
 use proptest::prelude::*;
 
 use super::*;
-use crate::san::iscsi::pdu::{NO_TAG, TargetNumbers};
+use crate::san::iscsi::engine::tests::peer::login_response;
 
 const CHALLENGE: Challenge = Challenge { identifier: 9, octets: [7; 16] };
 
@@ -21,21 +21,6 @@ fn one_way() -> Option<Chap> {
 fn mutual() -> Option<Chap> {
     let target = TargetProof { name: "it".into(), secret: Secret::new("its secret of 17") };
     one_way().map(|chap| Chap { target: Some(target), ..chap })
-}
-
-fn response(stage: Stage, transit: bool) -> LoginResponse {
-    LoginResponse {
-        transit,
-        continues: false,
-        stage,
-        next_stage: if transit { next(stage) } else { Stage::Security },
-        versions: [0, 0],
-        isid: [0; 6],
-        session: 1,
-        task_tag: NO_TAG,
-        numbers: TargetNumbers::default(),
-        status: [0, 0],
-    }
 }
 
 fn octets(text: &str) -> Vec<u8> {
@@ -69,7 +54,7 @@ const EVENTS: [Event; 10] = [
 ];
 
 fn give(login: &mut Login, event: Event) -> Result<Step, LoginError> {
-    let mut response = response(event.stage, event.transit);
+    let mut response = login_response(event.stage, event.transit);
     if event.name == "redirect" {
         response.status = [1, 1];
     }
@@ -101,34 +86,15 @@ fn at(state: State) -> Login {
 #[test]
 fn the_table_is_complete() {
     let expected = [
-        (
-            State::Method,
-            ["Method", "Operational", "Challenge", "error", "error", "error", "Operational", "error", "error", "moved"],
-        ),
-        (State::Challenge, ["error", "error", "error", "error", "Proof", "error", "error", "error", "error", "moved"]),
-        (
-            State::Proof,
-            [
-                "Proof",
-                "Operational",
-                "Proof",
-                "Operational",
-                "Proof",
-                "Proof",
-                "Operational",
-                "error",
-                "error",
-                "moved",
-            ],
-        ),
-        (
-            State::Operational,
-            ["error", "error", "error", "error", "error", "error", "error", "Operational", "Done", "moved"],
-        ),
-        (State::Done, ["error"; 10]),
+        (State::Method, "Method Operational Challenge error error error Operational error error moved"),
+        (State::Challenge, "error error error error Proof error error error error moved"),
+        (State::Proof, "Proof Operational Proof Operational Proof Proof Operational error error moved"),
+        (State::Operational, "error error error error error error error Operational Done moved"),
+        (State::Done, "error error error error error error error error error error"),
     ];
     for (state, row) in expected {
-        for (event, expected) in EVENTS.into_iter().zip(row) {
+        assert_eq!(row.split(' ').count(), EVENTS.len());
+        for (event, expected) in EVENTS.into_iter().zip(row.split(' ')) {
             let mut login = at(state);
             let got = match give(&mut login, event) {
                 Ok(Step::Redirected(_)) => "moved".into(),
@@ -182,7 +148,7 @@ fn a_target_must_prove_itself_when_it_is_asked_to() {
         let Ok(Step::Send(request)) = give(&mut login, named("challenge")) else { panic!("it goes on") };
         let challenge = format!("CHAP_C={}\0", chap::to_hex(&CHALLENGE.octets));
         assert!(request.text.ends_with(format!("CHAP_I=9\0{challenge}").as_bytes()));
-        let step = login.on_response(&response(Stage::Security, true), &octets(&text));
+        let step = login.on_response(&login_response(Stage::Security, true), &octets(&text));
         assert_eq!(step.err(), expected, "{text}");
     }
     let (mut login, _) = Login::start(settings(mutual()), CHALLENGE);
@@ -190,7 +156,7 @@ fn a_target_must_prove_itself_when_it_is_asked_to() {
     let (mut login, _) = Login::start(settings(mutual()), CHALLENGE);
     give(&mut login, named("chap-stays")).unwrap();
     let echo = format!("CHAP_A=5 CHAP_I=9 CHAP_C={}", chap::to_hex(&CHALLENGE.octets));
-    let step = login.on_response(&response(Stage::Security, false), &octets(&echo));
+    let step = login.on_response(&login_response(Stage::Security, false), &octets(&echo));
     assert_eq!(step, Err(LoginError::Reflected));
 }
 
@@ -203,7 +169,7 @@ fn refusals_say_why() {
         ([3, 1], LoginRefusal::Busy),
     ] {
         let mut login = at(State::Method);
-        let refused = LoginResponse { status, ..response(Stage::Security, false) };
+        let refused = LoginResponse { status, ..login_response(Stage::Security, false) };
         let Err(LoginError::Refused(said)) = login.on_response(&refused, &[]) else { panic!("it is refused") };
         assert_eq!(said.refusal(), refusal);
     }
@@ -212,10 +178,10 @@ fn refusals_say_why() {
 #[test]
 fn a_text_in_pieces_is_one_text() {
     let mut login = at(State::Operational);
-    let goes_on = LoginResponse { continues: true, ..response(Stage::Operational, false) };
+    let goes_on = LoginResponse { continues: true, ..login_response(Stage::Operational, false) };
     let step = login.on_response(&goes_on, b"MaxBurst").unwrap();
     assert_eq!(step, Step::Send(Request { stage: Stage::Operational, transit: false, text: Vec::new() }));
-    let step = login.on_response(&response(Stage::Operational, false), b"Length=131072\0X-odd=1\0").unwrap();
+    let step = login.on_response(&login_response(Stage::Operational, false), b"Length=131072\0X-odd=1\0").unwrap();
     let answer = Request { stage: Stage::Operational, transit: true, text: b"X-odd=NotUnderstood\0".to_vec() };
     assert_eq!(step, Step::Send(answer));
     assert_eq!(login.negotiation.finish().unwrap().max_burst, 131_072);
@@ -223,7 +189,7 @@ fn a_text_in_pieces_is_one_text() {
 
 #[test]
 fn what_a_target_must_not_do_ends_the_login() {
-    let good = response(Stage::Operational, true);
+    let good = login_response(Stage::Operational, true);
     let cases = [
         (LoginResponse { session: 0, ..good }, LoginError::NoSession),
         (LoginResponse { versions: [1, 1], ..good }, LoginError::Version(1)),
@@ -237,7 +203,7 @@ fn what_a_target_must_not_do_ends_the_login() {
         assert_eq!(at(State::Operational).on_response(&wrong, &[]), Err(expected));
     }
     let mut login = at(State::Operational);
-    let stays = response(Stage::Operational, false);
+    let stays = login_response(Stage::Operational, false);
     assert_eq!((0..40).find_map(|_| login.on_response(&stays, &[]).err()), Some(LoginError::TooLong));
     let mut login = at(State::Operational);
     let goes_on = LoginResponse { continues: true, ..stays };
@@ -257,7 +223,7 @@ proptest! {
         for (at, strange, text) in answers {
             let event = EVENTS[at];
             let text = if strange { octets(&text) } else { octets(event.text) };
-            match login.on_response(&response(event.stage, event.transit), &text) {
+            match login.on_response(&login_response(event.stage, event.transit), &text) {
                 Ok(Step::Send(_)) => prop_assert!(!ended),
                 _ => ended = true,
             }

@@ -18,6 +18,22 @@ use crate::scsi::{Cdb, Opcode};
 
 pub const BLOCK: usize = 512;
 
+/// A response that accepts a request of this stage.
+pub fn login_response(stage: Stage, transit: bool) -> LoginResponse {
+    LoginResponse {
+        transit,
+        continues: false,
+        stage,
+        next_stage: if transit { next(stage) } else { Stage::Security },
+        versions: [0, 0],
+        isid: [0; 6],
+        session: 1,
+        task_tag: NO_TAG,
+        numbers: TargetNumbers::default(),
+        status: [0, 0],
+    }
+}
+
 pub struct Peer {
     receiver: Receiver,
     incoming: Option<FromInitiator>,
@@ -84,15 +100,7 @@ impl Peer {
 
     /// What it has to say.
     pub fn take_octets(&mut self) -> Vec<u8> {
-        let mut taken = Vec::new();
-        while !self.outbox.is_empty() {
-            let before = taken.len();
-            let mut slices = [IoSlice::new(&[]); 7];
-            let count = self.outbox.fill(&mut slices);
-            slices[..count].iter().for_each(|it| taken.extend_from_slice(it));
-            self.outbox.wrote(taken.len() - before);
-        }
-        taken
+        drain(&mut self.outbox, usize::MAX)
     }
 
     pub fn hear(&mut self, mut octets: &[u8]) {
@@ -151,16 +159,11 @@ impl Peer {
         assert!(request.transit && request.session == 0);
         let ends = request.stage == Stage::Operational;
         let response = LoginResponse {
-            transit: true,
-            continues: false,
-            stage: request.stage,
-            next_stage: next(request.stage),
-            versions: [0, 0],
             isid: request.isid,
             session: if ends { 7 } else { 0 },
             task_tag: request.task_tag,
             numbers: self.numbers(true),
-            status: [0, 0],
+            ..login_response(request.stage, true)
         };
         let keys = if ends { self.keys.clone() } else { "AuthMethod=None\0".into() };
         self.send(FromTarget::Login(response), keys.as_bytes());
@@ -254,17 +257,23 @@ impl Peer {
     }
 }
 
-/// What the engine has to say.
-pub fn take_from(engine: &mut Engine) -> Vec<u8> {
+/// Takes all that is in an outbox, at most `step` octets at a time.
+pub(in crate::san::iscsi::engine) fn drain(outbox: &mut Outbox, step: usize) -> Vec<u8> {
     let mut taken = Vec::new();
-    while engine.wants_write() {
-        let before = taken.len();
-        let mut slices = [IoSlice::new(&[]); 7];
-        let count = engine.fill(&mut slices);
-        slices[..count].iter().for_each(|it| taken.extend_from_slice(it));
-        engine.wrote(taken.len() - before);
+    while !outbox.is_empty() {
+        let mut slices = [IoSlice::new(&[]); 2];
+        let count = outbox.fill(&mut slices);
+        let all: Vec<u8> = slices[..count].iter().flat_map(|it| it.iter().copied()).collect();
+        let some = step.min(all.len());
+        taken.extend(&all[..some]);
+        outbox.wrote(some);
     }
     taken
+}
+
+/// What the engine has to say.
+pub fn take_from(engine: &mut Engine) -> Vec<u8> {
+    drain(&mut engine.outbox, usize::MAX)
 }
 
 /// Gives octets to the engine, so many at a time.
