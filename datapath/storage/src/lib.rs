@@ -16,4 +16,11 @@ pub mod nbd;
 pub mod san;
 pub mod scsi;
 
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
 pub use deadlines::Deadlines;
+
+/// Locks a mutex, also one whose former holder has panicked.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

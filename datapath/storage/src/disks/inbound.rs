@@ -1,11 +1,12 @@
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use twinrail_datapath_sys::EventFd;
 use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
 
 use super::limits;
 use crate::commands::initiator::Home;
+use crate::lock;
 use crate::nbd::{Request, Ticket};
 
 /// What the vHBA's thread is told.
@@ -47,7 +48,7 @@ impl Inbound {
 
     /// An order that cannot be taken is dropped, and a request's ticket answers with an error then.
     pub fn put(&self, order: Order) {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         let full = state.orders.len() >= limits::QUEUE && matches!(order, Order::Request { .. });
         if full || state.ended {
             drop(state);
@@ -63,30 +64,26 @@ impl Inbound {
 
     /// Exchanges what has come for an empty vector.
     pub fn take(&self, into: &mut Vec<Order>) {
-        std::mem::swap(&mut self.lock().orders, into);
+        std::mem::swap(&mut lock(&self.state).orders, into);
     }
 
     /// The thread is about to sleep; false: it must not, there is something to do.
     pub fn may_sleep(&self) -> bool {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         state.sleeping = state.orders.is_empty();
         state.sleeping
     }
 
     pub fn woken(&self) {
-        self.lock().sleeping = false;
+        lock(&self.state).sleeping = false;
     }
 
     /// Nobody takes orders any more.
     pub fn end(&self) {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         state.ended = true;
         let left = std::mem::take(&mut state.orders);
         drop(state);
         drop(left);
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
 
 use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
@@ -11,6 +11,7 @@ use super::thread::Thread;
 use super::unit::Unit;
 use crate::commands::initiator::{Home, InitiatorConfig};
 use crate::commands::tcp::AgentAddresses;
+use crate::lock;
 use crate::nbd::{BlockDevice, Request, Ticket};
 
 /// What a vHBA begins with.
@@ -86,22 +87,22 @@ impl Vhba {
     }
 
     pub fn disks(&self) -> BTreeMap<u16, DiskState> {
-        self.shared.told().disks.clone()
+        lock(&self.shared.told).disks.clone()
     }
 
     pub fn path(&self) -> Path {
-        self.shared.told().path.clone()
+        lock(&self.shared.told).path.clone()
     }
 
     pub fn counts(&self) -> Counts {
-        self.shared.told().counts
+        lock(&self.shared.told).counts
     }
 
     /// Lets no further request begin, and waits until what has begun is answered. While no home is attached that is not
     /// waited for beyond [`super::limits::FAREWELL`]: whatever a former home still has, the fence of the next one ends.
     pub fn quiesce(&self) {
         self.shared.inbound.put(Order::Close);
-        let mut told = self.shared.told();
+        let mut told = lock(&self.shared.told);
         while !told.quiet {
             told = self.shared.quiet.wait(told).unwrap_or_else(PoisonError::into_inner);
         }
@@ -119,21 +120,17 @@ impl Drop for Vhba {
 
 impl Shared {
     pub fn tell_counts(&self, counts: Counts) {
-        self.told().counts = counts;
+        lock(&self.told).counts = counts;
     }
 
     pub fn tell(&self, disks: BTreeMap<u16, DiskState>, path: Path) {
-        let mut told = self.told();
+        let mut told = lock(&self.told);
         (told.disks, told.path) = (disks, path);
     }
 
     pub fn tell_quiet(&self) {
-        self.told().quiet = true;
+        lock(&self.told).quiet = true;
         self.quiet.notify_all();
-    }
-
-    fn told(&self) -> MutexGuard<'_, Told> {
-        self.told.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -238,10 +238,6 @@ impl Target {
         std::mem::take(&mut self.effects)
     }
 
-    pub fn epoch(&self) -> Epoch {
-        self.config.epoch
-    }
-
     /// The connection that is heard.
     pub fn link(&self) -> Option<LinkId> {
         self.link

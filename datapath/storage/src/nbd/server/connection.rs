@@ -1,12 +1,13 @@
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::os::unix::net::UnixStream;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
 use bytes::Bytes;
 use twinrail_datapath_sys::{EventFd, Interest, wait_ready};
 
+use crate::lock;
 use crate::nbd::{BlockDevice, End, Engine, Errno, Exports, Tag, Ticket};
 
 /// Octets taken from the socket at once.
@@ -58,17 +59,17 @@ impl Connection {
 
     /// Tells the thread to end.
     pub fn stop(&self) {
-        self.lock().stop = true;
+        lock(&self.state).stop = true;
         self.wake.wake();
     }
 
     pub fn update(&self, exports: &Arc<Exports>) {
-        self.lock().engine.update(Arc::clone(exports));
+        lock(&self.state).engine.update(Arc::clone(exports));
     }
 
     /// Called by the thread that completed the request.
     pub fn complete(&self, tag: Tag, result: Result<Bytes, Errno>) {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         let wanted = state.engine.wants_input();
         state.engine.complete(tag, result);
         if state.corked {
@@ -91,7 +92,7 @@ impl Connection {
         }
         // Tickets may keep the socket open for long: the client is not to wait for them.
         let _ = self.stream.shutdown(std::net::Shutdown::Both);
-        self.lock().engine.shut_down();
+        lock(&self.state).engine.shut_down();
     }
 
     fn serve(self: &Arc<Self>, devices: &[Arc<dyn BlockDevice>], room: &mut [u8]) -> io::Result<End> {
@@ -108,7 +109,7 @@ impl Connection {
             if client.readable {
                 match (&self.stream).read(room) {
                     Ok(0) => return Ok(End::Left),
-                    Ok(length) => self.lock().engine.receive(&room[..length]),
+                    Ok(length) => lock(&self.state).engine.receive(&room[..length]),
                     Err(error) if is_passing(&error) => {}
                     Err(error) => return Err(error),
                 }
@@ -121,7 +122,7 @@ impl Connection {
 
     /// Sends what can be sent, and says what else there is to do.
     fn next(&self) -> io::Result<Next> {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         if state.stop {
             state.engine.shut_down();
         }
@@ -136,13 +137,13 @@ impl Connection {
 
     /// Gives all requests to the device, until none is left. What it completes at once goes out together.
     fn hand_over(self: &Arc<Self>, devices: &[Arc<dyn BlockDevice>]) {
-        let mut state = self.lock();
+        let mut state = lock(&self.state);
         while let Some(export) = state.engine.export() {
             let Some((tag, request)) = state.engine.next_request() else { break };
             state.corked = true;
             drop(state);
             devices[export].submit(request, Ticket::new(Arc::clone(self), tag));
-            state = self.lock();
+            state = lock(&self.state);
         }
         state.corked = false;
     }
@@ -151,7 +152,7 @@ impl Connection {
     fn farewell(&self) -> io::Result<End> {
         let deadline = std::time::Instant::now() + FAREWELL;
         loop {
-            let mut state = self.lock();
+            let mut state = lock(&self.state);
             state.send(&self.stream)?;
             let left = deadline.saturating_duration_since(std::time::Instant::now());
             if state.engine.output().is_empty() || left.is_zero() {
@@ -160,10 +161,6 @@ impl Connection {
             drop(state);
             wait_ready([(&self.stream, Interest { read: false, write: true })], Some(left))?;
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -5,7 +5,7 @@ mod listen;
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 
 use twinrail_datapath_sys::{EventFd, Interest, wait_ready};
@@ -14,6 +14,7 @@ pub use self::connection::Connection;
 use self::listen::Listener;
 pub use self::listen::{Owner, SocketError};
 use super::{BlockDevice, Export, ExportError, Exports};
+use crate::lock;
 
 /// Where to listen, and who may come.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -90,7 +91,7 @@ impl Server {
     pub fn update(&self, exports: Vec<Export>) -> Result<(), ExportError> {
         let exports = Arc::new(Exports::new(exports)?);
         let clients = self.shared.clients();
-        *self.shared.exports.lock().unwrap_or_else(PoisonError::into_inner) = Arc::clone(&exports);
+        *lock(&self.shared.exports) = Arc::clone(&exports);
         clients.iter().for_each(|(connection, _)| connection.update(&exports));
         Ok(())
     }
@@ -150,7 +151,7 @@ impl Shared {
             tracing::warn!(most = self.most, "nbd: one client too many");
             return;
         }
-        let exports = Arc::clone(&self.exports.lock().unwrap_or_else(PoisonError::into_inner));
+        let exports = Arc::clone(&lock(&self.exports));
         match Connection::start(stream, exports, self.devices.clone()) {
             Ok(running) => clients.push(running),
             Err(error) => tracing::warn!(%error, "nbd: cannot serve a client"),
@@ -159,7 +160,7 @@ impl Shared {
 
     /// The clients whose threads still run.
     fn clients(&self) -> MutexGuard<'_, Clients> {
-        let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut clients = lock(&self.clients);
         clients.retain(|(_, thread)| !thread.is_finished());
         clients
     }

@@ -18,7 +18,7 @@ mod branch;
 mod session;
 mod state;
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use twinrail_datapath::Nanos;
 use twinrail_proto::domain::Wwn;
@@ -26,6 +26,7 @@ use twinrail_proto::domain::Wwn;
 use self::session::ChaosSession;
 use self::state::State;
 use super::{Character, Identity, San, Session, SessionEnd, SessionId};
+use crate::lock;
 
 /// What goes wrong. Chances are from 0 to 1.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -95,8 +96,4 @@ impl San for ChaosSan {
     fn array(&self, wwpn: Wwn) -> u32 {
         self.inner.array(wwpn)
     }
-}
-
-fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 use twinrail_datapath::Nanos;
 use twinrail_datapath_sys::{Epoll, EventFd};
 
-use super::lock;
 use super::state::State;
+use crate::lock;
 use crate::san::{NotTaken, Refused, Report, Session, Tag};
 use crate::scsi::{Command, TaskManagement};
 

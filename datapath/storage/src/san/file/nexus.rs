@@ -1,9 +1,10 @@
 use std::collections::VecDeque;
 use std::io;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 
 use twinrail_datapath_sys::EventFd;
 
+use crate::lock;
 use crate::san::{Identity, Report, SessionEnd, Tag};
 use crate::scsi::{Response, TaskAnswer};
 
@@ -29,7 +30,7 @@ impl Nexus {
 
     /// Commands of a login that has ended are not executed any more.
     pub fn is_alive(&self) -> bool {
-        !self.mailbox().ended
+        !lock(&self.mailbox).ended
     }
 
     pub fn complete(&self, tag: Tag, response: Response) {
@@ -48,7 +49,7 @@ impl Nexus {
 
     /// The last word: nothing that comes later is reported.
     pub fn end(&self, why: SessionEnd) {
-        let mut mailbox = self.mailbox();
+        let mut mailbox = lock(&self.mailbox);
         if !std::mem::replace(&mut mailbox.ended, true) {
             mailbox.reports.push_back(Report::Ended(why));
             self.event.wake();
@@ -58,19 +59,15 @@ impl Nexus {
     /// What was reported since the last time.
     pub fn take(&self, into: &mut Vec<Report>) {
         self.event.clear();
-        into.extend(self.mailbox().reports.drain(..));
+        into.extend(lock(&self.mailbox).reports.drain(..));
     }
 
     /// Bounded: a session has so many commands in flight, and each ends in one report.
     fn post(&self, reports: impl IntoIterator<Item = Report>) {
-        let mut mailbox = self.mailbox();
+        let mut mailbox = lock(&self.mailbox);
         if !mailbox.ended {
             mailbox.reports.extend(reports);
             self.event.wake();
         }
-    }
-
-    fn mailbox(&self) -> MutexGuard<'_, Mailbox> {
-        self.mailbox.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

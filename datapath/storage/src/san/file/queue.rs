@@ -1,8 +1,9 @@
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
 use super::nexus::Nexus;
+use crate::lock;
 use crate::san::{Identity, Tag};
 use crate::scsi::{Command, TaskAnswer, TaskAttribute};
 
@@ -88,7 +89,7 @@ impl Arrival {
 
 impl Queue {
     pub fn push(&self, job: Job) {
-        let mut jobs = self.jobs();
+        let mut jobs = lock(&self.jobs);
         jobs.retain(|earlier| !job.supersedes(earlier));
         jobs.push_back(job);
         self.more.notify_one();
@@ -96,7 +97,7 @@ impl Queue {
 
     /// Takes a command in, or gives it back when the task set is full.
     pub fn push_task(&self, task: Task) -> Result<(), Task> {
-        let mut jobs = self.jobs();
+        let mut jobs = lock(&self.jobs);
         if jobs.len() >= TASK_SET {
             return Err(task);
         }
@@ -114,7 +115,7 @@ impl Queue {
 
     /// Takes out the commands that `which` names, and puts `then` in after the rest, in one step.
     pub fn withdraw(&self, which: impl Fn(&Task) -> bool, then: impl FnOnce(usize) -> Option<Job>) -> Vec<Task> {
-        let mut jobs = self.jobs();
+        let mut jobs = lock(&self.jobs);
         let mut withdrawn = Vec::new();
         for job in std::mem::take(&mut *jobs) {
             match job {
@@ -129,21 +130,17 @@ impl Queue {
 
     /// The next one, when there is one.
     pub fn next(&self) -> Option<Job> {
-        self.jobs().pop_front()
+        lock(&self.jobs).pop_front()
     }
 
     pub fn wait_for_next(&self) -> Job {
-        let mut jobs = self.jobs();
+        let mut jobs = lock(&self.jobs);
         loop {
             match jobs.pop_front() {
                 Some(job) => return job,
                 None => jobs = self.more.wait(jobs).unwrap_or_else(PoisonError::into_inner),
             }
         }
-    }
-
-    fn jobs(&self) -> MutexGuard<'_, VecDeque<Job>> {
-        self.jobs.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -1,5 +1,5 @@
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use arc_swap::ArcSwap;
 use twinrail_datapath::Nanos;
@@ -12,6 +12,7 @@ use super::queue::{Arrival, Job};
 use super::session::FileSession;
 use super::unit::LogicalUnit;
 use super::worker::Worker;
+use crate::lock;
 use crate::san::{Character, Identity, San, Session, SessionEnd, array_named};
 use crate::scsi::{Lun, Response, Sense, SenseCode};
 
@@ -64,8 +65,8 @@ impl FileSan {
     pub fn set_masks(&self, masks: Masks) -> Result<(), FileSanError> {
         check_masks(&masks, |name| self.shared.disks.contains_key(name))?;
         let new = Arc::new(masks);
-        let logins = self.shared.logins();
-        let changed = self.shared.memory().learn(&new);
+        let logins = lock(&self.shared.logins);
+        let changed = lock(&self.shared.memory).learn(&new);
         for nexus in logins.iter().filter(|(identity, _)| changed.contains(&identity.wwpn)).map(|it| it.1) {
             nexus.end(SessionEnd::Closed);
         }
@@ -101,7 +102,7 @@ impl San for FileSan {
     }
 
     fn array(&self, _wwpn: Wwn) -> u32 {
-        array_named(&self.shared.memory().number.to_be_bytes())
+        array_named(&lock(&self.shared.memory).number.to_be_bytes())
     }
 }
 
@@ -110,7 +111,7 @@ impl Shared {
     /// not only those that it is shown: the former one may have been shown others.
     fn admit(&self, nexus: &Arc<Nexus>) {
         // Held to the end, so that two logins come to all disks in the same order.
-        let mut logins = self.logins();
+        let mut logins = lock(&self.logins);
         if let Some(former) = logins.insert(nexus.identity, Arc::clone(nexus)) {
             former.end(SessionEnd::Replaced);
         }
@@ -125,7 +126,7 @@ impl Shared {
 
     /// A session is over.
     pub fn forget(&self, nexus: &Arc<Nexus>) {
-        let mut logins = self.logins();
+        let mut logins = lock(&self.logins);
         if logins.get(&nexus.identity).is_some_and(|it| Arc::ptr_eq(it, nexus)) {
             logins.remove(&nexus.identity);
             for disk in self.disks.values() {
@@ -161,14 +162,6 @@ impl Shared {
         for name in names(after) {
             self.disks[&name].queue.push(Job::LunsChanged(identity));
         }
-    }
-
-    fn memory(&self) -> MutexGuard<'_, Memory> {
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn logins(&self) -> MutexGuard<'_, BTreeMap<Identity, Arc<Nexus>>> {
-        self.logins.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

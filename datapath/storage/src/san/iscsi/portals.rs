@@ -1,11 +1,12 @@
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use twinrail_datapath::Nanos;
 
 use super::login::Agreement;
+use crate::lock;
 
 /// The portals by which directors log in to one target: the portal group of each, as far as it is known, and which have failed.
 ///
@@ -41,39 +42,39 @@ const USUAL: Duration = Duration::from_millis(1_650);
 impl Portals {
     /// By which other directors log in.
     pub fn set_others(&self, others: Vec<SocketAddr>) {
-        self.known().others = others;
+        lock(&self.known).others = others;
     }
 
     /// What a login has told. Arrays with one group only may leave it out.
     pub fn learn(&self, portal: SocketAddr, agreement: &Agreement) {
-        self.known().groups.insert(portal, agreement.portal_group.unwrap_or_default());
+        lock(&self.known).groups.insert(portal, agreement.portal_group.unwrap_or_default());
     }
 
     /// Where the next login goes: to the first that has not failed lately; where all have, to the one that did so first.
     pub fn next_of(&self, own: &[SocketAddr], now: Nanos) -> Option<SocketAddr> {
-        let known = self.known();
+        let known = lock(&self.known);
         let failed = |it: &&SocketAddr| known.failed.get(*it).filter(|at| now < at.saturating_add(LEFT_FOR)).copied();
         own.iter().min_by_key(failed).copied()
     }
 
     /// A session ended there, or did not begin.
     pub fn fail(&self, portal: SocketAddr, now: Nanos) {
-        self.known().failed.insert(portal, now);
+        lock(&self.known).failed.insert(portal, now);
     }
 
     /// When a former home has certainly stopped, from the moment when another one takes over.
     pub fn set_stopped_after(&self, stopped_after: Duration) {
-        self.known().stopped_after = stopped_after;
+        lock(&self.known).stopped_after = stopped_after;
     }
 
     pub fn stopped_after(&self) -> Duration {
-        self.known().stopped_after
+        lock(&self.known).stopped_after
     }
 
     /// Where a session may be that a login at `own` does not end: one of this director at another of its `addresses`, and where that is asked
     /// for, one of a former home.
     pub fn apart_from(&self, own: SocketAddr, addresses: &[SocketAddr], of_others: bool) -> Vec<SocketAddr> {
-        let known = self.known();
+        let known = lock(&self.known);
         let others = known.others.iter().filter(|_| of_others);
         let same = |it: &SocketAddr| known.groups.contains_key(it) && known.groups.get(it) == known.groups.get(&own);
         let apart = |it: &&SocketAddr| **it != own && !same(it);
@@ -81,10 +82,6 @@ impl Portals {
         apart.sort_unstable();
         apart.dedup();
         apart
-    }
-
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

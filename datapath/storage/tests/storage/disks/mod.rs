@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::nbd::peers::VERIFYING;
 use super::streams::session;
 use directors::{san, until};
 use twinrail_storage::disks::DiskState;
@@ -17,30 +18,15 @@ const SIZE: u64 = 16 << 20;
 const EIO: u32 = 5;
 const EINVAL: u32 = 22;
 
-fn fio(world: &World, uri: &str, arguments: &[&str]) -> Command {
-    let mut command = Command::new("timeout");
-    command.args(["60", "fio", "--name=disk", "--ioengine=nbd", "--size=16m"]).args(arguments);
-    command.args([format!("--uri={uri}"), format!("--aux-path={}", world.folder.path().display())]);
-    command
-}
-
 #[test]
 fn fio_verifies_a_disk_whose_home_changes_all_the_time() {
     let mut world = World::new(1, &[(0, "disk", SIZE)]);
     let vhba = world.vhba_at(1);
     let served = world.serve(&vhba, 0);
-    let verifying = [
-        "--rw=randwrite",
-        "--bsrange=4k-64k",
-        "--iodepth=16",
-        "--rate_iops=400,400",
-        "--fsync=16",
-        "--verify=crc32c",
-        "--do_verify=1",
-        "--verify_state_save=0",
-        "--verify_fatal=1",
-    ];
-    let mut fio = fio(&world, &served.uri(), &verifying).stdout(Stdio::piped()).spawn().expect("fio");
+    let mut fio = Command::new("timeout");
+    fio.args(["60", "fio"]).args(VERIFYING).args(["--iodepth=16", "--rate_iops=400,400"]);
+    fio.args([format!("--uri={}", served.uri()), format!("--aux-path={}", world.folder.path().display())]);
+    let mut fio = fio.stdout(Stdio::piped()).spawn().expect("fio");
     let mut homes = [2, 1].into_iter().cycle();
     while fio.try_wait().expect("a state").is_none() {
         std::thread::sleep(Duration::from_millis(60));

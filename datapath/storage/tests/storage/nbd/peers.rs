@@ -117,25 +117,22 @@ fn fio_verifies_what_it_wrote() {
     fio_verifies(&served.uri(), served.folder.path());
 }
 
-/// Random writes of several sizes, read back and checked, with flushes between.
+/// Options of fio for random writes of several sizes, read back and checked, with flushes between.
+pub const VERIFYING: [&str; 10] = [
+    "--name=verify",
+    "--ioengine=nbd",
+    "--size=16m",
+    "--rw=randwrite",
+    "--bsrange=4k-64k",
+    "--fsync=16",
+    "--verify=crc32c",
+    "--do_verify=1",
+    "--verify_state_save=0",
+    "--verify_fatal=1",
+];
+
 pub fn fio_verifies(uri: &str, folder: &Path) {
-    let uri = format!("--uri={uri}");
-    let folder = format!("--aux-path={}", folder.display());
-    let all = [
-        "--name=verify",
-        "--ioengine=nbd",
-        &uri,
-        &folder,
-        "--rw=randwrite",
-        "--bsrange=4k-64k",
-        "--iodepth=32",
-        "--size=16m",
-        "--fsync=16",
-        "--verify=crc32c",
-        "--do_verify=1",
-        "--verify_state_save=0",
-        "--verify_fatal=1",
-    ];
-    let text = succeeds("fio", &all);
+    let (uri, folder) = (format!("--uri={uri}"), format!("--aux-path={}", folder.display()));
+    let text = succeeds("fio", &[&VERIFYING[..], &["--iodepth=32", &uri, &folder]].concat());
     assert!(text.contains("err= 0"), "{text}");
 }
