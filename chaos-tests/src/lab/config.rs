@@ -23,35 +23,21 @@ pub const METRICS_PORT: u16 = 7_401;
 /// In a server's data folder: what its agent makes for its vHBAs.
 const DISKS_FOLDER: &str = "disks";
 
+/// The file of a director or of a server. What is `None` is left out.
 #[derive(Serialize)]
-struct DirectorFile<'a> {
+struct MachineFile<'a> {
     cluster: &'a str,
     name: &'a str,
-    data_dir: PathBuf,
-    rails: Rails,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    rail: Option<Carriers>,
+    /// The data folder of a director.
+    data_dir: Option<PathBuf>,
+    /// The data folder of a server.
+    state_dir: Option<PathBuf>,
+    rails: PerRail<IpAddr>,
+    /// What carries frames on each rail; not said where both are UDP.
+    rail: Option<PerRail<&'static str>>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     verbs: BTreeMap<String, Verbs>,
-    directors: Vec<Founder>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    trial: Option<Trial>,
-    #[serde(flatten)]
-    extra: toml::Table,
-}
-
-#[derive(Serialize)]
-struct ServerFile<'a> {
-    cluster: &'a str,
-    name: &'a str,
-    state_dir: PathBuf,
-    rails: Rails,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    rail: Option<Carriers>,
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    verbs: BTreeMap<String, Verbs>,
-    directors: Vec<Contact>,
-    #[serde(skip_serializing_if = "Option::is_none")]
+    directors: Vec<Director>,
     trial: Option<Trial>,
     #[serde(flatten)]
     extra: toml::Table,
@@ -63,16 +49,9 @@ struct Trial {
 }
 
 #[derive(Serialize)]
-struct Rails {
-    a: String,
-    b: String,
-}
-
-/// What carries frames on each rail; not said where both are UDP.
-#[derive(Serialize)]
-struct Carriers {
-    a: &'static str,
-    b: &'static str,
+struct PerRail<T> {
+    a: T,
+    b: T,
 }
 
 /// Which RDMA device of the machine is on a rail.
@@ -84,21 +63,15 @@ struct Verbs {
     receives: u16,
 }
 
+/// An entry of `[[directors]]`. A server's file has only the names and the rails.
 #[derive(Serialize)]
-struct Founder {
+struct Director {
     name: String,
-    id: u8,
-    role: DirectorRole,
-    rail_a: String,
-    rail_b: String,
-    api: String,
-}
-
-#[derive(Serialize)]
-struct Contact {
-    name: String,
-    rail_a: String,
-    rail_b: String,
+    id: Option<u8>,
+    role: Option<DirectorRole>,
+    rail_a: IpAddr,
+    rail_b: IpAddr,
+    api: Option<SocketAddr>,
 }
 
 /// Where a machine's flight recorder writes: beside its data folder, which may be full, or go.
@@ -120,48 +93,26 @@ pub fn write(layout: &Layout, id: &LabId, name: &str, kind: MachineKind) -> Resu
 fn render(layout: &Layout, id: &LabId, name: &str, kind: MachineKind) -> Result<String> {
     let run_dir = id.run_dir();
     let data = run_dir.join(name);
-    let address = |rail| Ok::<_, anyhow::Error>(rail_address(layout, kind, rail)?.to_string());
-    let rails = Rails { a: address(Rail::A)?, b: address(Rail::B)? };
-    let (rail, verbs) = (carriers(layout), verbs(layout, id, name));
-    let trial = layout.flight_recorder.then(|| Trial { flight_recorder: flight_file(&run_dir, name) });
-    let text = match kind {
-        MachineKind::Director { .. } => {
-            let directors = founders(layout)?;
-            let extra = with_timing(layout.director_extra.clone());
-            toml::to_string(&DirectorFile {
-                cluster: CLUSTER,
-                name,
-                data_dir: data,
-                rails,
-                rail,
-                verbs,
-                directors,
-                trial,
-                extra,
-            })
-        }
-        _ => {
-            let directors = founders(layout)?.into_iter().map(Contact::from).collect();
-            let extra = with_timing(server_extra(layout, &data));
-            toml::to_string(&ServerFile {
-                cluster: CLUSTER,
-                name,
-                state_dir: data,
-                rails,
-                rail,
-                verbs,
-                directors,
-                trial,
-                extra,
-            })
-        }
+    let is_director = matches!(kind, MachineKind::Director { .. });
+    let extra = if is_director { layout.director_extra.clone() } else { server_extra(layout, &data) };
+    let file = MachineFile {
+        cluster: CLUSTER,
+        name,
+        data_dir: is_director.then(|| data.clone()),
+        state_dir: (!is_director).then_some(data),
+        rails: rails(layout, kind)?,
+        rail: carriers(layout),
+        verbs: verbs(layout, id, name),
+        directors: directors(layout, is_director)?,
+        trial: layout.flight_recorder.then(|| Trial { flight_recorder: flight_file(&run_dir, name) }),
+        extra: with_timing(extra),
     };
-    text.with_context(|| format!("could not write the configuration of {name} as TOML"))
+    toml::to_string(&file).with_context(|| format!("could not write the configuration of {name} as TOML"))
 }
 
-fn carriers(layout: &Layout) -> Option<Carriers> {
+fn carriers(layout: &Layout) -> Option<PerRail<&'static str>> {
     let carrier = |rail| if layout.verbs.contains(&rail) { "verbs" } else { "udp" };
-    (!layout.verbs.is_empty()).then(|| Carriers { a: carrier(Rail::A), b: carrier(Rail::B) })
+    (!layout.verbs.is_empty()).then(|| PerRail { a: carrier(Rail::A), b: carrier(Rail::B) })
 }
 
 fn verbs(layout: &Layout, id: &LabId, name: &str) -> BTreeMap<String, Verbs> {
@@ -197,29 +148,21 @@ fn server_extra(layout: &Layout, data: &Path) -> toml::Table {
     extra
 }
 
-fn founders(layout: &Layout) -> Result<Vec<Founder>> {
-    let founder = |(name, kind): (String, MachineKind)| match kind {
-        MachineKind::Director { id, role } => Some(founder(layout, name, id, role)),
-        _ => None,
-    };
-    layout.machines().into_iter().filter_map(founder).collect()
-}
-
-fn founder(layout: &Layout, name: String, id: u8, role: DirectorRole) -> Result<Founder> {
-    let kind = MachineKind::Director { id, role };
-    let (a, b) = (rail_address(layout, kind, Rail::A)?, rail_address(layout, kind, Rail::B)?);
-    let api = SocketAddr::new(a, API_PORT).to_string();
-    Ok(Founder { name, id, role, rail_a: a.to_string(), rail_b: b.to_string(), api })
-}
-
-impl From<Founder> for Contact {
-    fn from(Founder { name, id: _, role: _, rail_a, rail_b, api: _ }: Founder) -> Self {
-        Self { name, rail_a, rail_b }
+fn directors(layout: &Layout, for_director: bool) -> Result<Vec<Director>> {
+    let mut directors = Vec::new();
+    for (name, kind) in layout.machines() {
+        let MachineKind::Director { id, role } = kind else { continue };
+        let PerRail { a, b } = rails(layout, kind)?;
+        let api = SocketAddr::new(a, API_PORT);
+        let (id, role, api) = if for_director { (Some(id), Some(role), Some(api)) } else { (None, None, None) };
+        directors.push(Director { name, id, role, rail_a: a, rail_b: b, api });
     }
+    Ok(directors)
 }
 
-fn rail_address(layout: &Layout, kind: MachineKind, rail: Rail) -> Result<IpAddr> {
-    layout.rail_address(kind, rail).with_context(|| format!("{kind:?} is not on rail {rail}"))
+fn rails(layout: &Layout, kind: MachineKind) -> Result<PerRail<IpAddr>> {
+    let address = |rail| layout.rail_address(kind, rail).with_context(|| format!("{kind:?} is not on rail {rail}"));
+    Ok(PerRail { a: address(Rail::A)?, b: address(Rail::B)? })
 }
 
 #[cfg(test)]
