@@ -27,26 +27,6 @@ pub struct PutRequest {
     pub value: Vec<u8>,
 }
 
-/// etcdserverpb.PutResponse.
-#[derive(Clone, PartialEq, Message)]
-pub struct PutResponse {
-    #[prost(message, optional, tag = "1")]
-    pub header: Option<ResponseHeader>,
-}
-
-/// etcdserverpb.ResponseHeader.
-#[derive(Clone, PartialEq, Message)]
-pub struct ResponseHeader {
-    #[prost(uint64, tag = "1")]
-    pub cluster_id: u64,
-    #[prost(uint64, tag = "2")]
-    pub member_id: u64,
-    #[prost(int64, tag = "3")]
-    pub revision: i64,
-    #[prost(uint64, tag = "4")]
-    pub raft_term: u64,
-}
-
 /// A cluster that runs on the lab's directors; it ends with this.
 pub struct EtcdCluster {
     members: Vec<Ipv4Addr>,
@@ -57,8 +37,7 @@ impl EtcdCluster {
     /// Default timing, data in the lab's run folder: the same disk as ours.
     pub fn start(lab: &Lab) -> Result<Self> {
         let names = lab.layout.director_names();
-        let address = |name: &String| lab.machine(name)?.kind.rail_address(Rail::A).context("not on rail A");
-        let members = names.iter().map(address).collect::<Result<Vec<_>>>()?;
+        let members = names.iter().map(|name| lab.rail_address(name, Rail::A)).collect::<Result<Vec<_>>>()?;
         let peers = names.iter().zip(&members).map(|(name, address)| format!("{name}=http://{address}:{PEER_PORT}"));
         let peers = peers.collect::<Vec<_>>().join(",");
         let starts = names.iter().zip(&members).map(|(name, address)| start_member(lab, name, *address, &peers));
@@ -111,7 +90,8 @@ impl EtcdClient {
 
     pub async fn put(&mut self, key: Vec<u8>, value: Vec<u8>) -> Result<()> {
         let path = PathAndQuery::from_static("/etcdserverpb.KV/Put");
-        let codec = ProstCodec::<PutRequest, PutResponse>::default();
+        // No field of the response is used.
+        let codec = ProstCodec::<PutRequest, ()>::default();
         self.grpc.ready().await.context("the connection to etcd broke")?;
         let request = tonic::Request::new(PutRequest { key, value });
         self.grpc.unary(request, path, codec).await.context("etcd refused a put").map(drop)

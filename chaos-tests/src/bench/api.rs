@@ -79,10 +79,9 @@ fn measure_puts(cluster: &EtcdCluster, clients: usize) -> Result<LoadReport> {
 fn measure_twinrail() -> Result<Vec<LoadReport>> {
     Lab::with(Layout::default(), |lab| {
         let cli = lab.start_directors()?;
-        network_lines().iter().try_for_each(|line| cli.run(line).map(drop))?;
+        cli.run_all(network_lines())?;
         let names = lab.layout.director_names();
-        let address = |name: &String| lab.machine(name)?.kind.rail_address(Rail::A).context("not on rail A");
-        let endpoints = names.iter().map(|name| Ok(format!("http://{}:{API_PORT}", address(name)?)));
+        let endpoints = names.iter().map(|name| Ok(format!("http://{}:{API_PORT}", lab.rail_address(name, Rail::A)?)));
         let endpoints = endpoints.collect::<Result<Vec<_>>>()?;
         let namespace = lab.namespace(LOAD_MACHINE)?;
         CLIENTS.iter().map(|clients| namespace.run(|| measure_updates(&endpoints, *clients))).collect()

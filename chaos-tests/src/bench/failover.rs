@@ -55,7 +55,7 @@ fn cut(scenario: &mut Scenario, number: usize) -> Result<f64> {
     let leader = scenario.cli()?.leader()?;
     let at = clock::now();
     let windows = scenario.lose_director(&home)?;
-    scenario.return_director(&home)?;
+    scenario.lab.return_director(&home)?;
     let gaps = windows.iter().zip(&homes).filter(|(_, it)| **it == home).map(|(window, _)| window.longest_gap);
     let gap = milliseconds(gaps.max().unwrap_or(0));
     if gap > OUTLIER {

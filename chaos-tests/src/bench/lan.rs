@@ -1,7 +1,6 @@
 //! `make bench-lan`: traffic from a server to the LAN, beside kernel VXLAN + bridge and one veth pair.
 
 use std::net::{SocketAddr, UdpSocket};
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -96,7 +95,7 @@ fn measure(lab: &Lab, way: &Way) -> Result<Figures> {
 fn tcp(lab: &Lab, way: &Way, streams: &str) -> Result<f64> {
     let (source, target, port) = (way.source.to_string(), way.target.to_string(), IPERF_PORT.to_string());
     let arguments = ["-c", &target, "-B", &source, "-p", &port, "-P", streams, "-t", TCP_SECONDS, "-O", "1", "--json"];
-    let text = shell::run(&mut lab.namespace("s1")?.command(Path::new("iperf3"), &arguments))?;
+    let text = lab.namespace("s1")?.output("iperf3", &arguments)?;
     let report: Value = serde_json::from_str(&text).context("iperf3 printed something else than JSON")?;
     let bits = report["end"]["sum_received"]["bits_per_second"].as_f64();
     Ok(bits.context("iperf3 did not say how much arrived")? / 1e9)

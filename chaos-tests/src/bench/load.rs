@@ -17,7 +17,6 @@ pub struct LoadReport {
     pub per_second: f64,
     pub p50: Duration,
     pub p99: Duration,
-    pub errors: u64,
 }
 
 struct Tally {
@@ -83,5 +82,5 @@ fn report(tally: Tally, elapsed: Duration) -> Result<LoadReport> {
     }
     let quantile = |q| Duration::from_nanos(latencies.value_at_quantile(q));
     let per_second = latencies.len() as f64 / elapsed.as_secs_f64();
-    Ok(LoadReport { per_second, p50: quantile(0.5), p99: quantile(0.99), errors })
+    Ok(LoadReport { per_second, p50: quantile(0.5), p99: quantile(0.99) })
 }

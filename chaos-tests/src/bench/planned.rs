@@ -55,11 +55,10 @@ fn rail_cuts(scenario: &mut Scenario) -> Result<Vec<Vec<Window>>> {
 
 fn vnic_moves(scenario: &mut Scenario) -> Result<Vec<Vec<Window>>> {
     let vnic = scenario.watched.first().context("nothing is watched")?.card.short_name();
-    let directors = scenario.lab.layout.director_names();
     let one = |number: usize| {
-        let home = scenario.homes()?.swap_remove(0);
-        let others: Vec<&String> = directors.iter().filter(|it| **it != home).collect();
-        let to = others[number % others.len()];
+        let home = scenario.first_home()?;
+        let others = scenario.lab.layout.other_directors(&home);
+        let to = &others[number % others.len()];
         scenario.plan(&format!("vnic move {vnic} --to {to}"), |homes, _| Ok(homes[0] == *to))
     };
     (0..TIMES).map(one).collect()
@@ -68,7 +67,7 @@ fn vnic_moves(scenario: &mut Scenario) -> Result<Vec<Vec<Window>>> {
 /// Each time the home of the first vNIC, which comes back to work before the next.
 fn drains(scenario: &mut Scenario) -> Result<Vec<Vec<Window>>> {
     let one = |_| {
-        let home = scenario.homes()?.swap_remove(0);
+        let home = scenario.first_home()?;
         let seen = scenario.plan(&format!("director drain {home}"), |homes, _| Ok(!homes.contains(&home)))?;
         scenario.cli()?.run(&format!("director resume {home}"))?;
         Ok(seen)

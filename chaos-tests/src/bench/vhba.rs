@@ -19,7 +19,7 @@ use super::table::{median, ratio, table};
 use crate::consistency::faults::{Fault, Plan, take_over};
 use crate::consistency::running::RunningLoad;
 use crate::lab::peer::SanPeer;
-use crate::lab::scenario::eventually;
+use crate::lab::scenario::wait_until;
 use crate::lab::storage::{Storage, TARGET};
 use crate::lab::{Layout, Process, shell};
 use crate::measure::clock::milliseconds;
@@ -64,7 +64,7 @@ struct Way {
 
 pub fn run(sides: Sides) -> Result<()> {
     println!("fio on a disk of the SAN: the median of {ROUNDS} rounds");
-    let layout = Layout { flight_recorder: false, servers: vec!["s1".to_owned()], ..Layout::default() };
+    let layout = Layout { flight_recorder: false, ..Layout::with_servers(1) };
     Storage::deployed(layout, None, &[(OURS, MEBIBYTES), (THEIRS, MEBIBYTES)])?.check(|storage| {
         let mut ways = if sides.others { others(storage)? } else { Vec::new() };
         if sides.twinrail {
@@ -93,7 +93,7 @@ fn others(storage: &mut Storage) -> Result<Vec<Way>> {
     nbdkit.args(["--foreground", "--unix", &text(&memory)?, "memory", &format!("{MEBIBYTES}M")]);
     let start = |name, socket: PathBuf, command| {
         let process = Process::spawn(name, command, folder)?;
-        eventually(STARTS_WITHIN, name, || Ok(socket.exists().then_some(())))?;
+        wait_until(STARTS_WITHIN, name, || Ok(socket.exists()))?;
         Ok::<_, anyhow::Error>(Way { name, socket, _process: Some(process) })
     };
     Ok(vec![start("libiscsi to tgtd", direct, qemu)?, start("nbdkit memory", memory, nbdkit)?])
@@ -116,10 +116,7 @@ fn fio(job: &Job, socket: &Path, folder: &Path) -> Result<f64> {
     let text = shell::run(&mut command)?;
     let json = text.find('{').map_or("", |at| &text[at..]);
     let report: Value = serde_json::from_str(json).context("fio printed something else than JSON")?;
-    let of = |key: &str| {
-        let sum: f64 = ["read", "write"].iter().filter_map(|side| report["jobs"][0][side][key].as_f64()).sum();
-        sum
-    };
+    let of = |key: &str| ["read", "write"].iter().filter_map(|side| report["jobs"][0][side][key].as_f64()).sum::<f64>();
     Ok(if job.bulk { of("bw_bytes") / 1e6 } else { of("iops") })
 }
 

@@ -1,6 +1,5 @@
 //! `guest`: programs of this machine on a Debian kernel with RDMA, under QEMU.
 
-use std::io::Write;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -54,10 +53,5 @@ fn run(timeout: Duration, command: &[String]) -> Result<i32> {
     let variables: Vec<String> = passed_on.map(|(name, value)| format!("{name}={value}")).collect();
     let line = ["env", "-C", &folder].into_iter();
     let line = line.chain(variables.iter().map(String::as_str)).chain(command.iter().map(String::as_str));
-    let mut output = std::io::stdout();
-    let mut print = |octets: &[u8]| {
-        // A reader that has gone must not end the command in the guest.
-        output.write_all(octets).and_then(|()| output.flush()).ok();
-    };
-    Guest::boot()?.run(&quoted_line(line), timeout, &mut print)
+    Guest::boot()?.run(&quoted_line(line), timeout, &mut trials::print)
 }

@@ -32,7 +32,7 @@ pub struct CheckOptions {
 
 /// The load and the takeovers, in a lab of their own.
 pub fn run(options: &CheckOptions) -> Result<Verdict> {
-    let mut layout = Layout { flight_recorder: false, servers: vec!["s1".to_owned()], ..Layout::default() };
+    let mut layout = Layout { flight_recorder: false, ..Layout::with_servers(1) };
     if options.skip_fence {
         let trial = toml::Table::from_iter([("skip_fence".to_owned(), true.into())]);
         layout.director_extra.insert("trial".to_owned(), trial.into());

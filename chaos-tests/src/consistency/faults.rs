@@ -7,7 +7,7 @@ use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
 use rand::{Rng, SeedableRng};
 
-use crate::lab::scenario::{RETURNS_WITHIN, eventually};
+use crate::lab::scenario::{RETURNS_WITHIN, wait_until};
 use crate::lab::storage::{VHBA, Vhba};
 use crate::lab::{Cli, Lab, Segment};
 use crate::measure::clock::{self, Nanos};
@@ -76,17 +76,13 @@ pub fn take_over(lab: &mut Lab, plan: Plan, mut progress: impl FnMut() -> Result
     let before = lab.any_cli()?.vhba(VHBA)?;
     let home = before.home().to_owned();
     ensure!(!home.is_empty(), "{VHBA} has no home");
-    let other = lab.layout.director_names().into_iter().find(|it| *it != home).context("one director only")?;
+    let other = lab.layout.another_director(&home)?;
     let cli = lab.cli(&other)?;
     let from = clock::now();
     begin(lab, &cli, &home, &other, plan.fault)?;
     let after = wait_for_another(&cli, &before, plan.fault).with_context(|| format!("after {plan:?} of {home}"))?;
     let then = progress()?;
-    eventually(
-        TAKEN_OVER_WITHIN,
-        "answers from the disk after a takeover",
-        || Ok((progress()? != then).then_some(())),
-    )?;
+    wait_until(TAKEN_OVER_WITHIN, "answers from the disk after a takeover", || Ok(progress()? != then))?;
     let to = clock::now();
     end(lab, &cli, &home, plan.fault, from)?;
     let names = lab.layout.director_names();
@@ -106,8 +102,8 @@ fn begin(lab: &mut Lab, cli: &Cli, home: &str, other: &str, fault: Fault) -> Res
         }
         Fault::Drain => cli.run(&format!("director drain {home}")).map(drop),
         // Refused as long as the leader has not heard from that director again, which was lost a moment ago.
-        Fault::Move => eventually(RETURNS_WITHIN, "a move to another director", || {
-            Ok(cli.run(&format!("vhba move {VHBA} --to {other}")).ok().map(drop))
+        Fault::Move => wait_until(RETURNS_WITHIN, "a move to another director", || {
+            Ok(cli.run(&format!("vhba move {VHBA} --to {other}")).is_ok())
         }),
     }
 }

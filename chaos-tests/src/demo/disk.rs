@@ -1,17 +1,17 @@
 //! The demo's storage part: a vHBA on a SAN, files on it, and a power cut of its home.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 
 use super::narrator::{Narrator, Step};
 use crate::consistency::running::RunningLoad;
+use crate::lab::Lab;
 use crate::lab::array::Array;
 use crate::lab::files::FileWriter;
-use crate::lab::scenario::{Scenario, eventually};
-use crate::lab::storage::{self, LunView, PROFILE, VHBA, Vhba};
-use crate::lab::{Cli, Lab};
+use crate::lab::scenario::{Scenario, wait_until};
+use crate::lab::storage::{self, PROFILE, VHBA};
 use crate::measure::clock::{self, milliseconds};
 
 const SERVER: &str = "s2";
@@ -80,7 +80,7 @@ fn add_disk(scenario: &Scenario, step: &Step) -> Result<Array> {
 fn start_writer(lab: &Lab, step: &Step) -> Result<Writer> {
     let cli = lab.any_cli()?;
     let mut writer = if has_device_nodes() {
-        let device = device(&cli)?;
+        let device = cli.wait_for_device_node(LUN, DEVICE_WITHIN)?;
         step.note(&format!("mkfs.ext4 {}", device.display()));
         Writer::Files(FileWriter::start(lab, SERVER, &device)?)
     } else {
@@ -90,12 +90,6 @@ fn start_writer(lab: &Lab, step: &Step) -> Result<Writer> {
     };
     wait_for(&mut writer, WARM)?;
     Ok(writer)
-}
-
-fn device(cli: &Cli) -> Result<PathBuf> {
-    let disk = |vhba: &Vhba| vhba.luns.iter().find(|it| it.lun == u32::from(LUN)).map(|it: &LunView| it.device.clone());
-    let there = |vhba: &Vhba| disk(vhba).is_some_and(|it| it != Path::new(""));
-    disk(&cli.wait_for_vhba(VHBA, DEVICE_WITHIN, there)?).context("the disk has gone")
 }
 
 fn lose_home(scenario: &mut Scenario, step: &mut Step, writer: &mut Writer, home: &str) -> Result<()> {
@@ -126,7 +120,7 @@ fn finish(scenario: &mut Scenario, step: &mut Step, writer: Writer, home: &str) 
             step.promise(tally.errors == 0 && tally.violations.is_empty(), &text);
         }
     }
-    scenario.return_director(home)
+    scenario.lab.return_director(home)
 }
 
 /// Waits until the writer has done so much more.
@@ -135,8 +129,7 @@ fn wait_for(writer: &mut Writer, more: u64) -> Result<()> {
         Writer::Files(writer) => writer.wait_for_files(more),
         Writer::Blocks(load) => {
             let before = load.progress()?;
-            let grown = || Ok((load.progress()? >= before + more).then_some(()));
-            eventually(GOES_ON_WITHIN, "answers from the disk", grown)
+            wait_until(GOES_ON_WITHIN, "answers from the disk", || Ok(load.progress()? >= before + more))
         }
     }
 }

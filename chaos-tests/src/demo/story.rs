@@ -1,7 +1,6 @@
 //! The steps of the demo.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -16,7 +15,7 @@ use crate::lab::cluster::{APPEARS_WITHIN, Vnic};
 use crate::lab::layout::LAN_HOST;
 use crate::lab::probes::Window;
 use crate::lab::scenario::{AFTERMATH, DEVICES, Scenario, deploy_lines, longest_gap_ms, network_lines};
-use crate::lab::{Cli, Lab, shell};
+use crate::lab::{Cli, Lab};
 use crate::measure::clock::{self, milliseconds};
 
 /// Who runs which profile at first. s4 is the spare.
@@ -114,7 +113,7 @@ impl Story {
         let (host, source) = (LAN_HOST.to_string(), card.address.to_string());
         let run = |program: &str, arguments: &[&str]| {
             step.command(&format!("{program} {}", arguments.join(" ")));
-            shell::run(&mut namespace.command(Path::new(program), arguments))
+            namespace.output(program, arguments)
         };
         let ping = run("ping", &["-c", "5", "-i", "0.2", "-q", "-I", &source, &host])?;
         step.note(ping.lines().rfind(|line| line.contains("rtt")).unwrap_or("no round trip was told"));
@@ -232,7 +231,7 @@ impl Story {
         narrator.step(&title, meaning, |step| {
             let before = self.scenario.homes()?;
             let at = clock::now();
-            self.scenario.return_director(director)?;
+            self.scenario.lab.return_director(director)?;
             std::thread::sleep(AFTERMATH);
             let windows = self.scenario.windows(at)?;
             step.note(&summary(windows.iter()));

@@ -106,9 +106,10 @@ impl Trial {
     }
 }
 
-fn print(octets: &[u8]) {
+/// Prints the output of a command in the guest as it comes.
+pub fn print(octets: &[u8]) {
     let mut output = std::io::stdout();
-    // A reader that has gone must not end the trial.
+    // A reader that has gone must not end the command.
     output.write_all(octets).and_then(|()| output.flush()).ok();
 }
 

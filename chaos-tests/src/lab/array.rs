@@ -19,7 +19,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 
 use super::layout::{ARRAY, ARRAY_NAME};
-use super::scenario::eventually;
+use super::requirements::on_path;
+use super::scenario::wait_until;
 use super::{Lab, Namespace, Process, preload, shell};
 
 /// The IANA port of iSCSI, which tgtd listens on.
@@ -82,10 +83,7 @@ pub struct Array {
 impl Array {
     /// Starts tgtd in a lab that has a SAN. It has no targets yet.
     pub fn start(lab: &Lab, slowness: Option<Slowness>) -> Result<Self> {
-        ensure!(
-            super::requirements::on_path("tgtd"),
-            "the program 'tgtd' (Debian package tgt) is missing: `make deps`"
-        );
+        ensure!(on_path("tgtd"), "the program 'tgtd' (Debian package tgt) is missing: `make deps`");
         let folder = lab.run_dir().join(ARRAY_NAME);
         std::fs::create_dir_all(&folder).with_context(|| format!("could not create {}", folder.display()))?;
         let preload = slowness.map(|it| Ok::<_, anyhow::Error>((compile_shim(&folder)?, it))).transpose()?;
@@ -169,9 +167,7 @@ impl Array {
             std::fs::remove_file(left).ok();
         }
         self.process = Some(Process::spawn("tgtd", self.daemon(), &self.log_folder)?);
-        eventually(STARTS_WITHIN, "a tgtd that obeys", || {
-            Ok(self.admin("--op show --mode target").is_ok().then_some(()))
-        })?;
+        wait_until(STARTS_WITHIN, "a tgtd that obeys", || Ok(self.admin("--op show --mode target").is_ok()))?;
         self.targets.clone().iter().try_for_each(|(name, target)| self.show(name, target))
     }
 
@@ -197,14 +193,9 @@ impl Array {
     }
 
     fn admin(&self, line: &str) -> Result<()> {
-        shell::run(&mut self.tgtadm(line)).map(drop)
-    }
-
-    fn tgtadm(&self, line: &str) -> Command {
         let words: Vec<&str> = ["--lld", "iscsi"].into_iter().chain(line.split_whitespace()).collect();
         let mut command = self.namespace.command(Path::new("tgtadm"), &words);
-        command.env("TGT_IPC_SOCKET", self.socket());
-        command
+        shell::run(command.env("TGT_IPC_SOCKET", self.socket())).map(drop)
     }
 
     fn daemon(&self) -> Command {

@@ -9,10 +9,10 @@ use anyhow::{Context, Result};
 use twinrail_proto::domain::Rail;
 
 use super::janitor::Registration;
-use super::launch::Launch;
 use super::layout::{ECHO_PORT, IPERF_PORT, LAN_HOST, LAN_HOST_NAME, LAN_HOST_V6, Layout, MachineKind, Segment};
 use super::programs::Programs;
 use super::remnants::{self, LabId};
+use super::start::Launch;
 use super::{Lab, Machine, Namespace, dhcp, rdma, shell};
 
 /// No IPv6 where machines only forward: nobody but the lab's machines speaks on its segments.

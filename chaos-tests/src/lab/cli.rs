@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use serde_json::Value;
 
 use super::{Namespace, setting, shell};
@@ -42,6 +42,19 @@ impl Cli {
             words.extend(["--endpoint", endpoint]);
         }
         shell::run(&mut self.namespace.command(&self.program, &words))
+    }
+
+    /// Runs command lines one after the other.
+    pub fn run_all(&self, lines: impl IntoIterator<Item = impl AsRef<str>>) -> Result<()> {
+        lines.into_iter().try_for_each(|line| self.run(line.as_ref()).map(drop))
+    }
+
+    /// Runs a command line that must fail with these words, and gives the whole error.
+    pub fn must_fail(&self, line: &str, words: &str) -> Result<String> {
+        let Err(error) = self.run(line) else { bail!("`{line}` was accepted") };
+        let said = format!("{error:#}");
+        ensure!(said.contains(words), "the error does not say {words:?}: {said}");
+        Ok(said)
     }
 
     /// Runs a change that is rightly refused for a while, with these words. Every other failure is one at once.

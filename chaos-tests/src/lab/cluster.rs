@@ -25,12 +25,10 @@ pub struct Vnic {
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", default)]
 pub struct Home {
-    #[serde(default)]
     pub director: String,
     /// Protobuf's JSON has 64-bit numbers as strings.
-    #[serde(default)]
     pub epoch: String,
 }
 
@@ -40,7 +38,7 @@ impl Vnic {
     }
 
     pub fn device(&self) -> &str {
-        self.name.rsplit('/').next().unwrap_or_default()
+        last_segment(&self.name)
     }
 
     /// The name of the director that carries it; empty: nobody.
@@ -49,20 +47,16 @@ impl Vnic {
     }
 
     pub fn epoch(&self) -> Result<u64> {
-        self.home
-            .epoch
-            .parse()
-            .with_context(|| format!("{} has an epoch that is not a number: {:?}", self.name, self.home))
+        let epoch = self.home.epoch.parse();
+        epoch.with_context(|| format!("{} has an epoch that is not a number: {:?}", self.name, self.home))
     }
 }
 
 /// What `cluster show` tells.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
 pub struct ClusterView {
-    #[serde(default)]
     pub leader: String,
-    #[serde(default)]
     pub directors: Vec<DirectorView>,
 }
 
@@ -112,10 +106,8 @@ impl Cli {
 
     /// Waits until the cluster is as it should be.
     pub fn wait_for_cluster(&self, patience: Duration, holds: impl Fn(&ClusterView) -> bool) -> Result<ClusterView> {
-        let line = "cluster show";
-        let answer =
-            self.wait_until(line, patience, |value| parse_cluster(value.clone()).is_ok_and(|it| holds(&it)))?;
-        parse_cluster(answer)
+        let holds = |value: &Value| parse_cluster(value.clone()).is_ok_and(|it| holds(&it));
+        parse_cluster(self.wait_until("cluster show", patience, holds)?)
     }
 
     /// Waits until every vNIC has a home that is alive.
@@ -180,7 +172,7 @@ fn parse_cluster(value: Value) -> Result<ClusterView> {
     serde_json::from_value(value).context("`cluster show` prints something else than a cluster")
 }
 
-fn last_segment(name: &str) -> &str {
+pub(super) fn last_segment(name: &str) -> &str {
     name.rsplit('/').next().unwrap_or_default()
 }
 

@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use serde::Deserialize;
 
 use super::layout::LAN_HOST;
-use super::{Lab, Namespace, shell};
+use super::{Lab, Namespace};
 
 /// Addresses for 150 vNICs: more than any test deploys.
 const RANGE: &str = "10.70.0.50,10.70.0.199,255.255.255.0,1h";
@@ -73,7 +73,8 @@ impl Lab {
         let script = script(self.run_dir());
         let script = script.to_str().context("the run folder's path is not UTF-8")?;
         let arguments = ["-i", device, "-f", "-q", "-n", "-t", TRIES, "-T", "1", "-s", script];
-        shell::run(&mut namespace.command(Path::new("udhcpc"), &arguments))
+        namespace
+            .output("udhcpc", &arguments)
             .with_context(|| format!("{device} on {server} got no address by DHCP"))?;
         address_of(namespace, device)?.with_context(|| format!("{device} on {server} has no address after DHCP"))
     }
@@ -98,7 +99,7 @@ struct Address {
 }
 
 fn link_of(namespace: &Namespace, device: &str) -> Result<Link> {
-    let text = shell::run(&mut namespace.command(Path::new("ip"), &["-json", "address", "show", "dev", device]))?;
+    let text = namespace.output("ip", &["-json", "address", "show", "dev", device])?;
     let links: Vec<Link> = serde_json::from_str(&text).context("`ip -json` printed something else than JSON")?;
     links.into_iter().next().with_context(|| format!("there is no device {device} in {}", namespace.name()))
 }

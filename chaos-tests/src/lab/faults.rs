@@ -23,8 +23,7 @@ impl Lab {
     /// Cuts a machine's power: its links go down first, then SIGKILL, so that its kernel cannot say goodbye for it.
     /// Gives the time just before.
     pub fn power_cut(&mut self, name: &str) -> Result<Nanos> {
-        let at = clock::now();
-        self.set_ports(name, "down")?;
+        let at = self.cut_off(name)?;
         self.kill(name)?;
         Ok(at)
     }
@@ -37,25 +36,21 @@ impl Lab {
 
     /// SIGKILL alone: the links stay up and the kernel closes the sockets.
     pub fn kill(&mut self, name: &str) -> Result<()> {
-        let process = self.machine_mut(name)?.process.take();
-        let mut process = process.with_context(|| format!("nothing runs on {name}"))?;
-        process.kill()
+        self.take_process(name)?.kill()
     }
 
     /// SIGTERM, and waits until it has ended in order.
     pub fn stop(&mut self, name: &str) -> Result<()> {
-        let process = self.machine_mut(name)?.process.take();
-        let mut process = process.with_context(|| format!("nothing runs on {name}"))?;
-        process.terminate(STOPS_WITHIN).map(drop)
+        self.take_process(name)?.terminate(STOPS_WITHIN).map(drop)
     }
 
     /// SIGSTOP: the machine hangs, with all that it knew.
     pub fn pause(&self, name: &str) -> Result<()> {
-        self.signal(name, Signal::STOP)
+        self.process(name)?.signal(Signal::STOP)
     }
 
     pub fn resume(&self, name: &str) -> Result<()> {
-        self.signal(name, Signal::CONT)
+        self.process(name)?.signal(Signal::CONT)
     }
 
     /// All of a machine's links go down; what runs on it goes on. Gives the time just before.
@@ -166,13 +161,15 @@ impl Lab {
 
     /// Of the process on a director or server.
     pub fn pid(&self, name: &str) -> Result<u32> {
-        let process = self.machine(name)?.process.as_ref();
-        process.map(Process::pid).with_context(|| format!("nothing runs on {name}"))
+        Ok(self.process(name)?.pid())
     }
 
-    fn signal(&self, name: &str, signal: Signal) -> Result<()> {
-        let process = self.machine(name)?.process.as_ref();
-        process.with_context(|| format!("nothing runs on {name}"))?.signal(signal)
+    fn process(&self, name: &str) -> Result<&Process> {
+        self.machine(name)?.process.as_ref().with_context(|| format!("nothing runs on {name}"))
+    }
+
+    pub(super) fn take_process(&mut self, name: &str) -> Result<Process> {
+        self.machine_mut(name)?.process.take().with_context(|| format!("nothing runs on {name}"))
     }
 
     fn set_ports(&self, name: &str, state: &str) -> Result<()> {

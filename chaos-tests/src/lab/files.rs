@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
-use super::scenario::eventually;
+use super::scenario::wait_until;
 use super::{Lab, Process};
 
 const WRITES_WITHIN: Duration = Duration::from_secs(20);
@@ -67,7 +67,7 @@ impl FileWriter {
     /// Waits until so many files more are written.
     pub fn wait_for_files(&mut self, more: u64) -> Result<()> {
         let before = self.files()?;
-        eventually(WRITES_WITHIN, "files", || Ok((self.files()? >= before + more).then_some(())))
+        wait_until(WRITES_WITHIN, "files", || Ok(self.files()? >= before + more))
     }
 
     /// Ends the writing, unmounts, checks the file system and every file on it. The number of files written.

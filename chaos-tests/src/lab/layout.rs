@@ -2,9 +2,10 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
+use anyhow::{Context, Result};
 use twinrail_proto::domain::{DirectorRole, Rail};
 
-use super::setting::setting;
+use super::setting::{FORGIVING, setting, timing_table};
 
 /// The kernel's largest MTU for a veth: super-frames of 64 KiB travel whole.
 pub const LARGEST_RAIL_MTU: u32 = 65_535;
@@ -133,7 +134,6 @@ pub struct Layout {
     pub rail_family: RailFamily,
     /// The rails that are RDMA ([`super::rdma`]); the others are UDP.
     pub verbs: Vec<Rail>,
-    pub lan_mtu: u32,
     /// A SAN with a disk array ([`super::array`]), and a port of every director on it.
     pub san: bool,
     /// The machine whose data folder is a disk of its own of so many octets (a tmpfs): it can be full.
@@ -170,7 +170,6 @@ impl Layout {
             rail_mtu: LARGEST_RAIL_MTU,
             rail_family: RailFamily::default(),
             verbs: setting().verbs.clone(),
-            lan_mtu: LAN_MTU,
             san: false,
             small_disk: None,
             flight_recorder: true,
@@ -181,10 +180,7 @@ impl Layout {
 
     /// For tests in which nobody may be missed by mistake, however slow the machine is.
     pub fn calm(self) -> Self {
-        let timing =
-            [("hello_interval_ms", 100), ("missed_hellos", 8), ("director_lost_after_ms", 800), ("lease_ms", 8_000)];
-        let timing: toml::Table = timing.into_iter().map(|(name, value)| (name.to_owned(), value.into())).collect();
-        let extra = toml::Table::from_iter([("timing".to_owned(), timing.into())]);
+        let extra = toml::Table::from_iter([("timing".to_owned(), timing_table(&FORGIVING).into())]);
         Self { director_extra: extra.clone(), server_extra: extra, ..self }
     }
 
@@ -216,6 +212,21 @@ impl Layout {
         self.directors.iter().map(|(name, _)| name.clone()).collect()
     }
 
+    /// The names of all directors but this one.
+    pub fn other_directors(&self, director: &str) -> Vec<String> {
+        self.director_names().into_iter().filter(|name| name != director).collect()
+    }
+
+    /// The first of [`Self::other_directors`].
+    pub fn another_director(&self, director: &str) -> Result<String> {
+        self.other_directors(director).into_iter().next().context("one director only")
+    }
+
+    /// The names of the machines that run `twinrail`: directors, then servers.
+    pub fn directors_and_servers(&self) -> Vec<String> {
+        [self.director_names(), self.servers.clone()].concat()
+    }
+
     /// A machine's address on a rail, of the family that this lab's rails have.
     pub fn rail_address(&self, kind: MachineKind, rail: Rail) -> Option<IpAddr> {
         let address = kind.rail_address(rail)?;
@@ -227,7 +238,7 @@ impl Layout {
 
     pub fn mtu(&self, segment: Segment) -> u32 {
         match segment {
-            Segment::Lan | Segment::San => self.lan_mtu,
+            Segment::Lan | Segment::San => LAN_MTU,
             Segment::Rail(_) => self.rail_mtu,
         }
     }

@@ -35,7 +35,6 @@ pub mod files;
 pub mod flight;
 pub mod interrupt;
 pub mod janitor;
-pub mod launch;
 pub mod layout;
 pub mod namespace;
 pub mod peer;
@@ -51,25 +50,27 @@ pub mod scenario;
 pub mod setting;
 pub mod shell;
 pub mod sick;
-mod start;
+pub mod start;
 pub mod storage;
 pub mod traffic;
 pub mod up;
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
+use twinrail_proto::domain::Rail;
 
 pub use self::cli::Cli;
 use self::janitor::Registration;
-use self::launch::Launch;
 use self::layout::MachineKind;
 pub use self::layout::{Layout, Segment};
 pub use self::namespace::Namespace;
 pub use self::process::Process;
 use self::programs::Programs;
 use self::remnants::LabId;
+use self::start::Launch;
 
 /// One machine of the lab: a namespace, and the `twinrail` process that runs in it, if any.
 pub struct Machine {
@@ -110,11 +111,7 @@ impl Lab {
     /// Builds a lab for this work, and keeps its logs when the work fails.
     pub fn with<T>(layout: Layout, work: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         let mut lab = Self::build(layout)?;
-        let result = work(&mut lab);
-        if result.is_err() {
-            lab.keep_logs();
-        }
-        result
+        work(&mut lab).inspect_err(|_| lab.keep_logs())
     }
 
     pub fn machine(&self, name: &str) -> Result<&Machine> {
@@ -123,6 +120,11 @@ impl Lab {
 
     pub fn namespace(&self, name: &str) -> Result<&Namespace> {
         Ok(&self.machine(name)?.namespace)
+    }
+
+    /// A machine's IPv4 address on a rail.
+    pub fn rail_address(&self, name: &str, rail: Rail) -> Result<Ipv4Addr> {
+        self.machine(name)?.kind.rail_address(rail).with_context(|| format!("{name} is not on rail {rail}"))
     }
 
     pub fn id(&self) -> &LabId {
@@ -137,7 +139,7 @@ impl Lab {
     /// Keeps the folder of logs when the lab goes, and adds what the machines that still run count: `<machine>.metrics`.
     pub fn keep_logs(&mut self) {
         self.keep_logs = true;
-        for name in self.layout.director_names().iter().chain(&self.layout.servers) {
+        for name in &self.layout.directors_and_servers() {
             if let Ok(metrics) = self.metrics(name)
                 && let Err(error) = std::fs::write(self.run_dir.join(format!("{name}.metrics")), metrics)
             {

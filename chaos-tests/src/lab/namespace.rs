@@ -48,9 +48,14 @@ impl Namespace {
         command
     }
 
+    /// Runs a program in the namespace until it ends; its standard output when it succeeded.
+    pub fn output(&self, program: &str, arguments: &[&str]) -> Result<String> {
+        shell::run(&mut self.command(Path::new(program), arguments))
+    }
+
     /// Runs a shell script in the namespace; the first command that fails ends it with an error.
     pub fn script(&self, script: &str) -> Result<String> {
-        shell::run(&mut self.command(Path::new("sh"), &["-euc", script]))
+        self.output("sh", &["-euc", script])
     }
 
     /// Runs `ip` commands in one go, one a line.

@@ -5,8 +5,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 
 use super::array::Array;
-use super::layout::MachineKind;
-use super::{Lab, Namespace, shell};
+use super::{Lab, Namespace};
 
 /// One disk of the array, as a peer logs in to it.
 pub struct SanPeer {
@@ -18,14 +17,13 @@ pub struct SanPeer {
 impl SanPeer {
     /// The peer logs in with the initiator name of this WWPN.
     pub fn new(lab: &Lab, array: &Array, target: &str, lun: u16, wwpn: &str) -> Result<Self> {
-        let is_director = |kind| matches!(kind, MachineKind::Director { .. });
-        let director = lab.layout.machines().into_iter().find(|it| is_director(it.1)).context("no director")?.0;
+        let (director, _) = lab.layout.directors.first().context("no director")?;
         let (portal, target) = (array.portal(), Array::target_name(target));
         let initiator = super::array::initiator(wwpn);
         let disk = format!(
             r#"json:{{"driver":"raw","file":{{"driver":"iscsi","transport":"tcp","portal":"{portal}","target":"{target}","lun":{lun},"initiator-name":"{initiator}"}}}}"#
         );
-        Ok(Self { namespace: lab.namespace(&director)?.clone(), disk })
+        Ok(Self { namespace: lab.namespace(director)?.clone(), disk })
     }
 
     /// QEMU's name for the disk.
@@ -41,7 +39,7 @@ impl SanPeer {
     /// Whether the disk's octets are those of an NBD export.
     pub fn equals(&self, socket: &Path) -> Result<()> {
         let export = nbd(socket);
-        shell::run(&mut self.namespace.command(Path::new("qemu-img"), &["compare", &self.disk, &export])).map(drop)
+        self.namespace.output("qemu-img", &["compare", &self.disk, &export]).map(drop)
     }
 
     /// A program beside the peer.
@@ -60,7 +58,7 @@ pub fn nbd(socket: &Path) -> String {
 pub fn qemu_io(namespace: &Namespace, disk: &str, commands: &[&str]) -> Result<()> {
     let commands = commands.iter().flat_map(|it| ["-c", it]);
     let arguments: Vec<&str> = commands.chain([disk]).collect();
-    let said = shell::run(&mut namespace.command(Path::new("qemu-io"), &arguments))?;
+    let said = namespace.output("qemu-io", &arguments)?;
     ensure!(!said.contains("failed"), "qemu-io {arguments:?}: {said}");
     Ok(())
 }

@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 
 use super::layout::{ECHO_PORT, LAN_HOST, LAN_HOST_NAME};
 use super::probes::Window;
-use super::scenario::{AFTERMATH, Scenario, eventually};
+use super::scenario::{AFTERMATH, Scenario, wait_until};
 use super::{Cli, Lab, Layout};
 use crate::measure::clock;
 
@@ -24,7 +24,7 @@ impl Scenario {
         let at = clock::now();
         let cli = self.cli()?;
         cli.run(line)?;
-        eventually(DONE_WITHIN, line, || Ok(reached(&self.homes()?, &cli)?.then_some(())))?;
+        wait_until(DONE_WITHIN, line, || reached(&self.homes()?, &cli))?;
         std::thread::sleep(AFTERMATH);
         let windows = self.windows(at)?;
         let (stayed, moved): (Vec<_>, Vec<_>) = windows
@@ -78,8 +78,7 @@ pub fn move_profile() -> Result<Window> {
         prober.wait_for_answers(DONE_WITHIN)?;
         std::thread::sleep(AFTERMATH);
         let window = prober.window(at, clock::now())?;
-        let mac = lab.mac_of("s4", "eth0")?;
-        ensure!(mac == card.vnic.mac, "s4's card has MAC {mac} instead of {}", card.vnic.mac);
+        lab.check_mac("s4", &card.vnic)?;
         ensure!(lab.mac_of("s1", "eth0").is_err(), "s1 still has its card");
         lab.check_flights()?;
         Ok(window)

@@ -20,14 +20,16 @@ const POLL: Duration = Duration::from_millis(20);
 /// A prober that runs.
 pub struct RunningProber {
     process: Process,
-    /// So many octets of its log were read, and what they say; of ticks only the last is kept.
+    /// So many octets of its log were read, and what they say besides ticks.
     read: u64,
     events: Vec<ProbeEvent>,
-    tick: Option<ProbeEvent>,
+    /// What the last tick said: when the last answer came, and until when all is settled.
+    last_answer: Option<Nanos>,
+    settled: Nanos,
 }
 
 /// What happened to the probes in a stretch of time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Window {
     /// The longest time without an answer that overlaps the stretch; 0 when none was long enough to be told.
     pub longest_gap: Nanos,
@@ -41,14 +43,14 @@ impl RunningProber {
     /// What was seen in a stretch of time. Waits until all of it is settled: every probe of it answered or given up.
     pub fn window(&mut self, from: Nanos, to: Nanos) -> Result<Window> {
         let patience = Duration::from_nanos(to.saturating_sub(clock::now()) + 3 * LOST_AFTER);
-        self.wait_for(patience, "settled", |tick| tick.is_some_and(|it| it.2 >= to))?;
+        self.wait_for(patience, "settled", |it| it.settled >= to)?;
         Ok(window(&self.events, from, to))
     }
 
     /// Waits until an answer comes that is younger than this call.
     pub fn wait_for_answers(&mut self, patience: Duration) -> Result<()> {
         let called = clock::now();
-        self.wait_for(patience, "getting answers", |tick| tick.and_then(|it| it.1).is_some_and(|it| it > called))
+        self.wait_for(patience, "getting answers", |it| it.last_answer > Some(called))
     }
 
     /// Ends it.
@@ -75,7 +77,9 @@ impl RunningProber {
         for line in text[..whole].lines() {
             let event = serde_json::from_str(line).with_context(|| format!("{} says: {line}", path.display()))?;
             match event {
-                ProbeEvent::Tick { .. } => self.tick = Some(event),
+                ProbeEvent::Tick { last_answer, settled, .. } => {
+                    (self.last_answer, self.settled) = (last_answer, settled)
+                }
                 other => self.events.push(other),
             }
         }
@@ -86,15 +90,15 @@ impl RunningProber {
     /// When the last answer came that was told; None as well where the log cannot be read.
     pub fn last_answer(&mut self) -> Option<Nanos> {
         self.events().ok()?;
-        self.tick.as_ref().and_then(tick)?.1
+        self.last_answer
     }
 
-    fn wait_for(&mut self, patience: Duration, what: &str, holds: impl Fn(Option<Tick>) -> bool) -> Result<()> {
+    fn wait_for(&mut self, patience: Duration, what: &str, holds: impl Fn(&Self) -> bool) -> Result<()> {
         let patience = setting::patience(patience);
         let end = Instant::now() + patience;
         loop {
             self.events()?;
-            if holds(self.tick.as_ref().and_then(tick)) {
+            if holds(self) {
                 return Ok(());
             }
             if !self.process.is_running()? || Instant::now() > end {
@@ -106,18 +110,8 @@ impl RunningProber {
     }
 }
 
-/// When it was told, the last answer, and until when all is settled.
-type Tick = (Nanos, Option<Nanos>, Nanos);
-
-fn tick(event: &ProbeEvent) -> Option<Tick> {
-    match event {
-        ProbeEvent::Tick { at, last_answer, settled } => Some((*at, *last_answer, *settled)),
-        _ => None,
-    }
-}
-
 fn window(events: &[ProbeEvent], from: Nanos, to: Nanos) -> Window {
-    let mut window = Window { longest_gap: 0, lost: 0, own_stall: 0 };
+    let mut window = Window::default();
     let overlap = |start: &Nanos, end: &Nanos| *start < to && *end > from;
     for event in events {
         match event {
@@ -159,7 +153,7 @@ impl Lab {
     ) -> Result<RunningProber> {
         let interval = setting::measures().probe_every.as_micros();
         let process = self.measure("prober", ("--interval-us", interval), machine, label, source, target)?;
-        Ok(RunningProber { process, read: 0, events: Vec::new(), tick: None })
+        Ok(RunningProber { process, read: 0, events: Vec::new(), last_answer: None, settled: 0 })
     }
 
     pub fn start_transfer(

@@ -57,10 +57,9 @@ impl Process {
 
     /// SIGTERM, and the status with which it ended.
     pub fn terminate(&mut self, patience: Duration) -> Result<ExitStatus> {
-        if !self.is_running()? {
-            return self.wait(patience);
+        if self.is_running()? {
+            self.signal(Signal::TERM)?;
         }
-        self.signal(Signal::TERM)?;
         self.wait(patience)
     }
 

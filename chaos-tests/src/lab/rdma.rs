@@ -16,7 +16,6 @@
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
-use std::fmt::Write as _;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -26,7 +25,7 @@ use twinrail_proto::domain::Rail;
 
 use super::layout::{Layout, MachineKind, Segment};
 use super::remnants::LabId;
-use super::scenario::eventually;
+use super::scenario::wait_until;
 use super::{Lab, Machine, Namespace, Process, shell};
 
 /// Where the kernel shows RDMA devices.
@@ -75,14 +74,12 @@ pub fn connect(id: &LabId, fabric: &Namespace, machine: &Machine, layout: &Layou
 
 fn add(device: &str, mac: &str, port: &str, fabric: &Namespace, segment: Segment, layout: &Layout) -> Result<()> {
     let (mtu, bridge, fabric_name) = (layout.mtu(segment), segment.bridge(), fabric.name());
-    let mut card = String::new();
-    writeln!(
-        card,
-        "link add {device} address {mac} mtu {mtu} type veth peer name {port} mtu {mtu} netns {fabric_name}"
-    )?;
+    let card =
+        format!("link add {device} address {mac} mtu {mtu} type veth peer name {port} mtu {mtu} netns {fabric_name}\n");
     shell::run_with_input(Command::new("ip").args(["-batch", "-"]), &card)?;
     // Nobody else has this address on the rail: it is not asked for.
-    write_setting(device, "accept_dad", "0")?;
+    let setting = format!("/proc/sys/net/ipv6/conf/{device}/accept_dad");
+    std::fs::write(&setting, "0").with_context(|| format!("could not write {setting}"))?;
     fabric.ip(&format!("link set {port} master {bridge} up\n"))?;
     shell::run_with_input(Command::new("ip").args(["-batch", "-"]), &format!("link set {device} up\n"))?;
     let link = ["link", "add", device, "type", "rxe", "netdev", device];
@@ -93,8 +90,8 @@ fn add(device: &str, mac: &str, port: &str, fabric: &Namespace, segment: Segment
 /// Waits until the port of a device is in this state, as the kernel names it: `ACTIVE`, `DOWN`.
 pub fn wait_for_port(device: &str, state: &str) -> Result<()> {
     let path = Path::new(DEVICES).join(device).join(format!("ports/{PORT}/state"));
-    eventually(CHANGES_WITHIN, &format!("the RDMA port of {device} in state {state}"), || {
-        Ok(std::fs::read_to_string(&path).unwrap_or_default().contains(state).then_some(()))
+    wait_until(CHANGES_WITHIN, &format!("the RDMA port of {device} in state {state}"), || {
+        Ok(std::fs::read_to_string(&path).unwrap_or_default().contains(state))
     })
 }
 
@@ -102,9 +99,9 @@ pub fn wait_for_port(device: &str, state: &str) -> Result<()> {
 /// makes no new one meanwhile.
 pub fn wait_until_removed(id: &LabId) -> Result<()> {
     let prefix = format!("{id}-");
-    eventually(REMOVED_WITHIN, "no RDMA device of the lab", || {
+    wait_until(REMOVED_WITHIN, "no RDMA device of the lab", || {
         let left = devices()?.iter().any(|it| it.to_string_lossy().starts_with(&prefix));
-        Ok((!left).then_some(()))
+        Ok(!left)
     })
 }
 
@@ -114,15 +111,10 @@ pub fn devices() -> Result<BTreeSet<OsString>> {
     Ok(entries.map(|it| it.map(|it| it.file_name())).collect::<std::io::Result<_>>()?)
 }
 
-fn write_setting(device: &str, key: &str, value: &str) -> Result<()> {
-    let path = format!("/proc/sys/net/ipv6/conf/{device}/{key}");
-    std::fs::write(&path, value).with_context(|| format!("could not write {path}"))
-}
-
 /// Programs that are not ours speak verbs between a server's device and a director's. Numbers of queue pairs go by TCP over the rail
 /// itself, in the machines' namespaces, where no RDMA device is.
 pub fn perftest(lab: &Lab, rail: Rail) -> Result<()> {
-    let address = lab.machine("d1")?.kind.rail_address(rail).context("d1 is on no rail")?.to_string();
+    let address = lab.rail_address("d1", rail)?.to_string();
     let mut server = start_end(lab, "d1", rail, None)?;
     wait_for_listener(lab, "d1")?;
     let mut client = start_end(lab, "s1", rail, Some(&address))?;
@@ -146,8 +138,8 @@ fn start_end(lab: &Lab, machine: &str, rail: Rail, server: Option<&str>) -> Resu
 /// Waits until the server's end of it listens.
 fn wait_for_listener(lab: &Lab, machine: &str) -> Result<()> {
     let namespace = lab.namespace(machine)?;
-    eventually(CHANGES_WITHIN, "ib_send_lat that listens", || {
-        Ok(namespace.script(&format!("ss -Hltn sport = :{PEERS_PORT} | grep -q .")).ok().map(drop))
+    wait_until(CHANGES_WITHIN, "ib_send_lat that listens", || {
+        Ok(namespace.script(&format!("ss -Hltn sport = :{PEERS_PORT} | grep -q .")).is_ok())
     })
 }
 

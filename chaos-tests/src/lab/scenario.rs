@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use twinrail_proto::domain::Rail;
 
 use super::card::{Card, Seen, Watched};
-use super::cluster::APPEARS_WITHIN;
+use super::cluster::{APPEARS_WITHIN, Vnic};
 use super::probes::Window;
 use super::{Cli, Lab, Layout, Segment, setting};
 use crate::measure::clock::{self, Nanos};
@@ -59,11 +59,7 @@ impl Scenario {
 
     /// The same in a lab that is there already. Its logs stay when that fails.
     pub fn deploy_in(lab: &mut Lab, servers: &[&str]) -> Result<Vec<Card>> {
-        let outcome = deploy(lab, servers);
-        if outcome.is_err() {
-            lab.keep_logs();
-        }
-        outcome
+        deploy(lab, servers).inspect_err(|_| lab.keep_logs())
     }
 
     /// The same, with a prober and a TCP transfer on every vNIC.
@@ -75,11 +71,7 @@ impl Scenario {
 
     /// Runs a check, and keeps the logs when it fails.
     pub fn check<T>(mut self, check: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
-        let result = check(&mut self);
-        if result.is_err() {
-            self.lab.keep_logs();
-        }
-        result
+        check(&mut self).inspect_err(|_| self.lab.keep_logs())
     }
 
     /// The command line on a director that runs.
@@ -112,6 +104,11 @@ impl Scenario {
         self.watched.iter().map(home).collect()
     }
 
+    /// The present home of the first watched vNIC.
+    pub fn first_home(&self) -> Result<String> {
+        self.homes()?.into_iter().next().context("nothing is watched")
+    }
+
     /// What every watched vNIC saw from then until now, in their order.
     pub fn windows(&mut self, from: Nanos) -> Result<Vec<Window>> {
         let to = clock::now();
@@ -128,30 +125,37 @@ impl Scenario {
 
     /// Cuts both rail cables of a home, waits until everything is at home elsewhere and flows again, and connects it again.
     pub fn lose_cables_of_a_home(&mut self) -> Result<()> {
-        let lost = self.homes()?.first().context("nothing is watched")?.clone();
+        let lost = self.first_home()?;
         let names = self.lab.layout.director_names();
-        let other = names.iter().find(|it| **it != lost).context("one director only")?;
+        let other = self.lab.layout.another_director(&lost)?;
         for rail in Rail::ALL {
             self.lab.cut_cable(&lost, Segment::Rail(rail))?;
         }
-        let cli = self.lab.cli(other)?;
-        eventually(RETURNS_WITHIN, "other homes", || {
-            Ok(cli.vnics()?.iter().all(|vnic| vnic.home() != lost).then_some(()))
-        })?;
+        let cli = self.lab.cli(&other)?;
+        wait_until(RETURNS_WITHIN, "other homes", || Ok(cli.vnics()?.iter().all(|vnic| vnic.home() != lost)))?;
         self.wait_for_answers()?;
         self.lab.reconnect(&lost)?;
         cli.wait_for_cluster(RETURNS_WITHIN, |cluster| names.iter().all(|name| cluster.is_alive(name))).map(drop)
     }
 
-    /// Gives a director its power back and waits until it votes.
-    pub fn return_director(&mut self, director: &str) -> Result<()> {
-        self.lab.power_on(director)?;
-        self.cli()?.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(director)).map(drop)
+    /// Waits until traffic flows, and fails if anything of an older epoch took effect too late.
+    pub fn check_traffic(&mut self) -> Result<()> {
+        self.wait_for_answers()?;
+        self.lab.check_flights().map(drop)
     }
 
     /// Ends the probers and transfers.
     pub fn finish(&mut self) -> Result<Vec<Seen>> {
         std::mem::take(&mut self.watched).into_iter().map(Watched::finish).collect()
+    }
+
+    /// The same, and fails if a TCP connection has died.
+    pub fn finish_unbroken(&mut self) -> Result<Vec<Seen>> {
+        let all = self.finish()?;
+        for seen in &all {
+            ensure!(seen.transfer.lived, "{}'s TCP connection died: {:?}", seen.card.short_name(), seen.transfer);
+        }
+        Ok(all)
     }
 }
 
@@ -170,32 +174,44 @@ impl Lab {
         for device in DEVICES {
             self.wait_for_device(server, device)?;
             let vnic = cli.vnic(profile, device)?;
-            let mac = self.mac_of(server, device)?;
-            ensure!(mac == vnic.mac, "{server}'s {device} has MAC {mac}, the cluster says {}", vnic.mac);
+            self.check_mac(server, &vnic)?;
             let address = self.dhcp(server, device)?;
             cards.push(Card { vnic, server: server.to_owned(), address });
         }
         Ok(cards)
     }
+
+    /// Fails unless the vNIC's device on this server has the vNIC's MAC.
+    pub fn check_mac(&self, server: &str, vnic: &Vnic) -> Result<()> {
+        let device = vnic.device();
+        let mac = self.mac_of(server, device)?;
+        ensure!(mac == vnic.mac, "{server}'s {device} has MAC {mac}, the cluster says {}", vnic.mac);
+        Ok(())
+    }
+
+    /// Gives a director its power back and waits until it votes.
+    pub fn return_director(&mut self, director: &str) -> Result<()> {
+        self.power_on(director)?;
+        self.any_cli()?.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(director)).map(drop)
+    }
 }
 
 fn deploy(lab: &mut Lab, servers: &[&str]) -> Result<Vec<Card>> {
     let cli = lab.start_cluster()?;
-    network_lines().iter().try_for_each(|line| cli.run(line).map(drop))?;
+    cli.run_all(network_lines())?;
     let profiles: Vec<(String, &str)> =
         (1..).map(|number| format!("web-{number}")).zip(servers.iter().copied()).collect();
     for (profile, server) in &profiles {
-        deploy_lines(profile, server).iter().try_for_each(|line| cli.run(line).map(drop))?;
+        cli.run_all(deploy_lines(profile, server))?;
     }
     let cards = profiles.iter().map(|(profile, server)| lab.address_cards(profile, server));
     Ok(cards.collect::<Result<Vec<_>>>()?.concat())
 }
 
 /// Traffic rested at most for a moment. How long exactly is told; what is promised of it is measured by `make bench-failover`.
-pub fn flowed_on<'a>(what: &str, windows: impl IntoIterator<Item = &'a Window> + Clone) -> Result<()> {
-    let longest = longest_gap_ms(windows.clone());
+pub fn flowed_on(what: &str, windows: &[Window]) -> Result<()> {
+    let longest = longest_gap_ms(windows);
     println!("{what}: the longest gap was {longest} ms");
-    let windows: Vec<&Window> = windows.into_iter().collect();
     ensure!(u128::from(longest) <= HANG.as_millis(), "{what}: a gap over {HANG:?}: {windows:?}");
     Ok(())
 }
@@ -204,6 +220,11 @@ pub fn flowed_on<'a>(what: &str, windows: impl IntoIterator<Item = &'a Window> +
 pub fn longest_gap_ms<'a>(windows: impl IntoIterator<Item = &'a Window>) -> u64 {
     let gaps = windows.into_iter().map(|window| window.longest_gap.div_ceil(clock::MILLISECOND));
     gaps.max().unwrap_or(0)
+}
+
+/// Repeats a question until its answer is yes.
+pub fn wait_until(patience: Duration, what: &str, mut holds: impl FnMut() -> Result<bool>) -> Result<()> {
+    eventually(patience, what, || Ok(holds()?.then_some(())))
 }
 
 /// Repeats a question until its answer is as it should be.

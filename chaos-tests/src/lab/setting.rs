@@ -22,7 +22,7 @@ const SLOWER: u32 = 6;
 const SLOWER_BESIDE_OTHERS: u32 = 10;
 /// What an emulated cluster forgives: its threads do not run for a tenth of a second now and then. And what it does less often, since
 /// three idle directors at their usual beat keep such a machine busy.
-const FORGIVING: [(&str, i64); 4] =
+pub(super) const FORGIVING: [(&str, i64); 4] =
     [("hello_interval_ms", 100), ("missed_hellos", 8), ("director_lost_after_ms", 800), ("lease_ms", 8_000)];
 
 /// The same for clusters beside others, in a smaller measure: most of what an idle cluster does are hellos and heartbeats.
@@ -91,11 +91,14 @@ pub fn measures() -> Measures {
 
 /// What every machine's configuration says of time; empty where the defaults are good.
 pub fn timing() -> toml::Table {
-    let keys = match (setting().emulated, SHARED.load(Ordering::Relaxed)) {
-        (true, _) => FORGIVING.as_slice(),
-        (false, true) => &UNHURRIED,
-        (false, false) => &[],
-    };
+    match (setting().emulated, SHARED.load(Ordering::Relaxed)) {
+        (true, _) => timing_table(&FORGIVING),
+        (false, true) => timing_table(&UNHURRIED),
+        (false, false) => toml::Table::new(),
+    }
+}
+
+pub(super) fn timing_table(keys: &[(&str, i64)]) -> toml::Table {
     keys.iter().map(|(key, value)| ((*key).to_owned(), (*value).into())).collect()
 }
 

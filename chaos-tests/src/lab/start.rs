@@ -1,6 +1,7 @@
 //! Startup of the programs on the lab's machines.
 
-use std::path::Path;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
 use std::process::ExitStatus;
 use std::time::Duration;
 
@@ -8,6 +9,16 @@ use anyhow::{Context, Result, bail};
 
 use super::layout::MachineKind;
 use super::{Lab, Process, config};
+
+/// Overrides for starting a machine's `twinrail`. They apply to every later start of that machine.
+#[derive(Clone, Debug, Default)]
+pub struct Launch {
+    /// Another build of the program.
+    pub program: Option<PathBuf>,
+    pub variables: Vec<(String, OsString)>,
+    /// It was removed from the cluster and added again under this id: it joins, and founds nothing.
+    pub joins_as: Option<u8>,
+}
 
 impl Lab {
     /// Starts `twinrail director` or `twinrail server` on a machine, with the data that it had before, if any.
@@ -45,8 +56,7 @@ impl Lab {
 
     /// Waits until what runs on a machine ends by itself; its status.
     pub fn wait_for_end(&mut self, name: &str, patience: Duration) -> Result<ExitStatus> {
-        let process = self.machine_mut(name)?.process.take();
-        process.with_context(|| format!("nothing runs on {name}"))?.wait(patience)
+        self.take_process(name)?.wait(patience)
     }
 
     /// What was logged on a machine since the lab was built.
@@ -62,7 +72,29 @@ impl Lab {
 
     /// Starts every director and every server.
     pub fn start_all(&mut self) -> Result<()> {
-        let names = [self.layout.director_names(), self.layout.servers.clone()].concat();
-        names.iter().try_for_each(|name| self.start(name))
+        self.layout.directors_and_servers().iter().try_for_each(|name| self.start(name))
+    }
+
+    pub fn launch(&mut self, machine: &str) -> Result<&mut Launch> {
+        Ok(&mut self.machine_mut(machine)?.launch)
+    }
+
+    /// Puts the present ids of all directors into a machine's configuration, and says whether it joins.
+    fn edit_ids(&self, machine: &str, configuration: &mut toml::Table) -> Result<()> {
+        let is_director = matches!(self.machine(machine)?.kind, MachineKind::Director { .. });
+        if !is_director {
+            return Ok(());
+        }
+        let listed = configuration.get_mut("directors").and_then(toml::Value::as_array_mut);
+        for director in listed.context("a configuration without directors")? {
+            let name = director["name"].as_str().context("a director without a name")?;
+            if let Some(id) = self.machine(name)?.launch.joins_as {
+                director["id"] = i64::from(id).into();
+            }
+        }
+        if self.machine(machine)?.launch.joins_as.is_some() {
+            configuration.insert("join".to_owned(), true.into());
+        }
+        Ok(())
     }
 }

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 
 use super::array::{Array, Slowness};
-use super::cluster::Home;
+use super::cluster::{Home, last_segment};
 use super::scenario::eventually;
 use super::{Cli, Lab, Layout};
 
@@ -22,7 +22,7 @@ const DISKS_WITHIN: Duration = Duration::from_secs(30);
 const MEBIBYTE: u64 = 1 << 20;
 
 /// A vHBA as the API tells it.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Vhba {
     /// `profiles/{profile}/vhbas/{vhba}`
@@ -74,17 +74,10 @@ pub struct Path {
     pub held: String,
 }
 
-impl Default for Vhba {
-    fn default() -> Self {
-        let (name, wwpn, home) = Default::default();
-        Self { name, wwpn, home, session: None, luns: Vec::new(), path: None }
-    }
-}
-
 impl Vhba {
     /// The director that carries it; empty: nobody.
     pub fn home(&self) -> &str {
-        self.home.director.rsplit('/').next().unwrap_or_default()
+        last_segment(&self.home.director)
     }
 
     pub fn epoch(&self) -> Result<u64> {
@@ -101,6 +94,12 @@ impl Vhba {
     pub fn fence(&self) -> String {
         let phases = self.session.iter().flat_map(|it| &it.phases);
         phases.map(|it| format!("{} {}", it.phase, it.ms)).collect::<Vec<_>>().join(", ")
+    }
+
+    /// The device node of a LUN, once the server has made it.
+    fn device(&self, lun: u16) -> Option<PathBuf> {
+        let disk = self.luns.iter().find(|it| it.lun == u32::from(lun))?;
+        Some(disk.device.clone()).filter(|it| !it.as_os_str().is_empty())
     }
 
     fn disk(&self, lun: u32) -> Option<&LunView> {
@@ -127,6 +126,11 @@ impl Cli {
         });
         found.with_context(|| format!("last seen: {last:?}"))
     }
+
+    /// Waits until the server shows a disk of [`VHBA`] as a device: its path.
+    pub fn wait_for_device_node(&self, lun: u16, patience: Duration) -> Result<PathBuf> {
+        self.wait_for_vhba(VHBA, patience, |it| it.device(lun).is_some())?.device(lun).context("the disk has gone")
+    }
 }
 
 /// A lab with a SAN and a cluster in it.
@@ -139,13 +143,8 @@ impl Storage {
     /// A cluster that runs, an array with disks of these LUNs and MiB, and the profile on s1 with a vHBA that has them.
     pub fn deployed(layout: Layout, slowness: Option<Slowness>, luns: &[(u16, u64)]) -> Result<Self> {
         let mut lab = Lab::build(Layout { san: true, ..layout })?;
-        match Self::deploy_in(&mut lab, slowness, luns) {
-            Ok(array) => Ok(Self { lab, array }),
-            Err(error) => {
-                lab.keep_logs();
-                Err(error)
-            }
-        }
+        let array = Self::deploy_in(&mut lab, slowness, luns).inspect_err(|_| lab.keep_logs())?;
+        Ok(Self { lab, array })
     }
 
     /// The same in a lab that is there already.
@@ -161,11 +160,7 @@ impl Storage {
 
     /// Runs a check, and keeps the logs when it fails.
     pub fn check<T>(mut self, check: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
-        let result = check(&mut self);
-        if result.is_err() {
-            self.lab.keep_logs();
-        }
-        result
+        check(&mut self).inspect_err(|_| self.lab.keep_logs())
     }
 
     pub fn cli(&self) -> Result<Cli> {
@@ -178,9 +173,7 @@ pub fn add_array(lab: &Lab, cli: &Cli, slowness: Option<Slowness>, luns: &[(u16,
     let mut array = Array::start(lab, slowness)?;
     let luns: Vec<(u16, u64)> = luns.iter().map(|(lun, mebibytes)| (*lun, mebibytes * MEBIBYTE)).collect();
     array.add_target(TARGET, &luns)?;
-    for line in storage_lines(&array) {
-        cli.run(&line)?;
-    }
+    cli.run_all(storage_lines(&array))?;
     let wwpn = cli.vhba(VHBA)?.wwpn;
     ensure!(!wwpn.is_empty(), "{VHBA} has no WWPN");
     array.admit(TARGET, &wwpn)?;

@@ -1,12 +1,10 @@
 //! Basic tests of a network card: ping and iperf3 to the LAN host.
 
-use std::path::Path;
-
 use anyhow::{Context, Result, ensure};
 
+use super::Lab;
 use super::card::Card;
 use super::layout::LAN_HOST;
-use super::{Lab, shell};
 
 /// What iperf3 must get through in two seconds, in octets.
 const SOME: u64 = 100_000;
@@ -14,21 +12,18 @@ const SOME: u64 = 100_000;
 /// Five pings from a vNIC, of which one at least must be answered.
 pub fn ping(lab: &Lab, card: &Card) -> Result<()> {
     let (source, host) = (card.address.to_string(), LAN_HOST.to_string());
-    run(lab, card, "ping", &["-I", &source, "-c", "5", "-i", "0.2", "-W", "5", &host]).map(drop)
+    lab.namespace(&card.server)?.output("ping", &["-I", &source, "-c", "5", "-i", "0.2", "-W", "5", &host]).map(drop)
 }
 
 /// Two seconds of TCP through a vNIC. `more`: further arguments of iperf3.
 pub fn iperf(lab: &Lab, card: &Card, more: &[&str]) -> Result<()> {
     let (source, host) = (card.address.to_string(), LAN_HOST.to_string());
     let arguments = [&["-c", &host, "-B", &source, "-t", "2", "-J"], more].concat();
-    let report: serde_json::Value = serde_json::from_str(&run(lab, card, "iperf3", &arguments)?)?;
+    let text = lab.namespace(&card.server)?.output("iperf3", &arguments)?;
+    let report: serde_json::Value = serde_json::from_str(&text)?;
     let octets = report["end"]["sum_received"]["bytes"].as_u64();
     let octets = octets.with_context(|| format!("iperf3 gave no result: {}", report["error"]))?;
     println!("{} {more:?}: {octets} octets in 2 s", card.short_name());
     ensure!(octets > SOME, "{octets} octets only arrived through {}", card.short_name());
     Ok(())
-}
-
-fn run(lab: &Lab, card: &Card, program: &str, arguments: &[&str]) -> Result<String> {
-    shell::run(&mut lab.namespace(&card.server)?.command(Path::new(program), arguments))
 }

@@ -6,14 +6,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use tonic::transport::Channel;
 use twinrail_chaos_tests::lab::api::Api;
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::{Scenario, eventually};
+use twinrail_chaos_tests::lab::scenario::wait_until;
 use twinrail_chaos_tests::lab::{Lab, Layout};
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::server_service_client::ServerServiceClient;
+
+use crate::harness::in_lab;
+use crate::steps::new_server;
 
 /// Well below the most servers that a cluster takes.
 const MOST_WRITES: usize = 700;
@@ -27,28 +28,25 @@ const BETWEEN_PAUSES: Duration = Duration::from_millis(700);
 
 #[test]
 fn acknowledged_writes_survive_a_minority_and_then_everybody() -> Result<()> {
-    let _place = remnants::place()?;
-    let mut lab = Lab::build(Layout::default())?;
-    lab.start_cluster()?;
-    Scenario::new(lab).check(|scenario| {
+    in_lab(Layout::default(), |lab| {
+        lab.start_cluster()?;
         let acknowledged = Mutex::new(BTreeSet::new());
         for round in 0..3 {
             // A director that lives through the round takes the writes: each time another one is lost, the leader first.
-            let leader = scenario.cli()?.leader()?;
-            let names = scenario.lab.layout.director_names();
-            let writer = names.iter().find(|name| **name != leader).context("only one director")?;
-            write_through_a_loss(scenario, writer, &leader, round, &acknowledged)?;
-            scenario.return_director(&leader)?;
+            let leader = lab.any_cli()?.leader()?;
+            let writer = lab.layout.another_director(&leader)?;
+            write_through_a_loss(lab, &writer, &leader, round, &acknowledged)?;
+            lab.return_director(&leader)?;
         }
         let acknowledged = acknowledged.into_inner()?;
-        let missing = missing(scenario, &acknowledged)?;
+        let missing = missing(lab, &acknowledged)?;
         ensure!(missing.is_empty(), "acknowledged, and gone after a minority was lost: {missing:?}");
 
-        let names = scenario.lab.layout.director_names();
-        names.iter().try_for_each(|name| scenario.lab.power_cut(name).map(drop))?;
-        names.iter().try_for_each(|name| scenario.lab.power_on(name))?;
-        scenario.cli()?.wait_for_cluster(ELECTS_WITHIN, |cluster| names.iter().all(|name| cluster.is_alive(name)))?;
-        let missing = self::missing(scenario, &acknowledged)?;
+        let names = lab.layout.director_names();
+        names.iter().try_for_each(|name| lab.power_cut(name).map(drop))?;
+        names.iter().try_for_each(|name| lab.power_on(name))?;
+        lab.any_cli()?.wait_for_cluster(ELECTS_WITHIN, |cluster| names.iter().all(|name| cluster.is_alive(name)))?;
+        let missing = self::missing(lab, &acknowledged)?;
         ensure!(missing.is_empty(), "acknowledged, and gone after all power was lost: {missing:?}");
         println!("{} acknowledged writes, all there", acknowledged.len());
         Ok(())
@@ -57,18 +55,18 @@ fn acknowledged_writes_survive_a_minority_and_then_everybody() -> Result<()> {
 
 /// Writes one server after another through one director, while another loses its power in the middle.
 fn write_through_a_loss(
-    scenario: &mut Scenario,
+    lab: &mut Lab,
     writer: &str,
     lost: &str,
     round: usize,
     acknowledged: &Mutex<BTreeSet<String>>,
 ) -> Result<()> {
-    let api = scenario.lab.api(writer)?;
+    let api = lab.api(writer)?;
     let stop = AtomicBool::new(false);
     std::thread::scope(|scope| {
         let writing = scope.spawn(|| write_until(&api, round, &stop, acknowledged));
         let before = wait_for_writes(acknowledged);
-        let cut = scenario.lab.power_cut(lost);
+        let cut = lab.power_cut(lost);
         let after = wait_for_writes(acknowledged);
         stop.store(true, Ordering::Relaxed);
         before.and(cut).and(after)?;
@@ -79,11 +77,7 @@ fn write_through_a_loss(
 fn wait_for_writes(acknowledged: &Mutex<BTreeSet<String>>) -> Result<()> {
     let count = || anyhow::Ok(acknowledged.lock().map_err(|_| anyhow::anyhow!("poisoned"))?.len());
     let before = count()?;
-    eventually(
-        ELECTS_WITHIN,
-        "more changes are acknowledged",
-        || Ok((count()? >= before + ENOUGH_WRITES).then_some(())),
-    )
+    wait_until(ELECTS_WITHIN, "more changes are acknowledged", || Ok(count()? >= before + ENOUGH_WRITES))
 }
 
 fn write_until(api: &Api, round: usize, stop: &AtomicBool, acknowledged: &Mutex<BTreeSet<String>>) -> Result<()> {
@@ -94,12 +88,7 @@ fn write_until(api: &Api, round: usize, stop: &AtomicBool, acknowledged: &Mutex<
                 break;
             }
             let server_id = format!("w{round}-{number}");
-            let request = v1::CreateServerRequest {
-                server_id: server_id.clone(),
-                server: Some(v1::Server::default()),
-                request_id: server_id.clone(),
-                ..Default::default()
-            };
+            let request = v1::CreateServerRequest { request_id: server_id.clone(), ..new_server(&server_id) };
             // Refused or unknown is not acknowledged: it may be there, or not.
             if client.create_server(request).await.is_ok() {
                 acknowledged.lock().map_err(|_| anyhow::anyhow!("poisoned"))?.insert(server_id);
@@ -111,8 +100,8 @@ fn write_until(api: &Api, round: usize, stop: &AtomicBool, acknowledged: &Mutex<
 }
 
 /// What of these is not there.
-fn missing(scenario: &Scenario, acknowledged: &BTreeSet<String>) -> Result<Vec<String>> {
-    let servers = scenario.cli()?.json("server list")?;
+fn missing(lab: &Lab, acknowledged: &BTreeSet<String>) -> Result<Vec<String>> {
+    let servers = lab.any_cli()?.json("server list")?;
     let servers = servers.as_array().context("`server list` prints no list")?;
     let there: BTreeSet<&str> =
         servers.iter().filter_map(|server| server["name"].as_str()?.strip_prefix("servers/")).collect();
@@ -122,18 +111,16 @@ fn missing(scenario: &Scenario, acknowledged: &BTreeSet<String>) -> Result<Vec<S
 /// A leader that hangs for longer than an election takes is deposed while it makes changes. Whoever asked for them hears nothing of that.
 #[test]
 fn a_leader_that_is_deposed_in_the_middle_of_a_call_is_no_error() -> Result<()> {
-    let _place = remnants::place()?;
-    let mut lab = Lab::build(Layout::default())?;
-    lab.start_cluster()?;
-    Scenario::new(lab).check(|scenario| {
+    in_lab(Layout::default(), |lab| {
+        lab.start_cluster()?;
         let stop = AtomicBool::new(false);
         let terms = Mutex::new(BTreeSet::new());
-        let (lab, names) = (&scenario.lab, scenario.lab.layout.director_names());
+        let names = lab.layout.director_names();
         let write = |writer: usize| write_without_rest(lab, &names[writer % names.len()], writer, &stop);
         let write = &write;
         let answers = std::thread::scope(|scope| {
             let writing: Vec<_> = (0..WRITERS).map(|writer| scope.spawn(move || write(writer))).collect();
-            let paused = pause_leaders(scenario, &terms);
+            let paused = pause_leaders(lab, &terms);
             stop.store(true, Ordering::Relaxed);
             let answers: Result<Vec<_>> =
                 writing.into_iter().map(|it| it.join().map_err(|_| anyhow::anyhow!("a writer panicked"))?).collect();
@@ -154,10 +141,7 @@ fn write_without_rest(lab: &Lab, director: &str, writer: usize, stop: &AtomicBoo
         let mut client = ServerServiceClient::new(channel);
         let mut answers = Vec::new();
         while !stop.load(Ordering::Relaxed) && answers.len() < MOST_WRITES / WRITERS {
-            let server_id = format!("p{writer}-{}", answers.len());
-            let server = Some(v1::Server::default());
-            let request = v1::CreateServerRequest { server_id, server, ..Default::default() };
-            let answer = client.create_server(request).await;
+            let answer = client.create_server(new_server(&format!("p{writer}-{}", answers.len()))).await;
             answers.push(answer.err().map(|status| format!("{:?}: {}", status.code(), status.message())));
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
@@ -165,12 +149,12 @@ fn write_without_rest(lab: &Lab, director: &str, writer: usize, stop: &AtomicBoo
     })
 }
 
-fn pause_leaders(scenario: &Scenario, leaders: &Mutex<BTreeSet<(usize, String)>>) -> Result<()> {
+fn pause_leaders(lab: &Lab, leaders: &Mutex<BTreeSet<(usize, String)>>) -> Result<()> {
     for round in 0..PAUSES {
-        let leader = scenario.cli()?.leader()?;
-        scenario.lab.pause(&leader)?;
+        let leader = lab.any_cli()?.leader()?;
+        lab.pause(&leader)?;
         std::thread::sleep(PAUSE);
-        scenario.lab.resume(&leader)?;
+        lab.resume(&leader)?;
         std::thread::sleep(BETWEEN_PAUSES);
         leaders.lock().map_err(|_| anyhow::anyhow!("poisoned"))?.insert((round, leader));
     }
@@ -179,16 +163,14 @@ fn pause_leaders(scenario: &Scenario, leaders: &Mutex<BTreeSet<(usize, String)>>
 
 #[test]
 fn a_repeated_call_acts_once_whoever_answers_it() -> Result<()> {
-    let _place = remnants::place()?;
-    let mut lab = Lab::build(Layout::default())?;
-    lab.start_cluster()?;
-    Scenario::new(lab).check(|scenario| {
-        let first = create(&scenario.lab.api("d1")?)?;
+    in_lab(Layout::default(), |lab| {
+        lab.start_cluster()?;
+        let first = create(&lab.api("d1")?)?;
         ensure!(!first.replayed, "the first call was taken for a repetition");
-        let leader = scenario.cli()?.leader()?;
-        scenario.lab.power_cut(&leader)?;
-        for director in scenario.lab.layout.director_names().iter().filter(|name| **name != leader) {
-            let again = create(&scenario.lab.api(director)?)?;
+        let leader = lab.any_cli()?.leader()?;
+        lab.power_cut(&leader)?;
+        for director in &lab.layout.other_directors(&leader) {
+            let again = create(&lab.api(director)?)?;
             ensure!(again.replayed, "{director} did not know that the call was a repetition");
             ensure!(again.revision == first.revision, "{director} answers with revision {}", again.revision);
         }
@@ -197,13 +179,8 @@ fn a_repeated_call_acts_once_whoever_answers_it() -> Result<()> {
 }
 
 fn create(api: &Api) -> Result<v1::Outcome> {
-    api.run(async |channel: Channel| {
-        let request = v1::CreateServerRequest {
-            server_id: "once".to_owned(),
-            server: Some(v1::Server::default()),
-            request_id: "9d0b9f6e-once".to_owned(),
-            ..Default::default()
-        };
+    api.run(async |channel| {
+        let request = v1::CreateServerRequest { request_id: "9d0b9f6e-once".to_owned(), ..new_server("once") };
         let answer = ServerServiceClient::new(channel).create_server(request).await.context("the call was refused")?;
         answer.into_inner().outcome.context("an answer without its outcome")
     })

@@ -4,18 +4,17 @@
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
+use twinrail_chaos_tests::lab::Layout;
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::{Scenario, deploy_lines, eventually};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants};
+use twinrail_chaos_tests::lab::scenario::{deploy_lines, eventually};
 
-use crate::damaged_store::replace;
-use crate::whole_cluster::says;
+use crate::harness::with_traffic;
+use crate::steps::{lose_store, replace, same_vnics_in_later_epochs, says};
 
 #[test]
 fn a_cluster_is_restored_from_a_backup() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(2), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(2), &["s1"], |scenario| {
         let before = scenario.cli()?.wait_for_homes(ELECTS_WITHIN)?;
         let lab = &mut scenario.lab;
         let (names, file) = (lab.layout.director_names(), lab.run_dir().join("backup"));
@@ -25,69 +24,51 @@ fn a_cluster_is_restored_from_a_backup() -> Result<()> {
         let cli = lab.cli("d2")?;
         println!("{}", cli.run(&backup)?);
         ensure!(std::fs::metadata(&file)?.permissions().mode() & 0o777 == 0o600, "others can read the SANs' secrets");
-        refused(&cli, &restore(&file), "the cluster is alive")?;
-        for line in deploy_lines("later", "s2") {
-            cli.run(&line)?;
-        }
+        cli.must_fail(&restore(&file), "the cluster is alive")?;
+        cli.run_all(deploy_lines("later", "s2"))?;
         let later = cli.vnic("later", "eth0")?.mac;
         let restore = (restore(&file), restore(Path::new("/etc/hostname")));
 
-        let lose = |lab: &mut Lab, name: &str| -> Result<()> {
-            lab.kill(name)?;
-            Ok(std::fs::remove_dir_all(lab.run_dir().join(name))?)
-        };
-        ["d1", "d3"].into_iter().try_for_each(|name| lose(lab, name))?;
+        ["d1", "d3"].into_iter().try_for_each(|name| lose_store(lab, name))?;
         let cli = lab.cli("d3")?;
         eventually(ELECTS_WITHIN, "a refusal in favour of the director that has everything", || {
             let refused = cli.run(&format!("{} --dry-run", restore.0)).err().map(|error| format!("{error:#}"));
             Ok(refused.filter(|it| it.contains("these directors run, and have a state: d2")))
         })?;
-        lose(lab, "d2")?;
-        refused(&cli, &restore.1, "is not a backup")?;
+        lose_store(lab, "d2")?;
+        cli.must_fail(&restore.1, "is not a backup")?;
         println!("{}", cli.run(&format!("{} --dry-run", restore.0))?);
         println!("{}", cli.run(&restore.0)?);
-        refused(&cli, &restore.0, "there is a cluster's state")?;
+        cli.must_fail(&restore.0, "there is a cluster's state")?;
         lab.start("d3")?;
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| cluster.leader() == "d3")?;
         for name in names.iter().filter(|name| *name != "d3") {
             lab.start(name)?;
         }
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| names.iter().all(|name| cluster.is_alive(name)))?;
-        let after = cli.wait_for_homes(ELECTS_WITHIN)?;
-        ensure!(before.len() == after.len(), "{before:?} became {after:?}");
-        for (before, after) in before.iter().zip(&after) {
-            ensure!((&before.name, &before.mac) == (&after.name, &after.mac), "{before:?} became {after:?}");
-            ensure!(after.epoch()? > before.epoch()?, "the epoch of {} did not grow", after.name);
-        }
-        for line in deploy_lines("next", "s2") {
-            cli.run(&line)?;
-        }
+        same_vnics_in_later_epochs(&before, &cli.wait_for_homes(ELECTS_WITHIN)?)?;
+        cli.run_all(deploy_lines("next", "s2"))?;
         let next = cli.vnics()?.into_iter().find(|it| it.mac == later);
         ensure!(next.is_none(), "what was given away after the backup is given twice: {next:?}");
         // Its server had it when it came to the restored cluster.
         cli.run("profile create later --template web")?;
         let again = cli.vnic("later", "eth0")?.mac;
         ensure!(again == later, "a profile that is made again has {again} in place of {later}");
-        scenario.wait_for_answers()?;
-        scenario.lab.check_flights().map(drop)
+        scenario.check_traffic()
     })
 }
 
 /// The restored state does not know the id that it has now.
 #[test]
 fn a_director_that_was_replaced_after_the_backup_is_replaced_once_more() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let lab = &mut scenario.lab;
         let (names, file) = (lab.layout.director_names(), lab.run_dir().join("backup").display().to_string());
         let (cli, config) = (lab.cli("d1")?, lab.run_dir().join("d1.toml").display().to_string());
         cli.run(&format!("cluster backup {file} --config {config}"))?;
         lab.kill("d2")?;
         replace(lab, &cli, "d2", 4)?;
-        for name in &names {
-            lab.kill(name)?;
-            std::fs::remove_dir_all(lab.run_dir().join(name))?;
-        }
+        names.iter().try_for_each(|name| lose_store(lab, name))?;
         let program = cli.program().display();
         lab.namespace("d1")?.script(&format!("cat {file} | {program} cluster restore - --yes --config {config}"))?;
         names.iter().try_for_each(|name| lab.start(name))?;
@@ -97,10 +78,4 @@ fn a_director_that_was_replaced_after_the_backup_is_replaced_once_more() -> Resu
         replace(lab, &cli, "d2", 5)?;
         scenario.wait_for_answers()
     })
-}
-
-fn refused(cli: &Cli, line: &str, why: &str) -> Result<()> {
-    let error = cli.run(line).err().with_context(|| format!("`{line}` is not refused"))?;
-    ensure!(format!("{error:#}").contains(why), "refused for another reason: {error:#}");
-    Ok(())
 }

@@ -2,14 +2,14 @@
 
 use std::io::Write;
 use std::net::{Ipv4Addr, TcpStream, UdpSocket};
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::Scenario;
-use twinrail_chaos_tests::lab::{Lab, Layout, Process};
+use twinrail_chaos_tests::lab::{Lab, Layout};
 use twinrail_proto::domain::Rail;
+
+use crate::harness::{in_lab, with_cards, with_traffic};
+use crate::steps::everybody_lives;
 
 const ENDS_WITHIN: Duration = Duration::from_secs(5);
 /// gRPC, metrics, the directors' own service.
@@ -45,10 +45,8 @@ const REFUSED: [(&str, &[&str]); 21] = [
 
 #[test]
 fn bad_calls_are_refused_and_change_nothing() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, cards) = Scenario::deployed(Layout::default(), &["s1"])?;
-    scenario.check(|scenario| {
-        let cli = scenario.cli()?;
+    with_cards(Layout::default(), &["s1"], |lab, cards| {
+        let cli = lab.any_cli()?;
         cli.run("server update s3 --max-adapters 1")?;
         let before = (cli.last_change_of_people()?, cli.run("export")?);
         for (line, words) in REFUSED {
@@ -61,39 +59,34 @@ fn bad_calls_are_refused_and_change_nothing() -> Result<()> {
             ensure!(!answer.contains("panic"), "`{line}`: {answer}");
         }
         ensure!((cli.last_change_of_people()?, cli.run("export")?) == before, "a refused call changed the state");
-        let Err(error) = cli.run("profile show web1") else { bail!("a profile web1 was shown") };
-        ensure!(format!("{error:#}").contains("web-1"), "no hint at web-1: {error:#}");
-        Ok(())
+        cli.must_fail("profile show web1", "web-1").map(drop)
     })
 }
 
 #[test]
 fn garbage_on_every_port_is_survived() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::default(), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::default(), &["s1"], |scenario| {
         let cli = scenario.cli()?;
         let before = (cli.last_change_of_people()?, cli.run("export")?);
         for director in scenario.lab.layout.director_names() {
-            let address = scenario.lab.machine(&director)?.kind.rail_address(Rail::A).context("not on rail A")?;
+            let address = scenario.lab.rail_address(&director, Rail::A)?;
             scenario.lab.namespace("s2")?.run(|| throw_garbage(address))?;
         }
         for server in scenario.lab.layout.servers.clone() {
-            let address = scenario.lab.machine(&server)?.kind.rail_address(Rail::A).context("not on rail A")?;
+            let address = scenario.lab.rail_address(&server, Rail::A)?;
             scenario.lab.namespace("s2")?.run(|| throw_datagrams(address))?;
         }
         scenario.wait_for_answers()?;
         ensure!((cli.last_change_of_people()?, cli.run("export")?) == before, "garbage changed the state");
-        everybody_lives(scenario)
+        everybody_lives(&mut scenario.lab)
     })
 }
 
 #[test]
 fn a_configuration_with_a_mistake_is_refused_by_name() -> Result<()> {
-    let _place = remnants::place()?;
-    let mut lab = Lab::build(Layout::default())?;
-    lab.start_cluster()?;
-    Scenario::new(lab).check(|scenario| {
-        let good = std::fs::read_to_string(scenario.lab.run_dir().join("d1.toml"))?;
+    in_lab(Layout::default(), |lab| {
+        lab.start_cluster()?;
+        let good = std::fs::read_to_string(lab.run_dir().join("d1.toml"))?;
         for (what, bad, word) in [
             ("a key with a typo", good.replacen("data_dir", "data_dri", 1), "data_dri"),
             ("two directors with one id", good.replace("id = 2", "id = 1"), "id"),
@@ -102,24 +95,20 @@ fn a_configuration_with_a_mistake_is_refused_by_name() -> Result<()> {
             ("an address that is none", good.replacen("\"10.71.1.1\"", "\"10.71.1.300\"", 1), "10.71.1.300"),
             ("no TOML at all", "hello".to_owned(), "hello"),
         ] {
-            let text = refused(&scenario.lab, "s4", &bad).with_context(|| what.to_owned())?;
+            let text = refused(lab, "s4", &bad).with_context(|| what.to_owned())?;
             ensure!(text.contains(word), "{what}: the error does not say {word}: {text}");
         }
-        everybody_lives(scenario)
+        everybody_lives(lab)
     })
-}
-
-fn start(lab: &Lab, machine: &str, configuration: &str) -> Result<Process> {
-    let path = lab.run_dir().join("bad.toml");
-    std::fs::write(&path, configuration)?;
-    std::fs::write(lab.run_dir().join("bad.log"), "")?;
-    let path = path.to_str().context("the run folder's path is not UTF-8")?;
-    lab.spawn(machine, "bad", lab.programs.twinrail()?, &["director", "--config", path])
 }
 
 /// Starts a director with this configuration; it must end with an error, which is given.
 fn refused(lab: &Lab, machine: &str, configuration: &str) -> Result<String> {
-    let mut process = start(lab, machine, configuration)?;
+    let path = lab.run_dir().join("bad.toml");
+    std::fs::write(&path, configuration)?;
+    std::fs::write(lab.run_dir().join("bad.log"), "")?;
+    let path = path.to_str().context("the run folder's path is not UTF-8")?;
+    let mut process = lab.spawn(machine, "bad", lab.programs.twinrail()?, &["director", "--config", path])?;
     let status = process.wait(ENDS_WITHIN)?;
     ensure!(!status.success(), "it was accepted");
     let text = std::fs::read_to_string(process.log())?;
@@ -158,16 +147,4 @@ fn garbage(seed: u64) -> Vec<u8> {
     };
     let length = next() % 1_024 + 1;
     (0..length).map(|_| next().to_le_bytes()[3]).collect()
-}
-
-fn everybody_lives(scenario: &mut Scenario) -> Result<()> {
-    let names = scenario.lab.layout.machines().into_iter().map(|(name, _)| name);
-    for name in names.collect::<Vec<_>>() {
-        ensure!(scenario.lab.is_running(&name)?, "{name} has died; see {}", log(&scenario.lab, &name));
-    }
-    Ok(())
-}
-
-fn log(lab: &Lab, name: &str) -> String {
-    Path::new(lab.run_dir()).join(format!("{name}.log")).display().to_string()
 }

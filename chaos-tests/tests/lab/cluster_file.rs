@@ -3,6 +3,8 @@
 use anyhow::{Context, Result, ensure};
 use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants};
 
+use crate::harness::in_lab;
+
 /// Identities are drawn one after the other, and these lives leave gaps and a disorder in them: a template that is extended draws for all
 /// its profiles at once.
 const LIFE: &[&str] = &[
@@ -28,17 +30,16 @@ const LIFE: &[&str] = &[
 #[test]
 fn a_cluster_founded_anew_gets_all_that_was_exported() -> Result<()> {
     let _place = remnants::place()?;
-    let layout = || Layout { servers: Vec::new(), ..Layout::default() };
-    let (exported, profiles) = Lab::with(layout(), |lab| {
+    let (exported, profiles) = Lab::with(Layout::with_servers(0), |lab| {
         let cli = lab.start_cluster()?;
-        LIFE.iter().try_for_each(|line| cli.run(line).map(drop))?;
+        cli.run_all(LIFE)?;
         let (exported, profiles) = (cli.run("export")?, identities(&cli)?);
         unchanged(lab, &cli, &exported)?;
         a_lost_profile_is_back_with_its_identities(lab, &cli, &exported)?;
         Ok((exported, profiles))
     })?;
     println!("{exported}");
-    Lab::with(layout(), |lab| {
+    Lab::with(Layout::with_servers(0), |lab| {
         let cli = lab.start_cluster()?;
         let planned = apply(lab, &cli, &exported, "--dry-run")?;
         ensure!(planned.contains("created    profile web-1") && planned.contains("dry run"), "{planned}");
@@ -54,8 +55,7 @@ fn a_cluster_founded_anew_gets_all_that_was_exported() -> Result<()> {
 /// Two files that are wrong: of one that can be known before, of the other only when its pool is there.
 #[test]
 fn a_file_that_is_wrong_changes_nothing_or_goes_on_when_it_is_right() -> Result<()> {
-    let _place = remnants::place()?;
-    Lab::with(Layout { servers: Vec::new(), ..Layout::default() }, |lab| {
+    in_lab(Layout::with_servers(0), |lab| {
         let cli = lab.start_cluster()?;
         let file = |vnic: &str| {
             format!(

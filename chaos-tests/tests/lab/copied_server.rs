@@ -7,9 +7,11 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use twinrail_chaos_tests::lab::cluster::APPEARS_WITHIN;
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::{Scenario, eventually};
+use twinrail_chaos_tests::lab::scenario::wait_until;
 use twinrail_chaos_tests::lab::{Lab, Layout, shell};
+
+use crate::harness::with_cards;
+use crate::steps::{says, says_in_one_line};
 
 /// The machine on which the copy runs.
 const COPY: &str = "s2";
@@ -22,11 +24,8 @@ const MOVED_WITHIN: Duration = Duration::from_secs(40);
 
 #[test]
 fn a_copy_gets_nothing_of_the_server_and_says_the_way_out() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, _) = Scenario::deployed(Layout::with_servers(2), &["s1"])?;
-    scenario.check(|scenario| {
-        let cli = scenario.cli()?;
-        let lab = &mut scenario.lab;
+    with_cards(Layout::with_servers(2), &["s1"], |lab, _| {
+        let cli = lab.any_cli()?;
         let own = rails_of(&cli.json("server show s1")?);
         let there = rails_of(&cli.json("server show s2")?);
         lab.kill(COPY)?;
@@ -35,14 +34,10 @@ fn a_copy_gets_nothing_of_the_server_and_says_the_way_out() -> Result<()> {
         shell::run(std::process::Command::new("cp").arg("-a").arg(lab.run_dir().join("s1")).arg(&folder))?;
         let file = configuration(lab, "s1", &folder)?;
         lab.start_as(COPY, "server", &file)?;
-        says(
-            lab,
-            COPY,
-            &[&own[0], &own[1], &there[0], &there[1], "`twinrail server create NAME`", "empty `state_dir`"],
-        )?;
-        eventually(TOLD_WITHIN, "a director names the copy", || {
-            let server = cli.json("server show s1")?;
-            Ok(server["problems"].to_string().contains(&there[0]).then_some(()))
+        let told = [&own[0], &own[1], &there[0], &there[1], "`twinrail server create NAME`", "empty `state_dir`"];
+        says_in_one_line(lab, COPY, &told)?;
+        wait_until(TOLD_WITHIN, "a director names the copy", || {
+            Ok(cli.json("server show s1")?["problems"].to_string().contains(&there[0]))
         })?;
         ensure!(cli.run("server show s1")?.contains(&there[1]), "the table does not name the copy");
 
@@ -69,16 +64,13 @@ fn a_copy_gets_nothing_of_the_server_and_says_the_way_out() -> Result<()> {
 
 #[test]
 fn a_machine_that_was_replaced_does_not_take_the_name_again() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, _) = Scenario::deployed(Layout::with_servers(2), &["s1"])?;
-    scenario.check(|scenario| {
-        let cli = scenario.cli()?;
-        let lab = &mut scenario.lab;
+    with_cards(Layout::with_servers(2), &["s1"], |lab, _| {
+        let cli = lab.any_cli()?;
         let there = rails_of(&cli.json("server show s2")?);
         lab.kill(COPY)?;
         cli.run("server delete s2")?;
         cli.run("server update s1 --forget-machine")?;
-        says(lab, "s1", &["was server 's1' until that was given to another one"])?;
+        says(lab, "s1", "was server 's1' until that was given to another one")?;
         lab.kill("s1")?;
         lab.start("s1")?;
         let file = configuration(lab, "s1", &lab.run_dir().join("new"))?;
@@ -93,11 +85,8 @@ fn a_machine_that_was_replaced_does_not_take_the_name_again() -> Result<()> {
 
 #[test]
 fn a_server_whose_addresses_were_changed_is_known_again() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, _) = Scenario::deployed(Layout::with_servers(1), &["s1"])?;
-    scenario.check(|scenario| {
-        let cli = scenario.cli()?;
-        let lab = &mut scenario.lab;
+    with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
+        let cli = lab.any_cli()?;
         let moved = ["10.71.1.199", "10.72.1.199"].map(str::to_owned);
         let addresses = |lab: &Lab, verb: &str, [a, b]: &[String; 2]| {
             let script = format!("ip addr {verb} {a}/24 dev railA; ip addr {verb} {b}/24 dev railB");
@@ -114,7 +103,7 @@ fn a_server_whose_addresses_were_changed_is_known_again() -> Result<()> {
         };
         // The operator tries the new addresses, goes back, and tries again: that is still one machine.
         restart_at(lab, &moved)?;
-        says(lab, "s1", &["gets its name when nobody has answered"])?;
+        says(lab, "s1", "gets its name when nobody has answered")?;
         restart_at(lab, &former)?;
         lab.wait_for_device("s1", "eth0")?;
         std::thread::sleep(LOOKS_LIKE_TWO);
@@ -139,12 +128,4 @@ fn configuration(lab: &Lab, name: &str, folder: &Path) -> Result<PathBuf> {
 
 fn rails_of(server: &Value) -> [String; 2] {
     ["a", "b"].map(|rail| server["rails"][rail].as_str().unwrap_or_default().to_owned())
-}
-
-/// Waits for a line with all these parts in the machine's log.
-fn says(lab: &Lab, machine: &str, parts: &[&str]) -> Result<()> {
-    eventually(TOLD_WITHIN, &format!("{machine} says {parts:?}"), || {
-        let log = lab.log(machine)?;
-        Ok(log.lines().any(|line| parts.iter().all(|part| line.contains(part))).then_some(()))
-    })
 }

@@ -8,10 +8,11 @@ use anyhow::{Context, Result, ensure};
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::{AFTERMATH, Scenario, eventually, flowed_on};
+use twinrail_chaos_tests::lab::scenario::{AFTERMATH, eventually, flowed_on, wait_until};
 use twinrail_chaos_tests::lab::{Lab, Layout};
 use twinrail_chaos_tests::measure::clock;
+
+use crate::harness::with_traffic;
 
 /// The lease is 1.5 s, and its end is to be seen and told.
 const LEASE_ENDS_WITHIN: Duration = Duration::from_secs(6);
@@ -23,43 +24,38 @@ const CALLS_MISSED_WITHIN: Duration = Duration::from_secs(10);
 
 #[test]
 fn it_stops_when_its_lease_ends_and_says_so() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(3), &["s1", "s2", "s3"])?.check(|scenario| {
-        let cut_off = scenario.homes()?.first().context("nothing is watched")?.clone();
+    with_traffic(Layout::with_servers(3), &["s1", "s2", "s3"], |scenario| {
+        let cut_off = scenario.first_home()?;
         let names = scenario.lab.layout.director_names();
         let others: Vec<&str> = names.iter().filter(|name| **name != cut_off).map(String::as_str).collect();
         ensure!(health(&scenario.lab, &cut_off)? == ServingStatus::Serving, "{cut_off} is not well to begin with");
 
         scenario.lab.partition(&[&cut_off], &others)?;
-        eventually(LEASE_ENDS_WITHIN, "the health of a director without a lease", || {
-            Ok((health(&scenario.lab, &cut_off)? == ServingStatus::NotServing).then_some(()))
+        wait_until(LEASE_ENDS_WITHIN, "the health of a director without a lease", || {
+            Ok(health(&scenario.lab, &cut_off)? == ServingStatus::NotServing)
         })?;
         scenario.wait_for_answers()?;
         let cli = scenario.lab.cli(others[0])?;
-        eventually(Duration::from_secs(5), "other homes", || {
-            Ok(cli.vnics()?.iter().all(|vnic| others.contains(&vnic.home())).then_some(()))
+        wait_until(Duration::from_secs(5), "other homes", || {
+            Ok(cli.vnics()?.iter().all(|vnic| others.contains(&vnic.home())))
         })?;
         scenario.lab.check_flights()?;
 
         scenario.lab.heal()?;
-        eventually(Duration::from_secs(5), "the health of a director that is back", || {
-            Ok((health(&scenario.lab, &cut_off)? == ServingStatus::Serving).then_some(()))
+        wait_until(Duration::from_secs(5), "the health of a director that is back", || {
+            Ok(health(&scenario.lab, &cut_off)? == ServingStatus::Serving)
         })?;
         std::thread::sleep(AFTERMATH);
-        for seen in scenario.finish()? {
-            ensure!(seen.transfer.lived, "{}'s TCP connection died: {:?}", seen.card.short_name(), seen.transfer);
-        }
+        scenario.finish_unbroken()?;
         scenario.lab.check_flights().map(drop)
     })
 }
 
 #[test]
 fn one_that_hangs_and_wakes_up_sends_nothing_old() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(3), &["s1", "s2", "s3"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(3), &["s1", "s2", "s3"], |scenario| {
         for _ in 0..3 {
-            let homes = scenario.homes()?;
-            let hangs = homes.first().context("nothing is watched")?.clone();
+            let hangs = scenario.first_home()?;
             let at = clock::now();
             scenario.lab.pause(&hangs)?;
             scenario.wait_for_answers()?;
@@ -89,8 +85,7 @@ fn one_whose_firewall_drops_all_connections_gives_its_adapters_away() -> Result<
 /// It calls the others, which follow it, and none of them can call it: they would get no lease, and bring it no changes.
 #[test]
 fn a_leader_whose_firewall_drops_calls_gives_the_leadership_away() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let names = scenario.lab.layout.director_names();
         let (walled, other) = (&names[0], &names[1]);
         let cli = scenario.lab.cli(other)?;
@@ -108,8 +103,7 @@ fn a_leader_whose_firewall_drops_calls_gives_the_leadership_away() -> Result<()>
 /// Nobody calls the leader there either, and whoever led in its place would reach nobody.
 #[test]
 fn a_leader_of_directors_that_can_call_nobody_leads_on() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1).calm(), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(1).calm(), &["s1"], |scenario| {
         let names = scenario.lab.layout.director_names();
         let (leader, others) = (&names[0], &names[1..]);
         let cli = scenario.lab.cli(leader)?;
@@ -121,16 +115,14 @@ fn a_leader_of_directors_that_can_call_nobody_leads_on() -> Result<()> {
         let now = cli.json("cluster show")?["term"].clone();
         ensure!(now == term, "the leadership went from term {term} to {now}");
         others.iter().try_for_each(|it| scenario.lab.admit_connections(it))?;
-        scenario.wait_for_answers()?;
-        scenario.lab.check_flights().map(drop)
+        scenario.check_traffic()
     })
 }
 
 /// It hears everybody, and gets no changes: whoever believed that its vote counts would stop the cluster by stopping another one.
 #[test]
 fn one_that_its_leader_cannot_call_does_not_count() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let names = scenario.lab.layout.director_names();
         let (leader, cli) = (&names[0], scenario.lab.cli(&names[1])?);
         cli.run(&format!("director transfer-leadership {leader}"))?;
@@ -148,24 +140,19 @@ fn one_that_its_leader_cannot_call_does_not_count() -> Result<()> {
 
 /// Hellos pass.
 fn behind_a_firewall(hooks: &[&str]) -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
-        let walled = scenario.homes()?.first().context("nothing is watched")?.clone();
-        let other = scenario.lab.layout.director_names().into_iter().find(|it| *it != walled);
-        let other = other.context("there is one director")?;
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+        let walled = scenario.first_home()?;
+        let other = scenario.lab.layout.another_director(&walled)?;
         let cli = scenario.lab.cli(&other)?;
         cli.run(&format!("director transfer-leadership {other}"))?;
         scenario.lab.drop_connections(&walled, hooks)?;
         cli.run("lan create later --port lan0")?;
-        eventually(LEASE_ENDS_WITHIN, "other homes", || {
-            Ok(cli.vnics()?.iter().all(|vnic| vnic.home() != walled).then_some(()))
-        })?;
+        wait_until(LEASE_ENDS_WITHIN, "other homes", || Ok(cli.vnics()?.iter().all(|vnic| vnic.home() != walled)))?;
         scenario.wait_for_answers()?;
         scenario.lab.admit_connections(&walled)?;
         // It carries again.
         cli.run(&format!("director drain {other}"))?;
-        scenario.wait_for_answers()?;
-        scenario.lab.check_flights().map(drop)
+        scenario.check_traffic()
     })
 }
 

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::config::API_PORT;
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, Scenario, eventually};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
-use twinrail_proto::domain::Rail;
+use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, wait_until};
+use twinrail_chaos_tests::lab::{Lab, Layout};
+
+use crate::harness::with_traffic;
+use crate::steps::{director_in, everything_is_there, replace, same_state, write_pools};
 
 const VICTIM: &str = "d2";
 const NEW_ID: u8 = 4;
@@ -26,8 +26,7 @@ const WAY_BACK: [&str; 6] =
 
 #[test]
 fn a_damaged_store_is_refused_and_the_way_back_works() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(2), &["s1", "s2"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(2), &["s1", "s2"], |scenario| {
         let cli = scenario.lab.cli("d1")?;
         let mut written = write_pools(&cli, "before")?;
         scenario.lab.power_cut(VICTIM)?;
@@ -36,10 +35,7 @@ fn a_damaged_store_is_refused_and_the_way_back_works() -> Result<()> {
         damage(&data.join("sled/db"))?;
 
         scenario.lab.power_on(VICTIM)?;
-        let status = scenario.lab.wait_for_end(VICTIM, DONE_WITHIN)?;
-        ensure!(!status.success(), "it ended as if all were well");
-        let log = scenario.lab.log(VICTIM)?;
-        let error = log.rsplit_once("twinrail: ").context("it gave no error at its end")?.1;
+        let error = last_error(&mut scenario.lab)?;
         ensure!(error.contains("is damaged") && error.contains(&data.display().to_string()), "another error: {error}");
         let places: Option<Vec<usize>> = WAY_BACK.iter().map(|step| error.find(step)).collect();
         ensure!(places.is_some_and(|it| it.is_sorted()), "the error does not say {WAY_BACK:?} in this order: {error}");
@@ -47,9 +43,9 @@ fn a_damaged_store_is_refused_and_the_way_back_works() -> Result<()> {
 
         replace(&mut scenario.lab, &cli, VICTIM, NEW_ID)?;
         // A director that is not reached yet gets nothing: an operator would ask again.
-        eventually(DONE_WITHIN, "a home on the director that is back", || {
+        wait_until(DONE_WITHIN, "a home on the director that is back", || {
             cli.run("cluster rebalance")?;
-            Ok(scenario.homes()?.iter().any(|home| home == VICTIM).then_some(()))
+            Ok(scenario.homes()?.iter().any(|home| home == VICTIM))
         })?;
         scenario.wait_for_answers()?;
         same_state(&cli, &scenario.lab.cli(VICTIM)?)?;
@@ -65,9 +61,8 @@ fn a_damaged_store_is_refused_and_the_way_back_works() -> Result<()> {
 /// As a service manager does, it is started again and again while there is no room.
 #[test]
 fn a_director_that_starts_on_a_full_disk_has_its_state_when_there_is_room() -> Result<()> {
-    let _place = remnants::place()?;
     let small_disk = Some((VICTIM.to_owned(), SMALL_DISK));
-    Scenario::watched(Layout { small_disk, ..Layout::with_servers(1) }, &["s1"])?.check(|scenario| {
+    with_traffic(Layout { small_disk, ..Layout::with_servers(1) }, &["s1"], |scenario| {
         let cli = scenario.lab.cli("d1")?;
         let written = write_pools(&cli, "before")?;
         let filler = scenario.lab.run_dir().join(VICTIM).join("filler");
@@ -75,11 +70,7 @@ fn a_director_that_starts_on_a_full_disk_has_its_state_when_there_is_room() -> R
         while rustix::fs::statvfs(&filler).map(|it| it.f_bavail * 20 > it.f_blocks)? {
             file.write_all(&[1; 1 << 20])?;
         }
-        let told = |cluster: &Value| {
-            let victim =
-                cluster["directors"].as_array().into_iter().flatten().find(|it| it["director"] == "directors/d2");
-            victim.is_some_and(|it| it["diskUsedPercent"].as_u64() >= Some(90))
-        };
+        let told = |cluster: &Value| director_in(cluster, VICTIM)["diskUsedPercent"].as_u64() >= Some(90);
         cli.wait_until("cluster show", DONE_WITHIN, told)?;
         ensure!(cli.run("cluster show")?.contains("% full"), "people are not told of a disk that is nearly full");
         let filled = std::io::copy(&mut std::io::repeat(1), &mut file);
@@ -88,9 +79,7 @@ fn a_director_that_starts_on_a_full_disk_has_its_state_when_there_is_room() -> R
         scenario.lab.kill(VICTIM)?;
         for _ in 0..3 {
             scenario.lab.start(VICTIM)?;
-            ensure!(!scenario.lab.wait_for_end(VICTIM, DONE_WITHIN)?.success(), "it ended as if all were well");
-            let log = scenario.lab.log(VICTIM)?;
-            let error = log.rsplit_once("twinrail: ").context("it gave no error at its end")?.1;
+            let error = last_error(&mut scenario.lab)?;
             ensure!(error.contains("is full") && error.contains("octets more must be free"), "another error: {error}");
         }
         std::fs::remove_file(filler)?;
@@ -101,19 +90,10 @@ fn a_director_that_starts_on_a_full_disk_has_its_state_when_there_is_room() -> R
     })
 }
 
-/// As the error says, step by step, for a director that is off.
-pub fn replace(lab: &mut Lab, cli: &Cli, name: &str, id: u8) -> Result<()> {
-    cli.run_past_refusal(&format!("director remove {name}"), "is the home of", DONE_WITHIN)?;
-    let data = lab.run_dir().join(name);
-    std::fs::rename(&data, data.with_extension(format!("before-{id}")))?;
-    let kind = lab.machine(name)?.kind;
-    let address = |rail| kind.rail_address(rail).context("the director is not on both rails");
-    let (a, b) = (address(Rail::A)?, address(Rail::B)?);
-    cli.run(&format!("director add {name} --id {id} --rail-a {a} --rail-b {b} --api {a}:{API_PORT}"))?;
-    lab.launch(name)?.joins_as = Some(id);
-    lab.start(name)?;
-    cli.run(&format!("lan update prod --uplink {name}=lan0"))?;
-    cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(name)).map(drop)
+/// Waits until the victim ends, and gives the error with which it must end.
+fn last_error(lab: &mut Lab) -> Result<String> {
+    ensure!(!lab.wait_for_end(VICTIM, DONE_WITHIN)?.success(), "it ended as if all were well");
+    Ok(lab.log(VICTIM)?.rsplit_once("twinrail: ").context("it gave no error at its end")?.1.to_owned())
 }
 
 /// Flips a bit in one octet of every stretch.
@@ -121,37 +101,4 @@ fn damage(file: &Path) -> Result<()> {
     let mut bytes = std::fs::read(file).with_context(|| format!("no database at {}", file.display()))?;
     bytes.iter_mut().step_by(STRIDE).for_each(|byte| *byte ^= 0x10);
     std::fs::write(file, bytes).with_context(|| format!("could not damage {}", file.display()))
-}
-
-/// Changes that were acknowledged, by the names of what they made.
-pub fn write_pools(cli: &Cli, when: &str) -> Result<Vec<String>> {
-    let base = if when == "before" { 0x10 } else { 0x20 };
-    let create = |number: u8| {
-        let (name, octet) = (format!("{when}-{number}"), base + number);
-        let range = format!("02:54:58:{octet:02x}:00:00-02:54:58:{octet:02x}:00:ff");
-        cli.run(&format!("pool create {name} --mac-range {range}"))?;
-        Ok(format!("pools/{name}"))
-    };
-    (0..10).map(create).collect()
-}
-
-/// The two directors have the same state at the same revision.
-pub fn same_state(one: &Cli, other: &Cli) -> Result<()> {
-    eventually(DONE_WITHIN, "the same state on both", || {
-        let line = "cluster show --state-hash";
-        // One that was started a moment ago does not answer yet.
-        let (Ok(one), Ok(other)) = (one.json(line), other.json(line)) else { return Ok(None) };
-        let same =
-            ["stateRevision", "stateHash"].iter().all(|field| !one[field].is_null() && one[field] == other[field]);
-        Ok(same.then_some(()))
-    })
-}
-
-pub fn everything_is_there(cli: &Cli, written: &[String]) -> Result<()> {
-    let pools = cli.json("pool list")?;
-    let names: Vec<&str> =
-        pools.as_array().context("no list of pools")?.iter().filter_map(|it| it["name"].as_str()).collect();
-    let lost: Vec<_> = written.iter().filter(|name| !names.contains(&name.as_str())).collect();
-    ensure!(lost.is_empty(), "acknowledged, and gone: {lost:?}");
-    Ok(())
 }

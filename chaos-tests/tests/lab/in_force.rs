@@ -4,20 +4,19 @@
 use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::Scenario;
 use twinrail_chaos_tests::lab::{Cli, Layout};
+
+use crate::harness::with_cards;
+use crate::steps::device_is_up;
 
 const NOT_IN_FORCE: &str = "exit status: 3";
 const PATIENCE: Duration = Duration::from_secs(10);
 
 #[test]
 fn a_profile_is_deployed_when_its_server_has_the_devices() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, _) = Scenario::deployed(Layout::default(), &["s1"])?;
-    scenario.check(|scenario| {
-        let cli = scenario.cli()?;
-        scenario.lab.namespace("s2")?.script("ip link add taken type bridge")?;
+    with_cards(Layout::default(), &["s1"], |lab, _| {
+        let cli = lab.any_cli()?;
+        lab.namespace("s2")?.script("ip link add taken type bridge")?;
         cli.run("profile create odd --vnic taken,lan=prod,mac-pool=macs --vnic eth5,lan=prod,mac-pool=macs")?;
         let said = not_in_force(&cli, "profile deploy odd --server s2 --timeout 4s")?;
         ensure!(said.contains("server s2's agent cannot make odd/taken: "), "{said}");
@@ -25,28 +24,26 @@ fn a_profile_is_deployed_when_its_server_has_the_devices() -> Result<()> {
         let devices = cli.json("vnic list --profile odd")?;
         let state = |vnic: usize| devices[vnic]["device"]["state"].as_str().unwrap_or_default().to_owned();
         ensure!((state(0), state(1)) == ("DEVICE_STATE_UP".into(), "DEVICE_STATE_FAILED".into()), "{devices}");
-        scenario.lab.namespace("s2")?.script("ip link delete taken")?;
-        cli.wait_until("vnic show odd/taken", PATIENCE, |vnic| vnic["device"]["state"] == "DEVICE_STATE_UP")?;
+        lab.namespace("s2")?.script("ip link delete taken")?;
+        cli.wait_until("vnic show odd/taken", PATIENCE, device_is_up)?;
         cli.run("vnic delete odd/taken")?;
         cli.run("profile undeploy odd")?;
 
-        scenario.lab.kill("s3")?;
+        lab.kill("s3")?;
         let said = not_in_force(&cli, "profile deploy odd --server s3 --timeout 4s")?;
         ensure!(said.contains("the agent of server s3 is not attached"), "{said}");
-        scenario.lab.start("s3")?;
-        cli.wait_until("vnic show odd/eth5", PATIENCE, |vnic| vnic["device"]["state"] == "DEVICE_STATE_UP")?;
+        lab.start("s3")?;
+        cli.wait_until("vnic show odd/eth5", PATIENCE, device_is_up)?;
         cli.run("profile move odd --server s2")?;
-        scenario.lab.mac_of("s2", "eth5").map(drop)
+        lab.mac_of("s2", "eth5").map(drop)
     })
 }
 
 #[test]
 fn an_adapter_whose_lan_has_no_port_is_named_by_every_command() -> Result<()> {
     const REASONS: [&str; 2] = ["has the port nowhere0, which is missing", "`twinrail lan update ghost --uplink "];
-    let _place = remnants::place()?;
-    let (scenario, _) = Scenario::deployed(Layout::with_servers(1), &[])?;
-    scenario.check(|scenario| {
-        let cli = scenario.cli()?;
+    with_cards(Layout::with_servers(1), &[], |lab, _| {
+        let cli = lab.any_cli()?;
         let names = |said: &str, adapter: &str| -> Result<()> {
             ensure!(said.contains(adapter) && REASONS.iter().all(|reason| said.contains(reason)), "{adapter}: {said}");
             Ok(())
@@ -61,20 +58,20 @@ fn an_adapter_whose_lan_has_no_port_is_named_by_every_command() -> Result<()> {
 
         // Other commands say it, and wait where they are asked to.
         let create = ["vnic", "create", "odd/eth6", "--lan", "ghost", "--mac-pool", "macs"];
-        let output = scenario.lab.namespace("d1")?.command(cli.program(), &create).output()?;
+        let output = lab.namespace("d1")?.command(cli.program(), &create).output()?;
         ensure!(output.status.success(), "{output:?}");
         names(&String::from_utf8_lossy(&output.stderr), "odd/eth6")?;
         names(&not_in_force(&cli, "vnic update odd/eth6 --mtu 1400 --wait --timeout 4s")?, "odd/eth6")?;
         cli.run("lan update ghost --port lan0")?;
         let there = cli.run("vnic update odd/eth6 --mtu 1500 --wait")?;
         ensure!(there.lines().any(|line| line.starts_with("odd/eth6") && line.ends_with("up")), "{there}");
-        scenario.lab.mac_of("s1", "eth6")?;
+        lab.mac_of("s1", "eth6")?;
 
         // One that was carried and has lost every port is not up any more. When directors have seen that, a change of the LAN says so.
         cli.run("lan update ghost --port nowhere0")?;
         cli.wait_until("vnic show odd/eth5", PATIENCE, |it| names(&it["device"]["problem"].to_string(), "").is_ok())?;
         let update = ["lan", "update", "ghost", "--port", "nowhere0"];
-        let output = scenario.lab.namespace("d1")?.command(cli.program(), &update).output()?;
+        let output = lab.namespace("d1")?.command(cli.program(), &update).output()?;
         names(&String::from_utf8_lossy(&output.stderr), "odd/eth5")?;
         names(&cli.run("profile show odd")?, "eth6")
     })
@@ -82,10 +79,8 @@ fn an_adapter_whose_lan_has_no_port_is_named_by_every_command() -> Result<()> {
 
 #[test]
 fn a_director_is_drained_when_it_is_empty() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, _) = Scenario::deployed(Layout::default().calm(), &["s1", "s2", "s3"])?;
-    scenario.check(|scenario| {
-        let cli = scenario.cli()?;
+    with_cards(Layout::default().calm(), &["s1", "s2", "s3"], |lab, _| {
+        let cli = lab.any_cli()?;
         let leader = cli.leader()?;
         let carried = carried_by(&cli, &leader)?;
         ensure!(carried > 0, "the leader carries nothing");
@@ -99,8 +94,7 @@ fn a_director_is_drained_when_it_is_empty() -> Result<()> {
         ensure!(carried_by(&cli, &leader)? == 0, "{leader} is not empty");
         ensure!(cli.leader()? != leader, "{leader} leads");
 
-        let others: Vec<String> =
-            scenario.lab.layout.director_names().into_iter().filter(|name| *name != leader).collect();
+        let others = lab.layout.other_directors(&leader);
         let [first, last] = &others[..] else { bail!("{others:?}") };
         cli.run(&format!("director drain {first}"))?;
         let said = not_in_force(&cli, &format!("director drain {last} --timeout 4s"))?;
@@ -121,8 +115,5 @@ fn carried_by(cli: &Cli, director: &str) -> Result<usize> {
 
 /// Runs a change that is committed and does not come into force; gives what was said.
 fn not_in_force(cli: &Cli, line: &str) -> Result<String> {
-    let Err(error) = cli.run(line) else { bail!("`{line}` says that it is done") };
-    let said = format!("{error:#}");
-    ensure!(said.contains(NOT_IN_FORCE), "`{line}`: {said}");
-    Ok(said)
+    cli.must_fail(line, NOT_IN_FORCE)
 }

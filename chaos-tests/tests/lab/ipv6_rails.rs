@@ -6,35 +6,33 @@ use anyhow::{Context, Result, ensure};
 use twinrail_chaos_tests::lab::Layout;
 use twinrail_chaos_tests::lab::config::API_PORT;
 use twinrail_chaos_tests::lab::layout::RailFamily;
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::{Scenario, eventually, flowed_on};
+use twinrail_chaos_tests::lab::scenario::{Scenario, flowed_on, wait_until};
 use twinrail_proto::domain::Rail;
+
+use crate::harness::with_traffic;
 
 const SEEN_WITHIN: Duration = Duration::from_secs(5);
 
 #[test]
 fn traffic_over_ipv6_rails_survives_a_director_and_a_rail() -> Result<()> {
-    let _place = remnants::place()?;
     let mut layout = Layout { rail_family: RailFamily::V6, ..Layout::default() };
     layout.director_extra = "[listen]\napi = \"[::]:7400\"\n".parse().context("no TOML")?;
-    Scenario::watched(layout, &["s1", "s2"])?.check(|scenario| {
+    with_traffic(layout, &["s1", "s2"], |scenario| {
         let kind = scenario.lab.machine("d1")?.kind;
         let address = scenario.lab.layout.rail_address(kind, Rail::A).context("d1 is not on rail A")?;
         let from_afar = scenario.lab.cli("s3")?.with_endpoint(&format!("http://[{address}]:{API_PORT}"));
         ensure!(from_afar.cluster()?.directors.len() == 3, "the API does not answer on {address}");
 
-        let lost = scenario.homes()?.first().context("nothing is watched")?.clone();
+        let lost = scenario.first_home()?;
         let windows = scenario.lose_director(&lost)?;
         flowed_on(&format!("{lost} lost"), &windows)?;
-        scenario.return_director(&lost)?;
+        scenario.lab.return_director(&lost)?;
         wait_for_both_rails(scenario)?;
 
         let windows = scenario.without(|lab| lab.cut_rail(Rail::A).map(drop), |lab| lab.restore_rail(Rail::A))?;
         flowed_on("rail A cut", &windows)?;
         wait_for_both_rails(scenario)?;
-        for seen in scenario.finish()? {
-            ensure!(seen.transfer.lived, "{}'s TCP connection died: {:?}", seen.card.short_name(), seen.transfer);
-        }
+        scenario.finish_unbroken()?;
         scenario.lab.check_flights().map(drop)
     })
 }
@@ -42,9 +40,9 @@ fn traffic_over_ipv6_rails_survives_a_director_and_a_rail() -> Result<()> {
 /// Every path that a director knows of is up.
 fn wait_for_both_rails(scenario: &Scenario) -> Result<()> {
     let cli = scenario.lab.cli("d1")?;
-    eventually(SEEN_WITHIN, "all paths up", || {
+    wait_until(SEEN_WITHIN, "all paths up", || {
         let paths = cli.json("cluster paths")?;
         let paths = paths.as_array().context("no list of paths")?;
-        Ok((paths.len() >= 12 && paths.iter().all(|path| path["up"] == true)).then_some(()))
+        Ok(paths.len() >= 12 && paths.iter().all(|path| path["up"] == true))
     })
 }

@@ -20,9 +20,8 @@ const SECOND: Duration = Duration::from_secs(1);
 fn rails_carry_and_a_cut_is_seen_by_the_prober() -> Result<()> {
     let _place = remnants::place()?;
     let lab = Lab::build(Layout::default())?;
-    let (server, director) = (lab.machine("s1")?.kind, lab.machine("d2")?.kind);
-    let source = server.rail_address(Rail::A).context("s1 is on no rail")?;
-    let target = SocketAddr::from((director.rail_address(Rail::A).context("d2 is on no rail")?, 9_000));
+    let source = lab.rail_address("s1", Rail::A)?;
+    let target = SocketAddr::from((lab.rail_address("d2", Rail::A)?, 9_000));
     let _responder = lab.spawn("d2", "responder-d2", lab.programs.lab(), &["responder", "--listen", "0.0.0.0:9000"])?;
     let mut prober = lab.start_prober("s1", "prober", source, target)?;
     prober.wait_for_answers(5 * SECOND)?;
@@ -54,7 +53,7 @@ fn a_partition_cuts_only_whom_it_names() -> Result<()> {
     let _place = remnants::place()?;
     let lab = Lab::build(Layout::default())?;
     let pings = |from: &str, to: &str| -> Result<bool> {
-        let address = lab.machine(to)?.kind.rail_address(Rail::B).context("not on rail B")?.to_string();
+        let address = lab.rail_address(to, Rail::B)?.to_string();
         let status = lab.namespace(from)?.command(Path::new("ping"), &["-c1", "-W1", &address]).output()?.status;
         Ok(status.success())
     };

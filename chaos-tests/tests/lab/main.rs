@@ -1,5 +1,5 @@
 //! The lab tests: real processes, real kernels, real peers. They form one program, because linking takes longer than
-//! compiling. `make test TEST='lab FILE::'` runs one file.
+//! compiling. `make test TEST='lab FILE::'` runs one file. What the files share is in `harness` and `steps`.
 
 mod acknowledged_writes;
 mod agents;
@@ -10,6 +10,7 @@ mod copied_server;
 mod cut_off_director;
 mod damaged_store;
 mod grpcurl;
+mod harness;
 mod in_force;
 mod ipv6_rails;
 mod iscsi_test_cu;
@@ -32,6 +33,7 @@ mod san_cuts;
 mod san_portals;
 mod scale;
 mod slips;
+mod steps;
 mod strangers;
 mod swapped_rails;
 mod telemetry;

@@ -1,26 +1,22 @@
 //! Directors can be removed one by one, down to the last. A removed director may be switched off at once. A director
 //! cannot be removed while the others need its vote.
 
-use std::process::Command;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
-use serde_json::Value;
+use anyhow::{Result, ensure};
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::config::API_PORT;
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::{Scenario, eventually};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, shell};
+use twinrail_chaos_tests::lab::scenario::{Scenario, wait_until};
+use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
 use twinrail_proto::domain::Rail;
 
-use crate::whole_cluster::says;
+use crate::harness::{in_lab, with_traffic};
+use crate::steps::{add_director, all_vote, copy_store, lose_store, says, set_back};
 
 const NOTICED_WITHIN: Duration = Duration::from_secs(5);
 
 #[test]
 fn directors_are_removed_down_to_the_last() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let cli = scenario.lab.cli("d1")?;
         cli.run("director transfer-leadership d2")?;
         scenario.lab.power_cut("d3")?;
@@ -28,8 +24,7 @@ fn directors_are_removed_down_to_the_last() -> Result<()> {
         cli.run("director drain d2")?;
 
         for line in ["director remove d2 --dry-run", "director remove d2"] {
-            let refused = cli.run(line).err().with_context(|| format!("`{line}` leaves no majority"))?;
-            ensure!(format!("{refused:#}").contains("first start or remove d3"), "another error: {refused:#}");
+            cli.must_fail(line, "first start or remove d3")?;
         }
         cli.run("lan create one --port lan0")?;
 
@@ -46,19 +41,14 @@ fn directors_are_removed_down_to_the_last() -> Result<()> {
 /// It speaks, and nobody counts its vote: without this one and the one that is to go there would be no majority, for ever.
 #[test]
 fn a_director_without_its_store_is_no_reason_to_let_another_one_go() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let cli = scenario.lab.cli("d1")?;
         cli.run("director transfer-leadership d1")?;
-        scenario.lab.kill("d2")?;
-        std::fs::remove_dir_all(scenario.lab.run_dir().join("d2"))?;
+        lose_store(&mut scenario.lab, "d2")?;
         scenario.lab.start("d2")?;
-        eventually(NOTICED_WITHIN, "a word that d2 is refused", || {
-            Ok(cli.run("cluster show")?.contains("REFUSED").then_some(()))
-        })?;
+        wait_until(NOTICED_WITHIN, "a word that d2 is refused", || Ok(cli.run("cluster show")?.contains("REFUSED")))?;
         cli.run("director drain d3")?;
-        let refused = cli.run("director remove d3").err().context("no majority would be left")?;
-        ensure!(format!("{refused:#}").contains("first start or remove d2"), "another error: {refused:#}");
+        cli.must_fail("director remove d3", "first start or remove d2")?;
         cli.run("lan create one --port lan0")?;
         cli.run_past_refusal("director remove d2", "is the home of", NOTICED_WITHIN)?;
         cli.run("director remove d3")?;
@@ -69,10 +59,7 @@ fn a_director_without_its_store_is_no_reason_to_let_another_one_go() -> Result<(
 /// Its store and its configuration list no other director, and the others continue.
 #[test]
 fn the_founder_that_is_set_back_to_when_it_was_alone_joins_the_others() -> Result<()> {
-    let _place = remnants::place()?;
-    let layout = Layout { servers: Vec::new(), ..Layout::default() };
-    Scenario::new(Lab::build(layout)?).check(|scenario| {
-        let lab = &mut scenario.lab;
+    in_lab(Layout::with_servers(0), |lab| {
         let start_alone = |lab: &mut Lab| {
             lab.start_with("d1", |file| {
                 let all = file["directors"].as_array().cloned().unwrap_or_default();
@@ -84,29 +71,21 @@ fn the_founder_that_is_set_back_to_when_it_was_alone_joins_the_others() -> Resul
         let cli = lab.cli("d1")?;
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| cluster.leader() == "d1")?;
         lab.stop("d1")?;
-        let (store, copy) = (lab.run_dir().join("d1"), lab.run_dir().join("d1-older"));
-        shell::run(Command::new("cp").arg("-a").args([&store, &copy]))?;
+        let copy = copy_store(lab, "d1")?;
         start_alone(lab)?;
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| cluster.leader() == "d1")?;
         for (id, name) in [(2, "d2"), (3, "d3")] {
-            let kind = lab.machine(name)?.kind;
-            let address = |rail| kind.rail_address(rail).context("the director is not on both rails");
-            let (a, b) = (address(Rail::A)?, address(Rail::B)?);
+            let (a, b) = (lab.rail_address(name, Rail::A)?, lab.rail_address(name, Rail::B)?);
             cli.run(&format!("director add {name} --id {id} --rail-a {a} --rail-b {b} --api {a}"))?;
             lab.start_with(name, |file| drop(file.insert("join".to_owned(), true.into())))?;
         }
-        let all_vote = |cluster: &Value| {
-            let votes = |it: &Value| it["voter"] == true && it["vote"] == "VOTE_COUNTS";
-            cluster["directors"].as_array().is_some_and(|it| it.len() == 3 && it.iter().all(votes))
-        };
-        cli.wait_until("cluster show", ELECTS_WITHIN, all_vote)?;
+        all_vote(&cli)?;
         cli.run("lan create together --port lan0")?;
 
         lab.kill("d1")?;
-        std::fs::remove_dir_all(&store)?;
-        std::fs::rename(&copy, &store)?;
+        set_back(lab, "d1", &copy)?;
         start_alone(lab)?;
-        cli.wait_until("cluster show", ELECTS_WITHIN, all_vote)?;
+        all_vote(&cli)?;
         cli.run("lan show together").map(drop)
     })
 }
@@ -114,14 +93,13 @@ fn the_founder_that_is_set_back_to_when_it_was_alone_joins_the_others() -> Resul
 /// A joining director is added first and started later. Until then it has no vote and must not block a change.
 #[test]
 fn a_director_that_is_added_and_not_started_stands_in_nobodys_way() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let cli = scenario.cli()?;
         cli.run("director add d4 --id 4 --rail-a 10.71.1.99 --rail-b 10.72.1.99 --api 10.71.1.99")?;
-        let lost = scenario.homes()?.first().context("nothing is watched")?.clone();
+        let lost = scenario.first_home()?;
         scenario.lose_director(&lost)?;
 
-        let left: Vec<String> = scenario.lab.layout.director_names().into_iter().filter(|it| *it != lost).collect();
+        let left = scenario.lab.layout.other_directors(&lost);
         left.iter().try_for_each(|name| scenario.lab.kill(name))?;
         left.iter().try_for_each(|name| scenario.lab.start(name))?;
         let cli = scenario.lab.any_cli()?;
@@ -138,12 +116,9 @@ fn a_director_that_is_added_and_not_started_stands_in_nobodys_way() -> Result<()
 
 /// d2 was not stopped, and its place is given to a director that does not run yet: what d2 says is not that one's word, and it ends.
 fn a_removed_one_does_not_stand_in_for_another(scenario: &Scenario, cli: &Cli) -> Result<()> {
-    let kind = scenario.lab.machine("d2")?.kind;
-    let address = |rail| kind.rail_address(rail).context("the director is not on both rails");
-    let (a, b) = (address(Rail::A)?, address(Rail::B)?);
-    cli.run(&format!("director add d2 --id 9 --rail-a {a} --rail-b {b} --api {a}:{API_PORT}"))?;
-    eventually(NOTICED_WITHIN, "a word of why d2 is not taken for director 9", || {
-        Ok(scenario.lab.log("d1")?.contains("you look for director 9, and here is director 2").then_some(()))
+    add_director(&scenario.lab, cli, "d2", 9)?;
+    wait_until(NOTICED_WITHIN, "a word of why d2 is not taken for director 9", || {
+        Ok(scenario.lab.log("d1")?.contains("you look for director 9, and here is director 2"))
     })?;
     says(&scenario.lab, "d2", "Where it was removed: stop it for good")?;
     cli.run("director remove d2").map(drop)

@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::scenario::{DEVICES, eventually, network_lines};
-use twinrail_chaos_tests::lab::storage::Storage;
-use twinrail_chaos_tests::lab::{Layout, remnants, shell};
+use twinrail_chaos_tests::lab::scenario::{DEVICES, network_lines, wait_until};
+use twinrail_chaos_tests::lab::{Layout, shell};
 use twinrail_chaos_tests::nemesis::clients::spoof::Spoofer;
 use twinrail_datapath::Cause;
 use twinrail_proto::domain::MacAddress;
+
+use crate::harness::with_disk;
 
 const TOLD_WITHIN: Duration = Duration::from_secs(15);
 
@@ -48,13 +49,12 @@ fn the_dashboard_asks_what_prometheus_understands() -> Result<()> {
 
 #[test]
 fn every_metric_that_they_name_is_exported() -> Result<()> {
-    let _place = remnants::place()?;
     let named: BTreeSet<String> =
         [metrics(&read("alerts.yml")?), metrics(&read("dashboard.json")?)].concat().into_iter().collect();
     ensure!(named.len() > 10, "these are not all: {named:?}");
-    Storage::deployed(Layout::with_servers(1), None, &[(1, 16)])?.check(|storage| {
+    with_disk(Layout::with_servers(1), |storage| {
         let (lab, cli) = (&storage.lab, storage.cli()?);
-        network_lines().iter().try_for_each(|line| cli.run(line).map(drop))?;
+        cli.run_all(network_lines())?;
         cli.run("profile create web-1 --template web")?;
         cli.run("profile deploy web-1 --server s1")?;
         let cards = lab.address_cards("web-1", "s1")?;
@@ -62,12 +62,12 @@ fn every_metric_that_they_name_is_exported() -> Result<()> {
         let (own, foreign) = (cards[0].vnic.mac.parse()?, MacAddress::new([2, 0, 0, 0, 0, 9])?);
         let spoofer = Spoofer::start(lab, "s1", DEVICES[0], own, foreign)?;
         let names = lab.layout.director_names();
-        eventually(TOLD_WITHIN, "all metrics that alerts and dashboard name", || {
+        wait_until(TOLD_WITHIN, "all metrics that alerts and dashboard name", || {
             let told: Result<Vec<String>> = names.iter().map(|name| lab.metrics(name)).collect();
             let exported: BTreeSet<String> = told?.iter().flat_map(|text| metrics(text)).collect();
             let missing: Vec<&String> = named.difference(&exported).collect();
             println!("not exported: {missing:?}");
-            Ok(missing.is_empty().then_some(()))
+            Ok(missing.is_empty())
         })?;
         spoofer.finish().map(drop)
     })

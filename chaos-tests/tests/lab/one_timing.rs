@@ -3,20 +3,21 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use serde_json::Value;
+use twinrail_chaos_tests::lab::Layout;
 use twinrail_chaos_tests::lab::cluster::{APPEARS_WITHIN, ELECTS_WITHIN};
-use twinrail_chaos_tests::lab::scenario::{AFTERMATH, RETURNS_WITHIN, Scenario, flowed_on};
-use twinrail_chaos_tests::lab::{Layout, remnants};
+use twinrail_chaos_tests::lab::scenario::{AFTERMATH, RETURNS_WITHIN, flowed_on};
 use twinrail_chaos_tests::measure::clock;
+
+use crate::harness::with_traffic;
 
 #[test]
 fn a_longer_lease_in_one_file_gives_no_mac_to_two_servers() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(2), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(2), &["s1"], |scenario| {
         let names = scenario.lab.layout.director_names();
         let leader = scenario.cli()?.leader()?;
-        let odd = names.iter().find(|name| **name != leader).context("one director only")?.clone();
+        let odd = scenario.lab.layout.another_director(&leader)?;
         scenario.lab.stop(&odd)?;
         scenario.lab.start_with(&odd, |file| {
             let timing =
@@ -49,8 +50,7 @@ fn a_longer_lease_in_one_file_gives_no_mac_to_two_servers() -> Result<()> {
 
 #[test]
 fn the_timing_changes_for_all_while_traffic_flows() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let (cli, homes) = (scenario.cli()?, scenario.homes()?);
         let from = clock::now();
         for (hello, lost, lease) in [("0.100s", "0.800s", "8s"), ("0.020s", "0.160s", "2.400s")] {
@@ -69,8 +69,7 @@ fn the_timing_changes_for_all_while_traffic_flows() -> Result<()> {
             cli.wait_until("server show s1", ELECTS_WITHIN, differs)?;
         }
         std::thread::sleep(2 * AFTERMATH);
-        let refused = cli.run("cluster update --lease 1s").err().context("a lease that is too short is taken")?;
-        ensure!(format!("{refused:#}").contains("at least ten times"), "refused for another reason: {refused:#}");
+        cli.must_fail("cluster update --lease 1s", "at least ten times")?;
         flowed_on("changes of the timing", &scenario.windows(from)?)?;
         let after = scenario.homes()?;
         ensure!(after == homes, "homes changed from {homes:?} to {after:?}");

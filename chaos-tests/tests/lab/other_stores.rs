@@ -2,20 +2,19 @@
 //! machine). Nothing is lost, the others continue, and `cluster show` reports whether its vote counts.
 
 use std::net::{Ipv4Addr, UdpSocket};
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, Scenario};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants, shell};
+use twinrail_chaos_tests::lab::scenario::RETURNS_WITHIN;
+use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
 use twinrail_proto::domain::Rail;
 use twinrail_proto::rail::{Header, Hello, Incarnation, Message, UDP_RAIL_PORT, parse};
 
-use super::damaged_store::{everything_is_there, same_state, write_pools};
-use super::whole_cluster::says;
+use crate::harness::with_traffic;
+use crate::steps::{copy_store, director_in, everything_is_there, lose_store, same_state, says, set_back, write_pools};
 
 /// Some changes, one after another.
 const WRITES_FOR: Duration = Duration::from_millis(500);
@@ -25,54 +24,46 @@ const LOOKS_WITHIN: Duration = Duration::from_millis(2_500);
 
 #[test]
 fn a_director_that_was_set_back_is_caught_up_and_may_lead() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1).calm(), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(1).calm(), &["s1"], |scenario| {
         let lab = &mut scenario.lab;
-        let (cli, set_back) = bystander(lab)?;
-        let data = lab.run_dir().join(&set_back);
-        let older = data.with_extension("older");
+        let (cli, victim) = bystander(lab)?;
         let mut written = write_pools(&cli, "before")?;
-        lab.stop(&set_back)?;
-        shell::run(Command::new("cp").arg("-a").args([&data, &older]))?;
-        lab.start(&set_back)?;
-        cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(&set_back))?;
+        lab.stop(&victim)?;
+        let older = copy_store(lab, &victim)?;
+        lab.start(&victim)?;
+        cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(&victim))?;
         written.extend(write_pools(&cli, "meanwhile")?);
-        same_state(&cli, &lab.cli(&set_back)?)?;
+        same_state(&cli, &lab.cli(&victim)?)?;
 
-        lab.kill(&set_back)?;
-        std::fs::remove_dir_all(&data)?;
-        std::fs::rename(&older, &data)?;
-        lab.start(&set_back)?;
-        cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(&set_back))?;
-        same_state(&cli, &lab.cli(&set_back)?)?;
-        says(lab, &set_back, "older than what the others have seen of it")?;
-        cli.run(&format!("director transfer-leadership {set_back}"))?;
-        cli.wait_for_cluster(ELECTS_WITHIN, |cluster| cluster.leader() == set_back)?;
-        everything_is_there(&lab.cli(&set_back)?, &written)?;
-        scenario.wait_for_answers()?;
-        scenario.lab.check_flights().map(drop)
+        lab.kill(&victim)?;
+        set_back(lab, &victim, &older)?;
+        lab.start(&victim)?;
+        cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(&victim))?;
+        same_state(&cli, &lab.cli(&victim)?)?;
+        says(lab, &victim, "older than what the others have seen of it")?;
+        cli.run(&format!("director transfer-leadership {victim}"))?;
+        cli.wait_for_cluster(ELECTS_WITHIN, |cluster| cluster.leader() == victim)?;
+        everything_is_there(&lab.cli(&victim)?, &written)?;
+        scenario.check_traffic()
     })
 }
 
 /// The machine goes on as it was then, and its process does. Here it is a peer that remembers more than was said to it.
 #[test]
 fn a_director_whose_memory_was_set_back_starts_anew() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let lab = &mut scenario.lab;
-        let (cli, set_back) = bystander(lab)?;
+        let (cli, victim) = bystander(lab)?;
         let (leader, names) = (cli.leader()?, lab.layout.director_names());
-        let peer = names.iter().find(|it| **it != leader && **it != set_back).context("two directors only")?;
-        let address = |name: &str| lab.machine(name)?.kind.rail_address(Rail::A).context("not on rail A");
-        let (own, director) = (address(peer)?, address(&set_back)?);
+        let peer = names.iter().find(|it| **it != leader && **it != victim).context("two directors only")?;
+        let (own, director) = (lab.rail_address(peer, Rail::A)?, lab.rail_address(&victim, Rail::A)?);
         lab.kill(peer)?;
         lab.namespace(peer)?.run(|| remember_more(own, director))?;
-        says(lab, &set_back, "was set back to a snapshot with its memory")?;
+        says(lab, &victim, "was set back to a snapshot with its memory")?;
         lab.start(peer)?;
-        cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(&set_back) && cluster.is_alive(peer))?;
-        same_state(&cli, &lab.cli(&set_back)?)?;
-        scenario.wait_for_answers()?;
-        scenario.lab.check_flights().map(drop)
+        cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(&victim) && cluster.is_alive(peer))?;
+        same_state(&cli, &lab.cli(&victim)?)?;
+        scenario.check_traffic()
     })
 }
 
@@ -96,8 +87,7 @@ fn remember_more(own: Ipv4Addr, director: Ipv4Addr) -> Result<()> {
 /// Uncommitted entries do not indicate an older copy. That mistake would refuse the director as a leader for seconds.
 #[test]
 fn a_leader_that_was_cut_off_is_not_taken_for_an_older_copy() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         // It takes chance: the former leader has to be heard before its successor.
         for round in 0..5 {
             cut_the_leader_off(&scenario.lab, round)?;
@@ -108,8 +98,7 @@ fn a_leader_that_was_cut_off_is_not_taken_for_an_older_copy() -> Result<()> {
                 "{name} took a leader for an older copy"
             );
         }
-        scenario.wait_for_answers()?;
-        scenario.lab.check_flights().map(drop)
+        scenario.check_traffic()
     })
 }
 
@@ -146,43 +135,34 @@ fn cut_the_leader_off(lab: &Lab, round: usize) -> Result<()> {
 
 #[test]
 fn a_leader_whose_heir_does_not_take_over_leads_on() -> Result<()> {
-    let _place = remnants::place()?;
     // So that the successor is asked before anybody notices that it hangs.
     let slow: toml::Table =
         "timing = { hello_interval_ms = 250, missed_hellos = 10, director_lost_after_ms = 2500, lease_ms = 25000 }"
             .parse()?;
     let layout = Layout { director_extra: slow.clone(), server_extra: slow, ..Layout::with_servers(1) };
-    Scenario::watched(layout, &["s1"])?.check(|scenario| {
+    with_traffic(layout, &["s1"], |scenario| {
         let (cli, successor) = bystander(&scenario.lab)?;
         let leader = cli.leader()?;
         scenario.lab.pause(&successor)?;
-        let refused = cli.run(&format!("director transfer-leadership {successor}")).err();
-        let refused = format!("{:#}", refused.context("a stopped director leads")?);
-        ensure!(refused.contains("did not take the leadership"), "refused for another reason: {refused}");
+        cli.must_fail(&format!("director transfer-leadership {successor}"), "did not take the leadership")?;
         write_pools(&cli, "before")?;
         let leads = cli.leader()?;
         ensure!(leads == leader, "{leads} leads, not {leader}");
         scenario.lab.resume(&successor)?;
         cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(&successor))?;
-        scenario.wait_for_answers()?;
-        scenario.lab.check_flights().map(drop)
+        scenario.check_traffic()
     })
 }
 
 #[test]
 fn a_vote_that_does_not_count_is_not_shown_as_one() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let lab = &mut scenario.lab;
         let (cli, anew) = bystander(lab)?;
         cli.wait_until("cluster show", ELECTS_WITHIN, |cluster| cluster["lossesTolerated"] == 1)?;
-        lab.kill(&anew)?;
-        std::fs::remove_dir_all(lab.run_dir().join(&anew))?;
+        lose_store(lab, &anew)?;
         lab.start(&anew)?;
-        let refused = |cluster: &Value| {
-            cluster["directors"].as_array().is_some_and(|it| it.iter().any(|it| is_refused(it, &anew)))
-        };
-        let cluster = cli.wait_until("cluster show", RETURNS_WITHIN, refused)?;
+        let cluster = cli.wait_until("cluster show", RETURNS_WITHIN, |it| is_refused(director_in(it, &anew)))?;
         ensure!(
             cluster["lossesTolerated"].as_u64().unwrap_or(0) == 0,
             "with one vote of three lost another one may go: {cluster}"
@@ -191,7 +171,7 @@ fn a_vote_that_does_not_count_is_not_shown_as_one() -> Result<()> {
         ensure!(text.contains("REFUSED") && text.contains("director remove"), "it does not say what to do: {text}");
 
         // Nor does it get adapters, though nobody else may have more: it has no lease.
-        for name in lab.layout.director_names().iter().filter(|it| **it != anew) {
+        for name in lab.layout.other_directors(&anew) {
             // The last one does not get empty, and the command says so.
             let _ = cli.run(&format!("director drain {name}"));
         }
@@ -202,17 +182,12 @@ fn a_vote_that_does_not_count_is_not_shown_as_one() -> Result<()> {
     })
 }
 
-fn is_refused(director: &Value, name: &str) -> bool {
-    director["director"] == format!("directors/{name}")
-        && director["alive"] == true
-        && director["voter"] != true
-        && director["vote"] == "VOTE_REFUSED"
+fn is_refused(director: &Value) -> bool {
+    director["alive"] == true && director["voter"] != true && director["vote"] == "VOTE_REFUSED"
 }
 
 /// A director that does not lead, and the command line on the one that does.
 fn bystander(lab: &Lab) -> Result<(Cli, String)> {
     let leader = lab.cli("d1")?.leader()?;
-    let names = lab.layout.director_names();
-    let other = names.into_iter().find(|name| *name != leader).context("one director only")?;
-    Ok((lab.cli(&leader)?, other))
+    Ok((lab.cli(&leader)?, lab.layout.another_director(&leader)?))
 }

@@ -3,9 +3,10 @@
 
 use anyhow::{Context, Result, ensure};
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::{Scenario, eventually, flowed_on, longest_gap_ms};
+use twinrail_chaos_tests::lab::scenario::{Scenario, flowed_on, longest_gap_ms, wait_until};
 use twinrail_chaos_tests::lab::{Lab, Layout};
+
+use crate::harness::{in_lab, with_traffic};
 
 /// Each of the leader and of another one, twice.
 const CUTS: usize = 4;
@@ -33,29 +34,27 @@ fn a_leader_that_is_back_before_it_is_missed_is_replaced() -> Result<()> {
 fn a_leader_that_hung_before_its_end_is_replaced() -> Result<()> {
     replaced_after(|lab, leader| {
         lab.pause(leader)?;
-        let others: Vec<String> = lab.layout.director_names().into_iter().filter(|name| name != leader).collect();
-        eventually(ELECTS_WITHIN, "nobody hears the leader", || {
+        let others = lab.layout.other_directors(leader);
+        wait_until(ELECTS_WITHIN, "nobody hears the leader", || {
             let silent =
                 |name: &String| Ok(lab.log(name)?.contains(&format!("peer=director {leader} rail=B cause=Silent")));
-            Ok(others.iter().map(silent).collect::<Result<Vec<bool>>>()?.into_iter().all(|it| it).then_some(()))
+            Ok(others.iter().map(silent).collect::<Result<Vec<bool>>>()?.into_iter().all(|it| it))
         })?;
         lab.kill(leader)
     })
 }
 
 fn replaced_after(end: impl FnOnce(&mut Lab, &str) -> Result<()>) -> Result<()> {
-    let _place = remnants::place()?;
     let patient = "timing = { director_lost_after_ms = 5000, lease_ms = 50000 }".parse()?;
     let layout = Layout { director_extra: patient, ..Layout::with_servers(0) };
-    Scenario::new(Lab::build(layout)?).check(|scenario| {
-        let lab = &mut scenario.lab;
+    in_lab(layout, |lab| {
         let leader = lab.start_directors()?.leader()?;
         end(lab, &leader)?;
         lab.start(&leader)?;
-        let others: Vec<String> = lab.layout.director_names().into_iter().filter(|name| *name != leader).collect();
-        eventually(ELECTS_WITHIN, "another director stands for election", || {
+        let others = lab.layout.other_directors(&leader);
+        wait_until(ELECTS_WITHIN, "another director stands for election", || {
             let logs = others.iter().map(|name| lab.log(name)).collect::<Result<Vec<_>>>()?;
-            Ok(logs.iter().any(|log| log.contains("standing for election")).then_some(()))
+            Ok(logs.iter().any(|log| log.contains("standing for election")))
         })?;
         lab.cli(&others[0])?
             .wait_for_cluster(ELECTS_WITHIN, |cluster| others.iter().any(|it| *it == cluster.leader()))
@@ -64,8 +63,7 @@ fn replaced_after(end: impl FnOnce(&mut Lab, &str) -> Result<()>) -> Result<()> 
 }
 
 fn live_through(cuts: usize) -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(3), &["s1", "s2", "s3"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(3), &["s1", "s2", "s3"], |scenario| {
         let before = scenario.cli()?.vnics()?;
         let mut gaps = (0..cuts).map(|number| cut(scenario, number % 2 == 0)).collect::<Result<Vec<u64>>>()?;
         gaps.sort_unstable();
@@ -76,11 +74,8 @@ fn live_through(cuts: usize) -> Result<()> {
             ensure!(before.mac == after.mac, "{} had MAC {} and has {}", before.name, before.mac, after.mac);
             ensure!(after.epoch()? >= before.epoch()?, "the epoch of {} went back", after.name);
         }
-        for seen in scenario.finish()? {
-            let (name, transfer) = (seen.card.short_name(), &seen.transfer);
-            ensure!(transfer.lived, "{name}'s TCP connection died: {transfer:?}");
-            let mac = scenario.lab.mac_of(&seen.card.server, seen.card.vnic.device())?;
-            ensure!(mac == seen.card.vnic.mac, "{name}'s device has MAC {mac} now");
+        for seen in scenario.finish_unbroken()? {
+            scenario.lab.check_mac(&seen.card.server, &seen.card.vnic)?;
         }
         let flights = scenario.lab.check_flights()?;
         println!("{} frames recorded, {} successions of epochs", flights.frames, flights.successions);
@@ -100,8 +95,8 @@ fn cut(scenario: &mut Scenario, leader: bool) -> Result<u64> {
     let windows = scenario.lose_director(&lost)?;
     let vnics = scenario.cli()?.wait_for_homes(std::time::Duration::from_secs(5))?;
     ensure!(vnics.iter().all(|vnic| vnic.home() != lost), "a vNIC still has its home on {lost}: {vnics:?}");
-    scenario.return_director(&lost)?;
-    let moved = windows.iter().zip(&homes).filter(|(_, home)| **home == lost).map(|(window, _)| window);
-    flowed_on(&format!("{lost} lost"), moved.clone())?;
-    Ok(longest_gap_ms(moved))
+    scenario.lab.return_director(&lost)?;
+    let moved: Vec<_> = windows.into_iter().zip(&homes).filter(|(_, home)| **home == lost).map(|it| it.0).collect();
+    flowed_on(&format!("{lost} lost"), &moved)?;
+    Ok(longest_gap_ms(&moved))
 }

@@ -4,10 +4,11 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::{Scenario, flowed_on};
+use twinrail_chaos_tests::lab::scenario::flowed_on;
 use twinrail_chaos_tests::lab::{Lab, Layout, Segment};
 use twinrail_proto::domain::Rail;
+
+use crate::harness::with_traffic;
 
 const SETTLES_WITHIN: Duration = Duration::from_secs(1);
 /// By then a calm cluster has given a silent director up.
@@ -38,12 +39,9 @@ fn one_cable_of_a_director_may_go() -> Result<()> {
 
 #[test]
 fn both_cables_of_a_director_may_go() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(2), &["s1", "s2"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(2), &["s1", "s2"], |scenario| {
         scenario.lose_cables_of_a_home()?;
-        for seen in scenario.finish()? {
-            ensure!(seen.transfer.lived, "{}'s TCP connection died: {:?}", seen.card.short_name(), seen.transfer);
-        }
+        scenario.finish_unbroken()?;
         scenario.lab.check_flights().map(drop)
     })
 }
@@ -51,8 +49,7 @@ fn both_cables_of_a_director_may_go() -> Result<()> {
 /// The one that leads is not told by the server itself: the others tell it.
 #[test]
 fn a_server_and_the_leader_may_lose_each_other() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(3).calm(), &["s1", "s2", "s3"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(3).calm(), &["s1", "s2", "s3"], |scenario| {
         let leader = scenario.cli()?.leader()?;
         let homes = scenario.homes()?;
         let at_leader = scenario.watched.iter().zip(&homes).find(|(_, home)| **home == leader);
@@ -76,8 +73,7 @@ fn a_server_and_the_leader_may_lose_each_other() -> Result<()> {
 
 #[test]
 fn after_the_loss_of_both_rails_homes_are_spread_as_before() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(3), &["s1", "s2", "s3"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(3), &["s1", "s2", "s3"], |scenario| {
         let homes = scenario.homes()?;
         for _ in 0..3 {
             Rail::ALL.into_iter().try_for_each(|rail| scenario.lab.cut_rail(rail).map(drop))?;
@@ -99,16 +95,13 @@ fn each_rail(
     cut: impl Fn(&Lab, Rail) -> Result<()>,
     restore: impl Fn(&Lab, Rail) -> Result<()>,
 ) -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(layout.calm(), &["s1", "s2"])?.check(|scenario| {
+    with_traffic(layout.calm(), &["s1", "s2"], |scenario| {
         for rail in Rail::ALL {
             let cut = |lab: &Lab| cut(lab, rail).map(|()| std::thread::sleep(MISSED_WITHIN));
             let windows = scenario.without(cut, |lab| restore(lab, rail))?;
             flowed_on(&format!("rail {rail} cut"), &windows)?;
         }
-        for seen in scenario.finish()? {
-            ensure!(seen.transfer.lived, "{}'s TCP connection died: {:?}", seen.card.short_name(), seen.transfer);
-        }
+        scenario.finish_unbroken()?;
         scenario.lab.check_flights().map(drop)
     })
 }

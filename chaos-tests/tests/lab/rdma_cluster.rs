@@ -27,11 +27,8 @@ fn vnics_on_rdma_rails_live_through_the_loss_of_cables_and_directors() -> Result
         step("one cable of a home", || Rail::ALL.into_iter().try_for_each(|rail| lose_cable(scenario, rail)))?;
         step("both cables of a home", || scenario.lose_cables_of_a_home())?;
         step("a home without power", || lose_power(scenario))?;
-        for seen in scenario.finish()? {
-            let name = seen.card.short_name();
-            ensure!(seen.transfer.lived, "{name}'s TCP connection died: {:?}", seen.transfer);
-            let mac = scenario.lab.mac_of(&seen.card.server, seen.card.vnic.device())?;
-            ensure!(mac == seen.card.vnic.mac, "{name}'s device has MAC {mac} now");
+        for seen in scenario.finish_unbroken()? {
+            scenario.lab.check_mac(&seen.card.server, &seen.card.vnic)?;
         }
         scenario.lab.check_flights().map(drop)
     })?;
@@ -76,7 +73,7 @@ fn lose_cable(scenario: &mut Scenario, rail: Rail) -> Result<()> {
 }
 
 fn lose_power(scenario: &mut Scenario) -> Result<()> {
-    let lost = scenario.homes()?.first().context("nothing is watched")?.clone();
+    let lost = scenario.first_home()?;
     scenario.lose_director(&lost)?;
     let vnics = scenario.cli()?.wait_for_homes(HEALS_WITHIN)?;
     ensure!(vnics.iter().all(|it| it.home() != lost), "a vNIC still has its home on {lost}: {vnics:?}");

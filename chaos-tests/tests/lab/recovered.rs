@@ -1,19 +1,16 @@
 //! When other stores have continued or return beside a recovered store, one cluster results and loses no change. If
 //! each side has changes that the other lacks, an operator chooses.
 
-use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use serde_json::Value;
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
 use twinrail_chaos_tests::lab::scenario::{Scenario, eventually};
-use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants, setting};
+use twinrail_chaos_tests::lab::{Cli, Lab, Layout, setting};
 
-use crate::damaged_store::replace;
-use crate::whole_cluster::says;
+use crate::harness::with_traffic;
+use crate::steps::{all_vote, copy_store, replace, says, set_back};
 
 const NAMES: [&str; 3] = ["d1", "d2", "d3"];
 /// Longer than two clusters need to notice each other.
@@ -24,8 +21,7 @@ const ANSWERS_LATE: Duration = Duration::from_secs(2);
 
 /// With a server whose traffic is watched.
 fn watched(test: impl FnOnce(&mut Scenario) -> Result<()>) -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(test)
+    with_traffic(Layout::with_servers(1), &["s1"], test)
 }
 
 fn recover(lab: &Lab, director: &str) -> Result<()> {
@@ -39,43 +35,20 @@ fn leads(lab: &Lab, director: &str) -> Result<Cli> {
     Ok(cli)
 }
 
-/// Of a director that is off.
-fn copy_store(lab: &Lab, director: &str) -> Result<PathBuf> {
-    let (store, copy) = (lab.run_dir().join(director), lab.run_dir().join(format!("{director}-older")));
-    let copied = Command::new("cp").args([Path::new("-a"), &store, &copy]).status()?;
-    ensure!(copied.success(), "the store was not copied");
-    Ok(copy)
+/// Recovers and starts a director while all are off, and waits until it leads.
+fn recover_alone(lab: &mut Lab, director: &str) -> Result<Cli> {
+    recover(lab, director)?;
+    lab.start(director)?;
+    leads(lab, director)
 }
 
-fn set_back(lab: &Lab, director: &str, copy: &Path) -> Result<()> {
-    let store = lab.run_dir().join(director);
-    std::fs::remove_dir_all(&store)?;
-    Ok(std::fs::rename(copy, &store)?)
-}
-
-/// d1, while the others are off.
-fn recover_alone(lab: &mut Lab) -> Result<()> {
-    NAMES.iter().try_for_each(|name| lab.kill(name))?;
-    recover(lab, "d1")?;
-    lab.start("d1")
-}
-
-/// With their own stores.
-fn the_others_go_on(lab: &mut Lab) -> Result<Cli> {
-    lab.start("d2")?;
-    lab.start("d3")?;
-    let cli = lab.cli("d2")?;
+/// Starts two directors with their own stores, and waits until the first one knows a leader.
+fn go_on(lab: &mut Lab, [first, second]: [&str; 2]) -> Result<Cli> {
+    lab.start(first)?;
+    lab.start(second)?;
+    let cli = lab.cli(first)?;
     cli.wait_for_cluster(ELECTS_WITHIN, |cluster| !cluster.leader().is_empty())?;
     Ok(cli)
-}
-
-/// All three vote, as this director sees it.
-fn all_vote(cli: &Cli) -> Result<()> {
-    let votes = |it: &Value| it["voter"] == true && it["vote"] == "VOTE_COUNTS";
-    cli.wait_until("cluster show", ELECTS_WITHIN, |cluster| {
-        cluster["directors"].as_array().is_some_and(|it| it.len() == NAMES.len() && it.iter().all(votes))
-    })
-    .map(drop)
 }
 
 /// It led alone, and went off before anybody joined it. The others went on with their own stores.
@@ -83,10 +56,10 @@ fn all_vote(cli: &Cli) -> Result<()> {
 fn a_recovered_director_joins_those_who_went_on() -> Result<()> {
     watched(|scenario| {
         let lab = &mut scenario.lab;
-        recover_alone(lab)?;
-        leads(lab, "d1")?;
+        NAMES.iter().try_for_each(|name| lab.kill(name))?;
+        recover_alone(lab, "d1")?;
         lab.kill("d1")?;
-        let cli = the_others_go_on(lab)?;
+        let cli = go_on(lab, ["d2", "d3"])?;
         cli.run("lan create acknowledged --port lan0")?;
 
         lab.start("d1")?;
@@ -102,12 +75,12 @@ fn a_recovered_director_joins_those_who_went_on() -> Result<()> {
 fn where_both_have_changes_the_living_cluster_stays_and_an_operator_chooses() -> Result<()> {
     watched(|scenario| {
         let lab = &mut scenario.lab;
-        recover_alone(lab)?;
-        leads(lab, "d1")?.run("lan create alone --port lan0")?;
+        NAMES.iter().try_for_each(|name| lab.kill(name))?;
+        recover_alone(lab, "d1")?.run("lan create alone --port lan0")?;
         scenario.wait_for_answers()?;
         let lab = &mut scenario.lab;
         lab.kill("d1")?;
-        let cli = the_others_go_on(lab)?;
+        let cli = go_on(lab, ["d2", "d3"])?;
         cli.run("lan create together --port lan0")?;
         scenario.wait_for_answers()?;
 
@@ -186,9 +159,7 @@ fn a_store_can_be_recovered_beside_disks_that_came_back() -> Result<()> {
         NAMES.iter().try_for_each(|name| lab.kill(name))?;
         let copies = [copy_store(lab, "d2")?, copy_store(lab, "d3")?];
         ["d2", "d3"].into_iter().try_for_each(|name| std::fs::remove_dir_all(lab.run_dir().join(name)))?;
-        recover(lab, "d1")?;
-        lab.start("d1")?;
-        leads(lab, "d1")?;
+        recover_alone(lab, "d1")?;
         ["d2", "d3"].into_iter().try_for_each(|name| lab.start(name))?;
         all_vote(&lab.cli("d1")?)?;
         NAMES.iter().try_for_each(|name| lab.kill(name))?;
@@ -220,9 +191,7 @@ fn a_recovered_director_gives_way_before_a_majority_of_which_it_hears_one() -> R
         cli.run("lan create lacking --port lan0")?;
         NAMES.iter().try_for_each(|name| lab.kill(name))?;
         set_back(lab, "d1", &copy)?;
-        recover(lab, "d1")?;
-        lab.start("d1")?;
-        leads(lab, "d1")?;
+        recover_alone(lab, "d1")?;
 
         lab.partition(&["d1"], &["d3"])?;
         lab.start("d2")?;
@@ -266,13 +235,13 @@ fn work_on_each(lab: &Lab, awaited: &[&str]) -> Result<Vec<(String, Instant)>> {
 fn a_copy_from_when_one_voted_alone_takes_nothing_back() -> Result<()> {
     watched(|scenario| {
         let lab = &mut scenario.lab;
-        recover_alone(lab)?;
-        leads(lab, "d1")?;
+        NAMES.iter().try_for_each(|name| lab.kill(name))?;
+        recover_alone(lab, "d1")?;
         lab.kill("d1")?;
         let copy = copy_store(lab, "d1")?;
         lab.start("d1")?;
         leads(lab, "d1")?;
-        let others = the_others_go_on(lab)?;
+        let others = go_on(lab, ["d2", "d3"])?;
         all_vote(&others)?;
         others.run("lan create together --port lan0")?;
 
@@ -282,7 +251,7 @@ fn a_copy_from_when_one_voted_alone_takes_nothing_back() -> Result<()> {
         let alone = leads(lab, "d1")?;
         // More than the others have made since the copy.
         (0..40).try_for_each(|number| alone.run(&format!("lan create alone-{number} --port lan0")).map(drop))?;
-        the_others_go_on(lab)?;
+        go_on(lab, ["d2", "d3"])?;
         says(lab, "d1", "It has changes that the other one lacks")?;
         for name in ["d2", "d3"] {
             lab.cli(name)?.run("lan show together")?;
@@ -306,9 +275,7 @@ fn directors_that_were_all_set_back_together_give_nothing_twice() -> Result<()> 
 
         NAMES.iter().try_for_each(|name| lab.kill(name))?;
         NAMES.iter().zip(&copies).try_for_each(|(name, copy)| set_back(lab, name, copy))?;
-        recover(lab, "d1")?;
-        lab.start("d1")?;
-        leads(lab, "d1")?;
+        recover_alone(lab, "d1")?;
         ["d2", "d3"].into_iter().try_for_each(|name| lab.start(name))?;
         all_vote(&cli)?;
         cli.run("profile create next --template web")?;
@@ -325,9 +292,7 @@ fn a_majority_that_was_set_back_does_not_mix_with_who_has_more() -> Result<()> {
     two_set_back((1, 8), |lab, _, third| {
         NAMES.iter().try_for_each(|name| lab.kill(name))?;
         ["d1", "d2"].into_iter().try_for_each(|name| std::fs::remove_dir_all(lab.run_dir().join(name)))?;
-        recover(lab, "d3")?;
-        lab.start("d3")?;
-        leads(lab, "d3")?;
+        recover_alone(lab, "d3")?;
         ["d1", "d2"].into_iter().try_for_each(|name| lab.start(name))?;
         all_vote(third)?;
         third.run("lan show late-0").map(drop)
@@ -349,15 +314,9 @@ fn a_majority_that_was_set_back_does_not_mix_with_who_has_much_more() -> Result<
 fn two_set_back((late, others): (usize, usize), choose: impl FnOnce(&mut Lab, &Cli, &Cli) -> Result<()>) -> Result<()> {
     watched(|scenario| {
         let lab = &mut scenario.lab;
-        let go_on = |lab: &mut Lab| {
-            ["d1", "d2"].into_iter().try_for_each(|name| lab.start(name))?;
-            let cli = lab.cli("d1")?;
-            cli.wait_for_cluster(ELECTS_WITHIN, |cluster| !cluster.leader().is_empty())?;
-            anyhow::Ok(cli)
-        };
         NAMES.iter().try_for_each(|name| lab.kill(name))?;
         let copies = [copy_store(lab, "d1")?, copy_store(lab, "d2")?];
-        let cli = go_on(lab)?;
+        let cli = go_on(lab, ["d1", "d2"])?;
         lab.start("d3")?;
         all_vote(&cli)?;
         (0..late).try_for_each(|number| cli.run(&format!("lan create late-{number} --port lan0")).map(drop))?;
@@ -369,7 +328,7 @@ fn two_set_back((late, others): (usize, usize), choose: impl FnOnce(&mut Lab, &C
         NAMES.iter().try_for_each(|name| lab.kill(name))?;
 
         ["d1", "d2"].into_iter().zip(&copies).try_for_each(|(name, copy)| set_back(lab, name, copy))?;
-        let cli = go_on(lab)?;
+        let cli = go_on(lab, ["d1", "d2"])?;
         (0..others).try_for_each(|number| cli.run(&format!("lan create other-{number} --port lan0")).map(drop))?;
         lab.start("d3")?;
         says(lab, "d3", "lack changes that are in this one")?;
@@ -391,9 +350,7 @@ fn a_recovered_director_that_was_set_back_gets_the_clusters_state() -> Result<()
         let lab = &mut scenario.lab;
         NAMES.iter().try_for_each(|name| lab.kill(name))?;
         let copy = copy_store(lab, "d1")?;
-        recover(lab, "d1")?;
-        lab.start("d1")?;
-        leads(lab, "d1")?;
+        recover_alone(lab, "d1")?;
         lab.start("d2")?;
         lab.start("d3")?;
         let cli = lab.cli("d2")?;
@@ -406,8 +363,7 @@ fn a_recovered_director_that_was_set_back_gets_the_clusters_state() -> Result<()
         let own = lab.cli("d1")?;
         all_vote(&own)?;
         own.run("lan show acknowledged")?;
-        scenario.wait_for_answers()?;
-        scenario.lab.check_flights().map(drop)
+        scenario.check_traffic()
     })
 }
 

@@ -4,30 +4,29 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::cluster::{APPEARS_WITHIN, ClusterView};
+use twinrail_chaos_tests::lab::cluster::APPEARS_WITHIN;
 use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::remnants;
 use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, Scenario, eventually};
-use twinrail_chaos_tests::lab::storage::{Storage, VHBA};
+use twinrail_chaos_tests::lab::storage::VHBA;
 use twinrail_chaos_tests::lab::{Cli, Layout};
+
+use crate::harness::{with_cards, with_disk, with_traffic};
+use crate::steps::{device_is_up, says};
 
 const PATIENCE: Duration = Duration::from_secs(10);
 
 #[test]
 fn a_renamed_profile_goes_on_and_its_devices_follow_with_the_next_deploy() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, _) = Scenario::deployed(Layout::with_servers(1).calm(), &["s1"])?;
-    scenario.check(|scenario| {
-        let cli = scenario.cli()?;
-        let server = scenario.lab.namespace("s1")?;
+    with_cards(Layout::with_servers(1).calm(), &["s1"], |lab, _| {
+        let cli = lab.any_cli()?;
+        let server = lab.namespace("s1")?;
         let device =
             |name: &str| server.script(&format!("cat /sys/class/net/{name}/ifindex /sys/class/net/{name}/address"));
         let (before, there) = (cli.json("vnic show web-1/eth1")?, device("eth1")?);
 
         cli.run("profile rename web-1 web-2")?;
         cli.run("vnic rename web-2/eth1 eth5")?;
-        let renamed =
-            |it: &serde_json::Value| it["device"]["state"] == "DEVICE_STATE_UP" && it["device"]["name"] == "eth1";
+        let renamed = |it: &Value| device_is_up(it) && it["device"]["name"] == "eth1";
         let after = cli.wait_until("vnic show web-2/eth5", PATIENCE, renamed)?;
         for field in ["mac", "adapterId", "home"] {
             ensure!(after[field] == before[field], "{field} changed: {before} became {after}");
@@ -47,8 +46,7 @@ fn a_renamed_profile_goes_on_and_its_devices_follow_with_the_next_deploy() -> Re
 
 #[test]
 fn the_disk_of_a_renamed_vhba_stays_where_programs_have_it() -> Result<()> {
-    let _place = remnants::place()?;
-    Storage::deployed(Layout::with_servers(1), None, &[(1, 16)])?.check(|storage| {
+    with_disk(Layout::with_servers(1), |storage| {
         let (lab, cli) = (&storage.lab, storage.cli()?);
         let server = lab.namespace("s1")?;
         let socket = lab.export(&cli, 1)?;
@@ -69,13 +67,11 @@ fn the_disk_of_a_renamed_vhba_stays_where_programs_have_it() -> Result<()> {
 
 #[test]
 fn a_renamed_server_is_the_same_machine_whatever_its_configuration_calls_it() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(2).calm(), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(2).calm(), &["s1"], |scenario| {
         let cli = scenario.cli()?;
         let (vnic, paths) = (cli.json("vnic show web-1/eth0")?, paths_to(&cli, "s1")?);
         cli.run("server rename s1 web")?;
-        let up = |it: &Value| it["device"]["state"] == "DEVICE_STATE_UP";
-        let after = cli.wait_until("vnic show web-1/eth0", PATIENCE, up)?;
+        let after = cli.wait_until("vnic show web-1/eth0", PATIENCE, device_is_up)?;
         ensure!(after["mac"] == vnic["mac"] && after["home"] == vnic["home"], "{vnic} became {after}");
         let longer = paths_to(&cli, "web")?.iter().zip(&paths).all(|(now, before)| now >= before);
         ensure!(longer, "its paths were interrupted");
@@ -90,9 +86,7 @@ fn a_renamed_server_is_the_same_machine_whatever_its_configuration_calls_it() ->
         cli.run("server delete s2")?;
         lab.start_with("s2", |file| file["name"] = "s1".into())?;
         lab.wait_for_device("s1", "eth0")?;
-        eventually(PATIENCE, "the other machine is told the way out", || {
-            Ok(lab.log("s2")?.contains("server 'web' has the name 's1' in its configuration still").then_some(()))
-        })?;
+        says(lab, "s2", "server 'web' has the name 's1' in its configuration still")?;
         let servers = cli.json("server list")?;
         ensure!(servers.as_array().is_some_and(|it| it.len() == 1), "{servers}");
 
@@ -107,10 +101,9 @@ fn a_renamed_server_is_the_same_machine_whatever_its_configuration_calls_it() ->
 
 #[test]
 fn a_renamed_lan_keeps_its_ports() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1).calm(), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(1).calm(), &["s1"], |scenario| {
         let cli = scenario.cli()?;
-        let home = scenario.homes()?.first().context("nothing is watched")?.clone();
+        let home = scenario.first_home()?;
         let sockets = |scenario: &Scenario| {
             scenario.lab.namespace(&home)?.script("awk 'NR > 1 {print $5, $9}' /proc/net/packet | sort")
         };
@@ -130,8 +123,7 @@ fn a_renamed_lan_keeps_its_ports() -> Result<()> {
 
 #[test]
 fn a_disk_goes_on_under_other_names_of_its_server_and_its_san() -> Result<()> {
-    let _place = remnants::place()?;
-    Storage::deployed(Layout::with_servers(1).calm(), None, &[(1, 16)])?.check(|storage| {
+    with_disk(Layout::with_servers(1).calm(), |storage| {
         let cli = storage.cli()?;
         let lab = &mut storage.lab;
         let socket = lab.export(&cli, 1)?;
@@ -154,18 +146,14 @@ fn a_disk_goes_on_under_other_names_of_its_server_and_its_san() -> Result<()> {
 
 #[test]
 fn a_director_carries_again_under_another_name() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
-        let home = scenario.homes()?.first().context("nothing is watched")?.clone();
-        let others = scenario.lab.layout.director_names().into_iter().find(|it| *it != home);
-        let cli = scenario.lab.cli(&others.context("there is one director")?)?;
-        let refused = cli.run(&format!("director rename {home} edge"));
-        ensure!(refused.is_err_and(|it| format!("{it:#}").contains("drain it first")), "a home was renamed");
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+        let home = scenario.first_home()?;
+        let cli = scenario.lab.cli(&scenario.lab.layout.another_director(&home)?)?;
+        cli.must_fail(&format!("director rename {home} edge"), "drain it first")?;
         cli.run(&format!("director drain {home}"))?;
         cli.run(&format!("director rename {home} edge"))?;
         cli.run("director resume edge")?;
-        let is_there = |cluster: &ClusterView| cluster.is_alive("edge");
-        cli.wait_for_cluster(RETURNS_WITHIN, is_there)?;
+        cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive("edge"))?;
         // Its process starts anew first.
         cli.run_past_refusal("vnic move web-1/eth0 --to edge", "cannot be moved there", RETURNS_WITHIN)?;
         scenario.wait_for_answers()?;

@@ -3,8 +3,11 @@
 use anyhow::{Context, Result};
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
 use twinrail_chaos_tests::lab::config::API_PORT;
-use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, Scenario, eventually};
-use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
+use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, wait_until};
+use twinrail_chaos_tests::lab::{Lab, Layout};
+
+use crate::harness::with_traffic;
+use crate::steps::lose_store;
 
 const MOVED: &str = "d3";
 const NEW: &str = "10.71.1.77";
@@ -30,8 +33,7 @@ fn write_new_address(configuration: &mut toml::Table) {
 
 #[test]
 fn a_director_gets_another_address() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let lab = &mut scenario.lab;
         let cli = lab.cli("d1")?;
         lab.stop(MOVED)?;
@@ -39,32 +41,26 @@ fn a_director_gets_another_address() -> Result<()> {
         cli.run(&format!("director update {MOVED} --rail-a {NEW} --api {NEW}:{API_PORT}"))?;
         lab.start_with(MOVED, write_new_address)?;
         cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(MOVED))?;
-        eventually(RETURNS_WITHIN, "a path to the new address", || {
+        wait_until(RETURNS_WITHIN, "a path to the new address", || {
             let paths = cli.json("cluster paths --peer directors/d3")?;
-            let up = paths.as_array().context("no list of paths")?.iter().all(|path| path["up"] == true);
-            Ok(up.then_some(()))
+            Ok(paths.as_array().context("no list of paths")?.iter().all(|path| path["up"] == true))
         })?;
         // The servers find it there too.
         cli.run("director drain d1")?;
         cli.run("director drain d2")?;
-        scenario.wait_for_answers()?;
-        scenario.lab.check_flights().map(drop)
+        scenario.check_traffic()
     })
 }
 
 /// A backup knows the addresses of its time: whoever restores it is told which commands correct them.
 #[test]
 fn a_backup_is_restored_on_a_machine_with_another_address() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(1), &["s1"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let lab = &mut scenario.lab;
         let (backup, file) = (lab.run_dir().join("backup"), lab.run_dir().join(format!("{MOVED}.toml")));
         let (backup, config) = (backup.display(), file.display());
         lab.cli(MOVED)?.run(&format!("cluster backup {backup} --config {config}"))?;
-        for name in lab.layout.director_names() {
-            lab.kill(&name)?;
-            std::fs::remove_dir_all(lab.run_dir().join(name))?;
-        }
+        lab.layout.director_names().iter().try_for_each(|name| lose_store(lab, name))?;
         renumber(lab)?;
         let mut configuration: toml::Table = std::fs::read_to_string(&file)?.parse()?;
         write_new_address(&mut configuration);

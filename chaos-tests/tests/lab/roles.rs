@@ -4,24 +4,24 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use twinrail_chaos_tests::lab::Layout;
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::{Scenario, eventually, flowed_on};
+use twinrail_chaos_tests::lab::scenario::{flowed_on, wait_until};
 use twinrail_proto::domain::DirectorRole::{Active, Spare, Witness};
+
+use crate::harness::with_traffic;
 
 const DONE_WITHIN: Duration = Duration::from_secs(5);
 
 #[test]
 fn two_actives_and_a_witness() -> Result<()> {
-    let _place = remnants::place()?;
     let layout = Layout::of(&[("d1", Active), ("d2", Active), ("d3", Witness)], 2);
-    Scenario::watched(layout, &["s1", "s2"])?.check(|scenario| {
+    with_traffic(layout, &["s1", "s2"], |scenario| {
         ensure!(scenario.homes()?.iter().all(|home| home != "d3"), "the witness carries");
         for (lost, other) in [("d1", "d2"), ("d2", "d1")] {
             let windows = scenario.lose_director(lost)?;
             flowed_on(&format!("{lost} lost"), &windows)?;
             let homes = scenario.homes()?;
             ensure!(homes.iter().all(|home| home == other), "not everything is on {other}: {homes:?}");
-            scenario.return_director(lost)?;
+            scenario.lab.return_director(lost)?;
         }
         scenario.lab.check_flights().map(drop)
     })
@@ -29,21 +29,18 @@ fn two_actives_and_a_witness() -> Result<()> {
 
 #[test]
 fn two_actives_and_a_hot_spare() -> Result<()> {
-    let _place = remnants::place()?;
     let layout = Layout::of(&[("d1", Active), ("d2", Active), ("d3", Spare)], 2);
-    Scenario::watched(layout, &["s1", "s2"])?.check(|scenario| {
+    with_traffic(layout, &["s1", "s2"], |scenario| {
         let homes = scenario.homes()?;
         ensure!(homes.iter().all(|home| home != "d3"), "the spare carries though nothing was lost: {homes:?}");
         scenario.cli()?.run("director drain d1")?;
-        eventually(DONE_WITHIN, "everything on d2", || {
-            Ok(scenario.homes()?.iter().all(|home| home == "d2").then_some(()))
-        })?;
+        wait_until(DONE_WITHIN, "everything on d2", || Ok(scenario.homes()?.iter().all(|home| home == "d2")))?;
 
         let windows = scenario.lose_director("d2")?;
         flowed_on("the last active lost", &windows)?;
         let homes = scenario.homes()?;
         ensure!(homes.iter().all(|home| home == "d3"), "the spare has not stepped in: {homes:?}");
-        scenario.return_director("d2")?;
+        scenario.lab.return_director("d2")?;
         ensure!(scenario.homes()? == homes, "homes went back by themselves");
         scenario.lab.check_flights().map(drop)
     })

@@ -9,6 +9,8 @@ use twinrail_chaos_tests::lab::array::{Array, Slowness, compile_shim};
 use twinrail_chaos_tests::lab::peer::SanPeer;
 use twinrail_chaos_tests::lab::{Lab, Layout, remnants, shell};
 
+use crate::harness::in_lab;
+
 const ADMITTED: &str = "50:01:43:80:00:00:00:01";
 const STRANGER: &str = "50:01:43:80:00:00:00:02";
 const DISK: u64 = 8 << 20;
@@ -17,8 +19,7 @@ const DELAY: Duration = Duration::from_millis(20);
 
 #[test]
 fn the_array_shows_its_disks_to_whom_it_admits_and_keeps_them() -> Result<()> {
-    let _place = remnants::place()?;
-    Lab::with(Layout { san: true, servers: Vec::new(), ..Layout::default() }, |lab| {
+    in_lab(Layout { san: true, ..Layout::with_servers(0) }, |lab| {
         let mut array = Array::start(lab, None)?;
         array.add_target("disks", &[(1, DISK)])?;
         array.admit("disks", ADMITTED)?;
@@ -61,7 +62,7 @@ fn a_slow_array_delays_the_share_of_writes_that_it_was_told() -> Result<()> {
 #[test]
 fn loop_devices_of_a_lab_go_with_it() -> Result<()> {
     let _place = remnants::place()?;
-    let lab = Lab::build(Layout { servers: Vec::new(), ..Layout::default() })?;
+    let lab = Lab::build(Layout::with_servers(0))?;
     let file = lab.run_dir().join("disk");
     std::fs::File::create(&file)?.set_len(DISK)?;
     let device = shell::run(Command::new("losetup").args(["--find", "--show"]).arg(&file))?;

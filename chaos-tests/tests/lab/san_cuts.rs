@@ -4,17 +4,18 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::scenario::eventually;
+use twinrail_chaos_tests::lab::scenario::wait_until;
 use twinrail_chaos_tests::lab::storage::{SAN, Storage, VHBA};
-use twinrail_chaos_tests::lab::{Layout, Segment, remnants};
+use twinrail_chaos_tests::lab::{Layout, Segment};
+
+use crate::harness::with_disk;
 
 /// A dead session is noticed within 6 s, and the SAN is lost after 3 more.
 const MOVED_WITHIN: Duration = Duration::from_secs(40);
 
 #[test]
 fn a_vhba_leaves_a_director_that_does_not_reach_its_array() -> Result<()> {
-    let _place = remnants::place()?;
-    Storage::deployed(Layout::with_servers(1), None, &[(1, 16)])?.check(|storage| {
+    with_disk(Layout::with_servers(1), |storage| {
         let cli = storage.cli()?;
         let Storage { lab, array } = storage;
         let disk = nbd(&lab.export(&cli, 1)?);
@@ -32,12 +33,11 @@ fn a_vhba_leaves_a_director_that_does_not_reach_its_array() -> Result<()> {
         ensure!(shown.contains(&format!("{SAN} DOWN")), "`cluster show` does not say what is wrong: {shown}");
 
         lab.restore_cable(&cut, Segment::San)?;
-        let in_order = || Ok((!cli.run("cluster show")?.contains(SAN)).then_some(()));
-        eventually(MOVED_WITHIN, "the SAN in order", in_order)?;
+        wait_until(MOVED_WITHIN, "the SAN in order", || Ok(!cli.run("cluster show")?.contains(SAN)))?;
 
         array.power_cut()?;
-        let all_lost = || Ok((cli.run("cluster show")?.matches(&format!("{SAN} DOWN")).count() == 3).then_some(()));
-        eventually(MOVED_WITHIN, "no director that reaches the array", all_lost)?;
+        let all_lost = || Ok(cli.run("cluster show")?.matches(&format!("{SAN} DOWN")).count() == 3);
+        wait_until(MOVED_WITHIN, "no director that reaches the array", all_lost)?;
         array.power_on()?;
         qemu_io(s1, &disk, &["write -P 0x5c 0 1M", "flush", "read -P 0x5c 0 1M"])?;
         ensure!(cli.vhba(VHBA)?.home() == home, "the vHBA left {home} though nobody reached the array");

@@ -1,10 +1,12 @@
 //! A vHBA survives the loss of one of its array's portals, and can use the initiator names that the array requires.
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, ensure};
+use twinrail_chaos_tests::lab::Layout;
 use twinrail_chaos_tests::lab::array::Array;
 use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
 use twinrail_chaos_tests::lab::storage::{PROFILE, SAN, Storage, TARGET, VHBA};
-use twinrail_chaos_tests::lab::{Layout, remnants};
+
+use crate::harness::with_disk;
 
 /// Beside the one that every lab's array has.
 const SECOND: &str = "10.73.1.201";
@@ -12,8 +14,7 @@ const PREFIX: &str = "iqn.2026-11.example.lab:hosts";
 
 #[test]
 fn a_vhba_goes_on_by_the_other_portal_of_its_array() -> Result<()> {
-    let _place = remnants::place()?;
-    Storage::deployed(Layout::with_servers(1).calm(), None, &[(1, 16)])?.check(|storage| {
+    with_disk(Layout::with_servers(1).calm(), |storage| {
         let cli = storage.cli()?;
         let Storage { lab, array } = storage;
         let (machine, s1, first) = (lab.namespace("array")?, lab.namespace("s1")?, array.portal());
@@ -31,8 +32,7 @@ fn a_vhba_goes_on_by_the_other_portal_of_its_array() -> Result<()> {
         );
 
         let update = format!("san update {SAN} --initiator-prefix {PREFIX} --port iscsi://{first},{SECOND}/{target}");
-        let Err(refused) = cli.run(&update) else { bail!("a deployed vHBA got another name") };
-        ensure!(format!("{refused:#}").contains("undeploy"), "{refused:#}");
+        cli.must_fail(&update, "undeploy")?;
         cli.run(&format!("profile undeploy {PROFILE}"))?;
         cli.run(&update)?;
         cli.run(&format!("profile deploy {PROFILE} --server s1"))?;

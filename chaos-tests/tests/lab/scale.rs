@@ -6,12 +6,13 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use tokio::task::JoinSet;
 use tonic::transport::Channel;
-use twinrail_chaos_tests::lab::Layout;
-use twinrail_chaos_tests::lab::remnants;
 use twinrail_chaos_tests::lab::scenario::{Scenario, flowed_on, longest_gap_ms};
+use twinrail_chaos_tests::lab::{Layout, remnants};
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::profile_service_client::ProfileServiceClient;
 use twinrail_proto::grpc::v1::server_service_client::ServerServiceClient;
+
+use crate::steps::{join_workers, new_server};
 
 const AT_ONCE: usize = 32;
 /// Servers that never started: what is bound to them has its homes all the same, and changes them like everything else. One takes
@@ -52,7 +53,7 @@ fn many_profiles(profiles: usize) -> Result<()> {
         let start = Instant::now();
         scenario.lab.api(&leader)?.run(async |channel| deploy_all(channel, profiles.min(MOST_DEPLOYED)).await)?;
         println!("deployed in {:.1?}", start.elapsed());
-        let home = scenario.homes()?.first().context("nothing is watched")?.clone();
+        let home = scenario.first_home()?;
         let moves = scenario.cli()?.vnics()?.iter().filter(|vnic| vnic.home() == home).count();
         ensure!(moves > profiles, "{home} is the home of {moves} vNICs only");
         let large = lose_home(scenario)?;
@@ -66,9 +67,9 @@ fn many_profiles(profiles: usize) -> Result<()> {
 
 /// Fails where the gap grows in proportion to what moves: that would be minutes.
 fn lose_home(scenario: &mut Scenario) -> Result<u64> {
-    let home = scenario.homes()?.first().context("nothing is watched")?.clone();
+    let home = scenario.first_home()?;
     let windows = scenario.lose_director(&home)?;
-    scenario.return_director(&home)?;
+    scenario.lab.return_director(&home)?;
     flowed_on(&format!("{home} lost"), &windows)?;
     Ok(longest_gap_ms(&windows))
 }
@@ -76,8 +77,7 @@ fn lose_home(scenario: &mut Scenario) -> Result<u64> {
 async fn deploy_all(channel: Channel, profiles: usize) -> Result<()> {
     let mut client = ServerServiceClient::new(channel.clone());
     for number in 0..profiles {
-        let server = Some(v1::Server::default());
-        let request = v1::CreateServerRequest { server_id: format!("x{number}"), server, ..Default::default() };
+        let request = new_server(&format!("x{number}"));
         client.create_server(request).await.with_context(|| format!("server x{number} was refused"))?;
     }
     let mut deploying = JoinSet::new();
@@ -92,10 +92,7 @@ async fn deploy_all(channel: Channel, profiles: usize) -> Result<()> {
             anyhow::Ok(())
         });
     }
-    while let Some(share) = deploying.join_next().await {
-        share.context("a worker ended early")??;
-    }
-    Ok(())
+    join_workers(deploying).await
 }
 
 async fn create_all(channel: Channel, profiles: usize) -> Result<()> {
@@ -104,10 +101,7 @@ async fn create_all(channel: Channel, profiles: usize) -> Result<()> {
         let client = ProfileServiceClient::new(channel.clone());
         creating.spawn(create_share(client, worker, profiles));
     }
-    while let Some(share) = creating.join_next().await {
-        share.context("a worker ended early")??;
-    }
-    Ok(())
+    join_workers(creating).await
 }
 
 async fn create_share(mut client: ProfileServiceClient<Channel>, worker: usize, profiles: usize) -> Result<()> {

@@ -5,29 +5,27 @@ use std::time::Duration;
 
 use anyhow::{Result, bail, ensure};
 use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::Scenario;
-use twinrail_chaos_tests::lab::storage::{SAN, Storage, VHBA};
+use twinrail_chaos_tests::lab::storage::{SAN, VHBA};
 use twinrail_chaos_tests::lab::{Cli, Layout, Namespace};
+
+use crate::harness::{with_cards, with_disk};
+use crate::steps::device_is_up;
 
 const PATIENCE: Duration = Duration::from_secs(10);
 
 #[test]
 fn a_deployed_vnic_is_asked_about_and_comes_back_as_it_was() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, _) = Scenario::deployed(Layout::with_servers(1), &["s1"])?;
-    scenario.check(|scenario| {
-        let (cli, namespace) = (scenario.cli()?, scenario.lab.namespace("d1")?);
+    with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
+        let (cli, namespace) = (lab.any_cli()?, lab.namespace("d1")?);
         let before = cli.json("vnic show web-1/eth1")?;
         let made_again = |how: &str| {
             cli.run(&format!("vnic create web-1/eth1 --lan prod {how}"))?;
-            let again =
-                cli.wait_until("vnic show web-1/eth1", PATIENCE, |it| it["device"]["state"] == "DEVICE_STATE_UP")?;
+            let again = cli.wait_until("vnic show web-1/eth1", PATIENCE, device_is_up)?;
             ensure!(
                 again["mac"] == before["mac"] && again["adapterId"] == before["adapterId"],
                 "{before} became {again}"
             );
-            scenario.lab.wait_for_device("s1", "eth1")
+            lab.wait_for_device("s1", "eth1")
         };
 
         let Err(said) = at_terminal(namespace, &cli, "vnic delete web-1/eth1", "n") else { bail!("it did not ask") };
@@ -50,8 +48,7 @@ fn a_deployed_vnic_is_asked_about_and_comes_back_as_it_was() -> Result<()> {
 /// The array admits one WWPN: who reads the disk has it.
 #[test]
 fn a_vhba_that_is_made_again_has_its_disk() -> Result<()> {
-    let _place = remnants::place()?;
-    Storage::deployed(Layout::with_servers(1), None, &[(1, 16)])?.check(|storage| {
+    with_disk(Layout::with_servers(1), |storage| {
         let (lab, cli) = (&storage.lab, storage.cli()?);
         let server = lab.namespace("s1")?;
         qemu_io(server, &nbd(&lab.export(&cli, 1)?), &["write -P 0x5a 0 1M", "flush"])?;
@@ -63,10 +60,8 @@ fn a_vhba_that_is_made_again_has_its_disk() -> Result<()> {
 
 #[test]
 fn a_template_that_takes_deployed_vnics_away_is_asked_about() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, _) = Scenario::deployed(Layout::with_servers(1), &["s1"])?;
-    scenario.check(|scenario| {
-        let (cli, namespace) = (scenario.cli()?, scenario.lab.namespace("d1")?);
+    with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
+        let (cli, namespace) = (lab.any_cli()?, lab.namespace("d1")?);
         cli.run("template create site --mode updating --vnic eth7,lan=prod,mac-pool=macs --vnic eth8,lan=prod,mac-pool=macs")?;
         cli.run("profile create site-1 --template site")?;
         at_terminal(namespace, &cli, "template update site --remove-vnic eth8", "")?;

@@ -7,10 +7,12 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use twinrail_chaos_tests::lab::config::API_PORT;
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::{Scenario, eventually};
+use twinrail_chaos_tests::lab::scenario::wait_until;
 use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
 use twinrail_proto::domain::Rail;
+
+use crate::harness::with_traffic;
+use crate::steps::says_in_one_line;
 
 /// The machine on which the stranger runs: known to the directors as a server.
 const KNOWN: &str = "s4";
@@ -45,29 +47,21 @@ fn a_director_of_another_cluster_is_refused() -> Result<()> {
 /// Starts a stranger, waits until both ends say the first of these words and a director the others, and checks that no more
 /// than that has happened.
 fn refused(address: Option<u8>, edit: impl FnOnce(&mut toml::Table), words: &[&str]) -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::default().calm(), &["s1", "s2"])?.check(|scenario| {
+    with_traffic(Layout::default().calm(), &["s1", "s2"], |scenario| {
         let cli = scenario.lab.cli("d1")?;
         let before = standing(&cli)?;
         scenario.lab.kill(KNOWN)?;
         let file = configuration(&scenario.lab, address, edit)?;
         scenario.lab.start_as(KNOWN, "director", &file)?;
-        eventually(TOLD_WITHIN, "the stranger says why it is refused", || {
-            let log = scenario.lab.log(KNOWN)?;
-            Ok(log
-                .lines()
-                .any(|line| line.contains("this director is refused") && line.contains(words[0]))
-                .then_some(()))
-        })?;
-        eventually(TOLD_WITHIN, "a director says whom it refuses", || {
+        says_in_one_line(&scenario.lab, KNOWN, &["this director is refused", words[0]])?;
+        wait_until(TOLD_WITHIN, "a director says whom it refuses", || {
             let log = scenario.lab.log("d1")?;
-            Ok(words.iter().all(|word| log.contains(word)).then_some(()))
+            Ok(words.iter().all(|word| log.contains(word)))
         })?;
         std::thread::sleep(LATER);
         ensure!(standing(&cli)? == before, "the stranger changed something: {before:?} became {:?}", standing(&cli)?);
         ensure!(scenario.lab.is_running(VICTIM)?, "the director whose id was claimed has ended");
-        scenario.wait_for_answers()?;
-        scenario.lab.check_flights().map(drop)
+        scenario.check_traffic()
     })
 }
 
@@ -92,8 +86,7 @@ fn configuration(lab: &Lab, address: Option<u8>, edit: impl FnOnce(&mut toml::Ta
 
 /// The addresses of the stranger's machine; it is given others first where they are asked for.
 fn rails(lab: &Lab, address: Option<u8>) -> Result<[String; 2]> {
-    let kind = lab.machine(KNOWN)?.kind;
-    let [a, b] = Rail::ALL.map(|rail| kind.rail_address(rail).context("the machine is not on both rails"));
+    let [a, b] = Rail::ALL.map(|rail| lab.rail_address(KNOWN, rail));
     let (mut a, mut b) = (a?.to_string(), b?.to_string());
     if let Some(last) = address {
         for (device, text) in [("railA", &mut a), ("railB", &mut b)] {

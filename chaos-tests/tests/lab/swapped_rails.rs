@@ -5,9 +5,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use twinrail_chaos_tests::lab::cluster::APPEARS_WITHIN;
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::Scenario;
 use twinrail_chaos_tests::lab::{Lab, Layout};
+
+use crate::harness::with_cards;
 
 /// The ways are looked at every five seconds.
 const TOLD_WITHIN: Duration = Duration::from_secs(20);
@@ -15,11 +15,8 @@ const WARNING: &str = "look at the rails";
 
 #[test]
 fn a_server_with_swapped_rails_is_told() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, _) = Scenario::deployed(Layout::with_servers(1), &["s1"])?;
-    scenario.check(|scenario| {
-        let cli = scenario.cli()?;
-        let lab = &mut scenario.lab;
+    with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
+        let cli = lab.any_cli()?;
         ensure!(problems(&cli.json("server show s1")?).is_empty() && warnings(lab, "s1")? == 0, "all is well");
         lab.kill("s1")?;
         cli.run("server update s1 --forget-machine")?;
@@ -44,18 +41,16 @@ fn a_server_with_swapped_rails_is_told() -> Result<()> {
 /// The same by a route: it comes and goes while the director runs.
 #[test]
 fn a_director_whose_packets_leave_by_the_other_rail_is_told() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, _) = Scenario::deployed(Layout::with_servers(1), &[])?;
-    scenario.check(|scenario| {
-        let cli = scenario.lab.cli("d1")?;
-        let d1 = scenario.lab.namespace("d1")?;
+    with_cards(Layout::with_servers(1), &[], |lab, _| {
+        let cli = lab.cli("d1")?;
+        let d1 = lab.namespace("d1")?;
         let told = |count: usize| cli.wait_until("director show d1", TOLD_WITHIN, |it| problems(it).len() == count);
         told(0)?;
         d1.script("ip route add 10.71.1.2/32 dev railB")?;
         ensure!(problems(&told(1)?)[0].contains("director d2 (10.71.1.2) leave by railB"));
         d1.script("ip route del 10.71.1.2/32 dev railB")?;
         told(0)?;
-        ensure!(warnings(&scenario.lab, "d1")? == 1, "told when it came");
+        ensure!(warnings(lab, "d1")? == 1, "told when it came");
         cli.wait_for_cluster(APPEARS_WITHIN, |cluster| cluster.is_alive("d2")).map(drop)
     })
 }

@@ -9,9 +9,8 @@ use anyhow::{Context, Result, ensure};
 use opentelemetry_proto::tonic::collector::trace::v1::trace_service_server::{TraceService, TraceServiceServer};
 use opentelemetry_proto::tonic::collector::trace::v1::{ExportTraceServiceRequest, ExportTraceServiceResponse};
 use tonic::{Request, Response, Status};
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::{Scenario, eventually};
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_chaos_tests::lab::scenario::{Scenario, eventually, wait_until};
+use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
 use twinrail_proto::domain::Rail;
 
 /// The receiver runs on this machine.
@@ -58,14 +57,14 @@ fn one_failover_is_one_trace_across_directors() -> Result<()> {
     let mut scenario = Scenario::new(lab);
     scenario.watch(cards)?;
     scenario.check(|scenario| {
-        let home = scenario.homes()?.first().context("nothing is watched")?.clone();
+        let home = scenario.first_home()?;
         scenario.lose_director(&home)?;
         let trace = receipt(scenario, &home)?;
-        eventually(TOLD_WITHIN, &format!("spans of trace {trace} from two directors"), || {
+        wait_until(TOLD_WITHIN, &format!("spans of trace {trace} from two directors"), || {
             let traces = receiver.0.lock().map_err(|_| anyhow::anyhow!("poisoned"))?;
-            Ok(traces.get(&trace).is_some_and(|told| told.len() >= 2).then_some(()))
+            Ok(traces.get(&trace).is_some_and(|told| told.len() >= 2))
         })?;
-        let metrics = scenario.lab.metrics(scenario.homes()?.first().context("nothing is watched")?)?;
+        let metrics = scenario.lab.metrics(&scenario.first_home()?)?;
         ensure!(metrics.contains("twinrail_"), "no metrics of ours: {metrics}");
         Ok(())
     })

@@ -1,21 +1,19 @@
 //! A vNIC works for ordinary programs: an address by DHCP, ping, and TCP in both directions.
 
 use anyhow::Result;
-use twinrail_chaos_tests::lab::scenario::Scenario;
+use twinrail_chaos_tests::lab::Layout;
 use twinrail_chaos_tests::lab::traffic::{iperf, ping};
-use twinrail_chaos_tests::lab::{Layout, remnants};
+
+use crate::harness::with_cards;
 
 #[test]
 fn dhcp_ping_and_iperf3_go_through_vnics() -> Result<()> {
-    let _place = remnants::place()?;
-    // Each card has its address by DHCP when it is deployed.
-    let (scenario, cards) = Scenario::deployed(Layout::with_servers(1), &["s1"])?;
-    scenario.check(|scenario| {
-        for card in &cards {
-            ping(&scenario.lab, card)?;
-            iperf(&scenario.lab, card, &[])?;
-            iperf(&scenario.lab, card, &["--reverse"])?;
+    with_cards(Layout::with_servers(1), &["s1"], |lab, cards| {
+        for card in cards {
+            ping(lab, card)?;
+            iperf(lab, card, &[])?;
+            iperf(lab, card, &["--reverse"])?;
         }
-        scenario.lab.check_flights().map(drop)
+        lab.check_flights().map(drop)
     })
 }

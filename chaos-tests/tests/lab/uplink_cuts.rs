@@ -4,11 +4,12 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::Layout;
-use twinrail_chaos_tests::lab::Segment;
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::{AFTERMATH, Scenario, eventually, flowed_on};
+use twinrail_chaos_tests::lab::scenario::{AFTERMATH, Scenario, flowed_on, wait_until};
+use twinrail_chaos_tests::lab::{Layout, Segment};
 use twinrail_chaos_tests::measure::clock;
+
+use crate::harness::with_traffic;
+use crate::steps::director_in;
 
 const DONE_WITHIN: Duration = Duration::from_secs(5);
 /// `failover::uplinks::UP_AFTER`, and the time in which it is told.
@@ -16,10 +17,9 @@ const UP_WITHIN: Duration = Duration::from_secs(6);
 
 #[test]
 fn vnics_leave_a_director_whose_lan_port_is_down() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(3), &["s1", "s2", "s3"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(3), &["s1", "s2", "s3"], |scenario| {
         // Down at the director itself, and unplugged at the switch.
-        let home = scenario.homes()?.first().context("nothing is watched")?.clone();
+        let home = scenario.first_home()?;
         let namespace = scenario.lab.namespace(&home)?.clone();
         goes_and_returns(
             scenario,
@@ -28,7 +28,7 @@ fn vnics_leave_a_director_whose_lan_port_is_down() -> Result<()> {
             |_| namespace.ip("link set lan0 down\n"),
             |_| namespace.ip("link set lan0 up\n"),
         )?;
-        let home = scenario.homes()?.first().context("nothing is watched")?.clone();
+        let home = scenario.first_home()?;
         goes_and_returns(
             scenario,
             &home,
@@ -36,9 +36,7 @@ fn vnics_leave_a_director_whose_lan_port_is_down() -> Result<()> {
             |scenario| scenario.lab.cut_cable(&home, Segment::Lan).map(drop),
             |scenario| scenario.lab.restore_cable(&home, Segment::Lan),
         )?;
-        for seen in scenario.finish()? {
-            ensure!(seen.transfer.lived, "{}'s TCP connection died: {:?}", seen.card.short_name(), seen.transfer);
-        }
+        scenario.finish_unbroken()?;
         scenario.lab.check_flights().map(drop)
     })
 }
@@ -46,24 +44,21 @@ fn vnics_leave_a_director_whose_lan_port_is_down() -> Result<()> {
 /// One director is drained, another's port was bad a moment ago, and the home dies: the port is used before it is relied upon.
 #[test]
 fn a_port_that_only_just_came_back_is_better_than_none() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(2), &["s1", "s2"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(2), &["s1", "s2"], |scenario| {
         let [drained, flapping, home] = ["d1", "d2", "d3"];
         scenario.cli()?.run(&format!("director drain {drained}"))?;
         scenario.lab.cut_cable(flapping, Segment::Lan)?;
-        eventually(DONE_WITHIN, "one home", || Ok(scenario.homes()?.iter().all(|it| it == home).then_some(())))?;
+        wait_until(DONE_WITHIN, "one home", || Ok(scenario.homes()?.iter().all(|it| it == home)))?;
         scenario.lab.restore_cable(flapping, Segment::Lan)?;
-        eventually(DONE_WITHIN, "a port that settles", || {
+        wait_until(DONE_WITHIN, "a port that settles", || {
             let state = uplink_seen_by(scenario, flapping, flapping)?;
             if state == "UP" {
                 // It had settled before it was looked at.
                 scenario.lab.cut_cable(flapping, Segment::Lan)?;
-                eventually(DONE_WITHIN, "the cut", || {
-                    Ok((uplink_seen_by(scenario, flapping, flapping)? != "UP").then_some(()))
-                })?;
+                wait_until(DONE_WITHIN, "the cut", || Ok(uplink_seen_by(scenario, flapping, flapping)? != "UP"))?;
                 scenario.lab.restore_cable(flapping, Segment::Lan)?;
             }
-            Ok((state == "SETTLING").then_some(()))
+            Ok(state == "SETTLING")
         })?;
         let windows = scenario.lose_director(home)?;
         flowed_on("the last port but one that settles", &windows)?;
@@ -82,7 +77,7 @@ fn goes_and_returns(
     ensure!(uplink(scenario, home)? == "UP", "{home}'s uplink does not work to begin with");
     let at = clock::now();
     cut(scenario)?;
-    eventually(DONE_WITHIN, "other homes", || Ok(scenario.homes()?.iter().all(|it| it != home).then_some(())))?;
+    wait_until(DONE_WITHIN, "other homes", || Ok(scenario.homes()?.iter().all(|it| it != home)))?;
     scenario.wait_for_answers()?;
     std::thread::sleep(AFTERMATH);
     let windows = scenario.windows(at)?;
@@ -97,7 +92,7 @@ fn goes_and_returns(
 
     let homes = scenario.homes()?;
     restore(scenario)?;
-    eventually(UP_WITHIN, "an uplink that works again", || Ok((uplink(scenario, home)? == "UP").then_some(())))?;
+    wait_until(UP_WITHIN, "an uplink that works again", || Ok(uplink(scenario, home)? == "UP"))?;
     std::thread::sleep(2 * AFTERMATH);
     ensure!(scenario.homes()? == homes, "homes went back by themselves");
     Ok(())
@@ -116,8 +111,6 @@ fn uplink(scenario: &Scenario, director: &str) -> Result<String> {
 /// The state of the director's uplink to the LAN, as `cluster show` has it, without its prefix.
 fn uplink_seen_by(scenario: &Scenario, asked: &str, director: &str) -> Result<String> {
     let cluster = scenario.lab.cli(asked)?.json("cluster show")?;
-    let directors = cluster["directors"].as_array().context("`cluster show` has no directors")?;
-    let found = directors.iter().find(|it| it["director"] == format!("directors/{director}"));
-    let state = found.and_then(|it| it["uplinks"][0]["state"].as_str()).context("no uplink is shown")?;
+    let state = director_in(&cluster, director)["uplinks"][0]["state"].as_str().context("no uplink is shown")?;
     Ok(state.trim_start_matches("UPLINK_STATE_").to_owned())
 }

@@ -2,16 +2,19 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use twinrail_chaos_tests::consistency::load::{Load, Shared};
 use twinrail_chaos_tests::consistency::nbd::NbdDisk;
 use twinrail_chaos_tests::consistency::running::BLOCKS;
 use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::scenario::eventually;
+use twinrail_chaos_tests::lab::scenario::wait_until;
 use twinrail_chaos_tests::lab::storage::{Storage, VHBA};
-use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
+use twinrail_chaos_tests::lab::{Lab, Layout};
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::san_service_client::SanServiceClient;
+
+use crate::harness::with_disk;
+use crate::steps::everybody_lives;
 
 const SAID_WITHIN: Duration = Duration::from_secs(15);
 const SECRET: &str = "a-secret-of-16-o";
@@ -24,13 +27,9 @@ const SEED: u64 = 3;
 
 #[test]
 fn what_stands_in_the_way_is_said() -> Result<()> {
-    let _place = remnants::place()?;
-    Storage::deployed(Layout::default(), None, &[(1, 16)])?.check(|storage| {
+    with_disk(Layout::default(), |storage| {
         let cli = storage.cli()?;
-        let Err(error) = cli.run("profile create x --vhba hba0,san=nowhere,wwn-pool=wwns") else {
-            bail!("a SAN that is not there was accepted")
-        };
-        ensure!(format!("{error:#}").contains("nowhere"), "the error does not name the SAN: {error:#}");
+        cli.must_fail("profile create x --vhba hba0,san=nowhere,wwn-pool=wwns", "nowhere")?;
 
         storage.array.add_target("locked", &[(1, 1 << 20)])?;
         storage.array.require_chap("locked", "vhba", SECRET)?;
@@ -45,12 +44,9 @@ fn what_stands_in_the_way_is_said() -> Result<()> {
         ] {
             cli.run(&format!("san create {san} --port {port}"))?;
             cli.run(&format!("profile create {san} --vhba hba0,san={san},wwn-pool=wwns"))?;
-            let Err(error) = cli.run(&format!("profile deploy {san} --server s2 --timeout 3s")) else {
-                bail!("{san} is said to be deployed")
-            };
-            let said = format!("{error:#}");
+            let said = cli.must_fail(&format!("profile deploy {san} --server s2 --timeout 3s"), "exit status: 3")?;
             println!("{said}");
-            ensure!(said.contains("exit status: 3") && said.contains(&format!("{san}/hba0 waits: ")), "{said}");
+            ensure!(said.contains(&format!("{san}/hba0 waits: ")), "{said}");
             ensure!(said.contains(words) && said.contains(&format!("`twinrail san show {san}`")), "{said}");
             let device = &cli.json(&format!("profile show {san}"))?["vhbas"]["hba0"]["device"];
             ensure!(
@@ -99,9 +95,8 @@ fn set_chap(storage: &Storage, secret: &str) -> Result<()> {
 
 #[test]
 fn io_waits_for_an_array_that_is_gone_and_fails_only_when_its_time_is_out() -> Result<()> {
-    let _place = remnants::place()?;
     let layout = Layout { servers: vec!["s1".to_owned(), "s2".to_owned()], ..Layout::default() };
-    Storage::deployed(layout, None, &[(1, 16)])?.check(|storage| {
+    with_disk(layout, |storage| {
         let cli = storage.cli()?;
         restart_with_short_patience(storage)?;
         storage.array.add_target("other", &[(1, 16 << 20)])?;
@@ -148,11 +143,10 @@ fn io_waits_for_an_array_that_is_gone_and_fails_only_when_its_time_is_out() -> R
 /// As many open files as it has, and not one more: a connection that comes then waits, and what is there goes on.
 #[test]
 fn a_director_without_descriptors_takes_vhbas_again_when_it_has_some() -> Result<()> {
-    let _place = remnants::place()?;
-    Storage::deployed(Layout::with_servers(1), None, &[(1, 16)])?.check(|storage| {
+    with_disk(Layout::with_servers(1), |storage| {
         let cli = storage.cli()?;
-        let home = cli.vhba(VHBA)?.home.director;
-        let home = home.trim_start_matches("directors/");
+        let vhba = cli.vhba(VHBA)?;
+        let home = vhba.home();
         let file = storage.lab.run_dir().join(format!("{home}.toml"));
         let limit_files = |lab: &Lab, files: &str| {
             let line = format!("prlimit --nofile={files} --pid $(pgrep -f 'director --config[ ]{}')", file.display());
@@ -162,8 +156,8 @@ fn a_director_without_descriptors_takes_vhbas_again_when_it_has_some() -> Result
         limit_files(&storage.lab, "20:4096")?;
         storage.lab.kill("s1")?;
         storage.lab.start("s1")?;
-        eventually(SAID_WITHIN, "the home says that it cannot take a connection", || {
-            Ok(storage.lab.log(home)?.contains("cannot take a vHBA's connection").then_some(()))
+        wait_until(SAID_WITHIN, "the home says that it cannot take a connection", || {
+            Ok(storage.lab.log(home)?.contains("cannot take a vHBA's connection"))
         })?;
         ensure!(!storage.lab.log(home)?.contains("uplink lost"), "its ports on LANs count as gone");
         limit_files(&storage.lab, "4096:4096")?;
@@ -183,9 +177,6 @@ fn restart_with_short_patience(storage: &mut Storage) -> Result<()> {
 }
 
 fn all_run(storage: &mut Storage) -> Result<()> {
-    let names = [storage.lab.layout.director_names(), storage.lab.layout.servers.clone()].concat();
-    for name in names {
-        ensure!(storage.lab.is_running(&name)?, "what ran on {name} has died");
-    }
-    eventually(SAID_WITHIN, "the disk of the first vHBA", || Ok(storage.cli()?.vhba(VHBA)?.is_admitted().then_some(())))
+    everybody_lives(&mut storage.lab)?;
+    wait_until(SAID_WITHIN, "the disk of the first vHBA", || Ok(storage.cli()?.vhba(VHBA)?.is_admitted()))
 }

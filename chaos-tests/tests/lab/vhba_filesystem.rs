@@ -1,14 +1,13 @@
 //! A file system on a vHBA's device node lives through takeovers under load: no error, a clean check, and every file as it
 //! was written.
 
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use twinrail_chaos_tests::consistency::faults::{series, take_over};
 use twinrail_chaos_tests::lab::array::Slowness;
 use twinrail_chaos_tests::lab::files::FileWriter;
-use twinrail_chaos_tests::lab::storage::{Storage, VHBA};
+use twinrail_chaos_tests::lab::storage::Storage;
 use twinrail_chaos_tests::lab::{Layout, remnants};
 
 const TAKEOVERS: usize = 3;
@@ -47,12 +46,7 @@ fn lives_through(takeovers: usize) -> Result<()> {
     let server_extra = "[vhba]\ndevice_nodes = true".parse().context("what this test adds is not TOML")?;
     let layout = Layout { server_extra, ..Layout::with_servers(1) };
     Storage::deployed(layout, Some(Slowness::usual(SEED)), &[(1, 128)])?.check(|storage| {
-        let cli = storage.cli()?;
-        let has_device = |luns: &[twinrail_chaos_tests::lab::storage::LunView]| {
-            luns.iter().any(|it| it.lun == 1 && it.device != Path::new(""))
-        };
-        let vhba = cli.wait_for_vhba(VHBA, DEVICE_WITHIN, |it| has_device(&it.luns))?;
-        let device = vhba.luns.iter().find(|it| it.lun == 1).context("no disk")?.device.clone();
+        let device = storage.cli()?.wait_for_device_node(1, DEVICE_WITHIN)?;
         if !storage.lab.log("s1")?.contains(REFUSED) {
             needs_no_disk(storage.lab.pid("s1")?)?;
         }

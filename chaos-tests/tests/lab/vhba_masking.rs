@@ -11,6 +11,8 @@ use twinrail_chaos_tests::lab::scenario::eventually;
 use twinrail_chaos_tests::lab::storage::{SAN, Storage, VHBA, Vhba};
 use twinrail_chaos_tests::lab::{Layout, remnants};
 
+use crate::harness::with_disk;
+
 const REFUSED_WITHIN: Duration = Duration::from_secs(15);
 
 #[test]
@@ -20,9 +22,7 @@ fn a_disk_is_seen_by_its_vhba_alone_and_goes_where_the_profile_goes() -> Result<
         let (lab, cli) = (&storage.lab, storage.cli()?);
         cli.run(&format!("profile create db-2 --vhba hba0,san={SAN},wwn-pool=wwns"))?;
         cli.run("profile deploy db-2 --server s2 --no-wait")?;
-        let problem = |vhba: &twinrail_chaos_tests::lab::storage::Vhba| {
-            vhba.session.as_ref().is_some_and(|it| !it.problem.is_empty())
-        };
+        let problem = |vhba: &Vhba| vhba.session.as_ref().is_some_and(|it| !it.problem.is_empty());
         let stranger = cli.wait_for_vhba("db-2/hba0", REFUSED_WITHIN, problem)?;
         println!("the stranger: {:?}", stranger.session);
         ensure!(!stranger.is_admitted() && stranger.luns.is_empty(), "a stranger has disks: {stranger:?}");
@@ -52,8 +52,7 @@ fn what_waits_for_a_disk_does_not_go_to_another_targets() -> Result<()> {
 
 /// The array is off, and a write waits for it, when this command gives the vHBA the disks of another target.
 fn a_write_waits_during(change: impl FnOnce(&str) -> String) -> Result<()> {
-    let _place = remnants::place()?;
-    Storage::deployed(Layout::with_servers(1), None, &[(1, 16)])?.check(|storage| {
+    with_disk(Layout::with_servers(1), |storage| {
         let cli = storage.cli()?;
         let Storage { lab, array } = storage;
         array.add_target("other", &[(1, 16 << 20)])?;

@@ -2,17 +2,17 @@
 //! versa.
 
 use anyhow::{Result, ensure};
+use twinrail_chaos_tests::lab::Layout;
 use twinrail_chaos_tests::lab::peer::{SanPeer, nbd, qemu_io};
-use twinrail_chaos_tests::lab::storage::{Storage, TARGET};
-use twinrail_chaos_tests::lab::{Layout, remnants};
+use twinrail_chaos_tests::lab::storage::TARGET;
+
+use crate::harness::with_disk;
 
 const PEER: &str = "50:01:43:80:00:0f:00:01";
 
 #[test]
 fn server_and_san_see_the_same() -> Result<()> {
-    let _place = remnants::place()?;
-    let layout = Layout { servers: vec!["s1".to_owned()], ..Layout::default() };
-    Storage::deployed(layout, None, &[(1, 16)])?.check(|storage| {
+    with_disk(Layout::with_servers(1), |storage| {
         storage.array.admit(TARGET, PEER)?;
         let socket = storage.lab.export(&storage.cli()?, 1)?;
         let (peer, server) =

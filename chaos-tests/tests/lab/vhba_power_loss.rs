@@ -19,8 +19,7 @@ const SETTLES_WITHIN: Duration = Duration::from_secs(30);
 #[test]
 fn acknowledged_writes_outlive_the_power_of_everything() -> Result<()> {
     let _place = remnants::place()?;
-    let layout = Layout { servers: vec!["s1".to_owned()], ..Layout::default() };
-    Storage::deployed(layout, Some(Slowness::usual(SEED)), &[(1, 16)])?.check(|storage| {
+    Storage::deployed(Layout::with_servers(1), Some(Slowness::usual(SEED)), &[(1, 16)])?.check(|storage| {
         let socket = storage.lab.export(&storage.cli()?, 1)?;
         let mut load = Load::new(NbdDisk::attach(&socket)?, BLOCKS, SEED, Shared::default());
         for _ in 0..CUTS {
@@ -28,7 +27,9 @@ fn acknowledged_writes_outlive_the_power_of_everything() -> Result<()> {
             while std::time::Instant::now() < end {
                 load.turn()?;
             }
-            lose_all_power(storage)?;
+            let names = storage.lab.layout.directors_and_servers();
+            names.iter().try_for_each(|name| storage.lab.power_cut(name).map(drop))?;
+            names.iter().try_for_each(|name| storage.lab.power_on(name))?;
             let socket = storage.lab.export(&storage.cli()?, 1)?;
             load.go_on_with(NbdDisk::attach(&socket)?);
             load.read_all(SETTLES_WITHIN)?;
@@ -39,15 +40,4 @@ fn acknowledged_writes_outlive_the_power_of_everything() -> Result<()> {
         ensure!(tally.errors == 0, "{} errors", tally.errors);
         Ok(())
     })
-}
-
-fn lose_all_power(storage: &mut Storage) -> Result<()> {
-    let names = [storage.lab.layout.director_names(), storage.lab.layout.servers.clone()].concat();
-    for name in &names {
-        storage.lab.power_cut(name)?;
-    }
-    for name in &names {
-        storage.lab.power_on(name)?;
-    }
-    Ok(())
 }

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use twinrail_chaos_tests::lab::layout::{LAN_HOST_NAME, LAN_HOST_V6};
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::{Scenario, eventually};
-use twinrail_chaos_tests::lab::{Lab, Layout, Process, shell};
+use twinrail_chaos_tests::lab::scenario::wait_until;
+use twinrail_chaos_tests::lab::{Lab, Layout, Process};
+
+use crate::harness::with_cards;
 
 const SEEN_WITHIN: Duration = Duration::from_secs(5);
 /// In seconds.
@@ -16,40 +17,36 @@ const ANSWERS_WITHIN: u32 = 15;
 
 #[test]
 fn an_access_vlan_is_tagged_on_the_wire_and_apart_from_the_rest() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, _) = Scenario::deployed(Layout::with_servers(3), &["s1"])?;
-    scenario.check(|scenario| {
-        let cli = scenario.cli()?;
+    with_cards(Layout::with_servers(3), &["s1"], |lab, _| {
+        let cli = lab.any_cli()?;
         for (profile, server) in [("blue-1", "s2"), ("blue-2", "s3")] {
             cli.run(&format!("profile create {profile} --vnic blue0,lan=prod,mac-pool=macs,vlan=10"))?;
             cli.run(&format!("profile deploy {profile} --server {server}"))?;
-            scenario.lab.wait_for_device(server, "blue0")?;
+            lab.wait_for_device(server, "blue0")?;
         }
-        address(&scenario.lab, "s2", "10.80.0.2")?;
-        address(&scenario.lab, "s3", "10.80.0.3")?;
-        let wire = Wire::tap(&scenario.lab, "vlan 10 and arp")?;
-        ping(&scenario.lab, "s2", "10.80.0.3", ANSWERS_WITHIN).context("two vNICs of VLAN 10")?;
-        let mac = scenario.lab.mac_of("s2", "blue0")?;
+        address(lab, "s2", "10.80.0.2")?;
+        address(lab, "s3", "10.80.0.3")?;
+        let wire = Wire::tap(lab, "vlan 10 and arp")?;
+        ping(lab, "s2", "10.80.0.3", ANSWERS_WITHIN).context("two vNICs of VLAN 10")?;
+        let mac = lab.mac_of("s2", "blue0")?;
         wire.sees(&mac)?;
         // The same network in another VLAN is another network.
-        scenario.lab.namespace("s1")?.script("ip addr add 10.80.0.1/24 dev eth0")?;
-        ensure!(ping(&scenario.lab, "s1", "10.80.0.3", 2).is_err(), "VLAN 10 is reached from the native VLAN");
+        lab.namespace("s1")?.script("ip addr add 10.80.0.1/24 dev eth0")?;
+        ensure!(ping(lab, "s1", "10.80.0.3", 2).is_err(), "VLAN 10 is reached from the native VLAN");
         Ok(())
     })
 }
 
 #[test]
 fn a_server_sends_only_as_its_own_cards() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, cards) = Scenario::deployed(Layout::with_servers(2), &["s1", "s2"])?;
-    scenario.check(|scenario| {
+    with_cards(Layout::with_servers(2), &["s1", "s2"], |lab, cards| {
         let stolen = &cards[2].vnic.mac;
-        let wire = Wire::tap(&scenario.lab, &format!("ether src {stolen} and arp"))?;
-        let drops = dropped(scenario)?;
-        let namespace = scenario.lab.namespace("s1")?;
+        let wire = Wire::tap(lab, &format!("ether src {stolen} and arp"))?;
+        let drops = dropped(lab)?;
+        let namespace = lab.namespace("s1")?;
         namespace.script(&format!("ip link set eth0 down; ip link set eth0 address {stolen}; ip link set eth0 up"))?;
         namespace.script("ip addr replace 10.70.0.240/24 dev eth0; ping -c 3 -i 0.2 -w 2 -I eth0 10.70.0.1 || :")?;
-        ensure!(dropped(scenario)? > drops, "frames with a stolen MAC were not counted as dropped");
+        ensure!(dropped(lab)? > drops, "frames with a stolen MAC were not counted as dropped");
         let seen = wire.text()?;
         ensure!(!seen.contains("10.70.0.240"), "a frame with a stolen MAC reached the LAN: {seen}");
         Ok(())
@@ -58,18 +55,16 @@ fn a_server_sends_only_as_its_own_cards() -> Result<()> {
 
 #[test]
 fn neighbours_reach_each_other_and_get_ipv6_addresses() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, cards) = Scenario::deployed(Layout::with_servers(2), &["s1", "s2"])?;
-    scenario.check(|scenario| {
+    with_cards(Layout::with_servers(2), &["s1", "s2"], |lab, cards| {
         for (server, other) in [("s1", &cards[2]), ("s2", &cards[0])] {
-            ping(&scenario.lab, server, &other.address.to_string(), ANSWERS_WITHIN)?;
+            ping(lab, server, &other.address.to_string(), ANSWERS_WITHIN)?;
         }
-        let namespace = scenario.lab.namespace("s1")?;
-        eventually(SEEN_WITHIN, "an address by router advertisement", || {
+        let namespace = lab.namespace("s1")?;
+        wait_until(SEEN_WITHIN, "an address by router advertisement", || {
             let addresses = namespace.script("ip -6 addr show dev eth0 scope global -tentative")?;
-            Ok(addresses.contains("fd70:").then_some(()))
+            Ok(addresses.contains("fd70:"))
         })?;
-        shell::run(&mut namespace.command(Path::new("ping"), &["-c", "2", "-w", "5", LAN_HOST_V6])).map(drop)
+        namespace.output("ping", &["-c", "2", "-w", "5", LAN_HOST_V6]).map(drop)
     })
 }
 
@@ -83,7 +78,7 @@ impl Wire {
         let arguments = ["-i", "lan0", "-e", "-n", "-l", "--immediate-mode", filter];
         let tcpdump = lab.spawn(LAN_HOST_NAME, "tcpdump", Path::new("tcpdump"), &arguments)?;
         let wire = Self { tcpdump };
-        eventually(SEEN_WITHIN, "tcpdump listens", || Ok(wire.text()?.contains("listening on").then_some(())))?;
+        wait_until(SEEN_WITHIN, "tcpdump listens", || Ok(wire.text()?.contains("listening on")))?;
         Ok(wire)
     }
 
@@ -92,7 +87,7 @@ impl Wire {
     }
 
     fn sees(&self, what: &str) -> Result<()> {
-        eventually(SEEN_WITHIN, &format!("{what} on the wire"), || Ok(self.text()?.contains(what).then_some(())))
+        wait_until(SEEN_WITHIN, &format!("{what} on the wire"), || Ok(self.text()?.contains(what)))
     }
 }
 
@@ -102,14 +97,14 @@ fn address(lab: &Lab, server: &str, address: &str) -> Result<()> {
 
 fn ping(lab: &Lab, server: &str, target: &str, within_seconds: u32) -> Result<()> {
     let arguments = ["-c", "1", "-i", "0.1", "-w", &within_seconds.to_string(), target];
-    shell::run(&mut lab.namespace(server)?.command(Path::new("ping"), &arguments)).map(drop)
+    lab.namespace(server)?.output("ping", &arguments).map(drop)
 }
 
 /// Frames that the directors dropped because the source MAC was not the vNIC's.
-fn dropped(scenario: &Scenario) -> Result<u64> {
+fn dropped(lab: &Lab) -> Result<u64> {
     let mut sum = 0;
-    for director in scenario.lab.layout.director_names() {
-        let metrics = scenario.lab.metrics(&director)?;
+    for director in lab.layout.director_names() {
+        let metrics = lab.metrics(&director)?;
         let lines = metrics.lines().filter(|line| line.contains("drop") && line.contains("mac"));
         sum += lines.filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok()).sum::<u64>();
     }

@@ -9,14 +9,19 @@ use tokio::task::JoinSet;
 use tonic::transport::Channel;
 use tonic::{Code, Status, Streaming};
 use tonic_types::StatusExt;
-use twinrail_chaos_tests::lab::scenario::{Scenario, eventually};
-use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
+use twinrail_chaos_tests::lab::config::API_PORT;
+use twinrail_chaos_tests::lab::scenario::wait_until;
+use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_proto::domain::Rail;
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::director_service_client::DirectorServiceClient;
 use twinrail_proto::grpc::v1::event_service_client::EventServiceClient;
 use twinrail_proto::grpc::v1::lan_service_client::LanServiceClient;
 use twinrail_proto::grpc::v1::server_service_client::ServerServiceClient;
 use twinrail_proto::grpc::v1::watch_response::Content;
+
+use crate::harness::in_lab;
+use crate::steps::{join_workers, new_server};
 
 const COMES_WITHIN: Duration = Duration::from_secs(5);
 /// What hangs tells nothing, however long one waits.
@@ -29,7 +34,7 @@ const AT_ONCE: usize = 32;
 #[test]
 fn a_watch_on_a_follower_goes_on_where_it_was_left() -> Result<()> {
     on_a_follower(async |channel, leader| {
-        let start = revision(&channel).await?;
+        let start = list_lans(&channel).await?.revision;
         let mut live = Watch::start(&channel, start).await?;
         for name in ["one", "two", "three"] {
             create(&channel, name).await?;
@@ -56,30 +61,26 @@ fn a_watch_on_a_follower_goes_on_where_it_was_left() -> Result<()> {
 
 #[test]
 fn the_command_goes_on_with_another_director_when_its_own_loses_power() -> Result<()> {
-    let _place = remnants::place()?;
-    let mut lab = Lab::build(Layout::with_servers(1))?;
-    lab.start_cluster()?;
-    Scenario::new(lab).check(|scenario| {
-        let leader = scenario.cli()?.leader()?;
-        let names = scenario.lab.layout.director_names();
-        let watched = names.iter().find(|name| **name != leader).context("one director only")?;
+    in_lab(Layout::with_servers(1), |lab| {
+        lab.start_cluster()?;
+        let leader = lab.any_cli()?.leader()?;
+        let watched = lab.layout.another_director(&leader)?;
         // It knows the others from that one.
-        let endpoint = endpoint(&scenario.lab, watched)?;
+        let endpoint = endpoint(lab, &watched)?;
         let arguments = ["event", "watch", "--resource", "lans/", "--output", "json", "--endpoint", &endpoint];
-        let program = scenario.lab.cli("s1")?.program().to_owned();
-        let watch = scenario.lab.spawn("s1", "watch", &program, &arguments)?;
+        let watch = lab.spawn("s1", "watch", lab.programs.twinrail()?, &arguments)?;
         let told = |names: &[&str]| {
-            eventually(TOLD_WITHIN, "the changes that the command is to tell", || {
-                Ok((told(&std::fs::read_to_string(watch.log())?)? == names).then_some(()))
+            wait_until(TOLD_WITHIN, "the changes that the command is to tell", || {
+                Ok(told(&std::fs::read_to_string(watch.log())?)? == names)
             })
         };
-        eventually(TOLD_WITHIN, "the beginning of the watch", || {
-            Ok(std::fs::read_to_string(watch.log())?.contains("started").then_some(()))
+        wait_until(TOLD_WITHIN, "the beginning of the watch", || {
+            Ok(std::fs::read_to_string(watch.log())?.contains("started"))
         })?;
-        let cli = scenario.lab.cli(&leader)?;
+        let cli = lab.cli(&leader)?;
         cli.run("lan create one")?;
         told(&["lans/one"])?;
-        scenario.lab.power_cut(watched)?;
+        lab.power_cut(&watched)?;
         cli.run("lan create two")?;
         cli.run("lan create three")?;
         told(&["lans/one", "lans/two", "lans/three"])
@@ -88,22 +89,18 @@ fn the_command_goes_on_with_another_director_when_its_own_loses_power() -> Resul
 
 #[test]
 fn a_director_forgets_a_client_without_power() -> Result<()> {
-    let _place = remnants::place()?;
-    let mut lab = Lab::build(Layout::with_servers(2))?;
-    lab.start_cluster()?;
-    Scenario::new(lab).check(|scenario| {
-        let endpoint = endpoint(&scenario.lab, "d1")?;
-        let program = scenario.lab.cli("s2")?.program().to_owned();
-        let _watch = scenario.lab.spawn("s2", "watch", &program, &["event", "watch", "--endpoint", &endpoint])?;
+    in_lab(Layout::with_servers(2), |lab| {
+        lab.start_cluster()?;
+        let endpoint = endpoint(lab, "d1")?;
+        let _watch =
+            lab.spawn("s2", "watch", lab.programs.twinrail()?, &["event", "watch", "--endpoint", &endpoint])?;
         let connections = |lab: &Lab| -> Result<usize> {
             let listed = lab.namespace("d1")?.script("ss -Hnt state established '( sport = :7400 )'")?;
             Ok(listed.lines().count())
         };
-        eventually(TOLD_WITHIN, "the client's connection", || Ok((connections(&scenario.lab)? == 1).then_some(())))?;
-        scenario.lab.power_cut("s2")?;
-        eventually(FORGOTTEN_WITHIN, "the end of the connection", || {
-            Ok((connections(&scenario.lab)? == 0).then_some(()))
-        })
+        wait_until(TOLD_WITHIN, "the client's connection", || Ok(connections(lab)? == 1))?;
+        lab.power_cut("s2")?;
+        wait_until(FORGOTTEN_WITHIN, "the end of the connection", || Ok(connections(lab)? == 0))
     })
 }
 
@@ -119,15 +116,13 @@ fn told(log: &str) -> Result<Vec<String>> {
 }
 
 fn endpoint(lab: &Lab, director: &str) -> Result<String> {
-    let kind = lab.machine(director)?.kind;
-    let address = lab.layout.rail_address(kind, twinrail_proto::domain::Rail::A).context("not on rail A")?;
-    Ok(format!("http://{address}:{}", twinrail_chaos_tests::lab::config::API_PORT))
+    Ok(format!("http://{}:{API_PORT}", lab.rail_address(director, Rail::A)?))
 }
 
 #[test]
 fn a_watch_that_was_left_for_too_long_is_told_so() -> Result<()> {
     on_a_follower(async |channel, _| {
-        let old = revision(&channel).await?;
+        let old = list_lans(&channel).await?.revision;
         create(&channel, "before").await?;
         change_much(&channel).await?;
         // A linearizable read: the follower has applied all of it, and what it remembers moves no more.
@@ -159,15 +154,12 @@ async fn list_lans(channel: &Channel) -> Result<v1::ListLansResponse> {
 
 /// Runs calls on channels to a director that does not lead, and to the leader.
 fn on_a_follower(calls: impl AsyncFnOnce(Channel, Channel) -> Result<()> + Send) -> Result<()> {
-    let _place = remnants::place()?;
-    let mut lab = Lab::build(Layout { servers: Vec::new(), ..Layout::default() })?;
-    lab.start_cluster()?;
-    Scenario::new(lab).check(|scenario| {
-        let leader = scenario.cli()?.leader()?;
-        let names = scenario.lab.layout.director_names();
-        let follower = names.iter().find(|name| **name != leader).context("there is no follower")?;
-        let uri = endpoint(&scenario.lab, &leader)?;
-        scenario.lab.api(follower)?.run(async |channel| {
+    in_lab(Layout::with_servers(0), |lab| {
+        lab.start_cluster()?;
+        let leader = lab.any_cli()?.leader()?;
+        let follower = lab.layout.another_director(&leader)?;
+        let uri = endpoint(lab, &leader)?;
+        lab.api(&follower)?.run(async |channel| {
             let leader = tonic::transport::Endpoint::from_shared(uri)?.connect().await?;
             calls(channel, leader).await
         })
@@ -224,11 +216,6 @@ impl Watch {
     }
 }
 
-async fn revision(channel: &Channel) -> Result<u64> {
-    let list = LanServiceClient::new(channel.clone()).list_lans(v1::ListLansRequest::default()).await?;
-    Ok(list.into_inner().revision)
-}
-
 async fn create(channel: &Channel, name: &str) -> Result<()> {
     let request = v1::CreateLanRequest { lan_id: name.to_owned(), lan: Some(v1::Lan::default()), ..Default::default() };
     LanServiceClient::new(channel.clone())
@@ -244,16 +231,12 @@ async fn change_much(channel: &Channel) -> Result<()> {
     for worker in 0..AT_ONCE {
         workers.spawn(change_server(channel.clone(), format!("busy-{worker}"), MANY / AT_ONCE + 1));
     }
-    while let Some(done) = workers.join_next().await {
-        done.context("a worker ended early")??;
-    }
-    Ok(())
+    join_workers(workers).await
 }
 
 async fn change_server(channel: Channel, id: String, times: usize) -> Result<()> {
     let mut servers = ServerServiceClient::new(channel);
-    let server = Some(v1::Server::default());
-    servers.create_server(v1::CreateServerRequest { server_id: id.clone(), server, ..Default::default() }).await?;
+    servers.create_server(new_server(&id)).await?;
     for number in 1..=times {
         let server =
             v1::Server { name: format!("servers/{id}"), max_adapters: number as u32 % 7 + 1, ..Default::default() };

@@ -3,34 +3,34 @@
 //! cluster is founded.
 
 use std::collections::BTreeSet;
-use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::lab::scenario::{Scenario, deploy_lines, eventually, network_lines};
+use twinrail_chaos_tests::lab::scenario::{deploy_lines, network_lines};
 use twinrail_chaos_tests::lab::{Lab, Layout};
+
+use crate::harness::{in_lab, with_cards, with_traffic};
+use crate::steps::{
+    card_is_back, copy_store, director_in, lose_store, same_vnics_in_later_epochs, says, says_in_one_line, set_back,
+};
 
 /// Three new directors need a second or two.
 const LONG_ENOUGH_TO_FOUND: Duration = Duration::from_secs(4);
 
 #[test]
 fn everything_is_there_after_all_power_was_lost() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, cards) = Scenario::deployed(Layout::with_servers(3), &["s1", "s2", "s3"])?;
-    scenario.check(|scenario| {
-        let names: Vec<String> = scenario.lab.layout.directors.iter().map(|(name, _)| name.clone()).collect();
-        let servers = scenario.lab.layout.servers.clone();
-        let before = scenario.cli()?.wait_for_homes(Duration::from_secs(5))?;
+    with_cards(Layout::with_servers(3), &["s1", "s2", "s3"], |lab, cards| {
+        let names = lab.layout.director_names();
+        let servers = lab.layout.servers.clone();
+        let before = lab.any_cli()?.wait_for_homes(Duration::from_secs(5))?;
         for name in names.iter().chain(&servers) {
-            scenario.lab.power_cut(name)?;
+            lab.power_cut(name)?;
         }
         for name in servers.iter().chain(&names) {
-            scenario.lab.power_on(name)?;
+            lab.power_on(name)?;
         }
-        let cli = scenario.cli()?;
+        let cli = lab.any_cli()?;
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| names.iter().all(|name| cluster.is_alive(name)))?;
         let after = cli.wait_for_homes(ELECTS_WITHIN)?;
         ensure!(
@@ -45,14 +45,8 @@ fn everything_is_there_after_all_power_was_lost() -> Result<()> {
         }
         let macs: BTreeSet<&String> = after.iter().map(|vnic| &vnic.mac).collect();
         ensure!(macs.len() == after.len(), "two adapters have the same MAC: {after:?}");
-        for card in &cards {
-            let (server, device) = (&card.server, card.vnic.device());
-            scenario.lab.wait_for_device(server, device)?;
-            ensure!(scenario.lab.mac_of(server, device)? == card.vnic.mac, "{server}'s {device} has another MAC");
-            let address = scenario.lab.dhcp(server, device).context("after the power came back")?;
-            ensure!(address == card.address, "{server}'s {device} had {} and got {address}", card.address);
-        }
-        scenario.lab.check_flights().map(drop)
+        cards.iter().try_for_each(|card| card_is_back(lab, card)).context("after the power came back")?;
+        lab.check_flights().map(drop)
     })
 }
 
@@ -60,8 +54,7 @@ fn everything_is_there_after_all_power_was_lost() -> Result<()> {
 /// not lost. `cluster recover` makes it the cluster's state, and the two join by themselves.
 #[test]
 fn a_majority_of_new_machines_founds_no_second_cluster_and_joins_the_recovered_one() -> Result<()> {
-    let _place = remnants::place()?;
-    Scenario::watched(Layout::with_servers(2), &["s1", "s2"])?.check(|scenario| {
+    with_traffic(Layout::with_servers(2), &["s1", "s2"], |scenario| {
         let before = scenario.cli()?.wait_for_homes(ELECTS_WITHIN)?;
         let lab = &mut scenario.lab;
         let (anew, left) = (["d1", "d2"], "d3");
@@ -82,64 +75,39 @@ fn a_majority_of_new_machines_founds_no_second_cluster_and_joins_the_recovered_o
         ensure!(leases(lab)? == before_it_came, "{left} carries, though the others do not know its cluster");
 
         lab.stop(left)?;
-        let config = lab.run_dir().join(format!("{left}.toml"));
-        let unasked = lab.cli(left)?.run(&format!("cluster recover --config {}", config.display()));
-        ensure!(unasked.is_err_and(|it| format!("{it:#}").contains("say --yes")), "it recovers without being told so");
-        println!("{}", lab.cli(left)?.run(&format!("cluster recover --config {} --yes", config.display()))?);
-        let (store, copy) = (lab.run_dir().join(left), lab.run_dir().join("recovered-copy"));
-        let copied = Command::new("cp").args([Path::new("-a"), &store, &copy]).status()?;
-        ensure!(copied.success(), "the recovered store was not copied");
+        let recover = format!("cluster recover --config {}", lab.run_dir().join(format!("{left}.toml")).display());
+        lab.cli(left)?.must_fail(&recover, "say --yes")?;
+        println!("{}", lab.cli(left)?.run(&format!("{recover} --yes"))?);
+        let copy = copy_store(lab, left)?;
         lab.start(left)?;
         let cli = lab.cli(left)?;
         let votes = |director: &serde_json::Value| director["voter"] == true && director["alive"] == true;
         let all = |cluster: &serde_json::Value| cluster["directors"].as_array().is_some_and(|it| it.iter().all(votes));
         cli.wait_until("cluster show", ELECTS_WITHIN, all)?;
-        let after = cli.wait_for_homes(ELECTS_WITHIN)?;
-        ensure!(before.len() == after.len(), "{before:?} became {after:?}");
-        for (before, after) in before.iter().zip(&after) {
-            ensure!((&before.name, &before.mac) == (&after.name, &after.mac), "{before:?} became {after:?}");
-            ensure!(after.epoch()? > before.epoch()?, "the epoch of {} did not grow", after.name);
-        }
-        scenario.lab.stop(left)?;
-        let alive = cli.run(&format!("cluster recover --config {} --yes", config.display()));
-        let refused = alive.err().map(|it| format!("{it:#}")).unwrap_or_default();
-        ensure!(refused.contains("the cluster is alive"), "a cluster that is alive was recovered: {refused}");
+        same_vnics_in_later_epochs(&before, &cli.wait_for_homes(ELECTS_WITHIN)?)?;
+        lab.stop(left)?;
+        cli.must_fail(&format!("{recover} --yes"), "the cluster is alive")?;
 
         // A copy of the store from when it was alone finds the others and takes their state.
-        let lab = &mut scenario.lab;
-        std::fs::remove_dir_all(&store)?;
-        std::fs::rename(&copy, &store)?;
+        set_back(lab, left, &copy)?;
         lab.start(left)?;
         cli.wait_until("cluster show", ELECTS_WITHIN, all)?;
         says(lab, left, "this director has its state now")?;
 
         // Whoever joined with a new store owes its vote to that one.
-        lab.kill("d1")?;
-        std::fs::remove_dir_all(lab.run_dir().join("d1"))?;
+        lose_store(lab, "d1")?;
         lab.start("d1")?;
-        let refused = |it: &serde_json::Value| it["director"] == "directors/d1" && it["vote"] == "VOTE_REFUSED";
-        cli.wait_until("cluster show", ELECTS_WITHIN, |it| {
-            it["directors"].as_array().is_some_and(|it| it.iter().any(refused))
-        })?;
-        scenario.wait_for_answers()?;
-        scenario.lab.check_flights().map(drop)
-    })
-}
-
-pub fn says(lab: &Lab, director: &str, words: &str) -> Result<()> {
-    eventually(ELECTS_WITHIN, &format!("{director} says {words:?}"), || {
-        Ok(lab.log(director)?.contains(words).then_some(()))
+        cli.wait_until("cluster show", ELECTS_WITHIN, |it| director_in(it, "d1")["vote"] == "VOTE_REFUSED")?;
+        scenario.check_traffic()
     })
 }
 
 /// The list is of the time when the director was the only one, and no server calls.
 #[test]
 fn a_new_store_with_a_short_list_founds_nothing_beside_others() -> Result<()> {
-    let _place = remnants::place()?;
-    Lab::with(Layout { servers: Vec::new(), ..Layout::default() }, |lab| {
+    in_lab(Layout::with_servers(0), |lab| {
         lab.start_directors()?;
-        lab.kill("d1")?;
-        std::fs::remove_dir_all(lab.run_dir().join("d1"))?;
+        lose_store(lab, "d1")?;
         lab.start_with("d1", |configuration| {
             let directors = configuration["directors"].as_array_mut().into_iter();
             directors.for_each(|it| it.retain(|it| it["name"].as_str() == Some("d1")));
@@ -154,10 +122,7 @@ fn a_new_store_with_a_short_list_founds_nothing_beside_others() -> Result<()> {
 /// it is told: it is not attached and says what to do, and is one of the new cluster's when that was done.
 #[test]
 fn what_a_server_remembers_hinders_a_founding_or_the_server() -> Result<()> {
-    let _place = remnants::place()?;
-    let (scenario, _) = Scenario::deployed(Layout::with_servers(1), &["s1"])?;
-    scenario.check(|scenario| {
-        let lab = &mut scenario.lab;
+    with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
         let names = lab.layout.director_names();
         for name in &names {
             lab.kill(name)?;
@@ -177,22 +142,14 @@ fn what_a_server_remembers_hinders_a_founding_or_the_server() -> Result<()> {
         let cli = lab.cli("d1")?;
         cli.wait_for_cluster(2 * ELECTS_WITHIN, |cluster| names.iter().all(|name| cluster.is_alive(name)))?;
         lab.start("s1")?;
-        eventually(ELECTS_WITHIN, "the server says why it is not attached", || {
-            let log = lab.log("s1")?;
-            let mut lines = log.lines().filter(|line| line.contains("not attached"));
-            Ok(lines
-                .find(|line| line.contains("remembers another one") && line.contains("delete epochs.json"))
-                .map(drop))
-        })?;
+        says_in_one_line(lab, "s1", &["not attached", "remembers another one", "delete epochs.json"])?;
         ensure!(cli.json("server list")?.as_array().is_some_and(Vec::is_empty), "it is registered all the same");
 
         lab.stop("s1")?;
         std::fs::remove_file(lab.run_dir().join("s1/epochs.json"))?;
         lab.start("s1")?;
         cli.wait_until("server show s1", ELECTS_WITHIN, |_| true)?;
-        for line in network_lines().iter().chain(&deploy_lines("web", "s1")) {
-            cli.run(line)?;
-        }
+        cli.run_all(network_lines().iter().chain(&deploy_lines("web", "s1")))?;
         lab.wait_for_device("s1", "eth0")
     })
 }

@@ -4,9 +4,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::{eventually, network_lines};
-use twinrail_chaos_tests::lab::{Lab, Layout, remnants, sick};
+use twinrail_chaos_tests::lab::scenario::{network_lines, wait_until};
+use twinrail_chaos_tests::lab::{Layout, sick};
+
+use crate::harness::in_lab;
+use crate::steps::says;
 
 const TEN_YEARS: i64 = 315_360_000;
 const RESTS: Duration = Duration::from_secs(1);
@@ -14,8 +16,7 @@ const RETURNS_WITHIN: Duration = Duration::from_secs(20);
 
 #[test]
 fn a_released_mac_returns_though_the_leaders_clock_was_wrong() -> Result<()> {
-    let _place = remnants::place()?;
-    Lab::with(Layout::with_servers(0), |lab| {
+    in_lab(Layout::with_servers(0), |lab| {
         let library = sick::compile(lab.run_dir())?;
         let names = lab.layout.director_names();
         let machines = names.iter().map(|name| lab.make_mortal(name, &library)).collect::<Result<Vec<_>>>()?;
@@ -23,25 +24,21 @@ fn a_released_mac_returns_though_the_leaders_clock_was_wrong() -> Result<()> {
         let leader = cli.leader()?;
         let wrong = names.iter().position(|name| *name == leader).context("an unknown director leads")?;
         machines[wrong].set_clock(TEN_YEARS)?;
-        eventually(ELECTS_WITHIN, "the leader says that its clock is wrong", || {
-            Ok(lab.log(&leader)?.contains("this machine's clock").then_some(()))
-        })?;
-        for line in network_lines() {
-            cli.run(&line)?;
-        }
+        says(lab, &leader, "this machine's clock")?;
+        cli.run_all(network_lines())?;
         cli.run(&format!("pool update macs --quarantine {}s", RESTS.as_secs()))?;
         cli.run("profile create web-1 --template web")?;
         let released = cli.vnic("web-1", "eth0")?.mac;
         cli.run("profile delete web-1")?;
         machines[wrong].set_clock(0)?;
         let mut number = 1;
-        eventually(RETURNS_WITHIN, "the MAC is free again", || {
+        wait_until(RETURNS_WITHIN, "the MAC is free again", || {
             // Another one each time: it would get back what it had. A command that is accepted moves the state's time on.
             number += 1;
             cli.run(&format!("profile create web-{number} --template web"))?;
             let free = cli.vnic(&format!("web-{number}"), "eth0")?.mac == released;
             cli.run(&format!("profile delete web-{number}"))?;
-            Ok(free.then_some(()))
+            Ok(free)
         })?;
         let audit = cli.json("cluster audit")?;
         let future = audit.as_array().into_iter().flatten().find(|it| year(it) > this_year());

@@ -15,8 +15,10 @@ use anyhow::{Context, Result, bail, ensure};
 use calls::{CALLS, Call, Expected};
 use placeholders::Placeholders;
 use serde_json::Value;
-use twinrail_chaos_tests::lab::scenario::{Scenario, eventually};
-use twinrail_chaos_tests::lab::{Lab, Layout, Namespace, remnants};
+use twinrail_chaos_tests::lab::scenario::eventually;
+use twinrail_chaos_tests::lab::{Lab, Layout, Namespace};
+
+use crate::harness::with_cards;
 
 /// What is read may follow what was changed (a server lets go, a home moves) a little later.
 const SETTLES_WITHIN: std::time::Duration = std::time::Duration::from_secs(5);
@@ -30,12 +32,10 @@ struct Grpcurl {
 
 #[test]
 fn grpcurl_lists_and_describes_everything_on_any_director() -> Result<()> {
-    let _place = remnants::place()?;
     let program = program()?;
-    let (scenario, _) = Scenario::deployed(Layout::with_servers(1), &["s1"])?;
-    scenario.check(|scenario| {
-        for director in scenario.lab.layout.director_names() {
-            let grpcurl = Grpcurl::on(&scenario.lab, &director, program.clone())?;
+    with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
+        for director in lab.layout.director_names() {
+            let grpcurl = Grpcurl::on(lab, &director, program.clone())?;
             let services = grpcurl.run(&[], &["list"])?;
             ensure!(services.contains("grpc.health.v1.Health"), "health is not listed on {director}: {services}");
             ensure!(!services.contains("internal"), "what is internal is listed on {director}: {services}");
@@ -53,14 +53,12 @@ fn grpcurl_lists_and_describes_everything_on_any_director() -> Result<()> {
 
 #[test]
 fn grpcurl_calls_every_method_and_gets_real_answers() -> Result<()> {
-    let _place = remnants::place()?;
     let program = program()?;
-    let (scenario, _) = Scenario::deployed(Layout::default(), &["s1"])?;
-    scenario.check(|scenario| {
-        let leader = scenario.cli()?.leader()?;
-        let names = scenario.lab.layout.director_names();
-        let asked = names.iter().find(|name| **name != leader).context("there is no follower")?;
-        let grpcurl = Grpcurl::on(&scenario.lab, asked, program)?;
+    with_cards(Layout::default(), &["s1"], |lab, _| {
+        let leader = lab.any_cli()?.leader()?;
+        let names = lab.layout.director_names();
+        let asked = &lab.layout.another_director(&leader)?;
+        let grpcurl = Grpcurl::on(lab, asked, program)?;
         let mut words = Placeholders::new(&names);
         words.set("asked", asked);
         let mut called = BTreeSet::from(["EventService/Watch".to_owned()]);

@@ -1,0 +1,33 @@
+//! How a test gets its lab. Each function takes a place beside other tests, builds the lab, runs the test in it, and
+//! keeps the logs when the test fails.
+
+use anyhow::Result;
+use twinrail_chaos_tests::lab::card::Card;
+use twinrail_chaos_tests::lab::scenario::Scenario;
+use twinrail_chaos_tests::lab::storage::Storage;
+use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
+
+/// Nothing runs on directors and servers yet.
+pub fn in_lab(layout: Layout, test: impl FnOnce(&mut Lab) -> Result<()>) -> Result<()> {
+    let _place = remnants::place()?;
+    Lab::with(layout, test)
+}
+
+/// A cluster with a profile on each of these servers. The test gets their vNICs, which have their addresses by DHCP.
+pub fn with_cards(layout: Layout, servers: &[&str], test: impl FnOnce(&mut Lab, &[Card]) -> Result<()>) -> Result<()> {
+    let _place = remnants::place()?;
+    let (scenario, cards) = Scenario::deployed(layout, servers)?;
+    scenario.check(|scenario| test(&mut scenario.lab, &cards))
+}
+
+/// The same, with a prober and a TCP transfer on every vNIC.
+pub fn with_traffic(layout: Layout, servers: &[&str], test: impl FnOnce(&mut Scenario) -> Result<()>) -> Result<()> {
+    let _place = remnants::place()?;
+    Scenario::watched(layout, servers)?.check(test)
+}
+
+/// A cluster with an array, and a vHBA on s1 that has LUN 1 of 16 MiB.
+pub fn with_disk(layout: Layout, test: impl FnOnce(&mut Storage) -> Result<()>) -> Result<()> {
+    let _place = remnants::place()?;
+    Storage::deployed(layout, None, &[(1, 16)])?.check(test)
+}
