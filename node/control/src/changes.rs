@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use twinrail_failover::placement::{self, Plan};
 use twinrail_proto::domain::{
-    AdapterKind, AdminState, FailoverCause, HomeMove, Name, ReceiptMove, ResourceKey, ResourceKind, UnixMillis,
+    AdapterKind, AdminState, Director, FailoverCause, HomeMove, Name, ReceiptMove, ResourceKey, ResourceKind,
+    UnixMillis,
 };
 use twinrail_raft_store::state::{Operation, State};
 
@@ -34,45 +35,33 @@ impl Change {
     /// The next one that is due. It is to be committed and applied before the next is asked for, since that is planned around it.
     pub fn next(state: &State, world: &World, losses: &mut Losses) -> Option<Self> {
         world.view(state, |view| {
-            for (director, loss) in &losses.directors {
-                let cause = FailoverCause::DirectorLost(director.clone());
-                let change = Self::of(state, cause, Some(*loss), placement::on_director_lost(view, director));
-                if change.is_some() {
-                    return change;
-                }
-            }
-            for (director, network, since) in lost_ports(state, world) {
-                let (director_name, name) = (director.clone(), network.name.clone());
+            let director_lost = |(director, loss): (&Name, &Loss)| {
+                let plan = placement::on_director_lost(view, director);
+                Self::of(state, FailoverCause::DirectorLost(director.clone()), Some(*loss), plan)
+            };
+            let port_lost = |(director, network, since): (&Name, &ResourceKey, UnixMillis)| {
+                let (at, name) = (director.clone(), network.name.clone());
                 let (kind, cause) = match network.kind {
-                    ResourceKind::San => {
-                        (AdapterKind::Vhba, FailoverCause::SanLost { director: director_name, san: name })
-                    }
-                    _ => (AdapterKind::Vnic, FailoverCause::UplinkLost { director: director_name, lan: name }),
+                    ResourceKind::San => (AdapterKind::Vhba, FailoverCause::SanLost { director: at, san: name }),
+                    _ => (AdapterKind::Vnic, FailoverCause::UplinkLost { director: at, lan: name }),
                 };
-                let loss = Loss { last_seen: since, detected: since };
                 let plan = placement::on_uplink_lost(view, director, (kind, &network.name));
-                let change = Self::of(state, cause, Some(loss), plan);
-                if change.is_some() {
-                    return change;
-                }
-            }
-            for director in state.directors().values().map(|it| &it.value) {
-                if director.admin_state == AdminState::Drained {
-                    let cause = FailoverCause::Drain(director.name.clone());
-                    let change = Self::of(state, cause, None, placement::drain(view, &director.name));
-                    if change.is_some() {
-                        return change;
-                    }
-                }
-            }
-            while let Some(((server, director), loss)) = losses.paths.pop_first() {
+                Self::of(state, cause, Some(Loss { last_seen: since, detected: since }), plan)
+            };
+            let drain = |Director { name, .. }: &Director| {
+                Self::of(state, FailoverCause::Drain(name.clone()), None, placement::drain(view, name))
+            };
+            let paths_lost = |((server, director), loss)| {
                 let plan = placement::on_paths_lost(view, &server, &director);
-                let change = Self::of(state, FailoverCause::PathsLost { server, director }, Some(loss), plan);
-                if change.is_some() {
-                    return change;
-                }
-            }
-            Self::of(state, FailoverCause::Homeless, None, placement::refresh(view))
+                Self::of(state, FailoverCause::PathsLost { server, director }, Some(loss), plan)
+            };
+            let directors = state.directors().values().map(|it| &it.value);
+            let change = losses.directors.iter().find_map(director_lost);
+            change
+                .or_else(|| lost_ports(state, world).into_iter().find_map(port_lost))
+                .or_else(|| directors.filter(|it| it.admin_state == AdminState::Drained).find_map(drain))
+                .or_else(|| std::iter::from_fn(|| losses.paths.pop_first()).find_map(paths_lost))
+                .or_else(|| Self::of(state, FailoverCause::Homeless, None, placement::refresh(view)))
         })
     }
 
@@ -94,12 +83,9 @@ impl Change {
         let cause_note = note(&cause);
         let receipt = receipt(decided_by, cause, loss, moved, now, trace_id);
         let moves = (!moves.is_empty()).then_some(Operation::ChangeHomes { cause_note, moves, receipt });
-        let succession = || "succession".to_owned();
-        let successors = (!successors.is_empty()).then(|| Operation::ChangeHomes {
-            cause_note: succession(),
-            moves: successors,
-            receipt: None,
-        });
+        let cause_note = "succession".to_owned();
+        let successors =
+            (!successors.is_empty()).then_some(Operation::ChangeHomes { cause_note, moves: successors, receipt: None });
         moves.into_iter().chain(successors).collect()
     }
 }

@@ -32,8 +32,7 @@ pub struct Enforcement {
     pub reports: Reports,
     applied: Revision,
     enforced: Revision,
-    /// The servers whose assignments the next table changes. Without it, no table is needed.
-    touched: Option<Servers>,
+    touched: Touched,
     /// The server of each bound profile. An event has the new binding only.
     bound: BTreeMap<Name, Name>,
     under_way: Option<UnderWay>,
@@ -47,13 +46,21 @@ pub struct Enforcement {
     vhbas: BTreeMap<AdapterId, Epoch>,
 }
 
-/// Some servers, or all of them.
-type Servers = Option<BTreeSet<Name>>;
+/// What has changed since the last table was begun.
+#[derive(Debug)]
+enum Touched {
+    /// No table is needed.
+    Nothing,
+    /// A table is needed. It changes the assignments of these servers; the set may be empty.
+    Servers(BTreeSet<Name>),
+    AllServers,
+}
 
 #[derive(Debug)]
 struct UnderWay {
     revision: Revision,
-    servers: Servers,
+    /// For [`Effect::NotifyAgents`].
+    servers: Option<BTreeSet<Name>>,
     /// The end of the hand-over. Without it, the driver is publishing.
     publish_at: Option<Moment>,
 }
@@ -65,7 +72,7 @@ impl Enforcement {
             reports: Reports::default(),
             applied: Revision(0),
             enforced: Revision(0),
-            touched: None,
+            touched: Touched::Nothing,
             bound: BTreeMap::new(),
             under_way: None,
             published: 0,
@@ -98,7 +105,7 @@ impl Enforcement {
     }
 
     pub fn republish(&mut self) {
-        self.touched = Some(None);
+        self.touched = Touched::AllServers;
     }
 
     pub fn on_applied(&mut self, revision: Revision, changes: Option<Vec<&Event>>, state: &State) {
@@ -141,8 +148,10 @@ impl Enforcement {
     }
 
     fn touch(&mut self, servers: impl IntoIterator<Item = Name>) {
-        if let Some(touched) = self.touched.get_or_insert_with(|| Some(BTreeSet::new())) {
-            touched.extend(servers);
+        match &mut self.touched {
+            Touched::Nothing => self.touched = Touched::Servers(servers.into_iter().collect()),
+            Touched::Servers(touched) => touched.extend(servers),
+            Touched::AllServers => {}
         }
     }
 
@@ -166,11 +175,15 @@ impl Enforcement {
     }
 
     fn begin(&mut self, state: &State, now: Moment, effects: &mut Vec<Effect>) {
-        let Some(servers) = self.touched.take() else {
-            if self.applied > self.enforced {
-                self.waiting.insert(self.published, self.applied);
+        let servers = match std::mem::replace(&mut self.touched, Touched::Nothing) {
+            Touched::Servers(servers) => Some(servers),
+            Touched::AllServers => None,
+            Touched::Nothing => {
+                if self.applied > self.enforced {
+                    self.waiting.insert(self.published, self.applied);
+                }
+                return;
             }
-            return;
         };
         let mut publish_at = now;
         if self.loses_a_vnic(state) {
