@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use twinrail_proto::domain::RailAddresses;
 
-use super::memory::replace;
+use super::state_dir::replace;
 
 const FILE: &str = "copy";
 
@@ -35,7 +35,7 @@ impl CopyMark {
             return;
         }
         let written = match copy {
-            true => replace(&self.folder, FILE, self.text.as_bytes()).map_err(|(_, error)| error),
+            true => replace(&self.folder, FILE, self.text.as_bytes()).map_err(|error| error.source),
             false => std::fs::remove_file(self.folder.join(FILE)),
         };
         if let Err(error) = written {

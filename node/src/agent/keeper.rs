@@ -2,6 +2,7 @@
 //! a release needs durable memory, so it comes back after the write.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +11,8 @@ use tokio::sync::{Notify, mpsc};
 use twinrail_failover::agent::Memory;
 use twinrail_proto::domain::{Name, Revision};
 
-use super::memory::{MemoryError, MemoryFile};
+use super::memory;
+use super::state_dir::StateError;
 
 /// Results that wait to be taken; each is followed by a write, so there is never more than one.
 const RESULTS: usize = 4;
@@ -36,7 +38,7 @@ impl Pending {
     }
 }
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Keeper {
     pending: Arc<Mutex<Pending>>,
     wake: Arc<Notify>,
@@ -44,10 +46,10 @@ pub struct Keeper {
 
 impl Keeper {
     /// Starts the writer, which ends with the receiver. After an error it tries again.
-    pub fn start(file: MemoryFile) -> (Self, mpsc::Receiver<Result<Durable, MemoryError>>) {
-        let keeper = Self { pending: Arc::default(), wake: Arc::default() };
+    pub fn start(folder: PathBuf) -> (Self, mpsc::Receiver<Result<Durable, StateError>>) {
+        let keeper = Self::default();
         let (sender, results) = mpsc::channel(RESULTS);
-        tokio::spawn(keeper.clone().write(Arc::new(file), sender));
+        tokio::spawn(keeper.clone().write(folder, sender));
         (keeper, results)
     }
 
@@ -62,14 +64,14 @@ impl Keeper {
         self.wake.notify_one();
     }
 
-    async fn write(self, file: Arc<MemoryFile>, results: mpsc::Sender<Result<Durable, MemoryError>>) {
+    async fn write(self, folder: PathBuf, results: mpsc::Sender<Result<Durable, StateError>>) {
         loop {
             self.wake.notified().await;
             let Pending { memory, acknowledge } = std::mem::take(&mut *self.pending.lock());
             let written = match memory.clone() {
                 Some(memory) => {
-                    let file = file.clone();
-                    let write = tokio::task::spawn_blocking(move || file.write(&memory));
+                    let folder = folder.clone();
+                    let write = tokio::task::spawn_blocking(move || memory::write(&folder, memory));
                     write.await.expect("writing a file does not panic")
                 }
                 None => Ok(()),
@@ -96,21 +98,21 @@ mod tests {
     #[tokio::test]
     async fn an_acknowledgement_comes_after_what_was_persisted_before_it() {
         let folder = tempfile::tempdir().unwrap();
-        let (keeper, mut results) = Keeper::start(MemoryFile::new(folder.path()));
+        let (keeper, mut results) = Keeper::start(folder.path().to_owned());
         let memory = Memory { revision: Revision(9), ..Memory::default() };
         let profile: Name = "web".parse().unwrap();
         keeper.persist(&memory);
         keeper.acknowledge(profile.clone(), Revision(8));
         let durable = results.recv().await.unwrap().unwrap();
         assert_eq!(durable, Durable::from([(profile, Revision(8))]));
-        assert_eq!(MemoryFile::new(folder.path()).read().unwrap(), memory);
+        assert_eq!(memory::read(folder.path()).unwrap(), memory);
     }
 
     #[tokio::test]
     async fn a_disk_that_fails_is_told_and_tried_again() {
         let folder = tempfile::tempdir().unwrap();
         let missing = folder.path().join("later");
-        let (keeper, mut results) = Keeper::start(MemoryFile::new(&missing));
+        let (keeper, mut results) = Keeper::start(missing.clone());
         let profile: Name = "web".parse().unwrap();
         keeper.persist(&Memory { revision: Revision(9), ..Memory::default() });
         keeper.acknowledge(profile.clone(), Revision(8));
@@ -122,6 +124,6 @@ mod tests {
             }
         };
         assert_eq!(durable, Durable::from([(profile, Revision(8))]));
-        assert_eq!(MemoryFile::new(&missing).read().unwrap().revision, Revision(9));
+        assert_eq!(memory::read(&missing).unwrap().revision, Revision(9));
     }
 }

@@ -11,7 +11,7 @@ use tokio::task::JoinSet;
 use twinrail_datapath::edge::Devices;
 use twinrail_datapath::edge::kernel::KernelDevices;
 use twinrail_datapath::{Event, Machine, Problem, PublishReport, ServerConfig as DatapathConfig, ServerDatapath};
-use twinrail_failover::agent::{Agent, Effect, Refusal, Route};
+use twinrail_failover::agent::{Agent, Assignment, Effect, Refusal, Route};
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses, Revision};
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::{
@@ -24,10 +24,9 @@ use twinrail_storage::commands::rdma::DataPorts;
 use super::attach::{Attacher, stay_attached};
 use super::convert::{self, Device};
 use super::copy::CopyMark;
-use super::identity::{IdentityError, machine_id};
 use super::keeper::{Durable, Keeper};
-use super::lock::{LINGERS, LockError, lock};
-use super::memory::{MemoryError, MemoryFile};
+use super::memory;
+use super::state_dir::{LINGERS, StateError, lock, machine_id};
 use super::table::server_table;
 use super::timing::AgentTiming;
 use super::vhba::{Assigned, Common, LunMemory, LunMemoryError, Vhbas, Way};
@@ -50,11 +49,7 @@ const MAX_RELEASED: usize = 256;
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
     #[error(transparent)]
-    Identity(#[from] IdentityError),
-    #[error(transparent)]
-    Lock(#[from] LockError),
-    #[error(transparent)]
-    Memory(#[from] MemoryError),
+    State(#[from] StateError),
     #[error(transparent)]
     LunMemory(#[from] LunMemoryError),
     #[error("the datapath cannot start: {0}")]
@@ -70,7 +65,6 @@ struct Runner {
     keeper: Keeper,
     datapath: ServerDatapath,
     path_table: watch::Sender<Arc<PathTable>>,
-    links: Links,
     said: watch::Sender<Arc<Vec<AgentMessage>>>,
     attacher: Attacher,
     streams: BTreeMap<Name, JoinSet<()>>,
@@ -110,9 +104,8 @@ async fn run_until_told(config: ServerConfig, devices: Box<dyn Devices>) -> Resu
     let _lock = lock(&config.state_dir, LINGERS).await?;
     let (news, mut events) = mpsc::channel(DATAPATH_NEWS);
     let (heard_sender, mut heard) = mpsc::channel(HEARD);
-    let memory = MemoryFile::new(&config.state_dir);
-    let agent = Agent::new(memory.read()?);
-    let (keeper, mut durable) = Keeper::start(memory);
+    let agent = Agent::new(memory::read(&config.state_dir)?);
+    let (keeper, mut durable) = Keeper::start(config.state_dir.clone());
     let vhba_news = Arc::new(Notify::new());
     let news = (news, vhba_news.clone());
     let mut runner = Runner::start(&config, devices, (agent, keeper), machine_id, news, heard_sender)?;
@@ -180,9 +173,7 @@ impl Runner {
             rails: rails_config(&config.cluster, rails, kinds, &config.timing.values()),
             recorder: config.trial.flight_recorder.clone(),
         };
-        let events = Box::new(move |event| {
-            let _ = news.try_send(event);
-        });
+        let events = Box::new(move |event| _ = news.try_send(event));
         let datapath = ServerDatapath::start(datapath_config, devices, events)?;
         let (path_table, paths) = watch::channel(Arc::new(PathTable::default()));
         let (said, hears) = watch::channel(Arc::new(Vec::new()));
@@ -193,10 +184,7 @@ impl Runner {
             machine_id: machine_id.clone(),
             rail_a: rails.a.to_string(),
             rail_b: rails.b.to_string(),
-            founded: 0,
-            remembers: 0,
-            copy: false,
-            has: Vec::new(),
+            ..AttachRequest::default()
         };
         let common = Common {
             cluster: ClusterTag::of(&config.cluster),
@@ -209,7 +197,7 @@ impl Runner {
         };
         let attacher = Attacher {
             identity,
-            links: links.clone(),
+            links,
             request,
             bound_to: Arc::new(agent.memory().bound_to().into()),
             remembers: Arc::new(agent.memory().founded.into()),
@@ -225,7 +213,6 @@ impl Runner {
             keeper,
             datapath,
             path_table,
-            links,
             said,
             attacher,
             streams: BTreeMap::new(),
@@ -262,12 +249,8 @@ impl Runner {
         let mut changed = !self.agent.waiting().eq(waiting);
         let refused =
             |it: &Effect| matches!(it, Effect::Refuse(Refusal::OldRevision { .. } | Refusal::OtherCluster { .. }));
-        self.attacher.followed.hear(
-            self.agent.memory(),
-            &heard.assignment.from,
-            heard.assignment.revision,
-            clock::now(),
-        );
+        let Assignment { from, revision, .. } = &heard.assignment;
+        self.attacher.followed.hear(self.agent.memory(), from, *revision, clock::now());
         if !effects.iter().any(refused) {
             changed |= self.devices != heard.devices || self.directors != heard.directors;
             self.devices = heard.devices;
@@ -281,7 +264,7 @@ impl Runner {
                 self.directors = heard.directors;
             }
         }
-        tracing::debug!(from = %heard.assignment.from, revision = heard.assignment.revision.0, ?effects, "assigned");
+        tracing::debug!(%from, revision = revision.0, ?effects, "assigned");
         if changed {
             self.publish();
         }
@@ -364,7 +347,7 @@ impl Runner {
     }
 
     /// The memory is on the disk, or is not: then the adapters go on, and releases wait.
-    fn wrote(&mut self, written: Result<Durable, MemoryError>) {
+    fn wrote(&mut self, written: Result<Durable, StateError>) {
         let problem = written.as_ref().err().map(|error| {
             format!("what this server follows cannot be written to its `state_dir`: {}", error_text(error))
         });
@@ -406,7 +389,7 @@ impl Runner {
             self.reported = devices;
             self.say();
         }
-        self.links.set_peers(self.directors.iter().map(|(name, &rails)| (name.clone(), rails)));
+        self.attacher.links.set_peers(self.directors.iter().map(|(name, &rails)| (name.clone(), rails)));
         self.streams.retain(|name, _| self.directors.contains_key(name));
         for name in self.directors.keys() {
             self.streams.entry(name.clone()).or_insert_with(|| {

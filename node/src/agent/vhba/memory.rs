@@ -12,7 +12,7 @@ use twinrail_storage::nbd::scsi::{UnitFacts, Unmap, WriteSame};
 use twinrail_storage::scsi::Lun;
 
 use super::Assigned;
-use crate::agent::memory::replace;
+use crate::agent::state_dir::{FileError, replace};
 
 const FOLDER: &str = "vhbas";
 
@@ -87,9 +87,9 @@ impl LunMemory {
         let luns = units.iter().map(|(&lun, unit)| (lun, unit.into())).collect();
         let stored = Stored { profile: profile.clone(), name: name.clone(), mask: mask.clone(), luns };
         let text = serde_json::to_vec_pretty(&stored).expect("names and numbers make JSON");
-        replace(&self.folder, &file(adapter), &text).map_err(|(operation, source)| LunMemoryError {
+        replace(&self.folder, &file(adapter), &text).map_err(|FileError { operation, path, source }| LunMemoryError {
             operation,
-            path: self.folder.join(file(adapter)),
+            path,
             source,
         })
     }
