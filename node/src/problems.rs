@@ -7,20 +7,14 @@ use twinrail_datapath::Problem;
 
 use crate::telemetry::error_text;
 
-/// The problems of the last table, in words. There are no more of them than things in the table.
+/// The problems that were seen last, in words. There are no more of them than things that were looked at.
 #[derive(Debug, Default)]
-pub struct Problems {
-    known: Known,
-}
-
-/// What was wrong when it was looked at last.
-#[derive(Debug, Default)]
-pub struct Known(BTreeSet<String>);
+pub struct Problems(BTreeSet<String>);
 
 impl Problems {
     /// Logs what is new and what is gone; `what` says of which whole they are a part.
     pub fn tell(&mut self, present: &[Problem], what: &str) {
-        let (appeared, gone) = self.known.update(present.iter().map(|it| error_text(it)).collect());
+        let (appeared, gone) = self.update(present.iter().map(|it| error_text(it)).collect());
         for problem in appeared {
             tracing::warn!(problem, "a part of {what} is not in force");
         }
@@ -28,9 +22,7 @@ impl Problems {
             tracing::info!(problem, "a problem with {what} is gone");
         }
     }
-}
 
-impl Known {
     /// What appeared, and what is gone. A problem that changes is another one.
     pub fn update(&mut self, present: BTreeSet<String>) -> (Vec<String>, Vec<String>) {
         let appeared = present.difference(&self.0).cloned().collect();
@@ -46,7 +38,7 @@ mod tests {
 
     #[test]
     fn a_problem_is_told_when_it_appears_changes_and_is_gone() {
-        let mut problems = Known::default();
+        let mut problems = Problems::default();
         let mut update = |present: &[&str]| {
             let (appeared, gone) = problems.update(present.iter().map(ToString::to_string).collect());
             (appeared.join(" "), gone.join(" "))

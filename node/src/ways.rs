@@ -8,7 +8,7 @@ use std::time::Duration;
 use twinrail_datapath::{Detour, detour};
 use twinrail_proto::domain::{Name, Rail, RailAddresses};
 
-use crate::problems::Known;
+use crate::problems::Problems;
 
 /// How often the ways are looked at: people change them.
 pub const LOOK_EVERY: Duration = Duration::from_secs(5);
@@ -17,12 +17,12 @@ pub const LOOK_EVERY: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub struct Ways {
     own: RailAddresses,
-    known: Known,
+    known: Problems,
 }
 
 impl Ways {
     pub fn new(own: RailAddresses) -> Self {
-        Self { own, known: Known::default() }
+        Self { own, known: Problems::default() }
     }
 
     /// Looks at the ways as they are, and logs what is new. Gives all that is wrong.

@@ -16,7 +16,7 @@ const CLIENTS: usize = 16;
 pub struct Exports {
     open: BTreeMap<u16, Export>,
     /// Why a LUN has no export.
-    problems: BTreeMap<u16, String>,
+    pub problems: BTreeMap<u16, String>,
 }
 
 struct Export {
@@ -59,16 +59,8 @@ impl Exports {
         self.open.clear();
     }
 
-    pub fn has_problems(&self) -> bool {
-        !self.problems.is_empty()
-    }
-
     pub fn socket(&self, lun: u16) -> Option<&Path> {
         self.open.get(&lun).map(|it| it.server.path())
-    }
-
-    pub fn problem(&self, lun: u16) -> Option<&str> {
-        self.problems.get(&lun).map(String::as_str)
     }
 }
 

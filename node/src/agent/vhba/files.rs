@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
@@ -15,6 +14,7 @@ use fuser::{
     KernelConfig, LockOwner, MountOption, OpenFlags, ReplyAttr, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
     ReplyOpen, ReplyWrite, WriteFlags,
 };
+use parking_lot::Mutex;
 use twinrail_storage::nbd::{self, BlockDevice, Request, Ticket, Zeroing};
 
 use super::loops;
@@ -70,12 +70,12 @@ impl Files {
 
     pub fn show(&self, lun: u16, shown: DiskFile) -> PathBuf {
         let path = self.folder.join(&shown.name);
-        lock(&self.table).insert(inode(lun, shown.generation), shown);
+        self.table.lock().insert(inode(lun, shown.generation), shown);
         path
     }
 
     pub fn hide(&self, lun: u16, generation: u64) {
-        lock(&self.table).remove(&inode(lun, generation));
+        self.table.lock().remove(&inode(lun, generation));
     }
 }
 
@@ -103,7 +103,16 @@ struct Luns {
 
 impl Luns {
     fn find(&self, inode: INodeNo) -> Option<DiskFile> {
-        lock(&self.table).get(&inode.0).cloned()
+        self.table.lock().get(&inode.0).cloned()
+    }
+
+    fn submit_empty(&self, inode: INodeNo, request: Request, reply: ReplyEmpty) {
+        let Some(shown) = self.find(inode) else { return reply.error(Errno::EIO) };
+        let answer = move |result: Result<Bytes, nbd::Errno>| match result {
+            Ok(_) => reply.ok(),
+            Err(errno) => reply.error(system(errno)),
+        };
+        shown.device.submit(request, Ticket::answering(answer));
     }
 }
 
@@ -116,7 +125,7 @@ impl Filesystem for Luns {
     }
 
     fn lookup(&self, _request: &fuser::Request, _parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        let table = lock(&self.table);
+        let table = self.table.lock();
         match table.iter().find(|(_, it)| OsStr::new(&it.name) == name) {
             Some((&inode, shown)) => reply.entry(&FORGET_AT_ONCE, &attributes(inode, shown), Generation(0)),
             None => reply.error(Errno::ENOENT),
@@ -144,7 +153,7 @@ impl Filesystem for Luns {
         offset: u64,
         mut reply: ReplyDirectory,
     ) {
-        let table = lock(&self.table);
+        let table = self.table.lock();
         for (index, (&inode, shown)) in table.iter().enumerate().skip(offset as usize) {
             if reply.add(INodeNo(inode), index as u64 + 1, FileType::RegularFile, &shown.name) {
                 break;
@@ -237,17 +246,6 @@ impl Filesystem for Luns {
     }
 }
 
-impl Luns {
-    fn submit_empty(&self, inode: INodeNo, request: Request, reply: ReplyEmpty) {
-        let Some(shown) = self.find(inode) else { return reply.error(Errno::EIO) };
-        let answer = move |result: Result<Bytes, nbd::Errno>| match result {
-            Ok(_) => reply.ok(),
-            Err(errno) => reply.error(system(errno)),
-        };
-        shown.device.submit(request, Ticket::answering(answer));
-    }
-}
-
 /// Above the root's, and another one for each generation of a LUN.
 fn inode(lun: u16, generation: u64) -> u64 {
     (generation << 16 | u64::from(lun)) + 2
@@ -286,8 +284,4 @@ fn node(inode: u64) -> FileAttr {
         blksize: 4096,
         flags: 0,
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use parking_lot::{Condvar, Mutex};
 use tokio::sync::Notify;
 use twinrail_proto::domain::AdapterId;
 use twinrail_storage::disks::{DiskState, Vhba};
@@ -44,27 +45,18 @@ impl Bell {
 
     /// A greater wish takes the place of a smaller one.
     fn wish(&self, wish: Wish) {
-        let mut state = self.shared.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.shared.0.lock();
         *state = wish.max(*state);
         self.shared.1.notify_one();
     }
 
-    /// What is wished; after the time, if any, a look.
+    /// Waits for a wish. Returns [`Wish::Nothing`] at the end of the timeout.
     fn wait(&self, timeout: Option<Duration>) -> Wish {
-        let mut state = self.shared.0.lock().unwrap_or_else(PoisonError::into_inner);
-        while *state == Wish::Nothing {
-            let (guard, over) = match timeout {
-                None => (self.shared.1.wait(state).unwrap_or_else(PoisonError::into_inner), false),
-                Some(timeout) => {
-                    let waited = self.shared.1.wait_timeout(state, timeout);
-                    let (guard, result) = waited.unwrap_or_else(PoisonError::into_inner);
-                    (guard, result.timed_out())
-                }
-            };
-            state = guard;
-            if over {
-                return (*state).max(Wish::Look);
-            }
+        let (mut state, rung) = (self.shared.0.lock(), &self.shared.1);
+        let is_idle = |wish: &mut Wish| *wish == Wish::Nothing;
+        match timeout {
+            None => rung.wait_while(&mut state, is_idle),
+            Some(timeout) => _ = rung.wait_while_for(&mut state, is_idle, timeout),
         }
         std::mem::take(&mut *state)
     }
@@ -137,7 +129,7 @@ impl Keeper {
     }
 
     pub fn assign(&self, assigned: Assigned) {
-        *lock(&self.shared.assigned) = assigned;
+        *self.shared.assigned.lock() = assigned;
         self.bell.look();
     }
 
@@ -147,11 +139,11 @@ impl Keeper {
 
     /// It was released, and nothing of it is left.
     pub fn has_ended(&self) -> bool {
-        lock(&self.shared.told).ended
+        self.shared.told.lock().ended
     }
 
     pub fn told(&self) -> Told {
-        lock(&self.shared.told).clone()
+        self.shared.told.lock().clone()
     }
 }
 
@@ -169,8 +161,7 @@ impl Thread {
         let mut retry = None;
         loop {
             match bell.wait(retry) {
-                Wish::Nothing => {}
-                Wish::Look => retry = self.look().then_some(RETRY),
+                Wish::Nothing | Wish::Look => retry = self.look().then_some(RETRY),
                 Wish::Stop => return self.close(),
                 Wish::Release => return self.release(),
             }
@@ -187,13 +178,14 @@ impl Thread {
         self.remember(&disks);
         let places = disks.keys().map(|&lun| (lun, self.place(lun))).collect();
         self.tell(Told { disks, places, problem: self.problem.clone(), ended: false });
-        let nodes = self.nodes.as_ref().is_some_and(Nodes::has_problems);
-        nodes || self.exports.has_problems() || !self.problem.is_empty()
+        let nodes = self.nodes.as_ref().is_some_and(|it| !it.problems.is_empty());
+        nodes || !self.exports.problems.is_empty() || !self.problem.is_empty()
     }
 
     fn place(&self, lun: u16) -> Place {
         let nodes = self.nodes.as_ref();
-        let problem = self.exports.problem(lun).or_else(|| nodes?.problem(lun)).unwrap_or_default().to_owned();
+        let problem =
+            self.exports.problems.get(&lun).or_else(|| nodes?.problems.get(&lun)).cloned().unwrap_or_default();
         let socket = self.exports.socket(lun).map(Into::into);
         Place { socket, device: nodes.and_then(|it| it.device(lun)).map(Into::into), problem }
     }
@@ -206,7 +198,7 @@ impl Thread {
 
     fn remember(&mut self, disks: &BTreeMap<u16, DiskState>) {
         let units = disks.iter().filter_map(|(&lun, it)| Some((lun, it.unit.clone()?))).collect();
-        let remembered = Remembered { assigned: lock(&self.shared.assigned).clone(), units };
+        let remembered = Remembered { assigned: self.shared.assigned.lock().clone(), units };
         if self.written.as_ref() == Some(&remembered) {
             return;
         }
@@ -233,11 +225,7 @@ impl Thread {
     }
 
     fn tell(&self, told: Told) {
-        *lock(&self.shared.told) = told;
+        *self.shared.told.lock() = told;
         self.news.notify_one();
     }
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

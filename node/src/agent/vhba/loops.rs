@@ -14,34 +14,28 @@ pub enum LoopError {
 
 /// Makes a loop device of a file. Nothing of it is cached twice.
 pub fn attach(file: &Path, block_length: u32, read_only: bool) -> Result<PathBuf, LoopError> {
-    let mut command = Command::new("losetup");
-    command.args(["--find", "--show", "--direct-io=on", "--sector-size", &block_length.to_string()]);
-    if read_only {
-        command.arg("--read-only");
-    }
-    let device = run("losetup", command.arg(file))?;
-    Ok(device.trim().into())
+    let block_length = block_length.to_string();
+    let mut arguments = vec!["--find", "--show", "--direct-io=on", "--sector-size", &block_length];
+    arguments.extend(read_only.then_some("--read-only"));
+    Ok(run("losetup", &arguments, Some(file))?.trim().into())
 }
 
 /// The file has another size.
 pub fn resize(device: &Path, file: &Path) -> Result<(), LoopError> {
     // Kernels before 6.16 take the size that was last asked for.
     let _size = file.metadata();
-    run("losetup", Command::new("losetup").arg("--set-capacity").arg(device)).map(drop)
+    run("losetup", &["--set-capacity"], Some(device)).map(drop)
 }
 
 /// One that is in use goes as soon as it is not.
 pub fn detach(device: &Path) -> Result<(), LoopError> {
-    run("losetup", Command::new("losetup").arg("--detach").arg(device)).map(drop)
+    run("losetup", &["--detach"], Some(device)).map(drop)
 }
 
 /// Detaches the loop devices, and unmounts the file systems, that a former process of this machine left: those of files
 /// and mounts whose names begin with `ours`.
 pub fn clear(ours: &str) -> Result<(), LoopError> {
-    let list = run(
-        "losetup",
-        Command::new("losetup").args(["--list", "--noheadings", "--raw", "--output", "NAME,BACK-FILE"]),
-    )?;
+    let list = run("losetup", &["--list", "--noheadings", "--raw", "--output", "NAME,BACK-FILE"], None)?;
     for device in devices_of(&list, ours) {
         tracing::info!(device, "a loop device of a former agent is detached");
         detach(Path::new(device))?;
@@ -56,7 +50,7 @@ pub fn clear(ours: &str) -> Result<(), LoopError> {
 
 /// The folder is free at once; who has something open in there has it until it is closed.
 pub fn unmount(folder: &Path) -> Result<(), LoopError> {
-    run("umount", Command::new("umount").arg("--lazy").arg(folder)).map(drop)
+    run("umount", &["--lazy"], Some(folder)).map(drop)
 }
 
 /// Of `losetup`'s list. The folder of the file is none that can be relied on: its mount may be gone.
@@ -77,8 +71,9 @@ fn mounts_of<'a>(mounts: &'a str, ours: &str) -> Vec<&'a str> {
     mounts.lines().filter_map(mount).collect()
 }
 
-fn run(program: &'static str, command: &mut Command) -> Result<String, LoopError> {
-    let output = command.stdin(Stdio::null()).output().map_err(|source| LoopError::Run { program, source })?;
+fn run(program: &'static str, arguments: &[&str], path: Option<&Path>) -> Result<String, LoopError> {
+    let output = Command::new(program).args(arguments).args(path).stdin(Stdio::null()).output();
+    let output = output.map_err(|source| LoopError::Run { program, source })?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }

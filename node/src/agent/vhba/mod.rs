@@ -19,12 +19,6 @@ mod memory;
 mod nodes;
 mod paths;
 mod report;
-fn timeouts(settings: &VhbaSettings) -> Timeouts {
-    let [director, array] =
-        [settings.io_timeout_s, settings.array_timeout_s()].map(|seconds| seconds.saturating_mul(1_000_000_000));
-    Timeouts { director, array }
-}
-
 #[cfg(test)]
 mod tests;
 
@@ -233,4 +227,10 @@ impl Running {
         }
         self.way = way;
     }
+}
+
+fn timeouts(settings: &VhbaSettings) -> Timeouts {
+    let [director, array] =
+        [settings.io_timeout_s, settings.array_timeout_s()].map(|seconds| seconds.saturating_mul(1_000_000_000));
+    Timeouts { director, array }
 }

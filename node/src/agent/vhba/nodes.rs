@@ -50,7 +50,8 @@ pub struct Nodes {
     folder: PathBuf,
     files: Option<Files>,
     devices: BTreeMap<u16, Node>,
-    problems: BTreeMap<u16, String>,
+    /// Why a LUN has no device node.
+    pub problems: BTreeMap<u16, String>,
 }
 
 impl Nodes {
@@ -85,14 +86,6 @@ impl Nodes {
 
     pub fn device(&self, lun: u16) -> Option<&Path> {
         self.devices.get(&lun).map(|it| it.device.as_path())
-    }
-
-    pub fn problem(&self, lun: u16) -> Option<&str> {
-        self.problems.get(&lun).map(String::as_str)
-    }
-
-    pub fn has_problems(&self) -> bool {
-        !self.problems.is_empty()
     }
 
     /// Lets all devices go. What the kernel still has for them is written first.
