@@ -1,29 +1,30 @@
 //! vNICs and vHBAs: resources below a profile, which share its etag.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::str::FromStr;
 
 use prost_types::FieldMask;
 use tonic::Status;
 use twinrail_proto::domain::{AdapterId, AdapterKind, Name, NameError, Profile, ResourceKind, Revision, Vhba, Vnic};
 use twinrail_proto::grpc::convert::{
-    Path, Problems, adapter_name, parse_adapter, parse_etag, parse_name, parse_reference, resource_name, write_vhba,
-    write_vnic,
+    Path, Problems, adapter_name, parse_adapter, parse_etag, parse_name, parse_reference, write_vhba, write_vnic,
 };
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{Applied, Operation, State, Versioned, VhbaSpec, VnicSpec};
+use twinrail_raft_store::state::{Operation, State, Versioned, VhbaSpec, VnicSpec};
 
 use super::call::{ChangeHead, Head};
 use super::input::{read_vhba, read_vnic};
 use super::page::{Page, Pager};
-use super::resource::{Changed, checked};
+use super::resource::{Changed, checked, event_of, not_found};
 use super::update::Update;
 use super::{Api, status};
 use crate::director::{CallError, Intent};
 
 /// What stands for all profiles in a list (AIP-159).
 const ALL_PROFILES: &str = "profiles/-";
+/// Fields of the requests that name one adapter.
+const NAME: Path<'_> = Path::Root("name");
+const ETAG: Path<'_> = Path::Root("etag");
 
 /// A kind of adapter.
 pub trait AdapterResource: Sized {
@@ -123,14 +124,9 @@ adapted!(Vnic on lan: "vNIC", "vnics", "vnic", "vnic_id", vnics, VnicSpec, write
 adapted!(Vhba on san: "vHBA", "vhbas", "vhba", "vhba_id", vhbas, VhbaSpec, write_vhba, read_vhba, CreateVhba, UpdateVhba, DeleteVhba);
 
 /// Orders adapters by profile, then by name.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
+#[display("{_0}/{_1}")]
 struct Cursor(Name, Name);
-
-impl fmt::Display for Cursor {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.0, self.1)
-    }
-}
 
 impl FromStr for Cursor {
     type Err = NameError;
@@ -157,7 +153,7 @@ impl Api {
         })?;
         let state = self.read(head, stale_ok).await?;
         if let Some(name) = only.as_ref().filter(|name| !state.profiles().contains_key(*name)) {
-            return Err(profile_not_found(name));
+            return Err(not_found::<Profile>(name));
         }
         let profiles = state.profiles().values().filter(|it| only.as_ref().is_none_or(|only| *only == it.value.name));
         let all = profiles.flat_map(|it| T::of(&it.value).iter().map(move |(name, adapter)| (it, name, adapter)));
@@ -175,7 +171,7 @@ impl Api {
         name: &str,
         stale_ok: bool,
     ) -> Result<T::Message, Status> {
-        let (profile, name) = checked(|problems| parse_adapter(T::KIND, name, &Path::Root("name"), problems))?;
+        let (profile, name) = checked(|problems| parse_adapter(T::KIND, name, &NAME, problems))?;
         let mut message = self.find_adapter::<T>(head, &profile, &name, stale_ok).await?;
         let Parts { network, device, .. } = T::parts(&mut message);
         self.explain_homeless(device, network);
@@ -219,7 +215,7 @@ impl Api {
         let (address, spec) = checked(|problems| {
             let profile = parse_reference(ResourceKind::Profile, parent, &Path::Root("parent"), problems);
             let name = parse_name(id, &Path::Root(T::ID_FIELD), problems);
-            let if_match = parse_etag(etag, &Path::Root("etag"), problems);
+            let if_match = parse_etag(etag, &ETAG, problems);
             let spec = T::read(message.unwrap_or_default(), &Path::Root(T::FIELD), problems);
             Some((Address { profile: profile?, name: name?, if_match: if_match? }, spec?))
         })?;
@@ -269,8 +265,7 @@ impl Api {
         name: &str,
         etag: &str,
     ) -> Result<v1::Outcome, Status> {
-        let at = (&Path::Root("name"), &Path::Root("etag"));
-        let address = checked(|problems| read_address(T::KIND, (name, at.0), (etag, at.1), problems))?;
+        let address = checked(|problems| read_address(T::KIND, (name, &NAME), (etag, &ETAG), problems))?;
         Ok(head.outcome(self.change(head, Intent::Apply(T::delete(address))).await?))
     }
 
@@ -279,9 +274,8 @@ impl Api {
         head: &ChangeHead,
         (name, new_id, etag): (&str, &str, &str),
     ) -> Result<Changed<T::Message>, Status> {
-        let at = (&Path::Root("name"), &Path::Root("etag"));
         let (Address { profile, name, if_match }, to) = checked(|problems| {
-            let address = read_address(T::KIND, (name, at.0), (etag, at.1), problems);
+            let address = read_address(T::KIND, (name, &NAME), (etag, &ETAG), problems);
             let to = parse_name(new_id, &Path::Root("new_id"), problems);
             Some((address?, to?))
         })?;
@@ -295,9 +289,8 @@ impl Api {
         head: &ChangeHead,
         (name, director, etag): (&str, &str, &str),
     ) -> Result<Changed<T::Message>, Status> {
-        let at = (&Path::Root("name"), &Path::Root("etag"));
         let (address, to) = checked(|problems| {
-            let address = read_address(T::KIND, (name, at.0), (etag, at.1), problems);
+            let address = read_address(T::KIND, (name, &NAME), (etag, &ETAG), problems);
             let to = parse_reference(ResourceKind::Director, director, &Path::Root("director"), problems);
             Some((address?, to?))
         })?;
@@ -313,29 +306,12 @@ impl Api {
         intent: Intent,
     ) -> Result<Changed<T::Message>, Status> {
         let applied = self.change(head, intent).await?;
-        let adapter = match self.after::<T>(&applied, &profile, &name) {
-            After::Touched(adapter) => adapter,
-            After::Untouched => Some(self.find_adapter::<T>(head.head(), &profile, &name, false).await?),
+        let adapter = match event_of::<Profile>(&applied, &profile) {
+            Some((after, stamp)) => after.and_then(|it| Some(self.show(it, T::of(it).get(&name)?, stamp.modified))),
+            // The change changed nothing: the adapter was so already.
+            None => Some(self.find_adapter::<T>(head.head(), &profile, &name, false).await?),
         };
         Ok((adapter, head.outcome(applied)))
-    }
-}
-
-/// What a change left of an adapter.
-enum After<M> {
-    Touched(Option<M>),
-    Untouched,
-}
-
-impl Api {
-    fn after<T: AdapterResource>(&self, applied: &Applied, profile: &Name, name: &Name) -> After<T::Message> {
-        match super::resource::event_of::<Profile>(applied, profile) {
-            None => After::Untouched,
-            Some((None, _)) => After::Touched(None),
-            Some((Some(found), stamp)) => {
-                After::Touched(T::of(found).get(name).map(|adapter| self.show(found, adapter, stamp.modified)))
-            }
-        }
     }
 
     /// An adapter with its device.
@@ -367,14 +343,9 @@ fn find<'s, T: AdapterResource + 's>(
     profile: &Name,
     name: &Name,
 ) -> Result<(&'s Versioned<Profile>, &'s T), Status> {
-    let found = state.profiles().get(profile).ok_or_else(|| profile_not_found(profile))?;
+    let found = state.profiles().get(profile).ok_or_else(|| not_found::<Profile>(profile))?;
     let adapter = T::of(&found.value).get(name).ok_or_else(|| {
         status::not_found(T::NOUN, &format!("{profile}/{name}"), &adapter_name(profile, T::KIND, name))
     })?;
     Ok((found, adapter))
-}
-
-fn profile_not_found(name: &Name) -> Status {
-    let kind = ResourceKind::Profile;
-    status::not_found(kind.noun(), name.as_str(), &resource_name(kind, name))
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
-use tonic::{Request, Status};
+use tonic::{Request, Response, Status};
 use twinrail_proto::grpc::convert::clip;
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Applied, Change, Effect, RequestId, State};
@@ -23,6 +23,9 @@ const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 /// Most octets of an actor. It is kept in the audit trail; what is longer is cut.
 const MAX_ACTOR: usize = 128;
 
+/// What a method of a service returns.
+pub type Reply<M> = Result<Response<M>, Status>;
+
 /// Who calls, and until when.
 #[derive(Clone, Debug)]
 pub struct Head {
@@ -40,7 +43,12 @@ pub struct ChangeHead {
 }
 
 impl Head {
-    pub fn of<T>(request: &Request<T>) -> Self {
+    /// The head and the message of a request.
+    pub fn split<T>(request: Request<T>) -> (Self, T) {
+        (Self::of(&request), request.into_inner())
+    }
+
+    fn of<T>(request: &Request<T>) -> Self {
         let timeout = grpc_timeout(request.metadata()).unwrap_or(DEFAULT_TIMEOUT).min(MAX_TIMEOUT);
         let margin = (timeout / 10).min(MAX_MARGIN);
         Self { actor: actor(request), deadline: Instant::now() + (timeout - margin) }

@@ -138,9 +138,7 @@ impl Api {
             false => device,
         }
     }
-}
 
-impl Api {
     /// It stays with a home that is dead, or whose port on the LAN is lost, where no other director can take it.
     fn is_carried_by_nobody(&self, home: Option<&v1::Home>, network: &str) -> bool {
         let director = home.and_then(|it| parse(ResourceKind::Director, &it.director));

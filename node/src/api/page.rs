@@ -2,7 +2,7 @@
 //! between two pages shift nothing.
 
 use std::cmp::Reverse;
-use std::fmt::{self, Display};
+use std::fmt::Display;
 use std::num::ParseIntError;
 use std::str::FromStr;
 
@@ -27,18 +27,13 @@ pub struct Pager<C> {
 }
 
 /// Orders by revision, the newest first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
+#[display("{}", _0.0)]
 pub struct Newest(Reverse<u64>);
 
 impl Newest {
     pub fn new(revision: Revision) -> Self {
         Self(Reverse(revision.0))
-    }
-}
-
-impl Display for Newest {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.0.fmt(f)
     }
 }
 
@@ -60,14 +55,8 @@ pub struct Page<T> {
 impl<C: Ord + Display + FromStr> Pager<C> {
     /// `list` names what is listed, so that a token of one list is not taken for one of another.
     pub fn read(list: &'static str, page_size: i32, page_token: &str, problems: &mut Problems) -> Option<Self> {
-        let size = match usize::try_from(page_size) {
-            Ok(0) => Some(DEFAULT_PAGE_SIZE),
-            Ok(size) => Some(size.min(MAX_PAGE_SIZE)),
-            Err(_) => {
-                problems.add(&Path::Root("page_size"), "must not be negative");
-                None
-            }
-        };
+        let size = problems.check(&Path::Root("page_size"), usize::try_from(page_size).or(Err("must not be negative")));
+        let size = size.map(|size| if size == 0 { DEFAULT_PAGE_SIZE } else { size.min(MAX_PAGE_SIZE) });
         let after = match page_token {
             "" => Some(None),
             token => {

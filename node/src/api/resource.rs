@@ -47,16 +47,16 @@ pub trait WritableResource: ReadableResource {
 }
 
 macro_rules! readable {
-    ($($type:ident, $kind:ident, $message:ident, $table:ident, $write:ident;)*) => {$(
+    ($($type:ident, $kind:ident, $table:ident, $write:ident;)*) => {$(
         impl ReadableResource for $type {
             const KIND: ResourceKind = ResourceKind::$kind;
-            type Message = v1::$message;
+            type Message = v1::$kind;
 
             fn table(state: &State) -> &BTreeMap<Name, Versioned<Self>> {
                 state.$table()
             }
 
-            fn write(&self, stamp: Stamp) -> v1::$message {
+            fn write(&self, stamp: Stamp) -> v1::$kind {
                 $write(self, stamp)
             }
 
@@ -71,15 +71,15 @@ macro_rules! readable {
 }
 
 readable! {
-    Director, Director, Director, directors, write_director;
-    Server, Server, Server, servers, write_server;
-    Lan, Lan, Lan, lans, write_lan;
-    San, San, San, sans, write_san;
-    Pool, Pool, Pool, pools, write_pool;
-    QosPolicy, QosPolicy, QosPolicy, qos_policies, write_qos_policy;
-    Template, Template, Template, templates, write_template;
-    Profile, Profile, Profile, profiles, write_profile;
-    FailoverReceipt, Failover, Failover, failovers, write_failover;
+    Director, Director, directors, write_director;
+    Server, Server, servers, write_server;
+    Lan, Lan, lans, write_lan;
+    San, San, sans, write_san;
+    Pool, Pool, pools, write_pool;
+    QosPolicy, QosPolicy, qos_policies, write_qos_policy;
+    Template, Template, templates, write_template;
+    Profile, Profile, profiles, write_profile;
+    FailoverReceipt, Failover, failovers, write_failover;
 }
 
 macro_rules! written {
@@ -137,7 +137,7 @@ pub fn addressed(kind: ResourceKind, name: &str, etag: &str) -> Result<(Name, Op
     })
 }
 
-fn not_found<T: ReadableResource>(name: &Name) -> Status {
+pub fn not_found<T: ReadableResource>(name: &Name) -> Status {
     status::not_found(T::KIND.noun(), name.as_str(), &resource_name(T::KIND, name))
 }
 
@@ -166,10 +166,8 @@ impl Api {
 
     async fn find<T: ReadableResource>(&self, head: &Head, name: &Name, stale_ok: bool) -> Result<T::Message, Status> {
         let state = self.read(head, stale_ok).await?;
-        match T::table(&state).get(name) {
-            Some(found) => Ok(found.value.write(stamp(found))),
-            None => Err(not_found::<T>(name)),
-        }
+        let found = T::table(&state).get(name).ok_or_else(|| not_found::<T>(name))?;
+        Ok(found.value.write(stamp(found)))
     }
 
     /// A page of all, in the order of their names, and the revision at which they were read.

@@ -1,10 +1,10 @@
 //! vNICs and vHBAs: the same methods for both, and RescanVhba.
 
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 use twinrail_proto::domain::{Vhba, Vnic};
 use twinrail_proto::grpc::v1;
 
-use crate::api::call::Head;
+use crate::api::call::{Head, Reply};
 use crate::api::page::Page;
 
 macro_rules! adapter_service {
@@ -21,68 +21,50 @@ macro_rules! adapter_service {
     ) => {
         #[tonic::async_trait]
         impl v1::$module::$service for $crate::api::Api {
-            async fn $list(&self, request: Request<v1::$ListRequest>) -> Result<Response<v1::$ListResponse>, Status> {
-                let head = Head::of(&request);
-                let v1::$ListRequest { parent, page_size, page_token, stale_ok } = request.into_inner();
+            async fn $list(&self, request: Request<v1::$ListRequest>) -> Reply<v1::$ListResponse> {
+                let (head, v1::$ListRequest { parent, page_size, page_token, stale_ok }) = Head::split(request);
                 let wanted = (page_size, page_token.as_str(), stale_ok);
                 let (page, revision) = self.list_adapters::<$type>(&head, &parent, wanted).await?;
                 let Page { items, next_page_token, total_size } = page;
                 Ok(Response::new(v1::$ListResponse { $many: items, next_page_token, total_size, revision }))
             }
 
-            async fn $get(&self, request: Request<v1::$GetRequest>) -> Result<Response<v1::$type>, Status> {
-                let head = Head::of(&request);
-                let v1::$GetRequest { name, stale_ok } = request.into_inner();
+            async fn $get(&self, request: Request<v1::$GetRequest>) -> Reply<v1::$type> {
+                let (head, v1::$GetRequest { name, stale_ok }) = Head::split(request);
                 Ok(Response::new(self.get_adapter::<$type>(&head, &name, stale_ok).await?))
             }
 
-            async fn $create(
-                &self,
-                request: Request<v1::$CreateRequest>,
-            ) -> Result<Response<v1::$CreateResponse>, Status> {
-                let head = Head::of(&request);
-                let v1::$CreateRequest { parent, $id, $one, etag, request_id, validate_only } = request.into_inner();
+            async fn $create(&self, request: Request<v1::$CreateRequest>) -> Reply<v1::$CreateResponse> {
+                let (head, v1::$CreateRequest { parent, $id, $one, etag, request_id, validate_only }) =
+                    Head::split(request);
                 let head = head.change(request_id, validate_only);
                 let ($one, outcome) = self.create_adapter::<$type>(&head, (&parent, &$id, &etag), $one).await?;
                 Ok(Response::new(v1::$CreateResponse { $one, outcome: Some(outcome) }))
             }
 
-            async fn $update(
-                &self,
-                request: Request<v1::$UpdateRequest>,
-            ) -> Result<Response<v1::$UpdateResponse>, Status> {
-                let head = Head::of(&request);
-                let v1::$UpdateRequest { $one, update_mask, request_id, validate_only } = request.into_inner();
+            async fn $update(&self, request: Request<v1::$UpdateRequest>) -> Reply<v1::$UpdateResponse> {
+                let (head, v1::$UpdateRequest { $one, update_mask, request_id, validate_only }) = Head::split(request);
                 let head = head.change(request_id, validate_only);
                 let ($one, outcome) = self.update_adapter::<$type>(&head, $one, update_mask.as_ref()).await?;
                 Ok(Response::new(v1::$UpdateResponse { $one, outcome: Some(outcome) }))
             }
 
-            async fn $delete(
-                &self,
-                request: Request<v1::$DeleteRequest>,
-            ) -> Result<Response<v1::$DeleteResponse>, Status> {
-                let head = Head::of(&request);
-                let v1::$DeleteRequest { name, etag, request_id, validate_only } = request.into_inner();
+            async fn $delete(&self, request: Request<v1::$DeleteRequest>) -> Reply<v1::$DeleteResponse> {
+                let (head, v1::$DeleteRequest { name, etag, request_id, validate_only }) = Head::split(request);
                 let head = head.change(request_id, validate_only);
                 let outcome = self.delete_adapter::<$type>(&head, &name, &etag).await?;
                 Ok(Response::new(v1::$DeleteResponse { outcome: Some(outcome) }))
             }
 
-            async fn $move(&self, request: Request<v1::$MoveRequest>) -> Result<Response<v1::$MoveResponse>, Status> {
-                let head = Head::of(&request);
-                let v1::$MoveRequest { name, director, etag, request_id, validate_only } = request.into_inner();
+            async fn $move(&self, request: Request<v1::$MoveRequest>) -> Reply<v1::$MoveResponse> {
+                let (head, v1::$MoveRequest { name, director, etag, request_id, validate_only }) = Head::split(request);
                 let head = head.change(request_id, validate_only);
                 let ($one, outcome) = self.move_home::<$type>(&head, (&name, &director, &etag)).await?;
                 Ok(Response::new(v1::$MoveResponse { $one, outcome: Some(outcome) }))
             }
 
-            async fn $rename(
-                &self,
-                request: Request<v1::$RenameRequest>,
-            ) -> Result<Response<v1::$RenameResponse>, Status> {
-                let head = Head::of(&request);
-                let v1::$RenameRequest { name, new_id, etag, request_id, validate_only } = request.into_inner();
+            async fn $rename(&self, request: Request<v1::$RenameRequest>) -> Reply<v1::$RenameResponse> {
+                let (head, v1::$RenameRequest { name, new_id, etag, request_id, validate_only }) = Head::split(request);
                 let head = head.change(request_id, validate_only);
                 let ($one, outcome) = self.rename_adapter::<$type>(&head, (&name, &new_id, &etag)).await?;
                 Ok(Response::new(v1::$RenameResponse { $one, outcome: Some(outcome) }))
@@ -115,12 +97,9 @@ adapter_service! {
     move_vhba_home, MoveVhbaHomeRequest, MoveVhbaHomeResponse;
     rename_vhba, RenameVhbaRequest, RenameVhbaResponse;
     also {
-        async fn rescan_vhba(
-            &self,
-            request: Request<v1::RescanVhbaRequest>,
-        ) -> Result<Response<v1::RescanVhbaResponse>, Status> {
-            let head = Head::of(&request);
-            let vhba = self.rescan_vhba(&head, &request.into_inner().name).await?;
+        async fn rescan_vhba(&self, request: Request<v1::RescanVhbaRequest>) -> Reply<v1::RescanVhbaResponse> {
+            let (head, v1::RescanVhbaRequest { name }) = Head::split(request);
+            let vhba = self.rescan_vhba(&head, &name).await?;
             Ok(Response::new(v1::RescanVhbaResponse { vhba: Some(vhba) }))
         }
     }

@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 use twinrail_proto::domain::{ResourceKind, Revision, Timing};
 use twinrail_proto::grpc::convert::{
     Path, Problems, parse_reference, read_timing, resource_name, timestamp, write_timing,
@@ -11,7 +11,7 @@ use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{AuditEntry, Operation, State};
 
 use crate::api::Api;
-use crate::api::call::Head;
+use crate::api::call::{Head, Reply};
 use crate::api::overview::{write_cluster, write_path};
 use crate::api::page::{Newest, Page, Pager};
 use crate::api::resource::checked;
@@ -20,21 +20,16 @@ use crate::director::{Intent, PathStatus};
 
 #[tonic::async_trait]
 impl v1::cluster_service_server::ClusterService for Api {
-    async fn get_cluster(&self, request: Request<v1::GetClusterRequest>) -> Result<Response<v1::Cluster>, Status> {
-        let head = Head::of(&request);
-        let v1::GetClusterRequest { with_state_hash } = request.into_inner();
+    async fn get_cluster(&self, request: Request<v1::GetClusterRequest>) -> Reply<v1::Cluster> {
+        let (head, v1::GetClusterRequest { with_state_hash }) = Head::split(request);
         let status = self.cluster.status();
         let adapters = self.cluster.count_adapters(&status);
         let state = self.read(&head, true).await?;
         Ok(Response::new(write_cluster(&status, adapters, &state, with_state_hash)))
     }
 
-    async fn update_cluster(
-        &self,
-        request: Request<v1::UpdateClusterRequest>,
-    ) -> Result<Response<v1::UpdateClusterResponse>, Status> {
-        let head = Head::of(&request);
-        let v1::UpdateClusterRequest { cluster, update_mask, request_id, validate_only } = request.into_inner();
+    async fn update_cluster(&self, request: Request<v1::UpdateClusterRequest>) -> Reply<v1::UpdateClusterResponse> {
+        let (head, v1::UpdateClusterRequest { cluster, update_mask, request_id, validate_only }) = Head::split(request);
         let sent = cluster.unwrap_or_default();
         let update = checked(|problems| Update::read(sent, update_mask.as_ref(), None, problems))?;
         let head = update.head(&head.change(request_id, validate_only));
@@ -65,21 +60,14 @@ impl v1::cluster_service_server::ClusterService for Api {
         Ok(Response::new(v1::UpdateClusterResponse { cluster: Some(cluster), outcome: Some(head.outcome(applied)) }))
     }
 
-    async fn rebalance(
-        &self,
-        request: Request<v1::RebalanceRequest>,
-    ) -> Result<Response<v1::RebalanceResponse>, Status> {
-        let head = Head::of(&request);
-        let v1::RebalanceRequest { request_id, validate_only } = request.into_inner();
+    async fn rebalance(&self, request: Request<v1::RebalanceRequest>) -> Reply<v1::RebalanceResponse> {
+        let (head, v1::RebalanceRequest { request_id, validate_only }) = Head::split(request);
         let head = head.change(request_id, validate_only);
         let applied = self.change(&head, Intent::Rebalance).await?;
         Ok(Response::new(v1::RebalanceResponse { outcome: Some(head.outcome(applied)) }))
     }
 
-    async fn list_paths(
-        &self,
-        request: Request<v1::ListPathsRequest>,
-    ) -> Result<Response<v1::ListPathsResponse>, Status> {
+    async fn list_paths(&self, request: Request<v1::ListPathsRequest>) -> Reply<v1::ListPathsResponse> {
         let v1::ListPathsRequest { peer, page_size, page_token } = request.into_inner();
         let pager = checked(|problems| {
             check_peer(&peer, problems);
@@ -99,9 +87,9 @@ impl v1::cluster_service_server::ClusterService for Api {
     async fn list_audit_entries(
         &self,
         request: Request<v1::ListAuditEntriesRequest>,
-    ) -> Result<Response<v1::ListAuditEntriesResponse>, Status> {
-        let head = Head::of(&request);
-        let v1::ListAuditEntriesRequest { page_size, page_token, stale_ok, resource_prefix } = request.into_inner();
+    ) -> Reply<v1::ListAuditEntriesResponse> {
+        let (head, v1::ListAuditEntriesRequest { page_size, page_token, stale_ok, resource_prefix }) =
+            Head::split(request);
         let pager = checked(|problems| Pager::<Newest>::read("auditEntries", page_size, &page_token, problems))?;
         let state = self.read(&head, stale_ok).await?;
         let entries: Vec<&AuditEntry> = state.audit().filter(|it| it.resource.starts_with(&resource_prefix)).collect();

@@ -1,14 +1,14 @@
 //! Directors: the standard methods, rename, drain, resume, and the leadership.
 
 use tonic::{Request, Response, Status};
-use twinrail_proto::domain::{AdminState, Director, Name, ResourceKind};
+use twinrail_proto::domain::{AdminState, Director, ResourceKind};
 use twinrail_proto::grpc::convert::{Path, parse_optional_reference};
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::Operation;
 
 use super::standard::standard_service;
 use crate::api::Api;
-use crate::api::call::{ChangeHead, Head};
+use crate::api::call::{ChangeHead, Head, Reply};
 use crate::api::page::Page;
 use crate::api::resource::{Changed, addressed, checked};
 use crate::director::Intent;
@@ -20,14 +20,10 @@ standard_service! {
     create_director, CreateDirectorRequest { director_id, director }, CreateDirectorResponse;
     update_director, UpdateDirectorRequest, UpdateDirectorResponse;
     delete_director, DeleteDirectorRequest, DeleteDirectorResponse;
-    rename rename_director, RenameDirectorRequest, RenameDirectorResponse;
+    rename_director, RenameDirectorRequest, RenameDirectorResponse;
     also {
-        async fn drain_director(
-            &self,
-            request: Request<v1::DrainDirectorRequest>,
-        ) -> Result<Response<v1::DrainDirectorResponse>, Status> {
-            let head = Head::of(&request);
-            let v1::DrainDirectorRequest { name, etag, request_id, validate_only } = request.into_inner();
+        async fn drain_director(&self, request: Request<v1::DrainDirectorRequest>) -> Reply<v1::DrainDirectorResponse> {
+            let (head, v1::DrainDirectorRequest { name, etag, request_id, validate_only }) = Head::split(request);
             let head = head.change(request_id, validate_only);
             let (director, outcome) = self.set_admin_state(&head, &name, &etag, AdminState::Drained).await?;
             Ok(Response::new(v1::DrainDirectorResponse { director, outcome: Some(outcome) }))
@@ -36,9 +32,8 @@ standard_service! {
         async fn resume_director(
             &self,
             request: Request<v1::ResumeDirectorRequest>,
-        ) -> Result<Response<v1::ResumeDirectorResponse>, Status> {
-            let head = Head::of(&request);
-            let v1::ResumeDirectorRequest { name, etag, request_id, validate_only } = request.into_inner();
+        ) -> Reply<v1::ResumeDirectorResponse> {
+            let (head, v1::ResumeDirectorRequest { name, etag, request_id, validate_only }) = Head::split(request);
             let head = head.change(request_id, validate_only);
             let (director, outcome) = self.set_admin_state(&head, &name, &etag, AdminState::Enabled).await?;
             Ok(Response::new(v1::ResumeDirectorResponse { director, outcome: Some(outcome) }))
@@ -47,19 +42,15 @@ standard_service! {
         async fn transfer_leadership(
             &self,
             request: Request<v1::TransferLeadershipRequest>,
-        ) -> Result<Response<v1::TransferLeadershipResponse>, Status> {
-            let head = Head::of(&request);
-            let v1::TransferLeadershipRequest { name, request_id, validate_only } = request.into_inner();
+        ) -> Reply<v1::TransferLeadershipResponse> {
+            let (head, v1::TransferLeadershipRequest { name, request_id, validate_only }) = Head::split(request);
             let head = head.change(request_id, validate_only);
-            let to = read_successor(&name)?;
+            let at = Path::Root("name");
+            let to = checked(|problems| parse_optional_reference(ResourceKind::Director, &name, &at, problems))?;
             let applied = self.change(&head, Intent::TransferLeadership { to, done: None }).await?;
             Ok(Response::new(v1::TransferLeadershipResponse { outcome: Some(head.outcome(applied)) }))
         }
     }
-}
-
-fn read_successor(name: &str) -> Result<Option<Name>, Status> {
-    checked(|problems| parse_optional_reference(ResourceKind::Director, name, &Path::Root("name"), problems))
 }
 
 impl Api {

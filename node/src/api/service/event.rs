@@ -12,7 +12,7 @@ use twinrail_proto::domain::Revision;
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::store::RevisionEvents;
 
-use crate::api::call::Head;
+use crate::api::call::{Head, Reply};
 use crate::api::event::{Filter, started};
 use crate::api::{Api, status};
 use crate::director::{Cluster, WatchError};
@@ -26,9 +26,8 @@ type Changes = BoxStream<'static, Result<Arc<RevisionEvents>, WatchError>>;
 impl v1::event_service_server::EventService for Api {
     type WatchStream = Pin<Box<dyn Stream<Item = Result<v1::WatchResponse, Status>> + Send>>;
 
-    async fn watch(&self, request: Request<v1::WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
-        let head = Head::of(&request);
-        let v1::WatchRequest { after_revision, resource_prefixes } = request.into_inner();
+    async fn watch(&self, request: Request<v1::WatchRequest>) -> Reply<Self::WatchStream> {
+        let (head, v1::WatchRequest { after_revision, resource_prefixes }) = Head::split(request);
         let after = match after_revision {
             Some(revision) => Revision(revision),
             // Named at once, so that the first message can say from where the watch goes on.

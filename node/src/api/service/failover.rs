@@ -2,24 +2,20 @@
 
 use std::cmp::Reverse;
 
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 use twinrail_proto::domain::FailoverReceipt;
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::Versioned;
 
 use crate::api::Api;
-use crate::api::call::Head;
+use crate::api::call::{Head, Reply};
 use crate::api::page::{Newest, Page, Pager};
 use crate::api::resource::{ReadableResource, checked, stamp};
 
 #[tonic::async_trait]
 impl v1::failover_service_server::FailoverService for Api {
-    async fn list_failovers(
-        &self,
-        request: Request<v1::ListFailoversRequest>,
-    ) -> Result<Response<v1::ListFailoversResponse>, Status> {
-        let head = Head::of(&request);
-        let v1::ListFailoversRequest { page_size, page_token, stale_ok } = request.into_inner();
+    async fn list_failovers(&self, request: Request<v1::ListFailoversRequest>) -> Reply<v1::ListFailoversResponse> {
+        let (head, v1::ListFailoversRequest { page_size, page_token, stale_ok }) = Head::split(request);
         let pager = checked(|problems| Pager::<Newest>::read("failovers", page_size, &page_token, problems))?;
         let state = self.read(&head, stale_ok).await?;
         // The table is in the order of names, in which f-10 comes before f-9.
@@ -32,9 +28,8 @@ impl v1::failover_service_server::FailoverService for Api {
         Ok(Response::new(v1::ListFailoversResponse { failovers: items, next_page_token, total_size, revision }))
     }
 
-    async fn get_failover(&self, request: Request<v1::GetFailoverRequest>) -> Result<Response<v1::Failover>, Status> {
-        let head = Head::of(&request);
-        let v1::GetFailoverRequest { name, stale_ok } = request.into_inner();
+    async fn get_failover(&self, request: Request<v1::GetFailoverRequest>) -> Reply<v1::Failover> {
+        let (head, v1::GetFailoverRequest { name, stale_ok }) = Head::split(request);
         Ok(Response::new(self.get::<FailoverReceipt>(&head, &name, stale_ok).await?))
     }
 }

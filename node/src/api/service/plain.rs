@@ -1,12 +1,12 @@
 //! Servers, LANs, SANs, pools, QoS policies and templates: the standard methods, and rename.
 
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 use twinrail_proto::domain::{Lan, Pool, QosPolicy, ResourceKind, San, Server, Template};
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::Operation;
 
 use super::standard::standard_service;
-use crate::api::call::Head;
+use crate::api::call::{Head, Reply};
 use crate::api::page::Page;
 use crate::api::resource::addressed;
 use crate::api::targets::list_targets;
@@ -19,14 +19,10 @@ standard_service! {
     create_server, CreateServerRequest { server_id, server }, CreateServerResponse;
     update_server, UpdateServerRequest, UpdateServerResponse;
     delete_server, DeleteServerRequest, DeleteServerResponse;
-    rename rename_server, RenameServerRequest, RenameServerResponse;
+    rename_server, RenameServerRequest, RenameServerResponse;
     also {
-        async fn forget_machine(
-            &self,
-            request: Request<v1::ForgetMachineRequest>,
-        ) -> Result<Response<v1::ForgetMachineResponse>, Status> {
-            let head = Head::of(&request);
-            let v1::ForgetMachineRequest { name, etag, request_id, validate_only } = request.into_inner();
+        async fn forget_machine(&self, request: Request<v1::ForgetMachineRequest>) -> Reply<v1::ForgetMachineResponse> {
+            let (head, v1::ForgetMachineRequest { name, etag, request_id, validate_only }) = Head::split(request);
             let head = head.change(request_id, validate_only);
             let (server, if_match) = addressed(ResourceKind::Server, &name, &etag)?;
             let operation = Operation::ForgetMachine { server: server.clone(), if_match };
@@ -43,7 +39,7 @@ standard_service! {
     create_lan, CreateLanRequest { lan_id, lan }, CreateLanResponse;
     update_lan, UpdateLanRequest, UpdateLanResponse;
     delete_lan, DeleteLanRequest, DeleteLanResponse;
-    rename rename_lan, RenameLanRequest, RenameLanResponse;
+    rename_lan, RenameLanRequest, RenameLanResponse;
     also {}
 }
 
@@ -54,12 +50,9 @@ standard_service! {
     create_san, CreateSanRequest { san_id, san }, CreateSanResponse;
     update_san, UpdateSanRequest, UpdateSanResponse;
     delete_san, DeleteSanRequest, DeleteSanResponse;
-    rename rename_san, RenameSanRequest, RenameSanResponse;
+    rename_san, RenameSanRequest, RenameSanResponse;
     also {
-        async fn list_targets(
-            &self,
-            request: Request<v1::ListTargetsRequest>,
-        ) -> Result<Response<v1::ListTargetsResponse>, Status> {
+        async fn list_targets(&self, request: Request<v1::ListTargetsRequest>) -> Reply<v1::ListTargetsResponse> {
             list_targets(request.into_inner()).await.map(Response::new)
         }
     }
@@ -72,7 +65,7 @@ standard_service! {
     create_pool, CreatePoolRequest { pool_id, pool }, CreatePoolResponse;
     update_pool, UpdatePoolRequest, UpdatePoolResponse;
     delete_pool, DeletePoolRequest, DeletePoolResponse;
-    rename rename_pool, RenamePoolRequest, RenamePoolResponse;
+    rename_pool, RenamePoolRequest, RenamePoolResponse;
     also {}
 }
 
@@ -83,7 +76,7 @@ standard_service! {
     create_qos_policy, CreateQosPolicyRequest { qos_policy_id, qos_policy }, CreateQosPolicyResponse;
     update_qos_policy, UpdateQosPolicyRequest, UpdateQosPolicyResponse;
     delete_qos_policy, DeleteQosPolicyRequest, DeleteQosPolicyResponse;
-    rename rename_qos_policy, RenameQosPolicyRequest, RenameQosPolicyResponse;
+    rename_qos_policy, RenameQosPolicyRequest, RenameQosPolicyResponse;
     also {}
 }
 
@@ -94,6 +87,6 @@ standard_service! {
     create_template, CreateTemplateRequest { template_id, template }, CreateTemplateResponse;
     update_template, UpdateTemplateRequest, UpdateTemplateResponse;
     delete_template, DeleteTemplateRequest, DeleteTemplateResponse;
-    rename rename_template, RenameTemplateRequest, RenameTemplateResponse;
+    rename_template, RenameTemplateRequest, RenameTemplateResponse;
     also {}
 }
