@@ -10,7 +10,7 @@ use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Applied, Change, Effect, RequestId, State};
 
 use super::{Api, status};
-use crate::director::{Call, Intent, StateRef};
+use crate::director::{Intent, LeaderRequest, StateRef, new_request_id};
 
 /// The default deadline of a call: longer than an election, short enough that nobody waits for ever.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -66,16 +66,10 @@ impl Api {
     }
 
     pub(crate) async fn change(&self, head: &ChangeHead, intent: Intent) -> Result<Applied, Status> {
-        let ChangeHead { head: Head { actor, deadline }, request_id, validate_only, asked } = head;
-        let call = Call {
-            intent,
-            request_id: Some(request_id).filter(|id| !id.is_empty()).map(|id| RequestId(id.clone())),
-            actor: actor.clone(),
-            validate_only: *validate_only,
-            deadline: *deadline,
-            asked: *asked,
-        };
-        self.cluster.call(call).await.map_err(status::of_call)
+        let ChangeHead { head: Head { actor, deadline }, request_id, validate_only, asked } = head.clone();
+        let request_id = if request_id.is_empty() { new_request_id() } else { RequestId(request_id) };
+        let request = LeaderRequest { intent, request_id, actor, validate_only, asked };
+        self.cluster.call(request, deadline).await.map_err(status::of_call)
     }
 }
 

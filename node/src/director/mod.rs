@@ -33,8 +33,9 @@ mod vhba;
 
 pub use assembly::{Director, Environment};
 pub use calls::cluster::{Cluster, StateRef};
+pub use calls::feed::Changes;
 pub use calls::leader::digest;
-pub use calls::message::{Call, CallError, Intent, WatchError};
+pub use calls::message::{CallError, Intent, LeaderRequest, WatchError, new_request_id};
 pub use carrying::frame_path::FramePath;
 pub use error::DirectorError;
 pub use founding::backup::{TakeError, back_up};

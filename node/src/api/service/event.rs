@@ -1,30 +1,25 @@
 //! Watch: the changes of the replicated state as they happen.
 
-use std::pin::Pin;
-use std::sync::Arc;
 use std::time::Duration;
 
 use futures::stream::BoxStream;
-use futures::{Stream, StreamExt, future, stream};
+use futures::{StreamExt, future, stream};
 use tokio::time::{Instant, timeout_at};
 use tonic::{Request, Response, Status};
 use twinrail_proto::domain::Revision;
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::store::RevisionEvents;
 
 use crate::api::call::{Head, Reply};
 use crate::api::event::{Filter, started};
 use crate::api::{Api, status};
-use crate::director::{Cluster, WatchError};
+use crate::director::{Changes, Cluster};
 
 /// How soon a watcher hears that this director is cut off.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-type Changes = BoxStream<'static, Result<Arc<RevisionEvents>, WatchError>>;
-
 #[tonic::async_trait]
 impl v1::event_service_server::EventService for Api {
-    type WatchStream = Pin<Box<dyn Stream<Item = Result<v1::WatchResponse, Status>> + Send>>;
+    type WatchStream = BoxStream<'static, Result<v1::WatchResponse, Status>>;
 
     async fn watch(&self, request: Request<v1::WatchRequest>) -> Reply<Self::WatchStream> {
         let (head, v1::WatchRequest { after_revision, resource_prefixes }) = Head::split(request);
@@ -33,7 +28,7 @@ impl v1::event_service_server::EventService for Api {
             // Named at once, so that the first message can say from where the watch goes on.
             None => self.read(&head, true).await?.revision(),
         };
-        let changes = self.cluster.watch(Some(after)).map_err(status::of_watch)?;
+        let changes = self.cluster.watch(after).map_err(status::of_watch)?;
         let filter = Filter::new(resource_prefixes, after, Instant::now());
         let watch = (self.cluster.clone(), changes, filter);
         let messages = stream::unfold(watch, |(cluster, mut changes, mut filter)| async {

@@ -1,10 +1,8 @@
 //! The cluster as the API sees it: a handle that answers locally where it can, and forwards the rest to the leader.
 
-use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::stream::BoxStream;
 use openraft::async_runtime::WatchReceiver;
 use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
@@ -13,11 +11,10 @@ use tokio::time::Instant;
 use twinrail_datapath::Machine;
 use twinrail_proto::domain::{AdapterId, Name, Revision};
 use twinrail_raft_store::raft::TypeConfig;
-use twinrail_raft_store::state::{Applied, RequestId, State};
-use twinrail_raft_store::store::RevisionEvents;
+use twinrail_raft_store::state::{Operation, State};
 
-use super::feed::watch;
-use super::message::{AskError, Call, CallError, LeaderRequest, NotLeader, WatchError};
+use super::feed::{Changes, watch};
+use super::message::{Answer, AskError, CallError, Intent, LeaderRequest, NotLeader, WatchError, new_request_id};
 use crate::clock;
 use crate::director::core::Core;
 use crate::director::placement::planning::unreadable;
@@ -30,14 +27,7 @@ const LOOK_AGAIN: Duration = Duration::from_millis(25);
 const ATTEMPT: Duration = Duration::from_secs(5);
 
 /// The replicated state, locked for reading: keep it short, and never across an await.
-pub struct StateRef<'a>(MappedRwLockReadGuard<'a, State>);
-
-impl Deref for StateRef<'_> {
-    type Target = State;
-    fn deref(&self) -> &State {
-        &self.0
-    }
-}
+pub type StateRef<'a> = MappedRwLockReadGuard<'a, State>;
 
 /// One handle on the cluster, cheap to clone.
 #[derive(Clone)]
@@ -52,25 +42,22 @@ impl Cluster {
 
     /// Does what the client wants, wherever the leader is. Keeps trying over an election until the deadline: every attempt
     /// carries the same request id, so that a change whose answer was lost is not made twice.
-    pub(crate) async fn call(&self, call: Call) -> Result<Applied, CallError> {
-        let request_id = call.request_id.clone().unwrap_or_else(|| RequestId(uuid::Uuid::new_v4().to_string()));
-        let Call { intent, request_id: _, actor, validate_only, deadline: _, asked: digest } = call.clone();
-        let mut request = LeaderRequest { intent, request_id, actor, validate_only, asked: digest };
+    pub(crate) async fn call(&self, mut request: LeaderRequest, deadline: Instant) -> Answer {
         let started = Instant::now();
         let mut leaders = Leaders::of(&self.core);
         let mut asked = false;
         loop {
-            match self.attempt(&request, call.deadline).await {
-                Attempt::Answered(Err(CallError::Deposed)) | Attempt::Lost => asked = true,
-                Attempt::Answered(Err(CallError::HandedOver { to })) => {
+            match self.attempt(&request, deadline).await {
+                Ok(Err(CallError::Deposed)) | Err(AskError::Lost) => asked = true,
+                Ok(Err(CallError::HandedOver { to })) => {
                     asked = true;
                     request.intent = request.intent.handed_over(to);
                 }
-                Attempt::Answered(answer) => return answer,
-                Attempt::NoLeader => {}
+                Ok(answer) => return answer,
+                Err(AskError::NotLeader) => {}
             }
-            leaders.wait(call.deadline).await;
-            if Instant::now() >= call.deadline {
+            leaders.wait(deadline).await;
+            if Instant::now() >= deadline {
                 return Err(match asked {
                     true => CallError::DeadlineExceeded,
                     false => CallError::NoLeader { waited: started.elapsed() },
@@ -79,25 +66,22 @@ impl Cluster {
         }
     }
 
-    async fn attempt(&self, request: &LeaderRequest, deadline: Instant) -> Attempt {
+    /// A call that a director makes by itself, or for an agent.
+    pub(crate) async fn apply(&self, operation: Operation, actor: String, deadline: Instant) -> Answer {
+        let (intent, request_id) = (Intent::Apply(operation), new_request_id());
+        self.call(LeaderRequest { intent, request_id, actor, validate_only: false, asked: None }, deadline).await
+    }
+
+    async fn attempt(&self, request: &LeaderRequest, deadline: Instant) -> Result<Answer, AskError> {
         let timeout = deadline.saturating_duration_since(Instant::now()).min(ATTEMPT);
-        match self.core.leader() {
-            None => Attempt::NoLeader,
-            Some(leader) if leader == self.core.own => {
-                match tokio::time::timeout(timeout, self.core.lead(request)).await {
-                    Ok(Ok(answer)) => Attempt::Answered(answer),
-                    Ok(Err(NotLeader)) => Attempt::NoLeader,
-                    Err(_) => Attempt::Lost,
-                }
+        match self.core.leader().ok_or(AskError::NotLeader)? {
+            leader if leader == self.core.own => {
+                let answer =
+                    tokio::time::timeout(timeout, self.core.lead(request)).await.map_err(|_| AskError::Lost)?;
+                answer.map_err(|NotLeader| AskError::NotLeader)
             }
-            Some(leader) if self.core.cannot_read(&leader, &request.intent) => {
-                Attempt::Answered(Err(unreadable(&leader)))
-            }
-            Some(leader) => match self.core.ask_leader(&leader, request, timeout).await {
-                Ok(answer) => Attempt::Answered(answer),
-                Err(AskError::NotLeader) => Attempt::NoLeader,
-                Err(AskError::Lost) => Attempt::Lost,
-            },
+            leader if self.core.cannot_read(&leader, &request.intent) => Ok(Err(unreadable(&leader))),
+            leader => self.core.ask_leader(&leader, request, timeout).await,
         }
     }
 
@@ -106,7 +90,7 @@ impl Cluster {
         if !stale_ok {
             self.catch_up(deadline).await?;
         }
-        Ok(StateRef(self.core.state.read()))
+        Ok(self.core.state.read())
     }
 
     async fn catch_up(&self, deadline: Instant) -> Result<(), CallError> {
@@ -134,11 +118,8 @@ impl Cluster {
         }
     }
 
-    /// The events after a revision (`None`: from now on), in order, without a gap.
-    pub fn watch(
-        &self,
-        after: Option<Revision>,
-    ) -> Result<BoxStream<'static, Result<Arc<RevisionEvents>, WatchError>>, WatchError> {
+    /// The events after a revision, in order, without a gap.
+    pub fn watch(&self, after: Revision) -> Result<Changes, WatchError> {
         watch(&self.core.state, after)
     }
 
@@ -221,12 +202,4 @@ impl Leaders {
             Ok(()) = self.0.changed() => {}
         }
     }
-}
-
-enum Attempt {
-    Answered(Result<Applied, CallError>),
-    /// Nobody led, so nothing was done.
-    NoLeader,
-    /// The leader was asked and did not answer: it may have been done.
-    Lost,
 }

@@ -12,16 +12,13 @@ use twinrail_raft_store::store::{Compacted, Notice, RevisionEvents, StateView};
 use super::message::WatchError;
 
 type Item = Result<Arc<RevisionEvents>, WatchError>;
+pub type Changes = BoxStream<'static, Item>;
 
-/// What came after the revision and what comes; `None`: only what comes. Ends after an error. A revision that this director has
-/// not applied yet is waited for: its watcher was elsewhere before, and has seen what comes up to there.
-pub fn watch(state: &StateView, after: Option<Revision>) -> Result<BoxStream<'static, Item>, WatchError> {
-    let (missed, live) = match after {
-        Some(revision) => state.resume(revision).map_err(|Compacted { oldest }| WatchError::Compacted { oldest })?,
-        None => (Vec::new(), state.subscribe()),
-    };
-    let live = follow(live, after.unwrap_or(Revision(0)));
-    Ok(stream::iter(missed.into_iter().map(Ok)).chain(live).boxed())
+/// What came after the revision and what comes. Ends after an error. A revision that this director has not applied yet
+/// is waited for: its watcher was elsewhere before, and has seen what comes up to there.
+pub fn watch(state: &StateView, after: Revision) -> Result<Changes, WatchError> {
+    let (missed, live) = state.resume(after).map_err(|Compacted { oldest }| WatchError::Compacted { oldest })?;
+    Ok(stream::iter(missed.into_iter().map(Ok)).chain(follow(live, after)).boxed())
 }
 
 fn follow(live: broadcast::Receiver<Notice>, after: Revision) -> impl futures::Stream<Item = Item> {

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use tokio::time::Instant;
 use twinrail_proto::domain::{AdapterKind, Name, Revision};
 use twinrail_raft_store::state::{Applied, Operation, Rejection, RequestId};
 
@@ -45,18 +44,6 @@ impl Intent {
             other => other,
         }
     }
-}
-
-#[derive(Clone, Debug)]
-pub struct Call {
-    pub intent: Intent,
-    pub request_id: Option<RequestId>,
-    pub actor: String,
-    /// Returns the plan and its predicted effects; changes nothing.
-    pub validate_only: bool,
-    pub deadline: Instant,
-    /// A digest of what the client asked for, where the intent does not tell.
-    pub asked: Option<u64>,
 }
 
 #[derive(Clone, Debug, thiserror::Error, Serialize, Deserialize)]
@@ -107,10 +94,16 @@ pub struct LeaderRequest {
     pub intent: Intent,
     pub request_id: RequestId,
     pub actor: String,
+    /// Returns the plan and its predicted effects; changes nothing.
     pub validate_only: bool,
     /// A digest of what the client asked for, where the intent does not tell: it was made from the state as it was just then.
     #[serde(default)]
     pub asked: Option<u64>,
+}
+
+/// The id of a request whose caller gave no id.
+pub fn new_request_id() -> RequestId {
+    RequestId(uuid::Uuid::new_v4().to_string())
 }
 
 /// This director does not lead (any more): nothing was done.
@@ -119,6 +112,7 @@ pub struct NotLeader;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AskError {
+    /// Nobody led, so nothing was done.
     NotLeader,
     /// No answer came: it may have been done.
     Lost,

@@ -12,7 +12,7 @@ use twinrail_raft_store::state::{Operation, Rejection, RejectionKind};
 
 use crate::config::InitialDirector;
 use crate::director::calls::cluster::Cluster;
-use crate::director::calls::message::{Call, CallError, Intent, NotLeader};
+use crate::director::calls::message::{CallError, NotLeader};
 use crate::director::core::SharedCore;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -131,13 +131,6 @@ pub fn record(director: &InitialDirector) -> Director {
 
 async fn claim(core: &SharedCore) -> Result<(), CallError> {
     let operation = Operation::ClaimDirector { id: DirectorId(core.own_id), store_id: core.store_id.clone() };
-    let call = Call {
-        intent: Intent::Apply(operation),
-        request_id: None,
-        actor: format!("director {}", core.own),
-        validate_only: false,
-        deadline: Instant::now() + CLAIM_TIMEOUT,
-        asked: None,
-    };
-    Cluster::new(core.clone()).call(call).await.map(|_| ())
+    let (actor, deadline) = (format!("director {}", core.own), Instant::now() + CLAIM_TIMEOUT);
+    Cluster::new(core.clone()).apply(operation, actor, deadline).await.map(drop)
 }

@@ -20,7 +20,7 @@ use super::claims::{ClaimError, known_elsewhere};
 use super::held::{REGISTER_TIMEOUT, lay_to_rest};
 use crate::clock;
 use crate::director::calls::cluster::Cluster;
-use crate::director::calls::message::{Call, CallError, Intent};
+use crate::director::calls::message::CallError;
 use crate::director::control::convert::server_paths;
 use crate::director::core::{Core, SharedCore};
 
@@ -75,15 +75,9 @@ impl AgentEndpoint {
             return Err(self.refusal(CallError::Claim(ClaimError::Copy { server, known, here: *rails })));
         }
         let operation = Operation::AttachServer { name: called.clone(), machine_id: machine_id.clone(), rails: *rails };
-        let call = Call {
-            intent: Intent::Apply(operation),
-            request_id: None,
-            actor: format!("server {called}"),
-            validate_only: false,
-            deadline: Instant::now() + REGISTER_TIMEOUT,
-            asked: None,
-        };
-        let done = Cluster::new(self.core.clone()).call(call).await.map_err(|error| self.refusal(error))?;
+        let (cluster, deadline) = (Cluster::new(self.core.clone()), Instant::now() + REGISTER_TIMEOUT);
+        let done = cluster.apply(operation, format!("server {called}"), deadline).await;
+        let done = done.map_err(|error| self.refusal(error))?;
         self.core.applied(done.revision).await;
         let server = machine.server(&self.core.state.read());
         server.ok_or_else(|| Status::unavailable("the server was changed just now: attach anew"))

@@ -12,7 +12,7 @@ use twinrail_proto::grpc::internal::v1::HeldAdapter;
 use twinrail_raft_store::state::{Former, Operation};
 
 use crate::director::calls::cluster::Cluster;
-use crate::director::calls::message::{Call, CallError, Intent};
+use crate::director::calls::message::CallError;
 use crate::director::core::SharedCore;
 
 /// How long an attaching agent waits until its server is registered: over an election, and not much longer.
@@ -31,16 +31,8 @@ pub async fn lay_to_rest(core: &SharedCore, server: &Name, has: &[HeldAdapter]) 
     let unknown = cluster.read(false, deadline).await.map_err(unavailable)?.rest_unknown(&macs, &wwns);
     let Some(operation) = unknown else { return Ok(()) };
     let adapters = adapters_in(&operation);
-    let call = Call {
-        intent: Intent::Apply(operation),
-        request_id: None,
-        actor: format!("director {}", core.own),
-        validate_only: false,
-        deadline,
-        asked: None,
-    };
     let answer = loop {
-        match cluster.call(call.clone()).await {
+        match cluster.apply(operation.clone(), format!("director {}", core.own), deadline).await {
             Err(CallError::InvalidTarget(_)) if Instant::now() + ASK_AGAIN < deadline => {
                 tokio::time::sleep(ASK_AGAIN).await;
             }
