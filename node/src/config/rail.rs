@@ -5,7 +5,7 @@ use twinrail_datapath::rail::verbs::VerbsConfig;
 use super::Problem;
 
 /// What carries frames: `rail = "verbs"` for both rails, or `rail = { a = "verbs", b = "udp" }`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(from = "WrittenRail")]
 pub struct RailChoice {
     pub a: Carrier,
@@ -42,12 +42,6 @@ impl From<WrittenRail> for RailChoice {
             WrittenRail::Both(both) => Self { a: both, b: both },
             WrittenRail::Each(EachRail { a, b }) => Self { a, b },
         }
-    }
-}
-
-impl Default for RailChoice {
-    fn default() -> Self {
-        Self { a: Carrier::Udp, b: Carrier::Udp }
     }
 }
 

@@ -46,7 +46,7 @@ use super::raft::members::Members;
 use super::raft::membership;
 use super::raft::peers::Peers;
 use super::raft::peers_task::ask_for_stores;
-use super::raft::{self, HighWater, Hopeless, Network, RaftEndpoint, RaftSettings, watch_leader};
+use super::raft::{self, Network, RaftEndpoint, RaftSettings, watch_leader};
 use super::restart;
 use super::servers::agents::AgentEndpoint;
 use super::servers::claims::ClaimBook;
@@ -103,7 +103,7 @@ impl Director {
         let links = Links::new(paths, if own.id.is_multiple_of(2) { Rail::A } else { Rail::B }, dial);
         links.set_peers(members.all().iter().map(|(name, it)| (name.clone(), it.rails)));
 
-        let (high_water, hopeless) = (Arc::<HighWater>::default(), Arc::<Hopeless>::default());
+        let peers = Peers::default();
         let network = Network {
             own: own.id,
             links: links.clone(),
@@ -111,8 +111,8 @@ impl Director {
             members: members.clone(),
             state: store.view.clone(),
             told: Arc::default(),
-            high_water: high_water.clone(),
-            hopeless: hopeless.clone(),
+            high_water: peers.high_water.clone(),
+            hopeless: peers.hopeless.clone(),
             cluster: config.cluster.as_str().into(),
         };
         let control = Control::new(own.name.clone(), &store.view.read(), config.timing.values(), clock::both());
@@ -134,7 +134,7 @@ impl Director {
             vhbas,
             ended_leadership: Mutex::default(),
             control,
-            peers: Peers::new(high_water, hopeless, Arc::default()),
+            peers,
             agents: AgentHub::default(),
             claims: ClaimBook::default(),
             rail_problems: Mutex::default(),
@@ -148,7 +148,8 @@ impl Director {
         director.spawn("paths", pump(core.clone(), news, path_table));
         director.spawn("control", drive(core.clone(), inbox, tables));
         director.spawn("tables", publish(core.clone(), to_publish));
-        director.spawn("the thread of the vHBAs", thread_of_vhbas(core.clone()));
+        let vhbas = core.vhbas.shared.clone();
+        director.spawn("the thread of the vHBAs", async move { vhbas.ended().await });
         director.spawn("peers", ask_for_stores(core.clone()));
         director.spawn("uplinks", watch_ports(core.clone()));
         director.spawn("SANs", watch_portals(core.clone()));
@@ -178,7 +179,27 @@ impl Director {
         IO: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
         E: Into<Box<dyn std::error::Error + Send + Sync>> + Send + 'static,
     {
-        self.spawn("internal API", serve_internal(self.core.clone(), incoming));
+        let core = self.core.clone();
+        self.spawn("internal API", async move {
+            let peer_check = PeerCheck::new(&core.config.cluster, core.own_id, core.state.clone());
+            let raft = RaftEndpoint::service(core.clone());
+            let leader = LeaderServiceServer::new(LeaderEndpoint { core: core.clone() })
+                .max_decoding_message_size(raft::MAX_MESSAGE)
+                .max_encoding_message_size(raft::MAX_MESSAGE);
+            let homes = HomeServiceServer::new(HomeEndpoint { core: core.clone() });
+            let agents = AgentServiceServer::new(AgentEndpoint { core: core.clone() });
+            let backups = BackupServiceServer::new(BackupEndpoint { cluster: Cluster::new(core.clone()) });
+            let served = server()
+                .add_service(InterceptedService::new(raft, peer_check.clone()))
+                .add_service(InterceptedService::new(leader, peer_check.clone()))
+                .add_service(InterceptedService::new(homes, peer_check.clone()))
+                .add_service(InterceptedService::new(backups, peer_check.clone()))
+                .add_service(InterceptedService::new(agents, peer_check))
+                .serve_with_incoming(incoming);
+            if let Err(error) = served.await {
+                tracing::error!(%error, "the internal API ended");
+            }
+        });
     }
 
     /// Serves clients.
@@ -187,7 +208,15 @@ impl Director {
         IO: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
         E: Into<Box<dyn std::error::Error + Send + Sync>> + Send + 'static,
     {
-        self.spawn("API", serve_public(self.core.clone(), incoming));
+        let core = self.core.clone();
+        self.spawn("API", async move {
+            let (routes, reporter) = api::router(Cluster::new(core.clone()));
+            let watching = tokio::spawn(health::report_health(core.clone(), reporter));
+            if let Err(error) = server().add_routes(routes).serve_with_incoming(incoming).await {
+                tracing::error!(%error, "the API ended");
+            }
+            watching.abort();
+        });
     }
 
     /// The cluster as this director has it.
@@ -230,53 +259,9 @@ impl Director {
     }
 }
 
-async fn thread_of_vhbas(core: SharedCore) {
-    core.vhbas.ended().await;
-}
-
-async fn serve_internal<IO, E>(core: SharedCore, incoming: impl Stream<Item = Result<IO, E>>)
-where
-    IO: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
-    E: Into<Box<dyn std::error::Error + Send + Sync>>,
-{
-    let peer_check = PeerCheck::new(&core.config.cluster, core.own_id, core.state.clone());
-    let store_id = core.store_id.parse().expect("it was sent in headers before");
-    let place = (core.config.cluster.as_str(), core.config.data_dir.clone());
-    let raft = RaftEndpoint::service(core.raft.clone(), core.state.clone(), store_id, &core.peers, place);
-    let leader = LeaderServiceServer::new(LeaderEndpoint::new(core.clone()))
-        .max_decoding_message_size(raft::MAX_MESSAGE)
-        .max_encoding_message_size(raft::MAX_MESSAGE);
-    let homes = HomeServiceServer::new(HomeEndpoint::new(core.clone()));
-    let agents = AgentServiceServer::new(AgentEndpoint::new(core.clone()));
-    let backups = BackupServiceServer::new(BackupEndpoint::new(Cluster::new(core.clone())));
-    let served = server()
-        .add_service(InterceptedService::new(raft, peer_check.clone()))
-        .add_service(InterceptedService::new(leader, peer_check.clone()))
-        .add_service(InterceptedService::new(homes, peer_check.clone()))
-        .add_service(InterceptedService::new(backups, peer_check.clone()))
-        .add_service(InterceptedService::new(agents, peer_check))
-        .serve_with_incoming(incoming);
-    if let Err(error) = served.await {
-        tracing::error!(%error, "the internal API ended");
-    }
-}
-
 /// One that notices clients without power: their connections end, and give their descriptors back.
 fn server() -> Server {
     Server::builder().http2_keepalive_interval(Some(PING_EVERY)).http2_keepalive_timeout(Some(PONG_WITHIN))
-}
-
-async fn serve_public<IO, E>(core: SharedCore, incoming: impl Stream<Item = Result<IO, E>>)
-where
-    IO: AsyncRead + AsyncWrite + Connected + Unpin + Send + 'static,
-    E: Into<Box<dyn std::error::Error + Send + Sync>>,
-{
-    let (routes, reporter) = api::router(Cluster::new(core.clone()));
-    let watching = tokio::spawn(health::report_health(core.clone(), reporter));
-    if let Err(error) = server().add_routes(routes).serve_with_incoming(incoming).await {
-        tracing::error!(%error, "the API ended");
-    }
-    watching.abort();
 }
 
 /// Takes the datapath's news: the newest picture of the paths, and what was announced. The picture is of all paths, and is made

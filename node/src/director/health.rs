@@ -21,7 +21,7 @@ pub(crate) async fn report_health(core: SharedCore, reporter: HealthReporter) {
         if said == Some(now) {
             continue;
         }
-        if said.is_some_and(|(_, carried)| carried != now.1) || said.is_none() {
+        if said.is_none_or(|(_, carried)| carried != now.1) {
             tracing::info!(
                 carrying = now.1,
                 "the lease {}",

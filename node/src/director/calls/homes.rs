@@ -21,10 +21,7 @@ impl Cluster {
     pub(crate) async fn vhba_session(&self, adapter: AdapterId, home: &Name) -> Result<VhbaSession, String> {
         let message = VhbaSessionsRequest { adapters: vec![adapter.0] };
         let answer = if *home == self.core().own {
-            HomeEndpoint::new(self.core().clone())
-                .vhba_sessions(Request::new(message))
-                .await
-                .map_err(|it| it.to_string())
+            self.own_home().vhba_sessions(Request::new(message)).await.map_err(|it| it.to_string())
         } else {
             let answer = self.core().links.call(home, ASK, |channel| {
                 let request = self.core().identity.request(message.clone());
@@ -36,11 +33,15 @@ impl Cluster {
         sessions.into_iter().next().ok_or_else(|| format!("director {home} does not carry it yet"))
     }
 
+    fn own_home(&self) -> HomeEndpoint {
+        HomeEndpoint { core: self.core().clone() }
+    }
+
     /// Has the home read anew which LUNs the SAN shows.
     pub(crate) async fn rescan_vhba(&self, adapter: AdapterId, home: &Name) -> Result<(), CallError> {
         let message = RescanRequest { adapter: adapter.0 };
         if *home == self.core().own {
-            let answer = HomeEndpoint::new(self.core().clone()).rescan(Request::new(message)).await;
+            let answer = self.own_home().rescan(Request::new(message)).await;
             return answer.map(drop).map_err(|status| CallError::InvalidTarget(status.message().to_owned()));
         }
         let answer = self.core().links.call(home, ASK, |channel| {

@@ -174,13 +174,7 @@ pub fn digest(octets: &[u8]) -> u64 {
 
 /// The leader's side of the internal service.
 pub struct LeaderEndpoint {
-    core: SharedCore,
-}
-
-impl LeaderEndpoint {
-    pub fn new(core: SharedCore) -> Self {
-        Self { core }
-    }
+    pub core: SharedCore,
 }
 
 fn not_leader(_: NotLeader) -> Status {

@@ -19,7 +19,7 @@ impl Core {
 
     pub fn use_timing(&self, own: Timing, of_others: Timing) {
         self.frames.set_tempo(tempo(&own));
-        self.vhbas.set_longest_pause(own.longest_pause());
+        self.vhbas.shared.set_longest_pause(own.longest_pause());
         self.vhbas.set_others_lease(of_others.lease());
     }
 }

@@ -37,7 +37,7 @@ use crate::link::PathTable;
 pub(crate) async fn drive(core: SharedCore, mut inbox: mpsc::Receiver<Input>, tables: watch::Sender<u64>) {
     let (mut raft, mut paths) = (core.raft.server_metrics(), core.links.paths().clone());
     let (mut applied, mut notices) = (core.state.applied(), core.state.subscribe());
-    let (mut adopted, mut admitted) = (core.vhbas.adopted(), core.vhbas.changed());
+    let (mut adopted, mut admitted) = (core.vhbas.shared.adopted(), core.vhbas.shared.changed());
     let mut driver = Driver::new(core.clone(), tables);
     let mut inputs = Vec::new();
     loop {
@@ -52,8 +52,8 @@ pub(crate) async fn drive(core: SharedCore, mut inbox: mpsc::Receiver<Input>, ta
             changed = applied.changed() => if changed.is_ok() { continue } else { return },
             changed = paths.changed() => if changed.is_ok() { continue } else { return },
             Ok(()) = adopted.changed() => continue,
-            Ok(()) = admitted.changed() => Event::Admitted(convert::admitted(core.vhbas.admitted())),
-            () = core.vhbas.hurried() => Event::RenewNow,
+            Ok(()) = admitted.changed() => Event::Admitted(convert::admitted(core.vhbas.shared.admitted())),
+            () = core.vhbas.shared.hurried() => Event::RenewNow,
             () = core.control.republish.notified() => Event::Republish,
             () = clock::sleep_until(Some(deadline)) => Event::Tick,
         };

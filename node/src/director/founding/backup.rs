@@ -30,13 +30,7 @@ const PING_EVERY: Duration = Duration::from_secs(2);
 const CATCHES_UP_WITHIN: Duration = Duration::from_secs(10);
 
 pub struct BackupEndpoint {
-    cluster: Cluster,
-}
-
-impl BackupEndpoint {
-    pub fn new(cluster: Cluster) -> Self {
-        Self { cluster }
-    }
+    pub cluster: Cluster,
 }
 
 #[tonic::async_trait]

@@ -3,8 +3,9 @@
 use twinrail_control::planned_change;
 use twinrail_failover::placement::{self, View};
 use twinrail_proto::domain::{
-    AdapterKind, FailoverCause, HomeMove, Name, Profile, ResourceKey, ResourceKind, Revision,
+    AdapterId, AdapterKind, FailoverCause, HomeMove, Name, Profile, ResourceKey, ResourceKind, Revision,
 };
+use twinrail_proto::grpc::convert::adapter_name;
 use twinrail_raft_store::state::{Operation, Rejection, State, Vocabulary};
 
 use crate::director::calls::message::{CallError, Intent};
@@ -94,21 +95,13 @@ impl Core {
     }
 }
 
-fn unknown(kind: ResourceKind, name: &Name) -> CallError {
+pub fn unknown(kind: ResourceKind, name: &Name) -> CallError {
     let key = ResourceKey { kind, name: name.clone() };
     CallError::Rejected(Rejection::NotFound { key, field: None })
 }
 
-fn adapter_id(
-    profile: &Profile,
-    kind: AdapterKind,
-    name: &Name,
-) -> Result<twinrail_proto::domain::AdapterId, CallError> {
+fn adapter_id(profile: &Profile, kind: AdapterKind, name: &Name) -> Result<AdapterId, CallError> {
     let found = profile.adapters().find(|it| it.kind == kind && it.name == name);
-    let collection = match kind {
-        AdapterKind::Vnic => "vnics",
-        AdapterKind::Vhba => "vhbas",
-    };
-    let adapter = || format!("profiles/{}/{collection}/{name}", profile.name);
-    found.map(|it| it.id).ok_or_else(|| CallError::Rejected(Rejection::AdapterNotFound { adapter: adapter() }))
+    let unknown = || Rejection::AdapterNotFound { adapter: adapter_name(&profile.name, kind, name) };
+    found.map(|it| it.id).ok_or_else(|| CallError::Rejected(unknown()))
 }

@@ -92,7 +92,7 @@ fn own_portals(core: &Core) -> BTreeMap<Name, Vec<SocketAddr>> {
 
 /// The SANs of vHBAs that have waited here for a while.
 fn waited_for(core: &Core) -> BTreeSet<Name> {
-    let waiting = core.vhbas.waiting_since(clock::now(), WAITS_FOR);
+    let waiting = core.vhbas.shared.waiting_since(clock::now(), WAITS_FOR);
     let state = core.state.read();
     waiting.into_iter().filter_map(|it| Some(state.adapter(it)?.1.network.clone())).collect()
 }

@@ -5,14 +5,14 @@ use std::time::Duration;
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{TransferLeaderRequest, VoteRequest};
 use twinrail_failover::Health;
-use twinrail_proto::domain::{Name, ResourceKey, ResourceKind};
+use twinrail_proto::domain::{Name, ResourceKind};
 use twinrail_raft_store::raft;
-use twinrail_raft_store::state::{Applied, Rejection};
+use twinrail_raft_store::state::Applied;
 
 use super::peers::Vote;
 use crate::director::calls::message::{CallError, NotLeader};
 use crate::director::core::Core;
-use crate::director::placement::planning::NO_LEASE;
+use crate::director::placement::planning::{NO_LEASE, unknown};
 
 /// How long a transfer may take before the leader tells the client that it did not come about.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -125,8 +125,7 @@ impl Core {
             return Ok(name.clone());
         }
         if !self.state.read().directors().contains_key(name) {
-            let key = ResourceKey { kind: ResourceKind::Director, name: name.clone() };
-            return Err(CallError::Rejected(Rejection::NotFound { key, field: None }));
+            return Err(unknown(ResourceKind::Director, name));
         }
         // One that has come back a moment ago is there, as `cluster show` says.
         match self.control.is_alive(name) {

@@ -34,6 +34,7 @@ pub enum Vote {
     Unreached,
 }
 
+#[derive(Default)]
 pub struct Peers {
     pub(super) told: Mutex<BTreeMap<u64, Told>>,
     /// What time it was for the cluster when its clocks were last compared. This machine's may be set at any moment.
@@ -41,11 +42,11 @@ pub struct Peers {
     /// What they say of this one.
     pub high_water: Arc<HighWater>,
     /// Whether there is a cluster with them.
-    pub settled: Arc<Settled>,
+    pub settled: Settled,
     /// Whether the leader's log and this one are of one history.
-    pub history: Arc<History>,
+    pub history: History,
     /// When others called this one.
-    pub callers: Arc<Callers>,
+    pub callers: Callers,
     pub hopeless: Arc<Hopeless>,
     /// They belong to another one, which this director should join.
     pub other_branch: Notify,
@@ -95,14 +96,6 @@ pub(super) enum Answer {
     /// A director of a release that does not say it.
     Silent,
     Refused(String),
-}
-
-impl Peers {
-    pub fn new(high_water: Arc<HighWater>, hopeless: Arc<Hopeless>, settled: Arc<Settled>) -> Self {
-        let (told, compared, history) = (Mutex::default(), Mutex::default(), Arc::default());
-        let (callers, other_branch) = (Arc::default(), Notify::new());
-        Self { told, compared, high_water, settled, history, callers, hopeless, other_branch }
-    }
 }
 
 impl Peers {
@@ -244,8 +237,7 @@ mod tests {
 
     #[test]
     fn a_director_is_left_behind_by_most_and_not_by_one() {
-        let (peers, now, voters) =
-            (Peers::new(Arc::default(), Arc::default(), Arc::default()), Moment::from_millis(9), (1..4).collect());
+        let (peers, now, voters) = (Peers::default(), Moment::from_millis(9), (1..4).collect());
         let say = |id, answer| peers.told.lock().entry(id).or_default().hear(answer, now);
         say(2, Answer::Elsewhere);
         say(3, Answer::At { applied: 1, last: 1 });

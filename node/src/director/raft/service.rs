@@ -1,5 +1,3 @@
-use std::path::PathBuf;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use openraft::async_runtime::WatchReceiver;
@@ -11,18 +9,16 @@ use tonic::{Request, Response, Status, Streaming};
 use twinrail_proto::domain::Revision;
 use twinrail_proto::grpc::internal::v1::raft_service_server::{RaftService, RaftServiceServer};
 use twinrail_proto::grpc::internal::v1::{DescribeStoreRequest, DescribeStoreResponse, Payload, StoredChange, Term};
-use twinrail_raft_store::raft::{LogId, Raft, Snapshot, SnapshotMeta, TypeConfig, Vote};
+use twinrail_raft_store::raft::{LogId, Snapshot, SnapshotMeta, TypeConfig, Vote};
 use twinrail_raft_store::state::Vocabulary;
-use twinrail_raft_store::store::{StateView, check_snapshot, disk_used, snapshot_state};
+use twinrail_raft_store::store::{check_snapshot, disk_used, snapshot_state};
 
 use super::branch::{self, read_branches, write_branches};
-use super::callers::Callers;
 use super::codec::{decode, encode};
-use super::high_water::{APPLIED_KEY, HOLDS_KEY, HighWater, Position};
-use super::history::{self, History, parted_logs};
-use super::peers::Peers;
-use super::settled::Settled;
+use super::high_water::{APPLIED_KEY, HOLDS_KEY, Position};
+use super::history::{self, parted_logs};
 use crate::clock::{self, unix_millis};
+use crate::director::core::{Core, SharedCore};
 use crate::link::{DIRECTOR_KEY, STORE_KEY};
 
 /// The largest message of the internal services: an append of the most entries that openraft batches.
@@ -42,28 +38,13 @@ pub struct SnapshotHeader {
 /// The receiving side of Raft between directors. Every answer says of which store it is: a candidate or leader counts none
 /// of a machine that has lost, or never had, the store that claimed its id.
 pub struct RaftEndpoint {
-    raft: Raft,
-    state: StateView,
+    core: SharedCore,
     store_id: MetadataValue<Ascii>,
-    high_water: Arc<HighWater>,
-    settled: Arc<Settled>,
-    history: Arc<History>,
-    callers: Arc<Callers>,
-    cluster: Arc<str>,
-    data_dir: PathBuf,
 }
 
 impl RaftEndpoint {
-    pub fn service(
-        raft: Raft,
-        state: StateView,
-        store_id: MetadataValue<Ascii>,
-        peers: &Peers,
-        (cluster, data_dir): (&str, PathBuf),
-    ) -> RaftServiceServer<Self> {
-        let (high_water, settled) = (peers.high_water.clone(), peers.settled.clone());
-        let (history, callers, cluster) = (peers.history.clone(), peers.callers.clone(), cluster.into());
-        let endpoint = Self { raft, state, store_id, high_water, settled, history, callers, cluster, data_dir };
+    pub fn service(core: SharedCore) -> RaftServiceServer<Self> {
+        let endpoint = Self { store_id: core.store_id.parse().expect("it was sent in headers before"), core };
         RaftServiceServer::new(endpoint).max_decoding_message_size(MAX_MESSAGE).max_encoding_message_size(MAX_MESSAGE)
     }
 
@@ -79,48 +60,47 @@ impl RaftEndpoint {
 
     /// Whether it comes from a director of the same cluster. One without a state takes whatever it gets.
     fn check_branch<T>(&self, request: &Request<T>) -> Result<(), Status> {
+        let Core { config, state, peers, .. } = &*self.core;
         let own = {
-            let state = self.state.read();
+            let state = state.read();
             state.cluster().map(|_| state.branch())
         };
-        let is_ahead = self.state.voters() > 1 && index_in(request, APPLIED_KEY) < self.state.applied().borrow().0;
+        let is_ahead = state.voters() > 1 && index_in(request, APPLIED_KEY) < state.applied().borrow().0;
         match own {
-            Some(own) => branch::check(request, &self.cluster, own, is_ahead),
-            None => self.history.first_branch.check(request, &self.cluster, clock::now()),
+            Some(own) => branch::check(request, &config.cluster, own, is_ahead),
+            None => peers.history.first_branch.check(request, &config.cluster, clock::now()),
         }
     }
 
     /// Of a director that leads alone, from an old copy of its store: whether its snapshot lacks changes that are here.
     fn check_snapshot_of(&self, alone: bool, data: &[u8]) -> Result<(), Status> {
-        if !alone || self.state.voters() < 2 {
+        if !alone || self.core.state.voters() < 2 {
             return Ok(());
         }
         let theirs = snapshot_state(data).map_err(|error| Status::data_loss(error.to_string()))?;
-        if self.state.read().would_lose_to(&theirs) { Err(parted_logs()) } else { Ok(()) }
+        if self.core.state.read().would_lose_to(&theirs) { Err(parted_logs()) } else { Ok(()) }
     }
 
     /// The leader of the cluster that this director belongs to, if that has lived for a while, or 0.
     fn settled_leader(&self) -> u64 {
-        let leader = self.raft.server_metrics().borrow_watched().current_leader;
-        leader.filter(|_| self.settled.lasts(clock::now())).unwrap_or(0)
+        let leader = self.core.raft.server_metrics().borrow_watched().current_leader;
+        leader.filter(|_| self.core.peers.settled.lasts(clock::now())).unwrap_or(0)
     }
 
     /// The request of a candidate that openraft may vote for.
     fn electable(&self, what: &'static str, request: &Request<Payload>) -> Result<VoteRequest<TypeConfig>, Status> {
-        if !self.history.looked_around.load(Ordering::Relaxed) {
+        let peers = &self.core.peers;
+        if !peers.history.looked_around.load(Ordering::Relaxed) {
             return Err(Status::unavailable(
                 "this director has just started and looks whether there is another cluster",
             ));
         }
         self.check_branch(request)?;
-        self.high_water.check(self.last(), index_in(request, APPLIED_KEY).max(index_in(request, HOLDS_KEY)))?;
+        let candidate_has = index_in(request, APPLIED_KEY).max(index_in(request, HOLDS_KEY));
+        peers.high_water.check(self.core.newest_entry(), candidate_has)?;
         let rpc: VoteRequest<TypeConfig> = decode(what, request.get_ref())?;
-        self.high_water.check_candidate(position(rpc.last_log_id), clock::now())?;
+        peers.high_water.check_candidate(position(rpc.last_log_id), clock::now())?;
         Ok(rpc)
-    }
-
-    fn last(&self) -> u64 {
-        self.raft.metrics().borrow_watched().last_log_index.unwrap_or(0)
     }
 }
 
@@ -168,30 +148,30 @@ impl RaftService for RaftEndpoint {
     async fn append_entries(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
         self.check_branch(&request)?;
         let rpc: AppendEntriesRequest<TypeConfig> = decode("an append", request.get_ref())?;
-        self.history.check_leader(&self.raft, &rpc).await?;
-        let answer = self.raft.append_entries(rpc).await.map_err(failed)?;
+        self.core.peers.history.check_leader(&self.core.raft, &rpc).await?;
+        let answer = self.core.raft.append_entries(rpc).await.map_err(failed)?;
         if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
-            self.settled.note(clock::now());
+            self.core.peers.settled.note(clock::now());
         }
         self.answer("an append's answer", &answer)
     }
 
     async fn vote(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
         let rpc = self.electable("a vote request", &request)?;
-        let answer = self.raft.vote(rpc).await.map_err(failed)?;
+        let answer = self.core.raft.vote(rpc).await.map_err(failed)?;
         self.answer("a vote", &answer)
     }
 
     async fn pre_vote(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
         let rpc = self.electable("a pre-vote request", &request)?;
-        let answer = self.raft.pre_vote(rpc).await.map_err(failed)?;
+        let answer = self.core.raft.pre_vote(rpc).await.map_err(failed)?;
         self.answer("a pre-vote", &answer)
     }
 
     async fn transfer_leader(&self, request: Request<Payload>) -> Result<Response<Payload>, Status> {
         self.check_branch(&request)?;
         let rpc = decode("a leadership transfer", request.get_ref())?;
-        let answer = self.raft.handle_transfer_leader(rpc).await.map_err(failed)?;
+        let answer = self.core.raft.handle_transfer_leader(rpc).await.map_err(failed)?;
         self.answer("a transfer's answer", &answer)
     }
 
@@ -201,7 +181,7 @@ impl RaftService for RaftEndpoint {
         let (SnapshotHeader { vote, meta }, data) = receive_snapshot(request.into_inner()).await?;
         self.check_snapshot_of(alone, &data)?;
         let snapshot = Snapshot { meta, snapshot: data };
-        let answer = self.raft.install_full_snapshot(vote, snapshot).await.map_err(failed)?;
+        let answer = self.core.raft.install_full_snapshot(vote, snapshot).await.map_err(failed)?;
         self.answer("a snapshot's answer", &answer)
     }
 
@@ -209,30 +189,31 @@ impl RaftService for RaftEndpoint {
         &self,
         request: Request<DescribeStoreRequest>,
     ) -> Result<Response<DescribeStoreResponse>, Status> {
+        let Core { config, raft, state, peers, .. } = &*self.core;
         let &DescribeStoreRequest { seen, branch, lacks, newest: theirs, ref branches } = request.get_ref();
         let asking = request.metadata().get(DIRECTOR_KEY).and_then(|it| it.to_str().ok()?.parse().ok());
-        if branch == self.state.read().branch() {
-            self.callers.note(clock::now());
-            self.high_water.remember(seen, self.last());
+        if branch == state.read().branch() {
+            peers.callers.note(clock::now());
+            peers.high_water.remember(seen, self.core.newest_entry());
         }
         // This store may be another one by now.
-        let is_here = |it: StoredChange| self.state.read().has_change(Revision(it.revision), it.at);
+        let is_here = |it: StoredChange| state.read().has_change(Revision(it.revision), it.at);
         if let Some(asking) = asking
             && lacks.is_some_and(is_here)
-            && !self.settled.is_led(clock::now())
+            && !peers.settled.is_led(clock::now())
         {
-            self.history.is_lacked_by(asking, self.state.voters(), clock::now());
+            peers.history.is_lacked_by(asking, state.voters(), clock::now());
         }
-        let parted = branch == self.state.read().branch() && history::lacks(&self.state, theirs);
+        let parted = branch == state.read().branch() && history::lacks(state, theirs);
         let (newest, removed, would_lose, own) = {
-            let state = self.state.read();
+            let state = state.read();
             let removed = state.removed_directors().map(|it| it.0).collect();
             (state.newest_change(), removed, state.would_lose(&read_branches(branches)), state.branches().to_vec())
         };
-        let used = self.raft.is_initialized().await.map_err(failed)?;
-        let last_applied = self.raft.metrics().borrow_watched().last_applied;
-        let last = self.raft.with_raft_state(|it| it.log_ids.last().copied()).await.map_err(failed)?;
-        let disk_used = disk_used(&self.data_dir).unwrap_or(0);
+        let used = raft.is_initialized().await.map_err(failed)?;
+        let last_applied = raft.metrics().borrow_watched().last_applied;
+        let last = raft.with_raft_state(|it| it.log_ids.last().copied()).await.map_err(failed)?;
+        let disk_used = disk_used(&config.data_dir).unwrap_or(0);
         Ok(self.signed(DescribeStoreResponse {
             used,
             applied: last_applied.map_or(0, |it| it.index),
@@ -240,18 +221,18 @@ impl RaftService for RaftEndpoint {
             newest: newest.map(|(revision, at)| StoredChange { revision: revision.0, at }),
             last: position(last).2,
             last_in: term_of(position(last)),
-            votes: self.history.looked_around.load(Ordering::Relaxed),
-            hears: self.history.hears.load(Ordering::Relaxed),
-            follows: Some(self.settled.is_led(clock::now())),
+            votes: peers.history.looked_around.load(Ordering::Relaxed),
+            hears: peers.history.hears.load(Ordering::Relaxed),
+            follows: Some(peers.settled.is_led(clock::now())),
             leader: self.settled_leader(),
             clock: unix_millis(),
             disk_used,
             vocabulary: Vocabulary::NEWEST.0,
             branches: write_branches(&own),
-            stays: would_lose || self.history.stays.load(Ordering::Relaxed),
+            stays: would_lose || peers.history.stays.load(Ordering::Relaxed),
             parted,
             removed,
-            voters: self.raft.metrics().borrow_watched().membership_config.membership().voter_ids().count() as u32,
+            voters: raft.metrics().borrow_watched().membership_config.membership().voter_ids().count() as u32,
         }))
     }
 }

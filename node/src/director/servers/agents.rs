@@ -29,14 +29,10 @@ const OUTGOING: usize = 4;
 
 /// The agents' service of a director.
 pub struct AgentEndpoint {
-    core: SharedCore,
+    pub core: SharedCore,
 }
 
 impl AgentEndpoint {
-    pub fn new(core: SharedCore) -> Self {
-        Self { core }
-    }
-
     /// A server that follows a cluster of the same name from before has other epochs for the same adapters: it would do nothing
     /// that it is told here. If no cluster is founded yet, the server waits: otherwise it would join the new one.
     async fn check_founding(&self, server: &Name, request: &AttachRequest) -> Result<(), Status> {

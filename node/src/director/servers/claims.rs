@@ -101,7 +101,7 @@ struct Claim {
     first: Moment,
     last: Moment,
     /// Since when it looks like a copy.
-    doubted: Option<Moment>,
+    suspected: Option<Moment>,
 }
 
 impl ClaimBook {
@@ -154,19 +154,19 @@ impl ClaimBook {
     /// its own by then.
     fn is_sure(&self, server: &Name, now: Moment) -> bool {
         let claims = &mut self.inner.lock().claims;
-        claims.get_mut(server).is_some_and(|it| now.since(*it.doubted.get_or_insert(now)) >= UNDER_WAY)
+        claims.get_mut(server).is_some_and(|it| now.since(*it.suspected.get_or_insert(now)) >= UNDER_WAY)
     }
 
     /// Since when this machine has been asking for the name.
     fn asked(&self, server: &Name, known: RailAddresses, here: RailAddresses, now: Moment) -> Moment {
         let claims = &mut self.inner.lock().claims;
         let same = |it: &Claim| (it.known, it.here) == (known, here) && now.since(it.last) < PAUSE;
-        let (first, doubted) =
-            claims.get(server).filter(|it| same(it)).map_or((now, None), |it| (it.first, it.doubted));
+        let (first, suspected) =
+            claims.get(server).filter(|it| same(it)).map_or((now, None), |it| (it.first, it.suspected));
         if claims.len() >= MAX_CLAIMS {
             claims.clear();
         }
-        claims.insert(server.clone(), Claim { known, here, first, last: now, doubted });
+        claims.insert(server.clone(), Claim { known, here, first, last: now, suspected });
         first
     }
 
@@ -233,6 +233,10 @@ mod tests {
 
     const DELAY: Duration = Duration::from_millis(1_500);
 
+    fn rails(last: u8) -> RailAddresses {
+        RailAddresses { a: [10, 71, 1, last].into(), b: [10, 72, 1, last].into() }
+    }
+
     /// A machine asks from 100 s on.
     fn verdict(heard_ms: Option<u64>, now_ms: u64) -> Verdict {
         judge(Moment::from_millis(100_000), heard_ms.map(Moment::from_millis), DELAY, Moment::from_millis(now_ms))
@@ -261,7 +265,6 @@ mod tests {
     #[test]
     fn who_begins_to_ask_anew_waits_anew() {
         let (book, s1) = (ClaimBook::default(), Name::new("s1").unwrap());
-        let rails = |last| RailAddresses { a: [10, 71, 1, last].into(), b: [10, 72, 1, last].into() };
         let at = Moment::from_millis;
         assert_eq!(book.asked(&s1, rails(1), rails(2), at(1_000)), at(1_000));
         assert_eq!(book.asked(&s1, rails(1), rails(2), at(5_000)), at(1_000));
@@ -275,7 +278,6 @@ mod tests {
     #[test]
     fn a_server_whose_address_another_one_took_is_no_copy() {
         let (book, s3, s4) = (ClaimBook::default(), Name::new("s3").unwrap(), Name::new("s4").unwrap());
-        let rails = |last| RailAddresses { a: [10, 71, 1, last].into(), b: [10, 72, 1, last].into() };
         let at = Moment::from_millis;
         assert!(!book.is_another_at(&s4, rails(4), at(1_000)));
         book.asked(&s3, rails(3), rails(4), at(1_000));
@@ -286,7 +288,6 @@ mod tests {
     #[test]
     fn a_machine_is_called_a_copy_when_it_has_looked_like_one_for_a_while() {
         let (book, s1) = (ClaimBook::default(), Name::new("s1").unwrap());
-        let rails = |last| RailAddresses { a: [10, 71, 1, last].into(), b: [10, 72, 1, last].into() };
         let ask = |here, at| book.asked(&s1, rails(1), rails(here), Moment::from_millis(at));
         let is_sure = |at| book.is_sure(&s1, Moment::from_millis(at));
         ask(2, 1_000);
@@ -299,7 +300,6 @@ mod tests {
 
     #[test]
     fn both_addresses_and_the_way_out_are_told() {
-        let rails = |last| RailAddresses { a: [10, 71, 1, last].into(), b: [10, 72, 1, last].into() };
         let said = ClaimError::Copy { server: Name::new("s1").unwrap(), known: rails(1), here: rails(2) }.to_string();
         for part in ["10.71.1.1 and 10.72.1.1", "10.71.1.2 and 10.72.1.2", "twinrail server create NAME", "state_dir"] {
             assert!(said.contains(part), "{said}");

@@ -22,7 +22,7 @@ impl fmt::Debug for VhbaMetrics {
 
 impl Collector for VhbaMetrics {
     fn encode(&self, mut encoder: DescriptorEncoder) -> fmt::Result {
-        let facts = self.core.vhbas.facts();
+        let facts = self.core.vhbas.shared.facts();
         let mut families = Families::new(&mut encoder);
         let of = |pick: fn(&Facts) -> u64| rows(&facts, pick);
         families.counters("vhba_commands", "Commands given to the SAN", of(|it| it.counters.commands))?;

@@ -24,11 +24,9 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use tokio::sync::watch;
-use twinrail_datapath::{Bell, Clock, Grant, Nanos, Priority, Waiter};
-use twinrail_failover::Moment;
+use twinrail_datapath::{Bell, Clock, Nanos, Priority, Waiter};
 use twinrail_failover::lease::grantor_wait;
-use twinrail_proto::domain::{AdapterId, Name, RailAddresses, San};
+use twinrail_proto::domain::{Name, RailAddresses, San};
 use twinrail_proto::rail::ClusterTag;
 use twinrail_proto::rail::command::COMMAND_PORT;
 use twinrail_raft_store::store::StateView;
@@ -49,7 +47,7 @@ use thread::Carrier;
 /// The thread of the vHBAs, as the rest of the director has it. Dropping it stops the thread: its sessions are cut.
 pub struct Vhbas {
     own: Name,
-    shared: Arc<SharedStatus>,
+    pub(crate) shared: Arc<SharedStatus>,
     sans: Sans,
     /// None: nobody carries.
     thread: Option<JoinHandle<()>>,
@@ -117,73 +115,14 @@ impl Vhbas {
         }
     }
 
-    /// The number of the table that is in force: the thread carries nothing that it takes away.
-    pub fn adopted(&self) -> watch::Receiver<u64> {
-        self.shared.adopted()
-    }
-
     /// No table that is or will be in force names the SANs that were given up: they are closed beside.
     pub fn close_given_up(&self) {
         self.sans.close();
     }
 
-    /// See [`Tempo::longest_pause`](twinrail_datapath::Tempo::longest_pause).
-    pub fn set_longest_pause(&self, longest_pause: Duration) {
-        self.shared.set_longest_pause(longest_pause.as_nanos() as Nanos);
-    }
-
     /// For how long another director may go on after it was replaced here.
     pub fn set_others_lease(&self, lease: Duration) {
         self.sans.set_stopped_after(grantor_wait(lease));
-    }
-
-    /// What the table says may be carried until then.
-    pub fn extend_lease(&self, grant: Grant) {
-        self.shared.grant(grant);
-    }
-
-    /// Returns when a lease should be asked for at once.
-    pub(crate) async fn hurried(&self) {
-        self.shared.hurried().await;
-    }
-
-    /// Changes whenever other vHBAs are admitted than before.
-    pub fn changed(&self) -> watch::Receiver<()> {
-        self.shared.changed()
-    }
-
-    /// Those whose commands pass.
-    pub fn admitted(&self) -> BTreeMap<AdapterId, Admitted> {
-        self.shared.admitted()
-    }
-
-    /// All of which this director is the home.
-    pub fn facts(&self) -> BTreeMap<AdapterId, Facts> {
-        self.shared.facts()
-    }
-
-    /// None: this director is not its home.
-    pub fn facts_of(&self, adapter: AdapterId) -> Option<Facts> {
-        self.shared.facts_of(adapter)
-    }
-
-    /// Those whose commands have waited here for so long.
-    pub fn waiting_since(&self, now: Moment, long: Duration) -> Vec<AdapterId> {
-        self.shared.waiting_since(now.as_nanos().saturating_sub(long.as_nanos() as Nanos))
-    }
-
-    /// Reads anew which LUNs are shown. False: this director is not the home.
-    pub fn rescan(&self, adapter: AdapterId) -> bool {
-        let known = self.shared.facts_of(adapter).is_some();
-        if known {
-            self.shared.rescan(adapter);
-        }
-        known
-    }
-
-    /// Returns when the thread has ended: the director cannot go on without it.
-    pub(crate) async fn ended(&self) {
-        self.shared.ended().await;
     }
 }
 

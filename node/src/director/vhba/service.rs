@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use tonic::{Request, Response, Status};
-use twinrail_datapath::{Nanos, monotonic_ns};
+use twinrail_datapath::monotonic_ns;
 use twinrail_failover::takeover::Phase;
 use twinrail_proto::domain::AdapterId;
 use twinrail_proto::grpc::internal::v1::home_service_server::HomeService;
@@ -15,13 +15,7 @@ use super::Facts;
 use crate::director::core::SharedCore;
 
 pub struct HomeEndpoint {
-    core: SharedCore,
-}
-
-impl HomeEndpoint {
-    pub fn new(core: SharedCore) -> Self {
-        Self { core }
-    }
+    pub core: SharedCore,
 }
 
 #[tonic::async_trait]
@@ -31,16 +25,17 @@ impl HomeService for HomeEndpoint {
         request: Request<VhbaSessionsRequest>,
     ) -> Result<Response<VhbaSessionsResponse>, Status> {
         let asked = request.into_inner().adapters.into_iter().map(AdapterId);
-        let known = asked.filter_map(|it| Some(session(it, &self.core.vhbas.facts_of(it)?)));
+        let known = asked.filter_map(|it| Some(session(it, &self.core.vhbas.shared.facts_of(it)?)));
         Ok(Response::new(VhbaSessionsResponse { sessions: known.collect() }))
     }
 
     async fn rescan(&self, request: Request<RescanRequest>) -> Result<Response<RescanResponse>, Status> {
         let adapter = AdapterId(request.into_inner().adapter);
-        match self.core.vhbas.rescan(adapter) {
-            true => Ok(Response::new(RescanResponse {})),
-            false => Err(Status::not_found(format!("{} is not the home of adapter {adapter}", self.core.own))),
+        if self.core.vhbas.shared.facts_of(adapter).is_none() {
+            return Err(Status::not_found(format!("{} is not the home of adapter {adapter}", self.core.own)));
         }
+        self.core.vhbas.shared.rescan(adapter);
+        Ok(Response::new(RescanResponse {}))
     }
 }
 
@@ -63,7 +58,7 @@ fn session(adapter: AdapterId, facts: &Facts) -> VhbaSession {
         adapter: adapter.0,
         epoch: epoch.0,
         phase: (*phase).to_owned(),
-        phase_ms: milliseconds(Duration::from_nanos(since(*phase_since))),
+        phase_ms: milliseconds(Duration::from_nanos(monotonic_ns().saturating_sub(*phase_since))),
         problem: problem.clone(),
         luns: luns.iter().filter_map(|it| it.number()).map(u32::from).collect(),
         commands: counters.commands,
@@ -75,10 +70,6 @@ fn session(adapter: AdapterId, facts: &Facts) -> VhbaSession {
         target: target.clone(),
         phases: phase_times(phases),
     }
-}
-
-fn since(earlier: Nanos) -> Nanos {
-    monotonic_ns().saturating_sub(earlier)
 }
 
 /// As receipts and sessions show them.

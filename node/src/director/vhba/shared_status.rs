@@ -3,10 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use twinrail_datapath::{Bell, Grant, Nanos};
+use twinrail_failover::Moment;
 use twinrail_proto::domain::{AdapterId, UnixMillis};
 
 use super::home::{Admission, Facts};
@@ -60,20 +62,20 @@ impl SharedStatus {
 
 /// The thread's side.
 impl SharedStatus {
-    pub fn take_orders(&self) -> Orders {
+    pub(super) fn take_orders(&self) -> Orders {
         std::mem::take(&mut *self.orders.lock())
     }
 
-    pub fn is_stopped(&self) -> bool {
+    pub(super) fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Acquire)
     }
 
-    pub fn adopt(&self, number: u64) {
+    pub(super) fn adopt(&self, number: u64) {
         self.adopted.send_replace(number);
     }
 
     /// How these are now. None: not admitted.
-    pub fn show_admitted<'a>(&self, now: impl Iterator<Item = (AdapterId, Option<&'a Admission>)>) {
+    pub(super) fn show_admitted<'a>(&self, now: impl Iterator<Item = (AdapterId, Option<&'a Admission>)>) {
         let mut admitted = self.admitted.lock();
         let mut changed = false;
         for (adapter, admission) in now {
@@ -91,7 +93,7 @@ impl SharedStatus {
     }
 
     /// What there is to say of these now. None: this director is not the home any more.
-    pub fn show_facts(&self, now: impl Iterator<Item = (AdapterId, Option<Facts>)>) {
+    pub(super) fn show_facts(&self, now: impl Iterator<Item = (AdapterId, Option<Facts>)>) {
         let mut facts = self.facts.lock();
         for (adapter, it) in now {
             facts.remove(&adapter);
@@ -100,12 +102,12 @@ impl SharedStatus {
     }
 
     /// The thread is over.
-    pub fn end(&self) {
+    pub(super) fn end(&self) {
         self.ended.notify_one();
     }
 
     /// A round that is asked for from now on is waited for.
-    pub fn hurry(&self) {
+    pub(super) fn hurry(&self) {
         self.hurry.notify_one();
     }
 }
@@ -113,11 +115,12 @@ impl SharedStatus {
 /// Everybody else's side.
 impl SharedStatus {
     /// `number` grows. It is adopted when the thread carries nothing that the table takes away.
-    pub fn publish(&self, number: u64, table: VhbaTable) {
+    pub(super) fn publish(&self, number: u64, table: VhbaTable) {
         self.orders.lock().table = Some((number, table));
         self.bell.ring();
     }
 
+    /// What the table says may be carried until then.
     pub fn grant(&self, grant: Grant) {
         let mut orders = self.orders.lock();
         let Grant { asked_at, until } = orders.grant.unwrap_or(grant);
@@ -127,25 +130,29 @@ impl SharedStatus {
         self.bell.ring();
     }
 
-    pub fn set_longest_pause(&self, longest_pause: Nanos) {
-        self.orders.lock().longest_pause = Some(longest_pause);
+    /// See [`Tempo::longest_pause`](twinrail_datapath::Tempo::longest_pause).
+    pub fn set_longest_pause(&self, longest_pause: Duration) {
+        self.orders.lock().longest_pause = Some(longest_pause.as_nanos() as Nanos);
         self.bell.ring();
     }
 
+    /// Reads anew which LUNs are shown.
     pub fn rescan(&self, adapter: AdapterId) {
         self.orders.lock().rescans.insert(adapter);
         self.bell.ring();
     }
 
-    pub fn stop(&self) {
+    pub(super) fn stop(&self) {
         self.stop.store(true, Ordering::Release);
         self.bell.ring();
     }
 
+    /// The number of the table that is in force: the thread carries nothing that it takes away.
     pub fn adopted(&self) -> watch::Receiver<u64> {
         self.adopted.subscribe()
     }
 
+    /// Changes whenever other vHBAs are admitted than before.
     pub fn changed(&self) -> watch::Receiver<()> {
         self.changed.subscribe()
     }
@@ -158,12 +165,14 @@ impl SharedStatus {
         self.facts.lock().clone()
     }
 
+    /// None: this director is not its home.
     pub fn facts_of(&self, adapter: AdapterId) -> Option<Facts> {
         self.facts.lock().get(&adapter).cloned()
     }
 
-    /// Those that have not been admitted, and have not come further, since then.
-    pub fn waiting_since(&self, then: Nanos) -> Vec<AdapterId> {
+    /// Those that have not been admitted, and have not come further, for so long.
+    pub fn waiting_since(&self, now: Moment, long: Duration) -> Vec<AdapterId> {
+        let then = now.as_nanos().saturating_sub(long.as_nanos() as Nanos);
         let facts = self.facts.lock();
         facts.iter().filter(|(_, it)| !it.admitted && it.phase_since <= then).map(|(&adapter, _)| adapter).collect()
     }
@@ -173,6 +182,7 @@ impl SharedStatus {
         self.hurry.notified().await;
     }
 
+    /// Returns when the thread has ended: the director cannot go on without it.
     pub(crate) async fn ended(&self) {
         self.ended.notified().await;
     }
