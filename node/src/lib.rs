@@ -10,7 +10,7 @@ pub mod config;
 pub mod director;
 pub mod link;
 mod log_throttle;
-pub mod metrics;
+mod metrics;
 mod problems;
 pub mod stop;
 pub mod telemetry;

@@ -20,15 +20,15 @@ use super::core::SharedCore;
 use super::error::DirectorError;
 use super::founding::bootstrap::BootstrapError;
 use super::founding::rejoin::{open_store, with_newest_state};
-use super::metrics;
+use super::metrics::DirectorMetrics;
 use super::raft::RaftSettings;
 use super::restart;
 use super::vhba::{Setting, Vhbas};
 use crate::config::{DirectorConfig, INTERNAL_PORT, rail_kinds, rails_config};
 use crate::link::dial_tcp;
 use crate::log_throttle::LogThrottle;
-use crate::stop;
 use crate::ways::{self, Ways};
+use crate::{metrics, stop};
 
 /// News from the datapath's threads that wait to be taken: an announcement for each vNIC that a director gets from another one. Of more
 /// the receipt does not say when they were announced; paths are looked at as a whole.
@@ -69,7 +69,7 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
         stays,
     };
     let mut director = Director::start(config, environment).await?;
-    director.spawn("metrics", metrics::serve(director.core.clone(), scraped));
+    director.spawn("metrics", metrics::serve(scraped, DirectorMetrics { core: director.core.clone() }));
     director.spawn("ways", look_at_ways(director.core.clone()));
     for listener in internal {
         director.serve_internal(incoming(listener));

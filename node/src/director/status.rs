@@ -177,16 +177,21 @@ impl Core {
         let now = clock::now();
         let path_table = self.links.paths().borrow().clone();
         let paths = path_table.iter().map(|it| PathStatus {
-            peer: match &it.peer {
-                Machine::Director(name) => format!("directors/{name}"),
-                Machine::Server(name) => format!("servers/{name}"),
-            },
+            peer: peer_name(&it.peer),
             rail: it.rail,
             up: it.up,
             since: if it.since_ns == 0 { Duration::ZERO } else { now.since(Moment::from_nanos(it.since_ns)) },
             round_trip: it.round_trip_ns.map(Duration::from_nanos),
         });
         paths.collect()
+    }
+}
+
+/// The resource name of a machine.
+pub fn peer_name(machine: &Machine) -> String {
+    match machine {
+        Machine::Director(name) => format!("directors/{name}"),
+        Machine::Server(name) => format!("servers/{name}"),
     }
 }
 

@@ -11,7 +11,6 @@
 mod convert;
 mod home;
 mod homes;
-mod metrics;
 mod sans;
 mod service;
 mod shared_status;
@@ -34,7 +33,6 @@ use twinrail_storage::commands::rdma::DataPorts;
 use twinrail_storage::commands::tcp::{Listening, TcpTargets};
 
 pub use home::Facts;
-pub use metrics::VhbaMetrics;
 pub use sans::Renew;
 pub use service::{HomeEndpoint, phase_times};
 pub use shared_status::{Admitted, SharedStatus};
