@@ -2,6 +2,7 @@
 
 mod world;
 
+use twinrail_datapath::Nanos;
 use twinrail_failover::takeover::{FencedBy, Phase};
 use twinrail_proto::rail::command::RefusalCause;
 use twinrail_storage::commands::initiator::outcome_unknown;
@@ -9,7 +10,7 @@ use twinrail_storage::san::chaos::SanFaults;
 use twinrail_storage::scsi::{Cdb, Command, Lun};
 
 use super::table::{HomedVhba, Port};
-use world::{LEASE, MS, World};
+use world::{LEASE, MS, World, writing};
 
 const NONE: SanFaults = SanFaults {
     slow_write: 0.0,
@@ -19,7 +20,6 @@ const NONE: SanFaults = SanFaults {
     end_session: 0.0,
     lose_answer: 0.0,
 };
-const SLOW: SanFaults = SanFaults { slow_write: 1.0, slow_write_for: 400 * MS, ..NONE };
 
 /// Director 1 is home in epoch 1, and has admitted the agent.
 fn admitted(test: u8) -> World {
@@ -34,6 +34,15 @@ fn admitted_in(mut world: World) -> World {
     world
 }
 
+/// Submits commands that the array holds up for this time, and returns their numbers when it has them all.
+fn hold_up<const N: usize>(world: &mut World, time: Nanos, commands: [Command; N]) -> [u64; N] {
+    world.san.set(SanFaults { slow_write: 1.0, slow_write_for: time, ..NONE });
+    let numbers = commands.map(|it| world.submit(it));
+    world.until("held up", |it| it.san.held() == N);
+    world.san.set(NONE);
+    numbers
+}
+
 fn compare_and_write(lba: u64) -> Command {
     Command::sending(Lun::ZERO, Cdb::compare_and_write(lba, 1), vec![0; 1024])
 }
@@ -43,7 +52,7 @@ fn commands_pass_when_the_fence_is_over_and_a_round_that_began_after_the_login_h
     let mut world = World::new(1);
     world.pass(20 * MS);
     let now = world.now();
-    world.directors.get_mut(&1).unwrap().granted = false;
+    world.director(1).granted = false;
     world.move_home(1, 1);
     let number = world.write(0, 1);
     world.until("in confirmation", |it| it.directors[&1].facts().phase == "confirmation");
@@ -53,7 +62,7 @@ fn commands_pass_when_the_fence_is_over_and_a_round_that_began_after_the_login_h
     world.directors[&1].grant(now);
     world.pass(50 * MS);
     assert!(!world.directors[&1].admits(), "a grant that was asked for before the login says nothing");
-    world.directors.get_mut(&1).unwrap().granted = true;
+    world.director(1).granted = true;
     assert!(world.answered(number).is_good());
     world.pass(200 * MS);
     let facts = world.directors[&1].facts();
@@ -65,11 +74,8 @@ fn commands_pass_when_the_fence_is_over_and_a_round_that_began_after_the_login_h
 /// What is on the disk after a takeover from a director that has a write held up in the array.
 fn after_a_takeover(test: u8, skip_fence: bool) -> u8 {
     let mut world = admitted_in(World::with(test, skip_fence));
-    world.san.set(SanFaults { slow_write_for: 10 * LEASE, ..SLOW });
-    let first = world.write(0, 1);
-    world.until("held up", |it| it.san.held() == 1);
-    world.san.set(NONE);
-    world.directors.get_mut(&1).unwrap().stopped = true;
+    let [first] = hold_up(&mut world, 10 * LEASE, [writing(0, 1)]);
+    world.director(1).stopped = true;
     world.move_home(2, 2);
     assert!(world.answered(first).is_good(), "replayed");
     let second = world.write(0, 2);
@@ -95,21 +101,21 @@ fn without_the_fence_it_does() {
 fn a_director_that_was_stopped_reads_nothing_before_it_knows_that_it_is_still_the_home() {
     for still_home in [true, false] {
         let mut world = admitted(4);
-        world.directors.get_mut(&1).unwrap().stopped = true;
+        world.director(1).stopped = true;
         let number = world.write(0, 1);
         world.pass(LEASE / 2);
-        let director = world.directors.get_mut(&1).unwrap();
+        let director = world.director(1);
         (director.stopped, director.granted) = (false, false);
         world.pass(LEASE / 4);
         assert_eq!((world.block(0), world.directors[&1].facts().logins), (0, 1));
         assert!(!world.completed.contains_key(&number));
         if still_home {
-            world.directors.get_mut(&1).unwrap().granted = true;
+            world.director(1).granted = true;
             assert!(world.answered(number).is_good());
             assert_eq!((world.block(0), world.directors[&1].facts().logins), (1, 1), "in the same session");
         } else {
             world.apply(1, None);
-            world.directors.get_mut(&1).unwrap().granted = true;
+            world.director(1).granted = true;
             world.pass(LEASE);
             assert_eq!(world.block(0), 0);
         }
@@ -119,15 +125,15 @@ fn a_director_that_was_stopped_reads_nothing_before_it_knows_that_it_is_still_th
 #[test]
 fn a_director_that_slept_through_its_lease_has_no_session_when_it_wakes() {
     let mut world = admitted(5);
-    world.directors.get_mut(&1).unwrap().stopped = true;
+    world.director(1).stopped = true;
     let number = world.write(0, 1);
     world.pass(2 * LEASE);
-    let director = world.directors.get_mut(&1).unwrap();
+    let director = world.director(1);
     (director.stopped, director.granted) = (false, false);
     world.pass(LEASE);
     let facts = world.directors[&1].facts();
     assert_eq!((world.block(0), facts.phase, facts.admitted), (0, "lapsed", false));
-    world.directors.get_mut(&1).unwrap().granted = true;
+    world.director(1).granted = true;
     assert!(world.answered(number).is_good());
     assert_eq!(world.directors[&1].facts().logins, 2);
 }
@@ -135,15 +141,12 @@ fn a_director_that_slept_through_its_lease_has_no_session_when_it_wakes() {
 #[test]
 fn a_lease_that_lapses_and_comes_back_in_the_same_epoch_begins_with_a_fence() {
     let mut world = admitted(6);
-    world.san.set(SanFaults { slow_write_for: 10 * LEASE, ..SLOW });
-    let (write, conditional) = (world.write(0, 1), world.submit(compare_and_write(1)));
-    world.until("held up", |it| it.san.held() == 2);
-    world.san.set(NONE);
-    world.directors.get_mut(&1).unwrap().granted = false;
+    let [write, conditional] = hold_up(&mut world, 10 * LEASE, [writing(0, 1), compare_and_write(1)]);
+    world.director(1).granted = false;
     world.until("lapsed", |it| it.directors[&1].facts().phase == "lapsed");
     world.pass(100 * MS);
     assert!(!world.directors[&1].admits());
-    world.directors.get_mut(&1).unwrap().granted = true;
+    world.director(1).granted = true;
     assert!(world.answered(write).is_good(), "replayed");
     assert_eq!(world.answered(conditional), outcome_unknown());
     assert_eq!((world.block(0), world.san.held(), world.directors[&1].facts().logins), (1, 0, 2));
@@ -165,10 +168,7 @@ fn a_session_that_is_lost_with_commands_in_flight_is_fenced_and_the_commands_rep
 #[test]
 fn a_home_whose_process_is_started_again_in_the_same_epoch_is_another_one_to_the_agent() {
     let mut world = admitted(8);
-    world.san.set(SanFaults { slow_write_for: 10 * LEASE, ..SLOW });
-    let (write, conditional) = (world.write(0, 1), world.submit(compare_and_write(1)));
-    world.until("held up", |it| it.san.held() == 2);
-    world.san.set(NONE);
+    let [write, conditional] = hold_up(&mut world, 10 * LEASE, [writing(0, 1), compare_and_write(1)]);
     world.restart(1);
     let homed = world.homed(1, 1);
     world.apply(1, Some(homed));
@@ -180,7 +180,7 @@ fn a_home_whose_process_is_started_again_in_the_same_epoch_is_another_one_to_the
 #[test]
 fn two_homes_do_not_go_on_ending_each_others_sessions() {
     let mut world = admitted(9);
-    world.directors.get_mut(&1).unwrap().granted = false;
+    world.director(1).granted = false;
     world.move_home(2, 2);
     let number = world.write(0, 1);
     assert!(world.answered(number).is_good());
@@ -198,11 +198,8 @@ fn another_port_is_another_login_and_a_fence_that_does_not_trust_it() {
     world.apply(1, Some(homed.clone()));
     world.tell_agent(1, 1);
     world.until("admitted", |it| it.directors[&1].admits());
-    world.san.set(SanFaults { slow_write_for: 10 * LEASE, ..SLOW });
-    let write = world.write(0, 1);
-    world.until("held up", |it| it.san.held() == 1);
-    world.san.set(NONE);
-    world.directors.get_mut(&1).unwrap().generation = 2;
+    let [write] = hold_up(&mut world, 10 * LEASE, [writing(0, 1)]);
+    world.director(1).generation = 2;
     let other = HomedVhba { port: world.homed(1, 1).port, ..homed };
     world.apply(1, Some(other));
     assert!(world.answered(write).is_good());
@@ -229,10 +226,7 @@ fn a_port_that_cannot_be_used_is_said_and_waited_for() {
 #[test]
 fn what_is_let_go_finishes_what_is_at_the_array_and_sends_nothing_new() {
     let mut world = admitted(12);
-    world.san.set(SLOW);
-    let first = world.write(0, 1);
-    world.until("held up", |it| it.san.held() == 1);
-    world.san.set(NONE);
+    let [first] = hold_up(&mut world, 400 * MS, [writing(0, 1)]);
     let homed = HomedVhba { letting_go: true, ..world.homed(1, 1) };
     world.apply(1, Some(homed.clone()));
     world.turn();

@@ -72,6 +72,10 @@ fn wwpn() -> Wwn {
     Wwn::new(0x5001_4380_0000_0001).expect("a WWPN")
 }
 
+pub fn writing(lba: u64, octet: u8) -> Command {
+    Command::sending(Lun::ZERO, Cdb::write_16(lba, 1, false), vec![octet; BLOCK])
+}
+
 impl Director {
     fn start(test: u8, director: u64, clock: Clock, skip_fence: bool) -> Self {
         let agent = addresses(test, 7);
@@ -151,6 +155,10 @@ impl World {
         self.now.load(Ordering::Relaxed)
     }
 
+    pub fn director(&mut self, director: u64) -> &mut Director {
+        self.directors.get_mut(&director).expect("a director")
+    }
+
     /// The same director, started again.
     pub fn restart(&mut self, director: u64) {
         self.directors.remove(&director);
@@ -177,7 +185,7 @@ impl World {
         let agent = addresses(self.test, 7);
         let servers = [(agent.a, name("s1")), (agent.b, name("s1"))].into();
         let vhbas = homed.into_iter().map(|it| (ADAPTER, it)).collect();
-        let director = self.directors.get_mut(&director).expect("a director");
+        let director = self.director(director);
         director.tables += 1;
         director.shared.publish(director.tables, VhbaTable { vhbas, servers });
     }
@@ -196,7 +204,7 @@ impl World {
     }
 
     pub fn write(&mut self, lba: u64, octet: u8) -> u64 {
-        self.submit(Command::sending(Lun::ZERO, Cdb::write_16(lba, 1, false), vec![octet; BLOCK]))
+        self.submit(writing(lba, octet))
     }
 
     pub fn submit(&mut self, command: Command) -> u64 {
