@@ -1,35 +1,35 @@
 //! Exactly-once retries: the responses to request ids, kept while there is room ([`MAX_ANSWERS`]).
 
-use twinrail_proto::domain::{
-    Director, FailoverReceipt, Lan, Pool, Profile, QosPolicy, ResourceKey, ResourceKind, Revision, San, Server,
-    Template,
-};
+use twinrail_proto::domain::{ResourceKey, Revision};
 
 use super::draft::Changes;
 use super::limits::{MAX_ANSWERS, MAX_REQUEST_ID, MAX_TOUCHED_PER_ANSWER};
 use super::outcome::{Applied, Change, Event};
 use super::record::Answer;
-use super::stored_resource::StoredResource;
+use super::stored_resource::{StoredResource, for_each_kind};
 use super::{Command, Operation, Rejection, RequestId, State};
 
 impl State {
     /// The answer to a request that was accepted before and is still remembered. Who is asked again need not plan again.
     pub fn answered(&self, request_id: &RequestId) -> Option<Applied> {
-        let &revision = self.index.answers.get(request_id)?;
-        Some(self.replay(revision, self.record.answers.get(&revision)?))
+        self.answer_to(request_id).map(|(revision, answer)| self.replay(revision, answer))
     }
 
     /// What was asked for in a request that was accepted before: see [`Command::intent`].
     pub fn answered_intent(&self, request_id: &RequestId) -> Option<u64> {
-        Some(self.record.answers.get(self.index.answers.get(request_id)?)?.intent)
+        self.answer_to(request_id).map(|(_, answer)| answer.intent)
+    }
+
+    fn answer_to(&self, request_id: &RequestId) -> Option<(Revision, &Answer)> {
+        let &revision = self.index.answers.get(request_id)?;
+        Some((revision, self.record.answers.get(&revision)?))
     }
 
     /// None: a request to act upon.
     pub(super) fn answered_before(&self, command: &Command) -> Result<Option<Applied>, Rejection> {
         let Some(request_id) = &command.request_id else { return Ok(None) };
         check_request_id(request_id)?;
-        let Some(&revision) = self.index.answers.get(request_id) else { return Ok(None) };
-        let Some(answer) = self.record.answers.get(&revision) else { return Ok(None) };
+        let Some((revision, answer)) = self.answer_to(request_id) else { return Ok(None) };
         if answer.intent != command.intent {
             return Err(Rejection::RequestIdReused { request_id: request_id.0.clone(), revision });
         }
@@ -43,40 +43,21 @@ impl State {
 
     /// The resource as it is now, with what happened to it then.
     fn event_now(&self, revision: Revision, key: &ResourceKey, change: Change) -> Event {
-        match key.kind {
-            ResourceKind::Director => self.event_of::<Director>(revision, key, change),
-            ResourceKind::Server => self.event_of::<Server>(revision, key, change),
-            ResourceKind::Lan => self.event_of::<Lan>(revision, key, change),
-            ResourceKind::San => self.event_of::<San>(revision, key, change),
-            ResourceKind::Pool => self.event_of::<Pool>(revision, key, change),
-            ResourceKind::QosPolicy => self.event_of::<QosPolicy>(revision, key, change),
-            ResourceKind::Template => self.event_of::<Template>(revision, key, change),
-            ResourceKind::Profile => self.event_of::<Profile>(revision, key, change),
-            ResourceKind::Failover => self.event_of::<FailoverReceipt>(revision, key, change),
-        }
+        let (created, modified) = (revision, revision);
+        let mut event =
+            Event { key: key.clone(), change, resource: None, created, modified, created_at: 0, modified_at: 0 };
+        for_each_kind!(T => self.fill_in::<T>(&mut event));
+        event
     }
 
-    fn event_of<T: StoredResource>(&self, revision: Revision, key: &ResourceKey, change: Change) -> Event {
-        let key = key.clone();
-        match T::table(&self.record).get(&key.name) {
-            Some(now) => Event {
-                key,
-                change,
-                resource: Some(now.value.clone().into_resource()),
-                created: now.created,
-                modified: now.modified,
-                created_at: now.created_at,
-                modified_at: now.modified_at,
-            },
-            None => Event {
-                key,
-                change,
-                resource: None,
-                created: revision,
-                modified: revision,
-                created_at: 0,
-                modified_at: 0,
-            },
+    /// Changes nothing if the resource is of another kind, or is gone.
+    fn fill_in<T: StoredResource>(&self, event: &mut Event) {
+        if event.key.kind == T::KIND
+            && let Some(now) = T::table(&self.record).get(&event.key.name)
+        {
+            event.resource = Some(now.value.clone().into_resource());
+            (event.created, event.created_at) = (now.created, now.created_at);
+            (event.modified, event.modified_at) = (now.modified, now.modified_at);
         }
     }
 

@@ -10,8 +10,8 @@ use super::identity::{Identity, Ledger};
 use super::index::indexed_alike;
 use super::outcome::{Applied, Outcome};
 use super::record::{ClusterTiming, Versioned};
-use super::stored_resource::StoredResource;
-use super::{Command, Former, Operation, State, operations};
+use super::stored_resource::{StoredResource, for_each_kind};
+use super::{Command, Former, Operation, Rejection, State, operations};
 
 /// Who learns of a command's outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,13 +20,6 @@ pub enum Audience {
     People,
     /// Nobody does: the effects, which cost more than the change itself, are left out.
     Nobody,
-}
-
-/// What comes of a command before anything is changed.
-enum Plan {
-    Act(Box<Changes>),
-    /// It was answered before.
-    Replay(Applied),
 }
 
 impl State {
@@ -40,50 +33,47 @@ impl State {
         if command.operation == Operation::CorrectTime {
             self.correct_time(command.at);
         }
-        match self.plan(audience, revision, command)? {
-            Plan::Replay(applied) => Ok(applied),
-            Plan::Act(changes) => Ok(self.commit(command, *changes)),
+        if let Some(applied) = self.answered_before(command)? {
+            return Ok(applied);
         }
+        let changes = self.plan(audience, revision, command)?;
+        Ok(self.commit(command, changes))
     }
 
     /// What [`Self::apply`] would answer now; changes nothing.
     pub fn preview(&self, command: &Command) -> Outcome {
-        match self.plan(Audience::People, Revision(self.record.revision.0 + 1), command)? {
-            Plan::Replay(applied) => Ok(applied),
-            Plan::Act(changes) => {
-                let Changes { events, effects, .. } = *changes;
-                Ok(Applied { revision: self.record.revision, replayed: false, events, effects })
-            }
+        if let Some(applied) = self.answered_before(command)? {
+            return Ok(applied);
         }
+        let revision = self.record.revision;
+        let Changes { events, effects, .. } = self.plan(Audience::People, Revision(revision.0 + 1), command)?;
+        Ok(Applied { revision, replayed: false, events, effects })
     }
 
-    fn plan(&self, audience: Audience, revision: Revision, command: &Command) -> Result<Plan, super::Rejection> {
-        if let Some(applied) = self.answered_before(command)? {
-            return Ok(Plan::Replay(applied));
-        }
+    fn plan(&self, audience: Audience, revision: Revision, command: &Command) -> Result<Changes, Rejection> {
         let mut draft = Draft::new(self, revision, command);
         operations::run(&mut draft, command)?;
-        Ok(Plan::Act(Box::new(draft.finish(audience)?)))
+        draft.finish(audience)
     }
 
     /// Cannot fail: everything was checked on the draft.
     fn commit(&mut self, command: &Command, mut changes: Changes) -> Applied {
-        self.end_quarantines(&changes);
-        self.commit_profiles(&mut changes);
-        self.commit_tables(&mut changes);
+        self.end_quarantines(changes.at, &changes.macs_back, &changes.wwns_back);
+        self.index_profiles(&changes);
+        for_each_kind!(T => self.commit_table::<T>(&mut changes));
         self.begin_quarantines(&changes);
         self.follow_rename(&changes);
         let record = &mut self.record;
         record.revision = changes.revision;
         record.last_at = changes.at;
         record.last_adapter = changes.last_adapter;
-        record.retired_directors.extend(changes.retired_director);
+        record.retired_directors.extend(changes.extras.retired_director);
         self.note(command, &changes);
-        if changes.cluster.is_some() {
-            self.record.cluster = changes.cluster.take();
+        if changes.extras.cluster.is_some() {
+            self.record.cluster = changes.extras.cluster.take();
             self.record.founded_at = Some(changes.at);
         }
-        if let Some(now) = changes.timing {
+        if let Some(now) = changes.extras.timing {
             let before = self.record.timing.map(|it| it.now);
             self.record.timing = Some(ClusterTiming { now, before, changed_at: changes.at });
         }
@@ -97,8 +87,8 @@ impl State {
         Applied { revision, replayed: false, events, effects }
     }
 
-    /// Of the old and the new profiles, before the table forgets the old ones. All old ones go first: so no order matters.
-    fn commit_profiles(&mut self, changes: &mut Changes) {
+    /// Runs while the table still has the old profiles. All old ones leave the index first, so that no order matters.
+    fn index_profiles(&mut self, changes: &Changes) {
         let profiles = &self.record.profiles;
         let changed = Profile::overlay(&changes.overlays).iter().map(|(name, after)| {
             let before = profiles.get(name).map(|versioned| &versioned.value);
@@ -109,19 +99,6 @@ impl State {
             .collect();
         to_index.iter().filter_map(|(before, _)| *before).for_each(|before| self.index.forget(before));
         to_index.iter().filter_map(|(_, after)| *after).for_each(|after| self.index.learn(after));
-        self.commit_table::<Profile>(changes);
-    }
-
-    fn commit_tables(&mut self, changes: &mut Changes) {
-        use twinrail_proto::domain::{Director, FailoverReceipt, Lan, Pool, QosPolicy, San, Server, Template};
-        self.commit_table::<Director>(changes);
-        self.commit_table::<Server>(changes);
-        self.commit_table::<Lan>(changes);
-        self.commit_table::<San>(changes);
-        self.commit_table::<Pool>(changes);
-        self.commit_table::<QosPolicy>(changes);
-        self.commit_table::<Template>(changes);
-        self.commit_table::<FailoverReceipt>(changes);
     }
 
     fn commit_table<T: StoredResource>(&mut self, changes: &mut Changes) {
@@ -145,17 +122,11 @@ impl State {
         }
     }
 
-    fn end_quarantines(&mut self, changes: &Changes) {
+    /// Ends those whose time has come, and those of the identities that are taken back.
+    pub(super) fn end_quarantines(&mut self, now: UnixMillis, macs_back: &[MacAddress], wwns_back: &[Wwn]) {
         let (macs, wwns) = self.quarantines();
-        macs.end(changes.at, &changes.macs_back);
-        wwns.end(changes.at, &changes.wwns_back);
-    }
-
-    /// Of those whose time has come.
-    pub(super) fn end_rests(&mut self, now: UnixMillis) {
-        let (macs, wwns) = self.quarantines();
-        macs.end(now, &[]);
-        wwns.end(now, &[]);
+        macs.end(now, macs_back);
+        wwns.end(now, wwns_back);
     }
 
     fn begin_quarantines(&mut self, changes: &Changes) {
@@ -166,13 +137,13 @@ impl State {
 
     /// What rests of a profile is that of its new name, and on the SAN of its new name.
     fn follow_rename(&mut self, changes: &Changes) {
-        if let Some((from, to)) = &changes.renamed_profile {
+        if let Some((from, to)) = &changes.extras.renamed_profile {
             let (from, to) = (format!("{}/", Profile::key(from)), format!("{}/", Profile::key(to)));
             let (macs, wwns) = self.quarantines();
             macs.rename(&from, &to);
             wwns.rename(&from, &to);
         }
-        if let Some((from, to)) = &changes.renamed_san {
+        if let Some((from, to)) = &changes.extras.renamed_san {
             let on_it = self.record.former_wwns.values_mut().filter(|it| it.san.as_ref() == Some(from));
             on_it.for_each(|it| it.san = Some(to.clone()));
         }

@@ -25,7 +25,7 @@ impl State {
         let measured = matches!(command.operation, Operation::CompleteReceipt { .. });
         let unseen = matches!(command.operation, Operation::TransferLeadership { .. } | Operation::CorrectTime);
         let rested = !(changes.released.macs.is_empty() && changes.released.wwns.is_empty());
-        let changed = !changes.events.is_empty() || changes.cluster.is_some() || changes.timing.is_some();
+        let changed = !changes.events.is_empty() || changes.extras.cluster.is_some() || changes.extras.timing.is_some();
         if measured || !(changed || unseen || rested) {
             return;
         }
@@ -109,18 +109,13 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         CreateVhba { profile, name, .. } => adapter("create", profile, AdapterKind::Vhba, name),
         UpdateVhba { profile, name, .. } => adapter("update", profile, AdapterKind::Vhba, name),
         DeleteVhba { profile, name, .. } => adapter("delete", profile, AdapterKind::Vhba, name),
-        BindProfile { profile, server, .. } => {
-            let (_, resource, _) = on("", ResourceKind::Profile, profile);
-            ("bind", resource, format!(" to {server}"))
-        }
-        ReleaseProfile { profile, to, .. } => {
-            let (_, resource, _) = on("", ResourceKind::Profile, profile);
-            let to = to.as_ref().map(|to| format!(", then to {to}")).unwrap_or_default();
-            ("release", resource, to)
+        BindProfile { profile, server, .. } => ("bind", format!("profiles/{profile}"), format!(" to {server}")),
+        ReleaseProfile { profile, to: None, .. } => on("release", ResourceKind::Profile, profile),
+        ReleaseProfile { profile, to: Some(to), .. } => {
+            ("release", format!("profiles/{profile}"), format!(", then to {to}"))
         }
         CompleteRelease { profile, from, .. } => {
-            let (_, resource, _) = on("", ResourceKind::Profile, profile);
-            ("complete the release of", resource, format!(" from {from}"))
+            ("complete the release of", format!("profiles/{profile}"), format!(" from {from}"))
         }
         ChangeHomes { cause_note, moves, .. } => {
             ("change", "homes".to_owned(), format!(" of {} adapters: {}", moves.len(), cut(cause_note)))

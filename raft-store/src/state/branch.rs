@@ -144,9 +144,7 @@ impl State {
         }
         // One that was never carried may have been since.
         for profile in self.record.profiles.values_mut() {
-            let vnics = profile.value.vnics.values_mut().map(|it| &mut it.home);
-            let homes = vnics.chain(profile.value.vhbas.values_mut().map(|it| &mut it.home));
-            homes.for_each(|it| it.epoch.0 = further(it.epoch.0, ahead));
+            profile.value.homes_mut().for_each(|(_, home)| home.epoch.0 = further(home.epoch.0, ahead));
         }
     }
 
@@ -185,6 +183,10 @@ mod tests {
         Director { name, id, role, admin_state, rails, api_address: String::new(), store_id: None }
     }
 
+    fn by(actor: &str, at: UnixMillis, operation: Operation) -> Command {
+        Command { request_id: None, at, actor: actor.to_owned(), intent: 0, rules: 0, operation }
+    }
+
     /// One in which the last changes were made by these.
     fn state(branches: &[(u64, u64)], changes: &[(u64, &str)]) -> State {
         let mut state = State::default();
@@ -204,8 +206,7 @@ mod tests {
             let ranges = PoolRanges::Mac(vec![(first, first)]);
             let name = Name::new(format!("p{revision}")).unwrap();
             let operation = Operation::CreatePool(Pool { name, ranges, quarantine_seconds: 1 });
-            let command = Command { request_id: None, at: 1, actor: actor.to_owned(), intent: 0, rules: 0, operation };
-            state.apply(Revision(revision), &command).unwrap();
+            state.apply(Revision(revision), &by(actor, 1, operation)).unwrap();
         }
         state.record.branches = branches.iter().map(|&(id, from)| Branch { id, from: Revision(from) }).collect();
         state
@@ -250,14 +251,6 @@ mod tests {
 
     #[test]
     fn changes_are_the_same_whether_or_not_the_time_was_corrected_since() {
-        let by = |actor: &str, at, operation| Command {
-            request_id: None,
-            at,
-            actor: actor.to_owned(),
-            intent: 0,
-            rules: 0,
-            operation,
-        };
         let command = |at, operation| by("root@a", at, operation);
         let found = |cluster: &str| Operation::Found { cluster: cluster.to_owned() };
         let mut away = state(&[], &[]);

@@ -28,6 +28,16 @@ pub enum Change {
     Deleted,
 }
 
+impl Change {
+    pub(super) fn between(was_there: bool, is_there: bool) -> Self {
+        match (was_there, is_there) {
+            (false, _) => Self::Created,
+            (true, true) => Self::Updated,
+            (true, false) => Self::Deleted,
+        }
+    }
+}
+
 /// One resource changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {

@@ -22,7 +22,7 @@ impl State {
         // So that it is seen where this machine's clock is far ahead, and corrected with all that rests.
         self.record.last_at = self.record.last_at.max(now);
         let now = self.record.last_at;
-        self.end_rests(now);
+        self.end_quarantines(now, &[], &[]);
         let until = now + REST;
         let (mut macs, mut wwns): (Vec<MacAddress>, Vec<Wwn>) = Default::default();
         let mut counts = BTreeMap::new();

@@ -7,7 +7,7 @@ use twinrail_proto::domain::{
     San, Server, Template,
 };
 
-use super::effects::parts::Parts;
+use super::effects::Described;
 use super::limits::{
     MAX_FAILOVERS, MAX_LANS, MAX_POOLS, MAX_PROFILES, MAX_QOS_POLICIES, MAX_SANS, MAX_SERVERS, MAX_TEMPLATES,
 };
@@ -29,7 +29,7 @@ pub(super) struct Overlays {
     failovers: Overlay<FailoverReceipt>,
 }
 
-pub(super) trait StoredResource: Parts + Clone + PartialEq + 'static {
+pub(super) trait StoredResource: Described + Clone + 'static {
     const KIND: ResourceKind;
     /// Most of them.
     const LIMIT: usize;
@@ -87,3 +87,17 @@ stored!(QosPolicy, QosPolicy, qos_policies, MAX_QOS_POLICIES, Resource::QosPolic
 stored!(Template, Template, templates, MAX_TEMPLATES, Resource::Template);
 stored!(Profile, Profile, profiles, MAX_PROFILES, |it| Resource::Profile(Box::new(it)));
 stored!(FailoverReceipt, Failover, failovers, MAX_FAILOVERS, |it| Resource::Failover(Box::new(it)));
+
+/// Runs a statement once for each kind, in the order of [`ResourceKind`]. `$alias` names the kind's type in it.
+macro_rules! for_each_kind {
+    ($alias:ident => $statement:expr) => {
+        for_each_kind!($alias => $statement; Director, Server, Lan, San, Pool, QosPolicy, Template, Profile, FailoverReceipt)
+    };
+    ($alias:ident => $statement:expr; $($type:ident),*) => {{
+        $({
+            type $alias = twinrail_proto::domain::$type;
+            $statement;
+        })*
+    }};
+}
+pub(super) use for_each_kind;

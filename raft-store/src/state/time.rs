@@ -3,13 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use twinrail_proto::domain::{
-    Director, FailoverReceipt, Lan, Pool, Profile, QosPolicy, San, Server, Template, UnixMillis,
-};
+use twinrail_proto::domain::UnixMillis;
 
 use super::State;
 use super::index::Index;
-use super::stored_resource::StoredResource;
+use super::stored_resource::{StoredResource, for_each_kind};
 
 impl State {
     /// Everything that lies in the future comes so much nearer. Changes nothing when time is not ahead.
@@ -18,15 +16,7 @@ impl State {
         self.record.last_at = now;
         nearer(&mut self.record.quarantined_macs, now, ahead);
         nearer(&mut self.record.quarantined_wwns, now, ahead);
-        self.no_later_than::<Director>(now);
-        self.no_later_than::<Server>(now);
-        self.no_later_than::<Lan>(now);
-        self.no_later_than::<San>(now);
-        self.no_later_than::<Pool>(now);
-        self.no_later_than::<QosPolicy>(now);
-        self.no_later_than::<Template>(now);
-        self.no_later_than::<Profile>(now);
-        self.no_later_than::<FailoverReceipt>(now);
+        for_each_kind!(T => self.no_later_than::<T>(now));
         if let Some(timing) = &mut self.record.timing {
             timing.changed_at = timing.changed_at.min(now);
         }

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use twinrail_proto::domain::{
-    AdapterId, AdapterKind, Epoch, Home, MacAddress, Name, Pool, PoolRanges, Profile, UnixMillis, Wwn,
-};
+use twinrail_proto::domain::{AdapterId, AdapterKind, Epoch, Home, MacAddress, Name, Pool, Profile, UnixMillis, Wwn};
 
 use super::Draft;
 use crate::state::branch::UNKNOWN_ADAPTERS;
@@ -54,7 +52,7 @@ impl<'a> Draft<'a> {
                     // It is of another branch, which may have made others after it.
                     self.last_adapter = AdapterId(id.0.saturating_add(UNKNOWN_ADAPTERS));
                 }
-                let newest = if self.rules > 3 { self.told_revision() } else { self.record().revision };
+                let newest = if self.rules > 3 { self.base.told_revision() } else { self.record().revision };
                 Ok((id, Home { epoch: Epoch(newest.0), ..Home::default() }))
             }
             None => Ok((self.new_adapter_id()?, Home::default())),
@@ -94,18 +92,14 @@ impl<'a> Draft<'a> {
     }
 
     pub fn draw_mac(&mut self, pool: &Name, taker: Taker<'_>) -> Result<MacAddress, Rejection> {
-        let PoolRanges::Mac(ranges) = self.pool_ranges(pool, taker.field)? else {
-            return Err(wrong_kind::<MacAddress>(pool, taker));
-        };
+        let ranges = self.pool_ranges(pool, taker.field)?.to_vec();
         let drawn = self.macs.draw(&ranges, taker.adapter, false);
         drawn.map_err(|exhausted| pool_exhausted(pool, taker, exhausted, self.now))
     }
 
     /// `node`: for the WWNN, and not for the WWPN.
     pub fn draw_wwn(&mut self, pool: &Name, taker: Taker<'_>, node: bool) -> Result<Wwn, Rejection> {
-        let PoolRanges::Wwn(ranges) = self.pool_ranges(pool, taker.field)? else {
-            return Err(wrong_kind::<Wwn>(pool, taker));
-        };
+        let ranges = self.pool_ranges(pool, taker.field)?.to_vec();
         let drawn = self.wwns.draw(&ranges, taker.adapter, node);
         drawn.map_err(|exhausted| pool_exhausted(pool, taker, exhausted, self.now))
     }
@@ -118,17 +112,12 @@ impl<'a> Draft<'a> {
         claim(self.base, self.now, &mut self.wwns, wwn, taker)
     }
 
-    fn pool_ranges(&self, pool: &Name, field: &str) -> Result<PoolRanges, Rejection> {
-        Ok(self.refer::<Pool>(pool, || field.to_owned())?.ranges.clone())
-    }
-
-    /// That a template draws from a pool of the right kind.
-    pub fn check_pool<I: Identity>(&self, pool: &Name, field: &str) -> Result<(), Rejection> {
-        let holds = match self.refer::<Pool>(pool, || field.to_owned())?.ranges {
-            PoolRanges::Mac(_) => MacAddress::PLURAL,
-            PoolRanges::Wwn(_) => Wwn::PLURAL,
-        };
-        if holds == I::PLURAL { Ok(()) } else { Err(wrong_kind::<I>(pool, Taker { field, adapter: "" })) }
+    /// Refuses a pool that holds the other kind of identities.
+    pub fn pool_ranges<I: Identity>(&self, pool: &Name, field: &str) -> Result<&[(I, I)], Rejection> {
+        I::ranges(self.refer::<Pool>(pool, || field.to_owned())?).ok_or_else(|| {
+            let (field, wanted) = (field.to_owned(), I::PLURAL.to_owned());
+            Rejection::WrongPoolKind { field, pool: pool.clone(), wanted }
+        })
     }
 }
 
@@ -139,23 +128,16 @@ fn claim<I: Identity>(
     identity: I,
     taker: Taker<'_>,
 ) -> Result<(), Rejection> {
-    let in_use = |holder| {
+    drawing.claim(identity, taker.adapter).map_err(|conflict| {
         let (field, identity) = (taker.field.to_owned(), identity.to_string());
-        Rejection::IdentityInUse { field, identity, holder }
-    };
-    drawing.claim(identity, taker.adapter).map_err(|conflict| match conflict {
-        Conflict::Held(holder) => in_use(base.path_of(holder)),
-        Conflict::TakenBy(holder) => in_use(holder),
-        Conflict::Resting { until } => {
-            let (field, identity) = (taker.field.to_owned(), identity.to_string());
-            Rejection::IdentityResting { field, identity, seconds: seconds_until(until, now) }
+        match conflict {
+            Conflict::Held(holder) => Rejection::IdentityInUse { field, identity, holder: base.path_of(holder) },
+            Conflict::TakenBy(holder) => Rejection::IdentityInUse { field, identity, holder },
+            Conflict::Resting { until } => {
+                Rejection::IdentityResting { field, identity, seconds: seconds_until(until, now) }
+            }
         }
     })
-}
-
-fn wrong_kind<I: Identity>(pool: &Name, taker: Taker<'_>) -> Rejection {
-    let (field, wanted) = (taker.field.to_owned(), I::PLURAL.to_owned());
-    Rejection::WrongPoolKind { field, pool: pool.clone(), wanted }
 }
 
 fn pool_exhausted(pool: &Name, taker: Taker<'_>, exhausted: Exhausted, now: UnixMillis) -> Rejection {

@@ -3,18 +3,17 @@
 use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, Director, DirectorId, FailoverReceipt, Lan, MacAddress, MacSource, Name, Pool, Profile,
-    QosPolicy, Resource, Revision, San, Server, Template, Timing, UnixMillis, Wwn, WwnSource,
+    AdapterId, AdapterKind, MacAddress, MacSource, Name, Pool, Profile, Resource, Revision, UnixMillis, Wwn, WwnSource,
 };
 
-use super::Draft;
 use super::adapters::{adapter_path, seconds_until};
+use super::{Draft, Extras};
 use crate::state::apply::Audience;
 use crate::state::effects::effects_of;
 use crate::state::identity::Ledger;
 use crate::state::limits::{FIXED_QUARANTINE_SECONDS, MAX_QUARANTINED};
 use crate::state::record::Versioned;
-use crate::state::stored_resource::{Overlays, StoredResource};
+use crate::state::stored_resource::{Overlays, StoredResource, for_each_kind};
 use crate::state::{Change, Effect, Event, Former, Rejection};
 
 /// A command's changes, worked out and checked.
@@ -30,11 +29,7 @@ pub(in crate::state) struct Changes {
     pub macs_back: Vec<MacAddress>,
     pub wwns_back: Vec<Wwn>,
     pub last_adapter: AdapterId,
-    pub cluster: Option<Name>,
-    pub timing: Option<Timing>,
-    pub retired_director: Option<DirectorId>,
-    pub renamed_profile: Option<(Name, Name)>,
-    pub renamed_san: Option<(Name, Name)>,
+    pub extras: Extras,
 }
 
 /// Identities that go into quarantine: until when, and whose they were.
@@ -53,16 +48,8 @@ impl Draft<'_> {
         self.check_quarantine(&self.index().macs, released.macs.len())?;
         self.check_quarantine(&self.index().wwns, released.wwns.len())?;
         let (mut events, mut effects) = (Vec::new(), Vec::new());
-        self.report::<Director>(audience, &mut events, &mut effects);
-        self.report::<Server>(audience, &mut events, &mut effects);
-        self.report::<Lan>(audience, &mut events, &mut effects);
-        self.report::<San>(audience, &mut events, &mut effects);
-        self.report::<Pool>(audience, &mut events, &mut effects);
-        self.report::<QosPolicy>(audience, &mut events, &mut effects);
-        self.report::<Template>(audience, &mut events, &mut effects);
-        self.report::<Profile>(audience, &mut events, &mut effects);
-        self.report::<FailoverReceipt>(audience, &mut events, &mut effects);
-        if let Some(timing) = self.timing.filter(|_| audience == Audience::People) {
+        for_each_kind!(T => self.report::<T>(audience, &mut events, &mut effects));
+        if let Some(timing) = self.extras.timing.filter(|_| audience == Audience::People) {
             let (resource, field) = ("cluster".to_owned(), Some("timing".to_owned()));
             let before = self.record().timing.map(|it| it.now.to_string());
             effects.push(Effect { resource, change: Change::Updated, field, before, after: Some(timing.to_string()) });
@@ -80,11 +67,7 @@ impl Draft<'_> {
             macs_back: self.macs.back.into_keys().collect(),
             wwns_back: self.wwns.back.into_keys().collect(),
             last_adapter: self.last_adapter,
-            cluster: self.cluster,
-            timing: self.timing,
-            retired_director: self.retired_director,
-            renamed_profile: self.renamed_profile,
-            renamed_san: self.renamed_san,
+            extras: self.extras,
         })
     }
 
@@ -110,7 +93,7 @@ impl Draft<'_> {
         let mut released = Released::default();
         for (name, after) in Profile::overlay(&self.overlays) {
             if let Some(before) = self.record().profiles.get(name) {
-                let renamed = self.renamed_profile.as_ref().filter(|(from, _)| from == name);
+                let renamed = self.extras.renamed_profile.as_ref().filter(|(from, _)| from == name);
                 let after = after.as_ref().or_else(|| self.get::<Profile>(&renamed?.1));
                 self.compare(&before.value, after, &mut released);
             }
@@ -183,11 +166,7 @@ fn event<T: StoredResource>(
     revision: Revision,
     now: UnixMillis,
 ) -> Event {
-    let change = match (before, after) {
-        (None, _) => Change::Created,
-        (Some(_), Some(_)) => Change::Updated,
-        (Some(_), None) => Change::Deleted,
-    };
+    let change = Change::between(before.is_some(), after.is_some());
     let resource: Option<Resource> = after.cloned().map(T::into_resource);
     let (created, created_at) = before.map_or((revision, now), |before| (before.created, before.created_at));
     Event { key: T::key(name), change, resource, created, modified: revision, created_at, modified_at: now }

@@ -15,14 +15,11 @@ mod servers;
 
 use std::collections::BTreeSet;
 
-use twinrail_proto::domain::{
-    AdapterId, DirectorId, MacAddress, Name, Profile, ResourceKey, Revision, Timing, UnixMillis, Wwn,
-};
+use twinrail_proto::domain::{AdapterId, DirectorId, MacAddress, Name, ResourceKey, Revision, Timing, UnixMillis, Wwn};
 
 use super::identity::Drawing;
 use super::index::Index;
-use super::limits::MAX_DIRECTOR_IDS;
-use super::record::{Record, Versioned};
+use super::record::Record;
 use super::rejection::Rejection;
 use super::stored_resource::{Overlay, Overlays, StoredResource};
 use super::{Command, State};
@@ -32,7 +29,8 @@ pub(super) use finish::{Changes, Released};
 
 #[derive(Debug)]
 pub(super) struct Draft<'a> {
-    base: &'a State,
+    /// The state as it was before the command.
+    pub base: &'a State,
     pub revision: Revision,
     pub now: UnixMillis,
     /// See [`Command::rules`].
@@ -43,16 +41,23 @@ pub(super) struct Draft<'a> {
     last_adapter: AdapterId,
     /// Adapters that go on after they were deleted.
     resumed: BTreeSet<AdapterId>,
-    /// A name that the cluster gets with this command.
-    cluster: Option<Name>,
-    timing: Option<Timing>,
-    retired_director: Option<DirectorId>,
-    /// From and to, as resource names.
-    renamed: Option<(String, String)>,
-    pub renamed_profile: Option<(Name, Name)>,
-    pub renamed_san: Option<(Name, Name)>,
+    pub extras: Extras,
+    /// From and to, as resource names. With it a renaming is not told as a deletion and a creation.
+    pub renamed: Option<(String, String)>,
     /// What goes into quarantine though no adapter had it.
     pub rested: Released,
+}
+
+/// What a command changes outside the tables.
+#[derive(Debug, Default)]
+pub(super) struct Extras {
+    /// A name that the cluster gets with this command.
+    pub cluster: Option<Name>,
+    pub timing: Option<Timing>,
+    /// Its id may not be given again.
+    pub retired_director: Option<DirectorId>,
+    pub renamed_profile: Option<(Name, Name)>,
+    pub renamed_san: Option<(Name, Name)>,
 }
 
 impl<'a> Draft<'a> {
@@ -69,12 +74,8 @@ impl<'a> Draft<'a> {
             wwns: Drawing::new(&index.wwns, &record.quarantined_wwns, now),
             last_adapter: record.last_adapter,
             resumed: BTreeSet::new(),
-            cluster: None,
-            timing: None,
-            retired_director: None,
+            extras: Extras::default(),
             renamed: None,
-            renamed_profile: None,
-            renamed_san: None,
             rested: Released::default(),
         }
     }
@@ -155,11 +156,10 @@ impl<'a> Draft<'a> {
 
     /// Checks an etag, and that there is such a resource.
     pub fn check_etag<T: StoredResource>(&self, name: &Name, if_match: Option<Revision>) -> Result<(), Rejection> {
-        let key = || T::key(name);
-        let Versioned { modified, .. } =
-            T::table(self.record()).get(name).ok_or_else(|| Rejection::NotFound { key: key(), field: None })?;
+        let not_found = || Rejection::NotFound { key: T::key(name), field: None };
+        let present = T::table(self.record()).get(name).ok_or_else(not_found)?.modified;
         match if_match {
-            Some(seen) if seen != *modified => Err(Rejection::StaleEtag { key: key(), seen, present: *modified }),
+            Some(seen) if seen != present => Err(Rejection::StaleEtag { key: T::key(name), seen, present }),
             _ => Ok(()),
         }
     }
@@ -168,41 +168,9 @@ impl<'a> Draft<'a> {
         T::overlay_mut(&mut self.overlays)
     }
 
-    /// So that it is not told as a deletion and a creation.
-    pub fn note_rename(&mut self, from: String, to: String) {
-        self.renamed = Some((from, to));
-    }
-
-    pub fn name_cluster(&mut self, cluster: Name) {
-        self.cluster = Some(cluster);
-    }
-
-    /// Changes nothing where it is so already.
-    pub fn told_revision(&self) -> Revision {
-        self.base.told_revision()
-    }
-
-    pub fn set_timing(&mut self, timing: Timing) {
-        self.timing = Some(timing).filter(|_| self.base.timing() != Some(timing));
-    }
-
-    /// Director ids that may not be given again.
-    pub fn retired_directors(&self) -> &'a BTreeSet<DirectorId> {
-        &self.record().retired_directors
-    }
-
-    pub fn retire_director(&mut self, id: DirectorId) -> Result<(), Rejection> {
-        if self.retired_directors().len() >= MAX_DIRECTOR_IDS {
-            let what = "ids of removed directors".to_owned();
-            return Err(Rejection::LimitReached { field: None, what, limit: MAX_DIRECTOR_IDS });
-        }
-        self.retired_director = Some(id);
-        Ok(())
-    }
-
-    /// Names of the profiles for which this is so, to edit them.
-    pub fn profiles_where(&self, wanted: impl Fn(&Profile) -> bool) -> Vec<Name> {
-        self.all::<Profile>().filter(|profile| wanted(profile)).map(|profile| profile.name.clone()).collect()
+    /// Names of the resources for which this is so, to edit them.
+    pub fn names_where<T: StoredResource>(&self, wanted: impl Fn(&T) -> bool) -> Vec<Name> {
+        self.all::<T>().filter(|it| wanted(it)).map(|it| it.name().clone()).collect()
     }
 
     /// Refuses to remove what others refer to, and names the first.

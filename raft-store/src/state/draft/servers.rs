@@ -53,37 +53,29 @@ impl Draft<'_> {
 }
 
 /// What was renamed has both names there: the one that its device has, and the one that it gets with the next binding.
-fn check_device_names(server: &Name, profiles: &[&Profile]) -> Result<(), Rejection> {
-    let mut names = Names { server, taken: BTreeMap::new() };
-    for &profile in profiles {
-        let own = Profile::key(&profile.name).to_string();
-        names.take("", &profile.name, profile.name_there(), &own)?;
-        for vnic in profile.vnics.values() {
-            let path = adapter_path(&profile.name, AdapterKind::Vnic, &vnic.name);
-            names.take("device", &vnic.name, profile.adapter_there(vnic.id, &vnic.name), &path)?;
-        }
-        for vhba in profile.vhbas.values() {
-            let path = adapter_path(&profile.name, AdapterKind::Vhba, &vhba.name);
-            names.take(&own, &vhba.name, profile.adapter_there(vhba.id, &vhba.name), &path)?;
-        }
-    }
-    Ok(())
-}
-
-/// The names of one server, each within those among which it must be the only one.
-struct Names<'a> {
-    server: &'a Name,
-    taken: BTreeMap<(String, &'a Name), String>,
-}
-
-impl<'a> Names<'a> {
-    fn take(&mut self, among: &str, name: &'a Name, there: &'a Name, holder: &str) -> Result<(), Rejection> {
+fn check_device_names<'a>(server: &Name, profiles: &[&'a Profile]) -> Result<(), Rejection> {
+    // Each name with the scope in which it must be the only one.
+    let mut taken: BTreeMap<(String, &Name), String> = BTreeMap::new();
+    let mut take = |scope: &str, name: &'a Name, there: &'a Name, holder: &str| {
         for name in BTreeSet::from([name, there]) {
-            if let Some(first) = self.taken.insert((among.to_owned(), name), holder.to_owned()) {
-                let (server, name, second) = (self.server.clone(), name.clone(), holder.to_owned());
+            if let Some(first) = taken.insert((scope.to_owned(), name), holder.to_owned()) {
+                let (server, name, second) = (server.clone(), name.clone(), holder.to_owned());
                 return Err(Rejection::DeviceNameTaken { server, name, first, second });
             }
         }
         Ok(())
+    };
+    for &profile in profiles {
+        let own = Profile::key(&profile.name).to_string();
+        take("", &profile.name, profile.name_there(), &own)?;
+        for vnic in profile.vnics.values() {
+            let path = adapter_path(&profile.name, AdapterKind::Vnic, &vnic.name);
+            take("device", &vnic.name, profile.adapter_there(vnic.id, &vnic.name), &path)?;
+        }
+        for vhba in profile.vhbas.values() {
+            let path = adapter_path(&profile.name, AdapterKind::Vhba, &vhba.name);
+            take(&own, &vhba.name, profile.adapter_there(vhba.id, &vhba.name), &path)?;
+        }
     }
+    Ok(())
 }

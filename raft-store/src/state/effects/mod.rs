@@ -1,51 +1,67 @@
 //! The changes of a command as text: one line for each field of each resource, before and after.
 
 mod fields;
-pub(super) mod parts;
 
-use std::collections::BTreeMap;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::Name;
 
 use super::outcome::{Change, Effect};
 use super::stored_resource::StoredResource;
-use fields::Field;
-use parts::{Parts, Value};
 
-/// A part's place within its resource: its collection and name; `("", None)` is the resource itself.
-type Place<'a> = (&'static str, Option<&'a Name>);
+/// Its name and its value.
+pub(super) type Field = (Cow<'static, str>, String);
+
+/// A resource, or an adapter of one, as people read it.
+pub(super) trait Described: PartialEq {
+    /// Fields without a value are left out.
+    fn fields(&self) -> Vec<Field>;
+
+    /// The adapters of a profile or a template are shown separately, below the resource's name.
+    fn compare_adapters(_resource: &str, _before: Option<&Self>, _after: Option<&Self>) -> Vec<Effect> {
+        Vec::new()
+    }
+}
+
+pub(super) fn field(name: impl Into<Cow<'static, str>>, value: impl ToString) -> Field {
+    (name.into(), value.to_string())
+}
+
+pub(super) fn optional(name: &'static str, value: &Option<impl ToString>) -> Option<Field> {
+    value.as_ref().map(|value| field(name, value.to_string()))
+}
 
 /// Compares two versions of one resource; None: not there.
 pub(super) fn effects_of<T: StoredResource>(before: Option<&T>, after: Option<&T>) -> Vec<Effect> {
     let Some(name) = before.or(after).map(StoredResource::name) else { return Vec::new() };
-    let root = T::key(name).to_string();
-    let mut places: BTreeMap<Place<'_>, (Option<Value<'_>>, Option<Value<'_>>)> = BTreeMap::new();
-    for part in before.into_iter().flat_map(Parts::parts) {
-        places.entry((part.collection, part.name)).or_default().0 = Some(part.value);
-    }
-    for part in after.into_iter().flat_map(Parts::parts) {
-        places.entry((part.collection, part.name)).or_default().1 = Some(part.value);
-    }
-    let changed = places.into_iter().filter(|(_, (before, after))| before != after);
-    changed.flat_map(|(place, (before, after))| compare(path(&root, place), before, after)).collect()
+    let resource = T::key(name).to_string();
+    let mut effects = compare(&resource, before, after);
+    effects.extend(T::compare_adapters(&resource, before, after));
+    effects
 }
 
-fn path(root: &str, place: Place<'_>) -> String {
-    match place {
-        (collection, Some(name)) => format!("{root}/{collection}/{name}"),
-        (_, None) => root.to_owned(),
-    }
+/// Equal adapters are skipped before a word is written about them.
+fn compare_each<T: Described>(
+    resource: &str,
+    collection: &str,
+    before: Option<&BTreeMap<Name, T>>,
+    after: Option<&BTreeMap<Name, T>>,
+) -> Vec<Effect> {
+    let names: BTreeSet<&Name> = before.into_iter().chain(after).flat_map(BTreeMap::keys).collect();
+    let pairs =
+        names.into_iter().map(|name| (name, before.and_then(|it| it.get(name)), after.and_then(|it| it.get(name))));
+    let changed = pairs.filter(|(_, before, after)| before != after);
+    changed
+        .flat_map(|(name, before, after)| compare(&format!("{resource}/{collection}/{name}"), before, after))
+        .collect()
 }
 
-fn compare(resource: String, before: Option<Value<'_>>, after: Option<Value<'_>>) -> Vec<Effect> {
-    let change = match (&before, &after) {
-        (None, _) => Change::Created,
-        (Some(_), Some(_)) => Change::Updated,
-        (Some(_), None) => Change::Deleted,
-    };
-    let mut old: Vec<Field> = before.map(Value::fields).unwrap_or_default();
-    let new: Vec<Field> = after.map(Value::fields).unwrap_or_default();
-    let effect = |field, before, after| Effect { resource: resource.clone(), change, field, before, after };
+fn compare<T: Described>(resource: &str, before: Option<&T>, after: Option<&T>) -> Vec<Effect> {
+    let change = Change::between(before.is_some(), after.is_some());
+    let mut old = before.map(T::fields).unwrap_or_default();
+    let new = after.map(T::fields).unwrap_or_default();
+    let effect = |field, before, after| Effect { resource: resource.to_owned(), change, field, before, after };
     let mut effects = Vec::new();
     for (field, value) in new {
         let position = old.iter().position(|(name, _)| *name == field);

@@ -16,7 +16,7 @@ mod runs;
 
 use std::fmt;
 
-use twinrail_proto::domain::{MacAddress, Wwn};
+use twinrail_proto::domain::{MacAddress, Pool, PoolRanges, Wwn};
 
 pub(super) use drawing::{Conflict, Drawing, Exhausted};
 pub(super) use ledger::Ledger;
@@ -35,6 +35,12 @@ pub(super) trait Identity: Copy + Ord + fmt::Display + fmt::Debug {
     fn number(self) -> u64;
     /// Of a number inside a checked range.
     fn from_number(number: u64) -> Self;
+    /// None: the pool holds the other kind.
+    fn ranges(pool: &Pool) -> Option<&[(Self, Self)]>;
+
+    fn is_in(self, pool: &Pool) -> bool {
+        Self::ranges(pool).is_some_and(|ranges| ranges.iter().any(|&(first, last)| (first..=last).contains(&self)))
+    }
 }
 
 impl Identity for MacAddress {
@@ -50,6 +56,10 @@ impl Identity for MacAddress {
     fn from_number(number: u64) -> Self {
         Self::from_u64(number).expect("a range within one first octet holds unicast addresses only")
     }
+
+    fn ranges(pool: &Pool) -> Option<&[(Self, Self)]> {
+        if let PoolRanges::Mac(ranges) = &pool.ranges { Some(ranges) } else { None }
+    }
 }
 
 impl Identity for Wwn {
@@ -64,5 +74,9 @@ impl Identity for Wwn {
 
     fn from_number(number: u64) -> Self {
         Self::new(number).expect("a range within one NAA holds usable names only")
+    }
+
+    fn ranges(pool: &Pool) -> Option<&[(Self, Self)]> {
+        if let PoolRanges::Wwn(ranges) = &pool.ranges { Some(ranges) } else { None }
     }
 }

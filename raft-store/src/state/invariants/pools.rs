@@ -1,31 +1,20 @@
 //! Invariant: pools of one kind do not overlap, and contain every identity drawn from them.
 
-use twinrail_proto::domain::{MacSource, Name, PoolRanges, WwnSource};
+use twinrail_proto::domain::{MacAddress, MacSource, Name, Wwn, WwnSource};
 
 use crate::state::State;
 use crate::state::identity::Identity;
-use crate::state::operations::range_holding;
 
 pub(super) fn check(state: &State) -> Vec<String> {
-    let mut problems = Vec::new();
-    let (mut macs, mut wwns) = (Vec::new(), Vec::new());
+    [overlaps::<MacAddress>(state), overlaps::<Wwn>(state), strays(state)].concat()
+}
+
+fn overlaps<I: Identity>(state: &State) -> Vec<String> {
+    let mut ranges = Vec::new();
     for pool in state.pools().values().map(|versioned| &versioned.value) {
-        match &pool.ranges {
-            PoolRanges::Mac(ranges) => macs.extend(numbers(&pool.name, ranges)),
-            PoolRanges::Wwn(ranges) => wwns.extend(numbers(&pool.name, ranges)),
-        }
+        let own = I::ranges(pool).unwrap_or_default();
+        ranges.extend(own.iter().map(|(first, last)| (first.number(), last.number(), &pool.name)));
     }
-    problems.extend(overlaps(macs));
-    problems.extend(overlaps(wwns));
-    problems.extend(strays(state));
-    problems
-}
-
-fn numbers<'a, I: Identity>(pool: &'a Name, ranges: &'a [(I, I)]) -> impl Iterator<Item = (u64, u64, &'a Name)> {
-    ranges.iter().map(move |(first, last)| (first.number(), last.number(), pool))
-}
-
-fn overlaps(mut ranges: Vec<(u64, u64, &Name)>) -> Vec<String> {
     ranges.sort();
     let backward =
         ranges.iter().filter(|(first, last, _)| first > last).map(|(_, _, pool)| format!("{pool} is backward"));
@@ -34,23 +23,21 @@ fn overlaps(mut ranges: Vec<(u64, u64, &Name)>) -> Vec<String> {
 }
 
 fn strays(state: &State) -> Vec<String> {
-    let ranges = |pool: &Name| state.pools().get(pool).map(|pool| &pool.value.ranges);
     let mut problems = Vec::new();
     for profile in state.profiles().values().map(|versioned| &versioned.value) {
         for vnic in profile.vnics.values() {
             let MacSource::Pool(pool) = &vnic.mac_source else { continue };
-            if !matches!(ranges(pool), Some(PoolRanges::Mac(ranges)) if range_holding(ranges, vnic.mac).is_some()) {
-                problems.push(format!("{} is not from {pool}", vnic.mac));
-            }
+            problems.extend(stray(state, vnic.mac, pool));
         }
         for vhba in profile.vhbas.values() {
             let WwnSource::Pool(pool) = &vhba.wwn_source else { continue };
-            for wwn in [vhba.wwpn, vhba.wwnn] {
-                if !matches!(ranges(pool), Some(PoolRanges::Wwn(ranges)) if range_holding(ranges, wwn).is_some()) {
-                    problems.push(format!("{wwn} is not from {pool}"));
-                }
-            }
+            problems.extend([vhba.wwpn, vhba.wwnn].into_iter().filter_map(|wwn| stray(state, wwn, pool)));
         }
     }
     problems
+}
+
+fn stray(state: &State, identity: impl Identity, pool: &Name) -> Option<String> {
+    let is_held = state.pools().get(pool).is_some_and(|pool| identity.is_in(&pool.value));
+    (!is_held).then(|| format!("{identity} is not from {pool}"))
 }

@@ -1,10 +1,10 @@
 //! Invariant: every referenced resource exists. (For homes see `homes`; for the pools of identities, `pools`.)
 
-use twinrail_proto::domain::{Lan, Name, Pool, QosPolicy, ResourceKey, San, Server, Template};
+use twinrail_proto::domain::{Lan, Pool, QosPolicy, ResourceKey, San, Server, Template};
 
 use crate::state::State;
 use crate::state::index::occupied;
-use crate::state::stored_resource::StoredResource;
+use crate::state::stored_resource::{StoredResource, for_each_kind};
 
 pub(super) fn check(state: &State) -> Vec<String> {
     let mut named: Vec<(String, ResourceKey)> = Vec::new();
@@ -34,18 +34,9 @@ pub(super) fn check(state: &State) -> Vec<String> {
 }
 
 fn exists(state: &State, key: &ResourceKey) -> bool {
-    fn kept<T: StoredResource>(state: &State, name: &Name) -> bool {
-        T::table(&state.record).contains_key(name)
-    }
-    match key.kind {
-        Lan::KIND => kept::<Lan>(state, &key.name),
-        San::KIND => kept::<San>(state, &key.name),
-        Pool::KIND => kept::<Pool>(state, &key.name),
-        QosPolicy::KIND => kept::<QosPolicy>(state, &key.name),
-        Template::KIND => kept::<Template>(state, &key.name),
-        Server::KIND => kept::<Server>(state, &key.name),
-        _ => false,
-    }
+    let mut found = false;
+    for_each_kind!(T => found |= key.kind == T::KIND && T::table(&state.record).contains_key(&key.name));
+    found
 }
 
 fn uplinks(state: &State) -> impl Iterator<Item = String> {

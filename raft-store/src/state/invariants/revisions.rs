@@ -1,22 +1,12 @@
 //! Invariant: revisions and times are in order, and every resource is under its own name.
 
-use twinrail_proto::domain::{Director, FailoverReceipt, Lan, Pool, Profile, QosPolicy, San, Server, Template};
-
 use crate::state::State;
-use crate::state::stored_resource::StoredResource;
+use crate::state::stored_resource::{StoredResource, for_each_kind};
 
 pub(super) fn check(state: &State) -> Vec<String> {
     let record = &state.record;
     let mut problems = Vec::new();
-    problems.extend(table::<Director>(state));
-    problems.extend(table::<Server>(state));
-    problems.extend(table::<Lan>(state));
-    problems.extend(table::<San>(state));
-    problems.extend(table::<Pool>(state));
-    problems.extend(table::<QosPolicy>(state));
-    problems.extend(table::<Template>(state));
-    problems.extend(table::<Profile>(state));
-    problems.extend(table::<FailoverReceipt>(state));
+    for_each_kind!(T => problems.extend(table::<T>(state)));
     if !record.audit.iter().is_sorted_by_key(|entry| (entry.revision, entry.at)) {
         problems.push("the audit trail is out of order".to_owned());
     }

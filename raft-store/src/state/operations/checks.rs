@@ -3,11 +3,11 @@
 use std::net::IpAddr;
 
 use twinrail_proto::domain::{
-    AdapterKind, Director, Lan, MAX_ADAPTERS_PER_PROFILE, MacAddress, Name, Profile, QosPolicy, RailAddresses,
-    ResourceKey, San, Server, Template, TemplateMode, VnicSettings, Wwn,
+    Director, MAX_ADAPTERS_PER_PROFILE, Name, QosPolicy, RailAddresses, ResourceKey, San, Server,
 };
 
-use crate::state::draft::{Draft, adapter_path};
+use super::vnic_settings;
+use crate::state::draft::Draft;
 use crate::state::limits::{MAX_MACHINE_TEXT, MAX_VNIC_NAME, RESERVED_DEVICE_NAMES};
 use crate::state::stored_resource::StoredResource;
 use crate::state::{Rejection, VhbaSpec, VnicSpec};
@@ -81,10 +81,7 @@ fn is_broadcast(address: IpAddr) -> bool {
 /// Everything of a vNIC but its MAC.
 pub(super) fn check_vnic(draft: &Draft<'_>, field: &str, name: &Name, spec: &VnicSpec) -> Result<(), Rejection> {
     check_device_name(&format!("{field}.name"), name)?;
-    let VnicSettings { lan, vlan, mtu: _, qos } = &spec.settings;
-    draft.refer::<Lan>(lan, || format!("{field}.lan"))?;
-    vlan.check().map_err(|error| invalid(&format!("{field}.vlan"), error))?;
-    check_qos(draft, field, qos.as_ref())
+    vnic_settings::check(draft, field, &spec.settings)
 }
 
 /// Of a vNIC.
@@ -109,7 +106,7 @@ pub(super) fn check_vhba(draft: &Draft<'_>, field: &str, spec: &VhbaSpec) -> Res
     check_qos(draft, field, spec.qos.as_ref())
 }
 
-fn check_qos(draft: &Draft<'_>, field: &str, qos: Option<&Name>) -> Result<(), Rejection> {
+pub(super) fn check_qos(draft: &Draft<'_>, field: &str, qos: Option<&Name>) -> Result<(), Rejection> {
     qos.map_or(Ok(()), |qos| draft.refer::<QosPolicy>(qos, || format!("{field}.qos_policy")).map(drop))
 }
 
@@ -119,37 +116,4 @@ pub(super) fn check_adapter_count(what: impl FnOnce() -> String, count: usize) -
         return Err(Rejection::LimitReached { field: None, what: format!("adapters of {}", what()), limit });
     }
     Ok(())
-}
-
-/// Refuses to change by hand what an updating template rules.
-pub(super) fn check_not_ruled(
-    draft: &Draft<'_>,
-    profile: &Profile,
-    kind: AdapterKind,
-    name: &Name,
-) -> Result<(), Rejection> {
-    let template = profile.template.as_ref().and_then(|template| draft.get::<Template>(template));
-    match template {
-        Some(template) if rules(template, kind, name) => Err(Rejection::RuledByTemplate {
-            adapter: adapter_path(&profile.name, kind, name),
-            template: template.name.clone(),
-        }),
-        _ => Ok(()),
-    }
-}
-
-fn rules(template: &Template, kind: AdapterKind, name: &Name) -> bool {
-    template.mode == TemplateMode::Updating
-        && match kind {
-            AdapterKind::Vnic => template.vnics.contains_key(name),
-            AdapterKind::Vhba => template.vhbas.contains_key(name),
-        }
-}
-
-pub(super) fn check_mac_pool(draft: &Draft<'_>, pool: &Name, field: &str) -> Result<(), Rejection> {
-    draft.check_pool::<MacAddress>(pool, field)
-}
-
-pub(super) fn check_wwn_pool(draft: &Draft<'_>, pool: &Name, field: &str) -> Result<(), Rejection> {
-    draft.check_pool::<Wwn>(pool, field)
 }

@@ -8,13 +8,13 @@ use super::checks::{check_machine_text, check_rails, check_text, invalid, other_
 use super::homes::{drop_successors, paths_of_homes};
 use crate::state::Rejection;
 use crate::state::draft::Draft;
-use crate::state::limits::{MAX_ADDRESS_TEXT, MAX_MACHINE_TEXT};
+use crate::state::limits::{MAX_ADDRESS_TEXT, MAX_DIRECTOR_IDS, MAX_MACHINE_TEXT};
 use crate::state::stored_resource::StoredResource;
 
 pub(super) fn create(draft: &mut Draft<'_>, director: &Director) -> Result<(), Rejection> {
     check(draft, director)?;
     let holder = draft.all::<Director>().find(|it| it.id == director.id && it.name != director.name);
-    if holder.is_some() || draft.retired_directors().contains(&director.id) {
+    if holder.is_some() || draft.record().retired_directors.contains(&director.id) {
         return Err(Rejection::DirectorIdTaken { id: director.id, holder: holder.map(|it| it.name.clone()) });
     }
     draft.create(director.clone())
@@ -41,8 +41,7 @@ pub(super) fn set_admin_state(
     if_match: Option<Revision>,
 ) -> Result<(), Rejection> {
     draft.check_etag::<Director>(name, if_match)?;
-    let director = draft.require::<Director>(name)?.clone();
-    draft.put(Director { admin_state, ..director });
+    draft.edit::<Director>(name)?.admin_state = admin_state;
     Ok(())
 }
 
@@ -66,19 +65,23 @@ pub(super) fn delete(draft: &mut Draft<'_>, name: &Name, if_match: Option<Revisi
     check_dispensable(draft, &director)?;
     drop_successors(draft, |_, successor| successor == name)?;
     change_uplinks(draft, name, None)?;
-    draft.retire_director(director.id)?;
+    if draft.record().retired_directors.len() >= MAX_DIRECTOR_IDS {
+        let what = "ids of removed directors".to_owned();
+        return Err(Rejection::LimitReached { field: None, what, limit: MAX_DIRECTOR_IDS });
+    }
+    draft.extras.retired_director = Some(director.id);
     draft.remove::<Director>(name);
     Ok(())
 }
 
 /// Those of this director go, or are another one's.
 pub(super) fn change_uplinks(draft: &mut Draft<'_>, director: &Name, to: Option<&Name>) -> Result<(), Rejection> {
-    for lan in names_where::<Lan>(draft, |lan| lan.uplinks.contains_key(director)) {
+    for lan in draft.names_where::<Lan>(|lan| lan.uplinks.contains_key(director)) {
         let uplinks = &mut draft.edit::<Lan>(&lan)?.uplinks;
         let port = uplinks.remove(director);
         uplinks.extend(to.cloned().zip(port));
     }
-    for san in names_where::<San>(draft, |san| san.is_reached_by(director)) {
+    for san in draft.names_where::<San>(|san| san.is_reached_by(director)) {
         let san = draft.edit::<San>(&san)?;
         let mut spec = SanSpec::from(san.clone());
         let port = spec.uplinks.remove(director);
@@ -86,10 +89,6 @@ pub(super) fn change_uplinks(draft: &mut Draft<'_>, director: &Name, to: Option<
         *san = spec.try_into().expect("the same ports, or fewer, mix no kinds");
     }
     Ok(())
-}
-
-fn names_where<T: StoredResource>(draft: &Draft<'_>, wanted: impl Fn(&T) -> bool) -> Vec<Name> {
-    draft.all::<T>().filter(|it| wanted(it)).map(|it| it.name().clone()).collect()
 }
 
 pub(super) fn claim(draft: &mut Draft<'_>, id: DirectorId, store_id: &str) -> Result<(), Rejection> {

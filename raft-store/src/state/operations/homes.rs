@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{
     Adapter, AdapterId, AdapterKind, AdminState, Director, DirectorRole, Epoch, FailoverReceipt, Home, HomeMove, Lan,
-    Name, Profile, ResourceKey, San,
+    Name, Profile, San,
 };
 
 use super::receipts::{self, Moved};
@@ -43,7 +43,10 @@ pub(super) fn arrive(draft: &mut Draft<'_>, profile: &Name, homes: &[HomeMove]) 
     for step in homes {
         match draft.index().adapters.get(&step.adapter) {
             None => return Err(Rejection::AdapterGone { adapter: step.adapter }),
-            Some(owner) if owner != profile => return Err(foreign(draft, owner, step.adapter, profile)),
+            Some(owner) if owner != profile => {
+                let adapter = draft.base.path_of(step.adapter);
+                return Err(Rejection::ForeignAdapter { adapter, profile: profile.clone() });
+            }
             Some(_) => check_move(draft, profile, step)?,
         };
     }
@@ -55,13 +58,6 @@ pub(super) fn arrive(draft: &mut Draft<'_>, profile: &Name, homes: &[HomeMove]) 
         }
     }
     Ok(())
-}
-
-fn foreign(draft: &Draft<'_>, owner: &Name, id: AdapterId, profile: &Name) -> Rejection {
-    let adapter = draft
-        .get::<Profile>(owner)
-        .and_then(|owner| owner.adapters().find(|it| it.id == id).map(|it| path(owner, &it)));
-    Rejection::ForeignAdapter { adapter: adapter.unwrap_or_else(|| format!("adapter {id}")), profile: profile.clone() }
 }
 
 /// A profile leaves its server for nowhere: the epoch of every adapter grows by one, and nobody carries them.
@@ -114,26 +110,18 @@ fn check_move(draft: &Draft<'_>, owner: &Name, step: &HomeMove) -> Result<String
     }
     let stays = adapter.home.director.as_ref() == Some(to);
     check_fit(draft, &adapter, &path, to, !stays)?;
-    check_successors(draft, &adapter, &path, to, &step.successors)?;
-    Ok(path)
-}
-
-fn check_successors(
-    draft: &Draft<'_>,
-    adapter: &Adapter<'_>,
-    path: &str,
-    home: &Name,
-    successors: &[Name],
-) -> Result<(), Rejection> {
-    let mut listed = BTreeSet::from([home]);
-    for successor in successors {
+    let mut listed = BTreeSet::from([to]);
+    for successor in &step.successors {
         if !listed.insert(successor) {
-            let (director, adapter) = (successor.clone(), path.to_owned());
-            return Err(Rejection::Unfit { director, adapter, reason: Unfitness::ListedTwice });
+            return Err(Rejection::Unfit {
+                director: successor.clone(),
+                adapter: path,
+                reason: Unfitness::ListedTwice,
+            });
         }
-        check_fit(draft, adapter, path, successor, false)?;
+        check_fit(draft, &adapter, &path, successor, false)?;
     }
-    Ok(())
+    Ok(path)
 }
 
 /// `arrives`: the director does not carry it yet, so it must not be drained.
@@ -161,14 +149,9 @@ fn check_fit(
 pub(super) fn outrun(draft: &mut Draft<'_>, seen: Epoch) -> Result<(), Rejection> {
     let all = draft.rules > 3;
     let grows = |epoch: Epoch| all || epoch != Epoch::default();
-    let names = draft.profiles_where(|it| it.adapters().any(|it| grows(it.home.epoch)));
-    for name in names {
-        let profile = draft.edit::<Profile>(&name)?;
-        let vnics = profile.vnics.values_mut().map(|it| &mut it.home);
-        for home in vnics.chain(profile.vhbas.values_mut().map(|it| &mut it.home)) {
-            if grows(home.epoch) {
-                home.epoch = home.epoch.max(seen).next();
-            }
+    for name in draft.names_where::<Profile>(|it| it.adapters().any(|it| grows(it.home.epoch))) {
+        for (_, home) in draft.edit::<Profile>(&name)?.homes_mut().filter(|(_, home)| grows(home.epoch)) {
+            home.epoch = home.epoch.max(seen).next();
         }
     }
     Ok(())
@@ -179,15 +162,10 @@ pub(in crate::state) fn unfitness(director: &Director, adapter: &Adapter<'_>, ha
     if director.role == DirectorRole::Witness {
         return Some(Unfitness::Witness);
     }
-    let network = || network_key(adapter.kind, adapter.network);
-    (!has_uplink).then(|| Unfitness::NoUplink { network: network() })
-}
-
-pub(super) fn network_key(kind: AdapterKind, name: &Name) -> ResourceKey {
-    match kind {
-        AdapterKind::Vnic => Lan::key(name),
-        AdapterKind::Vhba => San::key(name),
-    }
+    (!has_uplink).then(|| match adapter.kind {
+        AdapterKind::Vnic => Unfitness::NoUplink { network: Lan::key(adapter.network) },
+        AdapterKind::Vhba => Unfitness::NoUplink { network: San::key(adapter.network) },
+    })
 }
 
 /// The adapters of a profile whose home is one of these.
@@ -206,7 +184,7 @@ pub(super) fn drop_successors(
 ) -> Result<(), Rejection> {
     let concerned =
         |adapter: &Adapter<'_>| adapter.home.successors.iter().any(|successor| unwanted(adapter, successor));
-    for name in draft.profiles_where(|profile| profile.adapters().any(|adapter| concerned(&adapter))) {
+    for name in draft.names_where::<Profile>(|profile| profile.adapters().any(|adapter| concerned(&adapter))) {
         let profile = draft.edit::<Profile>(&name)?;
         let kept: Vec<Vec<Name>> = profile
             .adapters()

@@ -1,5 +1,6 @@
 //! The operations on a draft, one file for each kind of resource. The files share only the draft and the common checks.
 
+mod adapters;
 mod bindings;
 mod checks;
 mod delete;
@@ -12,19 +13,18 @@ mod qos_policies;
 mod receipts;
 mod rename;
 mod servers;
-mod template_parts;
 mod templates;
 mod vhbas;
+mod vnic_settings;
 mod vnics;
 
-use twinrail_proto::domain::{Director, Name, Timing};
+use twinrail_proto::domain::{AdapterKind, Director, Name, Timing};
 
 use super::answers::not_remembered;
 use super::draft::Draft;
 use super::{Command, Operation, Rejection};
 
 pub(super) use homes::unfitness;
-pub(super) use pools::range_holding;
 
 pub(super) fn run<'a>(draft: &mut Draft<'a>, command: &'a Command) -> Result<(), Rejection> {
     match &command.operation {
@@ -48,7 +48,7 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         // Done before: a draft cannot go back in time.
         CorrectTime => Ok(()),
         // Done before.
-        Outrun { revision, .. } if draft.told_revision() >= *revision => Ok(()),
+        Outrun { revision, .. } if draft.base.told_revision() >= *revision => Ok(()),
         Outrun { epoch, .. } => homes::outrun(draft, *epoch),
         Rest { macs, wwns } => {
             draft.rest(macs, wwns);
@@ -92,12 +92,22 @@ fn run_on_profiles(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
     match operation {
         CreateProfile { name, spec } => profiles::create(draft, name, spec),
         DeleteProfile { name, if_match } => profiles::delete(draft, name, *if_match),
-        CreateVnic { profile, name, spec, if_match } => vnics::create(draft, profile, name, spec, *if_match),
+        CreateVnic { profile, name, spec, if_match } => {
+            adapters::check_addable(draft, profile, *if_match)?;
+            vnics::add(draft, profile, name, spec, "vnic", None)
+        }
         UpdateVnic { profile, name, spec, if_match } => vnics::update(draft, profile, name, spec, *if_match),
-        DeleteVnic { profile, name, if_match } => vnics::delete(draft, profile, name, *if_match),
-        CreateVhba { profile, name, spec, if_match } => vhbas::create(draft, profile, name, spec, *if_match),
+        DeleteVnic { profile, name, if_match } => {
+            adapters::delete(draft, profile, (AdapterKind::Vnic, name), *if_match)
+        }
+        CreateVhba { profile, name, spec, if_match } => {
+            adapters::check_addable(draft, profile, *if_match)?;
+            vhbas::add(draft, profile, name, spec, "vhba", None)
+        }
         UpdateVhba { profile, name, spec, if_match } => vhbas::update(draft, profile, name, spec, *if_match),
-        DeleteVhba { profile, name, if_match } => vhbas::delete(draft, profile, name, *if_match),
+        DeleteVhba { profile, name, if_match } => {
+            adapters::delete(draft, profile, (AdapterKind::Vhba, name), *if_match)
+        }
         BindProfile { profile, server, homes, if_match } => bindings::bind(draft, profile, server, homes, *if_match),
         ReleaseProfile { profile, to, if_match } => bindings::release(draft, profile, to.as_ref(), *if_match),
         CompleteRelease { profile, from, homes, revision } => {
@@ -119,8 +129,9 @@ fn set_timing(draft: &mut Draft<'_>, timing: Timing, if_unset: bool, before: Opt
     timing.check().map_err(|(field, problem)| {
         checks::invalid(&format!("cluster.timing.{}", field.trim_end_matches("_ms")), problem)
     })?;
-    if !(if_unset && present.is_some()) {
-        draft.set_timing(timing);
+    let stays = present.is_some_and(|present| if_unset || present == timing);
+    if !stays {
+        draft.extras.timing = Some(timing);
     }
     Ok(())
 }
@@ -133,7 +144,6 @@ fn found(draft: &mut Draft<'_>, cluster: &str) -> Result<(), Rejection> {
             false => Err(Rejection::OtherCluster { present: present.clone(), asked: cluster.to_owned() }),
         };
     }
-    let name = Name::new(cluster).map_err(|error| checks::invalid("cluster", error))?;
-    draft.name_cluster(name);
+    draft.extras.cluster = Some(Name::new(cluster).map_err(|error| checks::invalid("cluster", error))?);
     Ok(())
 }

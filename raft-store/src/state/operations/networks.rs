@@ -13,15 +13,13 @@ use crate::state::draft::Draft;
 use crate::state::limits::MAX_VNIC_NAME;
 
 pub(super) fn create_lan(draft: &mut Draft<'_>, lan: &Lan) -> Result<(), Rejection> {
-    check_devices("lan", &lan.uplinks)?;
-    check_directors(draft, "lan", &lan.uplinks)?;
+    check_lan(draft, lan)?;
     draft.create(lan.clone())
 }
 
 pub(super) fn update_lan(draft: &mut Draft<'_>, lan: &Lan, if_match: Option<Revision>) -> Result<(), Rejection> {
     draft.check_etag::<Lan>(&lan.name, if_match)?;
-    check_devices("lan", &lan.uplinks)?;
-    check_directors(draft, "lan", &lan.uplinks)?;
+    check_lan(draft, lan)?;
     give_up_uplinks(draft, AdapterKind::Vnic, &lan.name, &lan.uplinks)?;
     draft.put(lan.clone());
     Ok(())
@@ -69,16 +67,16 @@ fn check_san(draft: &Draft<'_>, spec: &SanSpec) -> Result<San, Rejection> {
     Ok(san)
 }
 
-/// Names of network devices on the directors.
-fn check_devices(resource: &str, uplinks: &BTreeMap<Name, String>) -> Result<(), Rejection> {
-    for (director, device) in uplinks {
-        let field = format!("{resource}.uplinks[{director}]");
+/// Its uplinks are names of network devices on the directors.
+fn check_lan(draft: &Draft<'_>, lan: &Lan) -> Result<(), Rejection> {
+    for (director, device) in &lan.uplinks {
+        let field = format!("lan.uplinks[{director}]");
         check_text(&field, device, MAX_VNIC_NAME)?;
         if device.contains('/') || device == "." || device == ".." {
             return Err(invalid(&field, format!("'{device}' is not a name of a network device")));
         }
     }
-    Ok(())
+    check_directors(draft, "lan", &lan.uplinks)
 }
 
 fn check_directors<P>(draft: &Draft<'_>, resource: &str, uplinks: &BTreeMap<Name, P>) -> Result<(), Rejection> {

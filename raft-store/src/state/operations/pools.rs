@@ -1,10 +1,8 @@
 //! Pools: ranges of identities. They never overlap, and keep the identities drawn from them.
 
-use std::fmt::Display;
+use std::mem::discriminant;
 
-use twinrail_proto::domain::{
-    AdapterKind, MacAddress, MacSource, Name, Pool, PoolRanges, Profile, Revision, Wwn, WwnSource,
-};
+use twinrail_proto::domain::{AdapterKind, MacSource, Name, Pool, PoolRanges, Profile, Revision, WwnSource};
 
 use super::checks::invalid;
 use crate::state::Rejection;
@@ -21,15 +19,13 @@ pub(super) fn create(draft: &mut Draft<'_>, pool: &Pool) -> Result<(), Rejection
 pub(super) fn update(draft: &mut Draft<'_>, pool: &Pool, if_match: Option<Revision>) -> Result<(), Rejection> {
     draft.check_etag::<Pool>(&pool.name, if_match)?;
     check(draft, pool)?;
-    match (&draft.require::<Pool>(&pool.name)?.ranges, &pool.ranges) {
-        (PoolRanges::Mac(_), PoolRanges::Mac(ranges)) => check_macs_kept(draft, &pool.name, ranges)?,
-        (PoolRanges::Wwn(_), PoolRanges::Wwn(ranges)) => check_wwns_kept(draft, &pool.name, ranges)?,
-        (present, _) => {
-            let present = if matches!(present, PoolRanges::Mac(_)) { "of MACs" } else { "of WWNs" };
-            let (field, present) = ("pool.ranges".to_owned(), present.to_owned());
-            return Err(Rejection::Immutable { field, key: Pool::key(&pool.name), present });
-        }
+    let present = &draft.require::<Pool>(&pool.name)?.ranges;
+    if discriminant(present) != discriminant(&pool.ranges) {
+        let present = if matches!(present, PoolRanges::Mac(_)) { "of MACs" } else { "of WWNs" };
+        let (field, present) = ("pool.ranges".to_owned(), present.to_owned());
+        return Err(Rejection::Immutable { field, key: Pool::key(&pool.name), present });
     }
+    draft.all::<Profile>().try_for_each(|profile| check_drawn_kept(pool, profile))?;
     draft.put(pool.clone());
     Ok(())
 }
@@ -40,24 +36,9 @@ fn check(draft: &Draft<'_>, pool: &Pool) -> Result<(), Rejection> {
             format!("{} is too long; at most {MAX_QUARANTINE_SECONDS} s are allowed", pool.quarantine_seconds);
         return Err(invalid("pool.quarantine_seconds", problem));
     }
-    let others = || draft.all::<Pool>().filter(|other| other.name != pool.name);
     match &pool.ranges {
-        PoolRanges::Mac(ranges) => {
-            check_ranges(ranges)?;
-            let others = others().filter_map(|other| match &other.ranges {
-                PoolRanges::Mac(ranges) => Some((&other.name, ranges.as_slice())),
-                PoolRanges::Wwn(_) => None,
-            });
-            check_apart(ranges, others)
-        }
-        PoolRanges::Wwn(ranges) => {
-            check_ranges(ranges)?;
-            let others = others().filter_map(|other| match &other.ranges {
-                PoolRanges::Wwn(ranges) => Some((&other.name, ranges.as_slice())),
-                PoolRanges::Mac(_) => None,
-            });
-            check_apart(ranges, others)
-        }
+        PoolRanges::Mac(ranges) => check_ranges(ranges).and_then(|()| check_apart(draft, &pool.name, ranges)),
+        PoolRanges::Wwn(ranges) => check_ranges(ranges).and_then(|()| check_apart(draft, &pool.name, ranges)),
     }
 }
 
@@ -93,79 +74,57 @@ fn overlap<I: Ord>(one: (I, I), other: (I, I)) -> bool {
     one.0 <= other.1 && other.0 <= one.1
 }
 
-fn check_apart<'p, I: Identity + 'p>(
-    ranges: &[(I, I)],
-    others: impl Iterator<Item = (&'p Name, &'p [(I, I)])>,
-) -> Result<(), Rejection> {
-    for (other, taken) in others {
+fn check_apart<I: Identity>(draft: &Draft<'_>, pool: &Name, ranges: &[(I, I)]) -> Result<(), Rejection> {
+    for other in draft.all::<Pool>().filter(|other| other.name != *pool) {
+        let taken = I::ranges(other).unwrap_or_default();
         let clash = ranges.iter().position(|&range| taken.iter().any(|&taken| overlap(range, taken)));
         if let Some(position) = clash {
             let (first, last) = ranges[position];
             let (field, range) = (field::<I>(position), format!("{first}-{last}"));
-            return Err(Rejection::PoolsOverlap { field, range, other: other.clone() });
+            return Err(Rejection::PoolsOverlap { field, range, other: other.name.clone() });
         }
     }
     Ok(())
 }
 
-/// The range that holds this identity.
-pub(in crate::state) fn range_holding<I: Identity>(ranges: &[(I, I)], identity: I) -> Option<(I, I)> {
-    ranges.iter().copied().find(|&(first, last)| first <= identity && identity <= last)
-}
-
 /// The pool of an identity that is given for an adapter of a template: a template that draws from this pool now may have had another one when the
 /// adapter was made.
-pub(super) fn pool_holding(draft: &Draft<'_>, pool: &Name, holds: impl Fn(&PoolRanges) -> bool) -> Name {
+pub(super) fn pool_holding(draft: &Draft<'_>, pool: &Name, identity: impl Identity) -> Name {
     let others = draft.all::<Pool>().filter(|it| it.name != *pool && draft.rules > 1);
     let own = draft.get::<Pool>(pool);
-    own.into_iter().chain(others).find(|it| holds(&it.ranges)).map_or(pool, |it| &it.name).clone()
+    own.into_iter().chain(others).find(|it| identity.is_in(it)).map_or(pool, |it| &it.name).clone()
 }
 
 /// That the pool could have given this identity.
 pub(super) fn check_of_pool(
     draft: &Draft<'_>,
     pool: &Name,
-    identity: impl Display,
+    identity: impl Identity,
     field: &str,
-    holds: impl Fn(&PoolRanges) -> bool,
 ) -> Result<(), Rejection> {
-    match holds(&draft.refer::<Pool>(pool, || field.to_owned())?.ranges) {
+    match identity.is_in(draft.refer::<Pool>(pool, || field.to_owned())?) {
         true => Ok(()),
         false => Err(invalid(field, format!("{identity} is not in pool '{pool}', from which the template draws"))),
     }
 }
 
-fn check_macs_kept(draft: &Draft<'_>, pool: &Name, ranges: &[(MacAddress, MacAddress)]) -> Result<(), Rejection> {
-    for profile in draft.all::<Profile>() {
-        let drawn = profile.vnics.values().filter(|it| matches!(&it.mac_source, MacSource::Pool(from) if from == pool));
-        for vnic in drawn {
-            let holder = || adapter_path(&profile.name, AdapterKind::Vnic, &vnic.name);
-            check_kept(pool, ranges, vnic.mac, holder)?;
+/// The pool still holds every identity that this profile has drawn from it.
+fn check_drawn_kept(pool: &Pool, profile: &Profile) -> Result<(), Rejection> {
+    let in_use = |identity: String, kind, name: &Name| {
+        let holder = adapter_path(&profile.name, kind, name);
+        Err(Rejection::RangeInUse { pool: pool.name.clone(), identity, holder })
+    };
+    for vnic in profile.vnics.values() {
+        if matches!(&vnic.mac_source, MacSource::Pool(from) if *from == pool.name) && !vnic.mac.is_in(pool) {
+            return in_use(vnic.mac.to_string(), AdapterKind::Vnic, &vnic.name);
+        }
+    }
+    for vhba in profile.vhbas.values() {
+        if matches!(&vhba.wwn_source, WwnSource::Pool(from) if *from == pool.name)
+            && let Some(wwn) = [vhba.wwpn, vhba.wwnn].into_iter().find(|wwn| !wwn.is_in(pool))
+        {
+            return in_use(wwn.to_string(), AdapterKind::Vhba, &vhba.name);
         }
     }
     Ok(())
-}
-
-fn check_wwns_kept(draft: &Draft<'_>, pool: &Name, ranges: &[(Wwn, Wwn)]) -> Result<(), Rejection> {
-    for profile in draft.all::<Profile>() {
-        let drawn = profile.vhbas.values().filter(|it| matches!(&it.wwn_source, WwnSource::Pool(from) if from == pool));
-        for vhba in drawn {
-            let holder = || adapter_path(&profile.name, AdapterKind::Vhba, &vhba.name);
-            check_kept(pool, ranges, vhba.wwpn, holder)?;
-            check_kept(pool, ranges, vhba.wwnn, holder)?;
-        }
-    }
-    Ok(())
-}
-
-fn check_kept<I: Identity>(
-    pool: &Name,
-    ranges: &[(I, I)],
-    identity: I,
-    holder: impl Fn() -> String,
-) -> Result<(), Rejection> {
-    match range_holding(ranges, identity) {
-        Some(_) => Ok(()),
-        None => Err(Rejection::RangeInUse { pool: pool.clone(), identity: identity.to_string(), holder: holder() }),
-    }
 }

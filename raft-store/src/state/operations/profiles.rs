@@ -33,10 +33,10 @@ pub(super) fn create(draft: &mut Draft<'_>, name: &Name, spec: &ProfileSpec) -> 
         vhbas::add_from_template(draft, name, adapter, vhba, spec.template_wwns.get(adapter).copied())?;
     }
     for (adapter, vnic) in &spec.vnics {
-        vnics::add(draft, name, adapter, vnic, &format!("profile.vnics[{adapter}]"))?;
+        vnics::add(draft, name, adapter, vnic, &format!("profile.vnics[{adapter}]"), None)?;
     }
     for (adapter, vhba) in &spec.vhbas {
-        vhbas::add(draft, name, adapter, vhba, &format!("profile.vhbas[{adapter}]"))?;
+        vhbas::add(draft, name, adapter, vhba, &format!("profile.vhbas[{adapter}]"), None)?;
     }
     Ok(())
 }

@@ -5,7 +5,8 @@ use twinrail_proto::domain::{
     Revision, San, Server, Template, Vhba, Vnic, WwnSource,
 };
 
-use super::checks::{check_device_name, check_not_ruled, invalid};
+use super::adapters::{check_changeable, id_of};
+use super::checks::{check_device_name, invalid};
 use super::{directors, servers};
 use crate::state::Rejection;
 use crate::state::draft::{Draft, adapter_path};
@@ -18,49 +19,51 @@ pub(super) fn rename(
     if_match: Option<Revision>,
 ) -> Result<(), Rejection> {
     let from = &key.name;
-    draft.note_rename(key.to_string(), ResourceKey { kind: key.kind, name: to.clone() }.to_string());
+    draft.renamed = Some((key.to_string(), ResourceKey { kind: key.kind, name: to.clone() }.to_string()));
     match key.kind {
         ResourceKind::Server => {
             let server = take::<Server>(draft, from, if_match)?;
             servers::rename(draft, server, to)?;
-            follow(draft, |profile| server_of_profile(profile, from, to), |_| {})
         }
         ResourceKind::Lan => {
             let lan = take::<Lan>(draft, from, if_match)?;
             draft.create(Lan { name: to.clone(), ..lan })?;
-            follow(draft, |profile| lan_of_profile(profile, from, to), |template| lan_of_template(template, from, to))
         }
         ResourceKind::San => {
             let san = take::<San>(draft, from, if_match)?;
             draft.create(San { name: to.clone(), ..san })?;
-            draft.renamed_san = Some((from.clone(), to.clone()));
-            follow(draft, |profile| san_of_profile(profile, from, to), |template| san_of_template(template, from, to))
+            draft.extras.renamed_san = Some((from.clone(), to.clone()));
         }
-        ResourceKind::Profile => profile(draft, from, to, if_match),
         ResourceKind::Template => {
             let template = take::<Template>(draft, from, if_match)?;
             draft.create(Template { name: to.clone(), ..template })?;
-            follow(draft, |profile| profile.template.iter_mut().for_each(|it| replace(it, from, to)), |_| {})
         }
         ResourceKind::Pool => {
             let pool = take::<Pool>(draft, from, if_match)?;
             draft.create(Pool { name: to.clone(), ..pool })?;
-            follow(draft, |profile| pool_of_profile(profile, from, to), |template| pool_of_template(template, from, to))
         }
         ResourceKind::QosPolicy => {
             let policy = take::<QosPolicy>(draft, from, if_match)?;
             draft.create(QosPolicy { name: to.clone(), ..policy })?;
-            follow(draft, |profile| qos_of_profile(profile, from, to), |template| qos_of_template(template, from, to))
         }
         ResourceKind::Director => {
             let director = take::<Director>(draft, from, if_match)?;
             directors::check_is_no_home(draft, from)?;
             draft.create(Director { name: to.clone(), ..director })?;
             directors::change_uplinks(draft, from, Some(to))?;
-            follow(draft, |profile| successors_of_profile(profile, from, to), |_| {})
         }
-        ResourceKind::Failover => Err(invalid("name", "a failover cannot be renamed")),
+        // Nothing refers to a profile.
+        ResourceKind::Profile => return profile(draft, from, to, if_match),
+        ResourceKind::Failover => return Err(invalid("name", "a failover cannot be renamed")),
     }
+    let replace = |kind, name: &mut Name| {
+        if kind == key.kind && name == from {
+            *name = to.clone();
+        }
+    };
+    change_each(draft, |profile| visit_profile(profile, replace));
+    change_each(draft, |template| visit_template(template, replace));
+    Ok(())
 }
 
 fn take<T: StoredResource>(draft: &mut Draft<'_>, name: &Name, if_match: Option<Revision>) -> Result<T, Rejection> {
@@ -77,7 +80,7 @@ fn profile(draft: &mut Draft<'_>, from: &Name, to: &Name, if_match: Option<Revis
         binding.renamed.profile.get_or_insert_with(|| from.clone());
     }
     draft.create(Profile { name: to.clone(), ..profile })?;
-    draft.renamed_profile = Some((from.clone(), to.clone()));
+    draft.extras.renamed_profile = Some((from.clone(), to.clone()));
     Ok(())
 }
 
@@ -88,25 +91,14 @@ pub(super) fn adapter(
     to: &Name,
     if_match: Option<Revision>,
 ) -> Result<(), Rejection> {
-    draft.check_etag::<Profile>(profile, if_match)?;
-    let present = draft.require::<Profile>(profile)?;
-    let id = match kind {
-        AdapterKind::Vnic => present.vnics.get(from).map(|it| it.id),
-        AdapterKind::Vhba => present.vhbas.get(from).map(|it| it.id),
-    };
-    let id = id.ok_or_else(|| Rejection::AdapterNotFound { adapter: adapter_path(profile, kind, from) })?;
-    check_not_ruled(draft, present, kind, from)?;
-    let taken = match kind {
-        AdapterKind::Vnic => present.vnics.contains_key(to),
-        AdapterKind::Vhba => present.vhbas.contains_key(to),
-    };
-    if taken {
+    let id = check_changeable(draft, profile, (kind, from), if_match)?;
+    if id_of(draft.require(profile)?, kind, to).is_some() {
         return Err(Rejection::AdapterExists { field: "new_id".to_owned(), adapter: adapter_path(profile, kind, to) });
     }
     if kind == AdapterKind::Vnic {
         check_device_name("new_id", to)?;
     }
-    draft.note_rename(adapter_path(profile, kind, from), adapter_path(profile, kind, to));
+    draft.renamed = Some((adapter_path(profile, kind, from), adapter_path(profile, kind, to)));
     let edited = draft.edit::<Profile>(profile)?;
     match kind {
         AdapterKind::Vnic => {
@@ -124,90 +116,52 @@ pub(super) fn adapter(
     Ok(())
 }
 
-/// Changes the profiles and templates that refer to what was renamed; the others are not touched.
-fn follow(
-    draft: &mut Draft<'_>,
-    in_profile: impl Fn(&mut Profile),
-    in_template: impl Fn(&mut Template),
-) -> Result<(), Rejection> {
-    let changed = |before: &Profile| {
+/// Changes the resources of one kind; those that stay the same are not touched.
+fn change_each<T: StoredResource>(draft: &mut Draft<'_>, change: impl Fn(&mut T)) {
+    let changed = |before: &T| {
         let mut after = before.clone();
-        in_profile(&mut after);
+        change(&mut after);
         (after != *before).then_some(after)
     };
-    let profiles: Vec<Profile> = draft.all::<Profile>().filter_map(changed).collect();
-    profiles.into_iter().for_each(|profile| draft.put(profile));
-    let changed = |before: &Template| {
-        let mut after = before.clone();
-        in_template(&mut after);
-        (after != *before).then_some(after)
-    };
-    let templates: Vec<Template> = draft.all::<Template>().filter_map(changed).collect();
-    templates.into_iter().for_each(|template| draft.put(template));
-    Ok(())
+    let changed: Vec<T> = draft.all::<T>().filter_map(changed).collect();
+    changed.into_iter().for_each(|it| draft.put(it));
 }
 
-fn replace(name: &mut Name, from: &Name, to: &Name) {
-    if name == from {
-        *name = to.clone();
-    }
-}
-
-fn server_of_profile(profile: &mut Profile, from: &Name, to: &Name) {
+/// Visits each name of another resource. Homes are left out: a director that is a home cannot be renamed.
+fn visit_profile(profile: &mut Profile, visit: impl Fn(ResourceKind, &mut Name)) {
+    profile.template.iter_mut().for_each(|it| visit(ResourceKind::Template, it));
     if let Some(binding) = &mut profile.binding {
-        replace(&mut binding.server, from, to);
+        visit(ResourceKind::Server, &mut binding.server);
         if let BindingPhase::Releasing { to: Some(target) } = &mut binding.phase {
-            replace(target, from, to);
+            visit(ResourceKind::Server, target);
         }
     }
-}
-
-fn successors_of_profile(profile: &mut Profile, from: &Name, to: &Name) {
-    let homes =
-        profile.vnics.values_mut().map(|it| &mut it.home).chain(profile.vhbas.values_mut().map(|it| &mut it.home));
-    homes.flat_map(|it| &mut it.successors).for_each(|it| replace(it, from, to));
-}
-
-fn lan_of_profile(profile: &mut Profile, from: &Name, to: &Name) {
-    profile.vnics.values_mut().for_each(|vnic| replace(&mut vnic.settings.lan, from, to));
-}
-
-fn lan_of_template(template: &mut Template, from: &Name, to: &Name) {
-    template.vnics.values_mut().for_each(|vnic| replace(&mut vnic.settings.lan, from, to));
-}
-
-fn san_of_profile(profile: &mut Profile, from: &Name, to: &Name) {
-    profile.vhbas.values_mut().for_each(|vhba| replace(&mut vhba.san, from, to));
-}
-
-fn san_of_template(template: &mut Template, from: &Name, to: &Name) {
-    template.vhbas.values_mut().for_each(|vhba| replace(&mut vhba.san, from, to));
-}
-
-fn pool_of_profile(profile: &mut Profile, from: &Name, to: &Name) {
     for vnic in profile.vnics.values_mut() {
+        visit(ResourceKind::Lan, &mut vnic.settings.lan);
+        vnic.settings.qos.iter_mut().for_each(|it| visit(ResourceKind::QosPolicy, it));
         if let MacSource::Pool(pool) = &mut vnic.mac_source {
-            replace(pool, from, to);
+            visit(ResourceKind::Pool, pool);
         }
     }
     for vhba in profile.vhbas.values_mut() {
+        visit(ResourceKind::San, &mut vhba.san);
+        vhba.qos.iter_mut().for_each(|it| visit(ResourceKind::QosPolicy, it));
         if let WwnSource::Pool(pool) = &mut vhba.wwn_source {
-            replace(pool, from, to);
+            visit(ResourceKind::Pool, pool);
         }
     }
+    profile.homes_mut().flat_map(|(_, home)| &mut home.successors).for_each(|it| visit(ResourceKind::Director, it));
 }
 
-fn pool_of_template(template: &mut Template, from: &Name, to: &Name) {
-    template.vnics.values_mut().for_each(|vnic| replace(&mut vnic.mac_pool, from, to));
-    template.vhbas.values_mut().for_each(|vhba| replace(&mut vhba.wwn_pool, from, to));
-}
-
-fn qos_of_profile(profile: &mut Profile, from: &Name, to: &Name) {
-    let policies = profile.vnics.values_mut().map(|it| &mut it.settings.qos);
-    policies.chain(profile.vhbas.values_mut().map(|it| &mut it.qos)).flatten().for_each(|it| replace(it, from, to));
-}
-
-fn qos_of_template(template: &mut Template, from: &Name, to: &Name) {
-    let policies = template.vnics.values_mut().map(|it| &mut it.settings.qos);
-    policies.chain(template.vhbas.values_mut().map(|it| &mut it.qos)).flatten().for_each(|it| replace(it, from, to));
+fn visit_template(template: &mut Template, visit: impl Fn(ResourceKind, &mut Name)) {
+    for vnic in template.vnics.values_mut() {
+        visit(ResourceKind::Lan, &mut vnic.settings.lan);
+        vnic.settings.qos.iter_mut().for_each(|it| visit(ResourceKind::QosPolicy, it));
+        visit(ResourceKind::Pool, &mut vnic.mac_pool);
+    }
+    for vhba in template.vhbas.values_mut() {
+        visit(ResourceKind::San, &mut vhba.san);
+        vhba.qos.iter_mut().for_each(|it| visit(ResourceKind::QosPolicy, it));
+        visit(ResourceKind::Pool, &mut vhba.wwn_pool);
+    }
 }

@@ -1,14 +1,12 @@
 //! Templates. An updating template changes all its profiles atomically, in one command.
 
-use std::collections::BTreeSet;
-
 use twinrail_proto::domain::{
-    AdapterKind, Name, Profile, Revision, Template, TemplateMode, VhbaTemplate, VnicTemplate,
+    AdapterKind, MacAddress, Name, Profile, Revision, Template, TemplateMode, VhbaTemplate, VnicTemplate, Wwn,
 };
 
-use super::checks::{check_adapter_count, check_mac_pool, check_vhba, check_vnic, check_wwn_pool};
+use super::adapters::{field, vhba_spec, vnic_spec};
+use super::checks::{check_adapter_count, check_vhba, check_vnic};
 use super::homes::reset;
-use super::template_parts::{field, vhba_spec, vnic_spec};
 use super::{vhbas, vnics};
 use crate::state::Rejection;
 use crate::state::draft::{Draft, adapter_path};
@@ -23,7 +21,7 @@ pub(super) fn update(draft: &mut Draft<'_>, template: &Template, if_match: Optio
     draft.check_etag::<Template>(&template.name, if_match)?;
     check(draft, template)?;
     let before = draft.require::<Template>(&template.name)?.clone();
-    let profiles = draft.profiles_where(|profile| profile.template.as_ref() == Some(&template.name));
+    let profiles = draft.names_where::<Profile>(|profile| profile.template.as_ref() == Some(&template.name));
     draft.put(template.clone());
     match (before.mode, template.mode) {
         (_, TemplateMode::Initial) => Ok(()),
@@ -43,12 +41,12 @@ fn check(draft: &Draft<'_>, template: &Template) -> Result<(), Rejection> {
     for (name, vnic) in &template.vnics {
         let field = field(AdapterKind::Vnic, name);
         check_vnic(draft, &field, name, &vnic_spec(vnic))?;
-        check_mac_pool(draft, &vnic.mac_pool, &format!("{field}.mac_pool"))?;
+        draft.pool_ranges::<MacAddress>(&vnic.mac_pool, &format!("{field}.mac_pool"))?;
     }
     for (name, vhba) in &template.vhbas {
         let field = field(AdapterKind::Vhba, name);
         check_vhba(draft, &field, &vhba_spec(vhba))?;
-        check_wwn_pool(draft, &vhba.wwn_pool, &format!("{field}.wwn_pool"))?;
+        draft.pool_ranges::<Wwn>(&vhba.wwn_pool, &format!("{field}.wwn_pool"))?;
     }
     Ok(())
 }
@@ -56,11 +54,9 @@ fn check(draft: &Draft<'_>, template: &Template) -> Result<(), Rejection> {
 /// Brings a profile from one version of its template to the next. What was there before keeps its identity, also when the
 /// template draws from another pool now; a changed LAN or SAN needs a new home.
 fn conform(draft: &mut Draft<'_>, profile: &Name, before: &Template, after: &Template) -> Result<(), Rejection> {
-    let gone_vnics: BTreeSet<&Name> = before.vnics.keys().filter(|name| !after.vnics.contains_key(*name)).collect();
-    let gone_vhbas: BTreeSet<&Name> = before.vhbas.keys().filter(|name| !after.vhbas.contains_key(*name)).collect();
     let edited = draft.edit::<Profile>(profile)?;
-    edited.vnics.retain(|name, _| !gone_vnics.contains(name));
-    edited.vhbas.retain(|name, _| !gone_vhbas.contains(name));
+    edited.vnics.retain(|name, _| after.vnics.contains_key(name) || !before.vnics.contains_key(name));
+    edited.vhbas.retain(|name, _| after.vhbas.contains_key(name) || !before.vhbas.contains_key(name));
     for (name, vnic) in &after.vnics {
         conform_vnic(draft, profile, name, vnic, after, before.vnics.contains_key(name))?;
     }

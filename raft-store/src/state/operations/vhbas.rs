@@ -1,31 +1,17 @@
 //! vHBAs of a profile. Both world-wide names come from one source.
 
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, Home, Name, PoolRanges, Profile, Revision, Vhba, VhbaTemplate, Wwn, WwnSource,
+    AdapterId, AdapterKind, Home, Name, Profile, Revision, Vhba, VhbaTemplate, Wwn, WwnSource,
 };
 
-use super::checks::{check_adapter_count, check_not_ruled, check_vhba, invalid};
+use super::adapters::{check_changeable, field, vhba_spec};
+use super::checks::{check_vhba, invalid};
 use super::homes::reset;
-use super::pools::{check_of_pool, pool_holding, range_holding};
-use super::template_parts::{field, vhba_spec};
+use super::pools::{check_of_pool, pool_holding};
 use crate::state::draft::{Draft, Taker, adapter_path};
-use crate::state::stored_resource::StoredResource;
 use crate::state::{Rejection, VhbaSpec};
 
 const KIND: AdapterKind = AdapterKind::Vhba;
-
-pub(super) fn create(
-    draft: &mut Draft<'_>,
-    profile: &Name,
-    name: &Name,
-    spec: &VhbaSpec,
-    if_match: Option<Revision>,
-) -> Result<(), Rejection> {
-    draft.check_etag::<Profile>(profile, if_match)?;
-    let present = draft.require::<Profile>(profile)?;
-    check_adapter_count(|| Profile::key(profile).to_string(), present.vnics.len() + present.vhbas.len() + 1)?;
-    add(draft, profile, name, spec, "vhba")
-}
 
 pub(super) fn update(
     draft: &mut Draft<'_>,
@@ -34,9 +20,8 @@ pub(super) fn update(
     spec: &VhbaSpec,
     if_match: Option<Revision>,
 ) -> Result<(), Rejection> {
-    draft.check_etag::<Profile>(profile, if_match)?;
-    let before = require(draft, profile, name)?.clone();
-    check_not_ruled(draft, draft.require(profile)?, KIND, name)?;
+    check_changeable(draft, profile, (KIND, name), if_match)?;
+    let before = draft.require::<Profile>(profile)?.vhbas[name].clone();
     check_vhba(draft, "vhba", spec)?;
     let path = adapter_path(profile, KIND, name);
     let present = (before.wwpn, before.wwnn);
@@ -68,30 +53,6 @@ pub(super) fn on_another_san(
     Ok((id, home))
 }
 
-pub(super) fn delete(
-    draft: &mut Draft<'_>,
-    profile: &Name,
-    name: &Name,
-    if_match: Option<Revision>,
-) -> Result<(), Rejection> {
-    draft.check_etag::<Profile>(profile, if_match)?;
-    require(draft, profile, name)?;
-    check_not_ruled(draft, draft.require(profile)?, KIND, name)?;
-    draft.edit::<Profile>(profile)?.vhbas.remove(name);
-    Ok(())
-}
-
-/// A new vHBA with names of its own and no home yet. `field` is where the request describes it.
-pub(super) fn add(
-    draft: &mut Draft<'_>,
-    profile: &Name,
-    name: &Name,
-    spec: &VhbaSpec,
-    field: &str,
-) -> Result<(), Rejection> {
-    insert(draft, profile, name, spec, field, None)
-}
-
 pub(super) fn add_from_template(
     draft: &mut Draft<'_>,
     profile: &Name,
@@ -99,11 +60,12 @@ pub(super) fn add_from_template(
     template: &VhbaTemplate,
     wwns: Option<(Wwn, Wwn)>,
 ) -> Result<(), Rejection> {
-    insert(draft, profile, name, &vhba_spec(template), &field(KIND, name), wwns)
+    add(draft, profile, name, &vhba_spec(template), &field(KIND, name), wwns)
 }
 
-/// `wanted`: WWPN and WWNN of the pool.
-fn insert(
+/// A new vHBA with names of its own and no home yet. `field` is where the request describes it; `wanted` are a WWPN and
+/// a WWNN of its pool.
+pub(super) fn add(
     draft: &mut Draft<'_>,
     profile: &Name,
     name: &Name,
@@ -119,12 +81,10 @@ fn insert(
     let VhbaSpec { san, qos, wwn: mut wwn_source, luns } = spec.clone();
     let (wwpn, wwnn) = match (wanted, &mut wwn_source) {
         (Some((wwpn, wwnn)), WwnSource::Pool(pool)) => {
-            let holds = |it: &PoolRanges| matches!(it, PoolRanges::Wwn(it) if range_holding(it, wwpn).is_some());
-            *pool = pool_holding(draft, pool, holds);
+            *pool = pool_holding(draft, pool, wwpn);
             for (part, wwn) in [("wwpn", wwpn), ("wwnn", wwnn)] {
                 let field = &format!("template_wwns[{name}].{part}");
-                let holds = |it: &PoolRanges| matches!(it, PoolRanges::Wwn(it) if range_holding(it, wwn).is_some());
-                check_of_pool(draft, pool, wwn, field, holds)?;
+                check_of_pool(draft, pool, wwn, field)?;
                 draft.claim_wwn(wwn, Taker { field, adapter: &path })?;
             }
             (wwpn, wwnn)
@@ -161,9 +121,4 @@ fn obtain(
             Ok((*wwpn, *wwnn))
         }
     }
-}
-
-fn require<'d>(draft: &'d Draft<'_>, profile: &Name, name: &Name) -> Result<&'d Vhba, Rejection> {
-    let vhba = draft.require::<Profile>(profile)?.vhbas.get(name);
-    vhba.ok_or_else(|| Rejection::AdapterNotFound { adapter: adapter_path(profile, KIND, name) })
 }

@@ -1,31 +1,15 @@
 //! vNICs of a profile.
 
-use twinrail_proto::domain::{
-    AdapterKind, MacAddress, MacSource, Name, PoolRanges, Profile, Revision, Vnic, VnicTemplate,
-};
+use twinrail_proto::domain::{AdapterKind, MacAddress, MacSource, Name, Profile, Revision, Vnic, VnicTemplate};
 
-use super::checks::{check_adapter_count, check_not_ruled, check_vnic};
+use super::adapters::{check_changeable, field, vnic_spec};
+use super::checks::check_vnic;
 use super::homes::reset;
-use super::pools::{check_of_pool, pool_holding, range_holding};
-use super::template_parts::{field, vnic_spec};
+use super::pools::{check_of_pool, pool_holding};
 use crate::state::draft::{Draft, Taker, adapter_path};
-use crate::state::stored_resource::StoredResource;
 use crate::state::{Rejection, VnicSpec};
 
 const KIND: AdapterKind = AdapterKind::Vnic;
-
-pub(super) fn create(
-    draft: &mut Draft<'_>,
-    profile: &Name,
-    name: &Name,
-    spec: &VnicSpec,
-    if_match: Option<Revision>,
-) -> Result<(), Rejection> {
-    draft.check_etag::<Profile>(profile, if_match)?;
-    let present = draft.require::<Profile>(profile)?;
-    check_adapter_count(|| Profile::key(profile).to_string(), present.vnics.len() + present.vhbas.len() + 1)?;
-    add(draft, profile, name, spec, "vnic")
-}
 
 pub(super) fn update(
     draft: &mut Draft<'_>,
@@ -34,9 +18,8 @@ pub(super) fn update(
     spec: &VnicSpec,
     if_match: Option<Revision>,
 ) -> Result<(), Rejection> {
-    draft.check_etag::<Profile>(profile, if_match)?;
-    let before = require(draft, profile, name)?.clone();
-    check_not_ruled(draft, draft.require(profile)?, KIND, name)?;
+    check_changeable(draft, profile, (KIND, name), if_match)?;
+    let before = draft.require::<Profile>(profile)?.vnics[name].clone();
     check_vnic(draft, "vnic", name, spec)?;
     let path = adapter_path(profile, KIND, name);
     let mac = match &spec.mac {
@@ -54,30 +37,6 @@ pub(super) fn update(
     Ok(())
 }
 
-pub(super) fn delete(
-    draft: &mut Draft<'_>,
-    profile: &Name,
-    name: &Name,
-    if_match: Option<Revision>,
-) -> Result<(), Rejection> {
-    draft.check_etag::<Profile>(profile, if_match)?;
-    require(draft, profile, name)?;
-    check_not_ruled(draft, draft.require(profile)?, KIND, name)?;
-    draft.edit::<Profile>(profile)?.vnics.remove(name);
-    Ok(())
-}
-
-/// A new vNIC with an identity of its own and no home yet. `field` is where the request describes it.
-pub(super) fn add(
-    draft: &mut Draft<'_>,
-    profile: &Name,
-    name: &Name,
-    spec: &VnicSpec,
-    field: &str,
-) -> Result<(), Rejection> {
-    insert(draft, profile, name, spec, field, None)
-}
-
 pub(super) fn add_from_template(
     draft: &mut Draft<'_>,
     profile: &Name,
@@ -85,11 +44,12 @@ pub(super) fn add_from_template(
     template: &VnicTemplate,
     mac: Option<MacAddress>,
 ) -> Result<(), Rejection> {
-    insert(draft, profile, name, &vnic_spec(template), &field(KIND, name), mac)
+    add(draft, profile, name, &vnic_spec(template), &field(KIND, name), mac)
 }
 
-/// `wanted`: of the pool.
-fn insert(
+/// A new vNIC with an identity of its own and no home yet. `field` is where the request describes it; `wanted` is a MAC
+/// of its pool.
+pub(super) fn add(
     draft: &mut Draft<'_>,
     profile: &Name,
     name: &Name,
@@ -106,9 +66,8 @@ fn insert(
     let mac = match (wanted, &mut mac_source) {
         (Some(mac), MacSource::Pool(pool)) => {
             let field = &format!("template_macs[{name}]");
-            let holds = |it: &PoolRanges| matches!(it, PoolRanges::Mac(it) if range_holding(it, mac).is_some());
-            *pool = pool_holding(draft, pool, holds);
-            check_of_pool(draft, pool, mac, field, holds)?;
+            *pool = pool_holding(draft, pool, mac);
+            check_of_pool(draft, pool, mac, field)?;
             draft.claim_mac(mac, Taker { field, adapter: &path }).map(|()| mac)?
         }
         (_, source) => obtain(draft, source, field, &path)?,
@@ -126,9 +85,4 @@ fn obtain(draft: &mut Draft<'_>, source: &MacSource, field: &str, adapter: &str)
             draft.claim_mac(*mac, Taker { field: &format!("{field}.fixed_mac"), adapter }).map(|()| *mac)
         }
     }
-}
-
-fn require<'d>(draft: &'d Draft<'_>, profile: &Name, name: &Name) -> Result<&'d Vnic, Rejection> {
-    let vnic = draft.require::<Profile>(profile)?.vnics.get(name);
-    vnic.ok_or_else(|| Rejection::AdapterNotFound { adapter: adapter_path(profile, KIND, name) })
 }

@@ -1,0 +1,28 @@
+//! The settings of a vNIC: how they are checked, and how they are shown.
+//!
+//! A new field of [`VnicSettings`] needs a change in this file alone, and the compiler asks for it. A field that names
+//! another resource also belongs in `delete`, `rename` and the invariant `references`.
+
+use twinrail_proto::domain::{Lan, VnicSettings};
+
+use super::checks::{check_qos, invalid};
+use crate::state::Rejection;
+use crate::state::draft::Draft;
+use crate::state::effects::{Described, Field, field, optional};
+
+/// `path` is where the request describes the vNIC.
+pub(super) fn check(draft: &Draft<'_>, path: &str, settings: &VnicSettings) -> Result<(), Rejection> {
+    let VnicSettings { lan, vlan, mtu: _, qos } = settings;
+    draft.refer::<Lan>(lan, || format!("{path}.lan"))?;
+    vlan.check().map_err(|error| invalid(&format!("{path}.vlan"), error))?;
+    check_qos(draft, path, qos.as_ref())
+}
+
+impl Described for VnicSettings {
+    fn fields(&self) -> Vec<Field> {
+        let VnicSettings { lan, vlan, mtu, qos } = self;
+        let mut fields = vec![field("lan", lan), field("vlan", vlan), field("mtu", mtu)];
+        fields.extend(optional("qos", qos));
+        fields
+    }
+}
