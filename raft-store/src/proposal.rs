@@ -12,36 +12,31 @@ use crate::state::Command;
 
 /// Encoded once, by the leader that proposes it; the log, the wire and the disk of every director carry these octets as
 /// they are; decoded once, where it is applied. Copies share both.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Proposal {
     encoded: Bytes,
     /// At the leader, which made it from this.
     #[serde(skip)]
-    command: Made,
+    command: Option<Arc<Command>>,
 }
 
-/// Says nothing about equality: the octets do.
-#[derive(Clone, Default)]
-struct Made(Option<Arc<Command>>);
-
-impl PartialEq for Made {
-    fn eq(&self, _: &Self) -> bool {
-        true
+/// The octets alone decide.
+impl PartialEq for Proposal {
+    fn eq(&self, other: &Self) -> bool {
+        self.encoded == other.encoded
     }
 }
-
-impl Eq for Made {}
 
 impl Proposal {
     pub fn new(command: Command) -> Result<Self, packed::EncodeError> {
         let encoded = packed::encode(&command)?.into();
-        Ok(Self { encoded, command: Made(Some(Arc::new(command))) })
+        Ok(Self { encoded, command: Some(Arc::new(command)) })
     }
 
     /// Fails on a command of a build too far away.
     pub fn command(&self) -> Result<Cow<'_, Command>, packed::DecodeError> {
-        match &self.command.0 {
+        match &self.command {
             Some(command) => Ok(Cow::Borrowed(command)),
             None => packed::decode(&self.encoded).map(Cow::Owned),
         }
@@ -80,14 +75,14 @@ mod tests {
         // A MessagePack binary with one octet of length: nothing is encoded twice.
         assert_eq!(wire.len(), proposal.encoded_len() + 2);
         let received: Proposal = packed::decode(&wire).unwrap();
-        assert!(received.command.0.is_none());
+        assert!(received.command.is_none());
         assert_eq!(*received.command().unwrap(), command);
         assert_eq!(received, proposal);
     }
 
     #[test]
     fn octets_that_are_no_command_are_an_error_and_no_panic() {
-        let proposal = Proposal { encoded: Bytes::from_static(b"\xc1what"), command: Made::default() };
+        let proposal = Proposal { encoded: Bytes::from_static(b"\xc1what"), command: None };
         assert!(proposal.command().is_err());
     }
 }

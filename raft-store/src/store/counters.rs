@@ -11,12 +11,10 @@ pub struct Counters {
     bytes: AtomicU64,
     sync_nanos: AtomicU64,
     sync_nanos_max: AtomicU64,
-    failed_batches: AtomicU64,
     queue_waits: AtomicU64,
     disk_reads: AtomicU64,
     snapshots_built: AtomicU64,
     snapshots_installed: AtomicU64,
-    snapshot_bytes: AtomicU64,
 }
 
 /// The counters at one moment.
@@ -29,15 +27,12 @@ pub struct CountersView {
     /// How long the disk took for them, together and for the slowest one.
     pub sync_time: Duration,
     pub sync_time_max: Duration,
-    pub failed_batches: u64,
     /// How often a write had to wait because the queue was full.
     pub queue_waits: u64,
     /// Log reads that the memory cache could not answer alone.
     pub disk_reads: u64,
     pub snapshots_built: u64,
     pub snapshots_installed: u64,
-    /// Size of the newest snapshot.
-    pub snapshot_bytes: u64,
 }
 
 impl CountersView {
@@ -54,12 +49,10 @@ impl Counters {
             bytes: self.bytes.load(Relaxed),
             sync_time: Duration::from_nanos(self.sync_nanos.load(Relaxed)),
             sync_time_max: Duration::from_nanos(self.sync_nanos_max.load(Relaxed)),
-            failed_batches: self.failed_batches.load(Relaxed),
             queue_waits: self.queue_waits.load(Relaxed),
             disk_reads: self.disk_reads.load(Relaxed),
             snapshots_built: self.snapshots_built.load(Relaxed),
             snapshots_installed: self.snapshots_installed.load(Relaxed),
-            snapshot_bytes: self.snapshot_bytes.load(Relaxed),
         }
     }
 
@@ -72,10 +65,6 @@ impl Counters {
         self.sync_nanos_max.fetch_max(nanos, Relaxed);
     }
 
-    pub(super) fn failed_batch(&self) {
-        self.failed_batches.fetch_add(1, Relaxed);
-    }
-
     pub(super) fn queue_wait(&self) {
         self.queue_waits.fetch_add(1, Relaxed);
     }
@@ -84,13 +73,11 @@ impl Counters {
         self.disk_reads.fetch_add(1, Relaxed);
     }
 
-    pub(super) fn snapshot_built(&self, bytes: usize) {
+    pub(super) fn snapshot_built(&self) {
         self.snapshots_built.fetch_add(1, Relaxed);
-        self.snapshot_bytes.store(bytes as u64, Relaxed);
     }
 
-    pub(super) fn snapshot_installed(&self, bytes: usize) {
+    pub(super) fn snapshot_installed(&self) {
         self.snapshots_installed.fetch_add(1, Relaxed);
-        self.snapshot_bytes.store(bytes as u64, Relaxed);
     }
 }

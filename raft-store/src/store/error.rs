@@ -1,7 +1,7 @@
 //! Errors of the store and its disk.
 
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use twinrail_proto::domain::{DirectorId, Revision};
 
@@ -82,6 +82,12 @@ pub enum StoreError {
 
     #[error("cannot start the flusher thread: {0}")]
     Thread(#[source] io::Error),
+}
+
+impl StoreError {
+    pub(super) fn damaged(path: &Path, what: impl Into<String>) -> Self {
+        Self::Damaged { what: what.into(), path: path.to_owned() }
+    }
 }
 
 impl From<StoreError> for io::Error {

@@ -46,6 +46,9 @@ pub struct Compacted {
     pub oldest: Revision,
 }
 
+/// What came after a revision, and a subscription that goes on from there.
+pub type Resumed = (Vec<Arc<RevisionEvents>>, broadcast::Receiver<Notice>);
+
 pub struct Feed {
     history: Mutex<History>,
     notices: broadcast::Sender<Notice>,
@@ -91,16 +94,7 @@ impl Feed {
         self.applied.subscribe()
     }
 
-    pub fn events_since(&self, after: Revision) -> Result<Vec<Arc<RevisionEvents>>, Compacted> {
-        self.history.lock().since(after)
-    }
-
-    /// What came after a revision, and a subscription that goes on from there.
-    #[allow(clippy::type_complexity)]
-    pub fn resume(
-        &self,
-        after: Revision,
-    ) -> Result<(Vec<Arc<RevisionEvents>>, broadcast::Receiver<Notice>), Compacted> {
+    pub fn resume(&self, after: Revision) -> Result<Resumed, Compacted> {
         let history = self.history.lock();
         Ok((history.since(after)?, self.notices.subscribe()))
     }
@@ -154,8 +148,8 @@ mod tests {
         feed.publish(Revision(14), event());
         assert!(matches!(receiver.try_recv(), Ok(Notice::Changed(events)) if events.revision == Revision(14)));
         assert!(receiver.try_recv().is_err());
-        assert_eq!(revisions(&feed.events_since(Revision(10)).unwrap()), [11, 13, 14]);
-        assert_eq!(feed.events_since(Revision(9)), Err(Compacted { oldest: Revision(10) }));
+        assert_eq!(revisions(&feed.resume(Revision(10)).unwrap().0), [11, 13, 14]);
+        assert_eq!(feed.resume(Revision(9)).err(), Some(Compacted { oldest: Revision(10) }));
     }
 
     #[test]
@@ -163,9 +157,9 @@ mod tests {
         let feed = Feed::new(Revision(0));
         let last = HISTORY_REVISIONS as u64 + 5;
         (1..=last).for_each(|revision| feed.publish(Revision(revision), event()));
-        assert_eq!(feed.events_since(Revision(4)), Err(Compacted { oldest: Revision(5) }));
-        assert_eq!(feed.events_since(Revision(5)).unwrap().len(), HISTORY_REVISIONS);
-        assert_eq!(revisions(&feed.events_since(Revision(last - 1)).unwrap()), [last]);
+        assert_eq!(feed.resume(Revision(4)).err(), Some(Compacted { oldest: Revision(5) }));
+        assert_eq!(feed.resume(Revision(5)).unwrap().0.len(), HISTORY_REVISIONS);
+        assert_eq!(revisions(&feed.resume(Revision(last - 1)).unwrap().0), [last]);
     }
 
     #[test]
@@ -174,7 +168,7 @@ mod tests {
         let mut receiver = feed.subscribe();
         feed.publish(Revision(1), event());
         feed.restored(Revision(7));
-        assert_eq!(feed.events_since(Revision(1)), Err(Compacted { oldest: Revision(7) }));
+        assert_eq!(feed.resume(Revision(1)).err(), Some(Compacted { oldest: Revision(7) }));
         assert!(matches!(receiver.try_recv(), Ok(Notice::Changed(_))));
         assert_eq!(receiver.try_recv(), Ok(Notice::Restored(Revision(7))));
         assert_eq!(*feed.applied().borrow(), Revision(7));

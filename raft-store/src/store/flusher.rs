@@ -22,7 +22,7 @@ use super::disk::Change;
 use super::log_shared::Shared;
 use super::queue::Request;
 use super::{Settle, StoreError, keys, record};
-use crate::types::{Entry, LogId, TypeConfig, Vote};
+use crate::types::{Entry, TypeConfig, Vote};
 
 /// Most requests that share a sync: more would only make the first ones wait for the encoding of the last.
 const BATCH_REQUESTS: usize = 512;
@@ -84,27 +84,27 @@ impl Batch {
     }
 
     fn add(&mut self, request: Request) -> Result<(), StoreError> {
+        let delete = |index| Change::Delete { key: keys::log(index) };
         match request {
             Request::Append { entries, callback } => {
                 self.waiting.push(Waiting::Append(callback));
-                entries.into_iter().try_for_each(|entry| self.add_entry(entry))
+                entries.into_iter().try_for_each(|entry| self.add_entry(entry))?;
             }
             Request::Vote { vote, done } => {
                 self.waiting.push(Waiting::Other(done));
                 self.vote = Some(vote);
-                self.put("the vote", keys::VOTE, &vote)
+                self.changes.push(record::put("the vote", keys::VOTE, &vote)?);
             }
-            Request::Committed(committed) => self.put("the committed log id", keys::COMMITTED, &committed),
-            Request::Truncate { from, to } => {
-                self.changes.extend((from..to).rev().map(|index| Change::Delete { key: keys::log(index) }));
-                Ok(())
+            Request::Committed(id) => self.changes.push(record::put("the committed log id", keys::COMMITTED, &id)?),
+            Request::Truncate(gone) => self.changes.extend(gone.rev().map(delete)),
+            // The purged log id first: where the power goes between it and the last deletion, the rest is swept at the next open.
+            Request::Purge(upto, gone) => {
+                self.changes.push(record::put("the purged log id", keys::PURGED, &upto)?);
+                self.changes.extend(gone.map(delete));
             }
-            Request::Purge { upto, from, to } => self.add_purge(upto, from..to),
-            Request::Barrier(done) => {
-                self.waiting.push(Waiting::Other(done));
-                Ok(())
-            }
+            Request::Barrier(done) => self.waiting.push(Waiting::Other(done)),
         }
+        Ok(())
     }
 
     fn add_entry(&mut self, entry: Arc<Entry>) -> Result<(), StoreError> {
@@ -116,19 +116,6 @@ impl Batch {
         }
         self.changes.push(Change::Put { key, value });
         self.entries.push((entry, length));
-        Ok(())
-    }
-
-    /// The purged log id first: where the power goes between it and the last deletion, the rest is swept at the next open.
-    fn add_purge(&mut self, upto: LogId, gone: std::ops::Range<u64>) -> Result<(), StoreError> {
-        self.put("the purged log id", keys::PURGED, &upto)?;
-        self.changes.extend(gone.map(|index| Change::Delete { key: keys::log(index) }));
-        Ok(())
-    }
-
-    fn put<T: serde::Serialize>(&mut self, what: &'static str, key: &[u8], value: &T) -> Result<(), StoreError> {
-        let value = record::seal(what, key, value)?;
-        self.changes.push(Change::Put { key: key.to_vec(), value });
         Ok(())
     }
 
@@ -148,10 +135,7 @@ impl Batch {
     fn answer(self, shared: &Shared, result: Result<(), StoreError>) {
         match &result {
             Ok(()) => shared.set_durable(&self.entries, self.vote),
-            Err(error) => {
-                shared.counters.failed_batch();
-                shared.fail(error);
-            }
+            Err(error) => shared.fail(error),
         }
         for waiting in self.waiting {
             let answer = if result.is_ok() { Ok(()) } else { shared.refuse_after_failure() };

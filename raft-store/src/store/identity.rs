@@ -4,7 +4,7 @@
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::DirectorId;
 
-use super::disk::{Change, Disk};
+use super::disk::Disk;
 use super::{StoreError, keys, record};
 
 /// What the caller says of itself, and what the store then says of itself.
@@ -17,13 +17,14 @@ pub struct Identity {
     pub store_id: String,
 }
 
+pub fn recorded(disk: &dyn Disk) -> Result<Option<Identity>, StoreError> {
+    record::get(disk, "the identity record", keys::IDENTITY)
+}
+
 /// Answers the identity that is recorded: the store id of `wanted` counts only for a new store.
 pub fn claim(disk: &dyn Disk, wanted: Identity) -> Result<Identity, StoreError> {
     let path = || disk.location().to_owned();
-    let Some(framed) = disk.get(keys::IDENTITY)? else {
-        return format(disk, wanted);
-    };
-    let found: Identity = record::unseal("the identity record", keys::IDENTITY, &framed, disk.location())?;
+    let Some(found) = recorded(disk)? else { return format(disk, wanted) };
     if found.cluster != wanted.cluster {
         return Err(StoreError::OtherCluster { path: path(), found: found.cluster, wanted: wanted.cluster });
     }
@@ -36,10 +37,9 @@ pub fn claim(disk: &dyn Disk, wanted: Identity) -> Result<Identity, StoreError> 
 fn format(disk: &dyn Disk, identity: Identity) -> Result<Identity, StoreError> {
     let used = !disk.range(&[], keys::END, 1)?.is_empty() || !disk.file_names()?.is_empty();
     if used {
-        let what = "it has contents, but the record that says whose it is is missing".to_owned();
-        return Err(StoreError::Damaged { what, path: disk.location().to_owned() });
+        let what = "it has contents, but the record that says whose it is is missing";
+        return Err(StoreError::damaged(disk.location(), what));
     }
-    let value = record::seal("the identity record", keys::IDENTITY, &identity)?;
-    disk.commit(vec![Change::Put { key: keys::IDENTITY.to_vec(), value }])?;
+    disk.commit(vec![record::put("the identity record", keys::IDENTITY, &identity)?])?;
     Ok(identity)
 }

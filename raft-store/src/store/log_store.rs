@@ -11,11 +11,10 @@ use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 use tokio::sync::oneshot;
 
-use super::disk::Disk;
 use super::log_shared::Shared;
-use super::log_view::{Found, LogView};
+use super::log_view::Found;
 use super::queue::Request;
-use super::{Counters, StoreError, Workers, flusher, keys, record};
+use super::{StoreError, Workers, flusher, keys, record};
 use crate::packed;
 use crate::types::{Entry, LogId, LogState, TypeConfig, Vote};
 
@@ -47,13 +46,7 @@ impl Drop for Flusher {
 }
 
 impl LogStore {
-    pub(super) fn start(
-        view: LogView,
-        disk: Arc<dyn Disk>,
-        counters: Arc<Counters>,
-        workers: Workers,
-    ) -> Result<Self, StoreError> {
-        let shared = Arc::new(Shared::new(view, disk, counters, workers));
+    pub(super) fn start(shared: Arc<Shared>) -> Result<Self, StoreError> {
         let thread = match &shared.workers {
             Workers::Threads => {
                 let (thread, shared) = (std::thread::Builder::new().name("raft-log".to_owned()), shared.clone());
@@ -145,7 +138,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.reserve().await?;
         let mut view = self.shared.view.lock();
         match view.truncate_after(last_log_id) {
-            Some(gone) => self.shared.queue.push(Request::Truncate { from: gone.start, to: gone.end }),
+            Some(gone) => self.shared.queue.push(Request::Truncate(gone)),
             None => self.shared.queue.unreserve(),
         }
         Ok(())
@@ -155,7 +148,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         self.reserve().await?;
         let mut view = self.shared.view.lock();
         match view.purge(log_id) {
-            Some(gone) => self.shared.queue.push(Request::Purge { upto: log_id, from: gone.start, to: gone.end }),
+            Some(gone) => self.shared.queue.push(Request::Purge(log_id, gone)),
             None => self.shared.queue.unreserve(),
         }
         Ok(())
@@ -214,7 +207,7 @@ impl LogReader {
             return Ok(());
         }
         let what = format!("of the log entries {}..{} only {count} are there", range.start, range.end);
-        Err(StoreError::Damaged { what, path: self.shared.disk.location().to_owned() })
+        Err(StoreError::damaged(self.shared.disk.location(), what))
     }
 }
 

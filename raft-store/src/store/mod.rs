@@ -60,6 +60,7 @@ use twinrail_proto::domain::UnixMillis;
 
 use crate::types::Vote;
 use disk::{Disk, SledDisk};
+use log_shared::Shared;
 use snapshot::Snapshots;
 
 /// An open store: give `log` and `machine` to Raft, keep the rest. It is closed when Raft has dropped both.
@@ -113,7 +114,7 @@ impl Store {
         let machine = StateMachine::new(image, snapshots, checks, workers.clone());
         // The rest of the log may have to be taken back.
         recovery::replay(&*disk, &machine, view.committed.map_or(0, |it| it.index()))?;
-        let log = LogStore::start(view, disk, counters.clone(), workers)?;
+        let log = LogStore::start(Arc::new(Shared::new(view, disk, counters.clone(), workers)))?;
         let view = machine.view();
         Ok(Self { identity, log, view, machine, counters, votes_alone, last })
     }

@@ -5,6 +5,7 @@
 //! without another write.
 
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -34,17 +35,10 @@ pub enum Request {
         done: oneshot::Sender<Result<(), StoreError>>,
     },
     Committed(LogId),
-    /// Removes the entries `from..to`, the last one first.
-    Truncate {
-        from: u64,
-        to: u64,
-    },
-    /// Remembers `upto`, and removes the entries `from..to`, the first one first.
-    Purge {
-        upto: LogId,
-        from: u64,
-        to: u64,
-    },
+    /// Removes these entries, the last one first.
+    Truncate(Range<u64>),
+    /// Remembers the last purged log id, and removes these entries, the first one first.
+    Purge(LogId, Range<u64>),
     /// Answers when everything before it is durable.
     Barrier(oneshot::Sender<Result<(), StoreError>>),
 }

@@ -13,6 +13,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::StoreError;
+use super::disk::{Change, Disk};
 use crate::packed;
 
 /// The newest framing that this program reads and the one that it writes.
@@ -20,12 +21,6 @@ const VERSION: u8 = 1;
 const HEADER_BYTES: usize = 9;
 /// Far above the snapshot of the largest cluster; a length above it is refused when written, and damage when read.
 pub const MAX_RECORD_BYTES: usize = 512 << 20;
-
-/// Why a record cannot be read; [`unseal`] makes it an error that names the place.
-enum Flaw {
-    Damage(String),
-    NewerVersion(u8),
-}
 
 /// Encodes and frames `value`, to be kept at `place`.
 pub fn seal<T: Serialize>(what: &'static str, place: &[u8], value: &T) -> Result<Vec<u8>, StoreError> {
@@ -45,42 +40,38 @@ pub fn seal<T: Serialize>(what: &'static str, place: &[u8], value: &T) -> Result
 
 /// Checks and decodes what [`seal`] made for `place`. `path` is only for the error's text.
 pub fn unseal<T: DeserializeOwned>(what: &str, place: &[u8], framed: &[u8], path: &Path) -> Result<T, StoreError> {
-    let decode =
-        |payload| packed::decode(payload).map_err(|error| Flaw::Damage(format!("it cannot be decoded: {error}")));
-    open(place, framed).and_then(decode).map_err(|flaw| flaw.error(what, path))
+    packed::decode(open(what, place, framed, path)?)
+        .map_err(|error| StoreError::damaged(path, format!("{what}: it cannot be decoded: {error}")))
 }
 
-/// Checks what [`seal`] made for `place`, but for what it means.
-pub fn check(what: &str, place: &[u8], framed: &[u8], path: &Path) -> Result<(), StoreError> {
-    open(place, framed).map(drop).map_err(|flaw| flaw.error(what, path))
+/// The change that keeps `value` under `key`.
+pub fn put<T: Serialize>(what: &'static str, key: &[u8], value: &T) -> Result<Change, StoreError> {
+    Ok(Change::Put { key: key.to_vec(), value: seal(what, key, value)? })
 }
 
-impl Flaw {
-    fn error(self, what: &str, path: &Path) -> StoreError {
-        match self {
-            Self::Damage(flaw) => StoreError::Damaged { what: format!("{what}: {flaw}"), path: path.to_owned() },
-            Self::NewerVersion(found) => StoreError::NewerFormat { path: path.to_owned(), found, known: VERSION },
-        }
-    }
+/// Reads what [`put`] has kept under `key`.
+pub fn get<T: DeserializeOwned>(disk: &dyn Disk, what: &str, key: &[u8]) -> Result<Option<T>, StoreError> {
+    disk.get(key)?.map(|framed| unseal(what, key, &framed, disk.location())).transpose()
 }
 
-/// The payload.
-fn open<'a>(place: &[u8], framed: &'a [u8]) -> Result<&'a [u8], Flaw> {
+/// Checks the frame that [`seal`] made for `place`, and returns the payload without decoding it.
+pub fn open<'a>(what: &str, place: &[u8], framed: &'a [u8], path: &Path) -> Result<&'a [u8], StoreError> {
+    let damaged = |flaw: String| Err(StoreError::damaged(path, format!("{what}: {flaw}")));
     let Some((header, payload)) = framed.split_at_checked(HEADER_BYTES) else {
-        return Err(Flaw::Damage(format!("{} bytes are too few for a record", framed.len())));
+        return damaged(format!("{} bytes are too few for a record", framed.len()));
     };
     let version = header[0];
     let length_bytes: [u8; 4] = header[1..5].try_into().expect("four of nine bytes");
     let crc = u32::from_le_bytes(header[5..9].try_into().expect("four of nine bytes"));
     let length = u32::from_le_bytes(length_bytes) as usize;
     if length != payload.len() {
-        return Err(Flaw::Damage(format!("it says {length} bytes and has {}", payload.len())));
+        return damaged(format!("it says {length} bytes and has {}", payload.len()));
     }
     if checksum(version, length_bytes, place, payload) != crc {
-        return Err(Flaw::Damage("its checksum does not match".to_owned()));
+        return damaged("its checksum does not match".to_owned());
     }
     if version > VERSION {
-        return Err(Flaw::NewerVersion(version));
+        return Err(StoreError::NewerFormat { path: path.to_owned(), found: version, known: VERSION });
     }
     Ok(payload)
 }

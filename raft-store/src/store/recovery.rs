@@ -28,13 +28,13 @@ const PORTION: usize = 1024;
 
 /// `snapshot` is the last log id of the newest snapshot.
 pub fn recover(disk: &dyn Disk, snapshot: Option<LogId>) -> Result<LogView, StoreError> {
-    let vote: Option<Vote> = read(disk, "the vote", keys::VOTE)?;
-    let committed: Option<LogId> = read(disk, "the committed log id", keys::COMMITTED)?;
-    let purged: Option<LogId> = read(disk, "the purged log id", keys::PURGED)?;
+    let vote: Option<Vote> = record::get(disk, "the vote", keys::VOTE)?;
+    let committed: Option<LogId> = record::get(disk, "the committed log id", keys::COMMITTED)?;
+    let purged: Option<LogId> = record::get(disk, "the purged log id", keys::PURGED)?;
     sweep_purged(disk, purged)?;
     let mut view = LogView::recovered(vote, committed, purged);
     load_log(disk, &mut view)?;
-    check(&view, purged, snapshot).map_err(|what| damaged(disk, what))?;
+    check(&view, purged, snapshot).map_err(|what| StoreError::damaged(disk.location(), what))?;
     Ok(view)
 }
 
@@ -55,11 +55,6 @@ pub fn replay(disk: &dyn Disk, machine: &StateMachine, last: u64) -> Result<(), 
             let _ = machine.apply_entry(Audience::Nobody, entry)?;
         }
     }
-}
-
-fn read<T: serde::de::DeserializeOwned>(disk: &dyn Disk, what: &str, key: &[u8]) -> Result<Option<T>, StoreError> {
-    let framed = disk.get(key)?;
-    framed.map(|framed| record::unseal(what, key, &framed, disk.location())).transpose()
 }
 
 /// Removes entries that a purge was about to remove when the power went.
@@ -96,11 +91,12 @@ fn load_entry(disk: &dyn Disk, view: &mut LogView, (key, framed): Record) -> Res
     if let EntryPayload::Membership(membership) = &entry.payload {
         view.voters = Some(membership.voter_ids().collect());
     }
+    let damaged = |what| StoreError::damaged(disk.location(), what);
     if log_id.index() != expected || keys::log_index(&key) != Some(expected) {
-        return Err(damaged(disk, format!("log entry {expected} is missing, the next one is {log_id}")));
+        return Err(damaged(format!("log entry {expected} is missing, the next one is {log_id}")));
     }
     if Some(log_id) <= view.last() {
-        return Err(damaged(disk, format!("log entry {log_id} is older than the one before it")));
+        return Err(damaged(format!("log entry {log_id} is older than the one before it")));
     }
     let entry = Arc::new(entry);
     view.append(std::slice::from_ref(&entry))?;
@@ -125,8 +121,4 @@ fn check(view: &LogView, purged: Option<LogId>, snapshot: Option<LogId>) -> Resu
         return Err("its vote is missing, or older than its log".to_owned());
     }
     Ok(())
-}
-
-fn damaged(disk: &dyn Disk, what: String) -> StoreError {
-    StoreError::Damaged { what, path: disk.location().to_owned() }
 }

@@ -52,7 +52,7 @@ pub fn decode_received(bytes: &[u8]) -> Result<Image, StoreError> {
 
 /// Whether a snapshot came whole. Raft is given no other: it would take it for a fault of the disk, and the director would end.
 pub fn check_received(bytes: &[u8]) -> Result<(), StoreError> {
-    record::check(WHAT, PLACE, bytes, Path::new(MESSAGE)).map_err(of_message)
+    record::open(WHAT, PLACE, bytes, Path::new(MESSAGE)).map(drop).map_err(of_message)
 }
 
 /// The state in one that came.
@@ -102,14 +102,14 @@ impl Snapshots {
     /// Keeps a snapshot that was built here, unless a newer one was installed in the meantime.
     pub fn keep_built(&self, meta: &SnapshotMeta, bytes: &[u8]) -> Result<(), StoreError> {
         self.keep(meta, bytes)?;
-        self.counters.snapshot_built(bytes.len());
+        self.counters.snapshot_built();
         Ok(())
     }
 
     /// Keeps a snapshot that came from another director.
     pub fn keep_received(&self, meta: &SnapshotMeta, bytes: &[u8]) -> Result<(), StoreError> {
         self.keep(meta, bytes)?;
-        self.counters.snapshot_installed(bytes.len());
+        self.counters.snapshot_installed();
         Ok(())
     }
 
@@ -117,11 +117,8 @@ impl Snapshots {
         let newest = self.newest.lock();
         let Some(meta) = newest.as_ref() else { return Ok(None) };
         let bytes = self.disk.get_file(&name(meta))?;
-        let bytes = bytes.ok_or_else(|| StoreError::Damaged {
-            what: format!("its snapshot {} is missing", name(meta)),
-            path: self.disk.location().to_owned(),
-        })?;
-        Ok(Some((meta.clone(), bytes)))
+        let missing = || StoreError::damaged(self.disk.location(), format!("its snapshot {} is missing", name(meta)));
+        Ok(Some((meta.clone(), bytes.ok_or_else(missing)?)))
     }
 
     fn keep(&self, meta: &SnapshotMeta, bytes: &[u8]) -> Result<(), StoreError> {

@@ -16,7 +16,7 @@ use parking_lot::{MappedRwLockReadGuard, RwLock, RwLockReadGuard};
 use tokio::sync::{broadcast, watch};
 use twinrail_proto::domain::Revision;
 
-use super::feed::{Feed, RevisionEvents};
+use super::feed::{Feed, Resumed};
 use super::snapshot::{self, Image, Snapshots};
 use super::{Checks, Compacted, Notice, StoreError, Workers};
 use crate::state::{Applied, Audience, Outcome, State};
@@ -87,16 +87,8 @@ impl StateView {
         self.feed.subscribe()
     }
 
-    /// Everything that changed after a revision.
-    pub fn events_since(&self, after: Revision) -> Result<Vec<Arc<RevisionEvents>>, Compacted> {
-        self.feed.events_since(after)
-    }
-
     /// Everything that changed after a revision, and a subscription that goes on from there.
-    pub fn resume(
-        &self,
-        after: Revision,
-    ) -> Result<(Vec<Arc<RevisionEvents>>, broadcast::Receiver<Notice>), Compacted> {
+    pub fn resume(&self, after: Revision) -> Result<Resumed, Compacted> {
         self.feed.resume(after)
     }
 }
@@ -110,11 +102,6 @@ impl StateMachine {
 
     pub fn view(&self) -> StateView {
         StateView { machine: self.machine.clone(), feed: self.feed.clone() }
-    }
-
-    /// As it is now.
-    pub(super) fn copy(&self) -> Machine {
-        self.machine.read().clone()
     }
 
     pub(super) fn last_applied(&self) -> Option<LogId> {

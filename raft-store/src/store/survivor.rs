@@ -12,7 +12,6 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -22,10 +21,10 @@ use openraft::{LogIdOptionExt, Membership};
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{Director, Revision, UnixMillis};
 
-use super::disk::{Change, Disk, SledDisk, durable};
+use super::disk::{Disk, SledDisk, durable};
 use super::snapshot::{self, Image, Snapshots};
 use super::state_machine::{Machine, StateMachine};
-use super::{Checks, Counters, Identity, StoreError, Workers, keys, record, recovery};
+use super::{Checks, Counters, Identity, StoreError, Workers, identity, keys, record, recovery};
 use crate::state::branch::{AHEAD, further};
 use crate::types::{LogId, SnapshotMeta, StoredMembership, TypeConfig, Vote};
 
@@ -127,12 +126,8 @@ struct Plan {
 
 impl Plan {
     fn read(path: &Path) -> Result<Option<Self>, StoreError> {
-        let file = path.join(FRESH).join(PLAN);
-        match fs::read(&file) {
-            Ok(framed) => record::unseal("the plan of its recovery", PLAN.as_bytes(), &framed, path).map(Some),
-            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(durable::io_error("read the file", &file)(error)),
-        }
+        let framed = durable::read_file(&path.join(FRESH).join(PLAN))?;
+        framed.map(|framed| record::unseal("the plan of its recovery", PLAN.as_bytes(), &framed, path)).transpose()
     }
 
     /// Each step may have been done already.
@@ -172,8 +167,7 @@ fn prepare(path: &Path, now: UnixMillis) -> Result<Plan, StoreError> {
 }
 
 fn identity_of(disk: &dyn Disk, path: &Path) -> Result<Identity, StoreError> {
-    let framed = disk.get(keys::IDENTITY)?.ok_or_else(|| StoreError::Empty { path: path.to_owned() })?;
-    record::unseal("the identity record", keys::IDENTITY, &framed, path)
+    identity::recorded(disk)?.ok_or_else(|| StoreError::Empty { path: path.to_owned() })
 }
 
 fn branch_id(store_id: &str, now: UnixMillis) -> u64 {
@@ -242,12 +236,11 @@ impl<'a> Fresh<'a> {
     pub fn write(&self, disk: &dyn Disk) -> Result<(), StoreError> {
         let Self { identity, vote, meta, state } = self;
         disk.put_file(&snapshot::name(meta), state)?;
-        let put = |key: &[u8], value| Change::Put { key: key.to_vec(), value };
         disk.commit(vec![
-            put(keys::IDENTITY, record::seal("the identity record", keys::IDENTITY, identity)?),
-            put(keys::VOTE, record::seal("the vote", keys::VOTE, vote)?),
-            put(keys::PURGED, record::seal("the purged log id", keys::PURGED, &meta.last_log_id)?),
-            put(keys::COMMITTED, record::seal("the committed log id", keys::COMMITTED, &meta.last_log_id)?),
+            record::put("the identity record", keys::IDENTITY, identity)?,
+            record::put("the vote", keys::VOTE, vote)?,
+            record::put("the purged log id", keys::PURGED, &meta.last_log_id)?,
+            record::put("the committed log id", keys::COMMITTED, &meta.last_log_id)?,
         ])
     }
 }
@@ -259,7 +252,7 @@ fn read(disk: Arc<dyn Disk>) -> Result<(Machine, u64), StoreError> {
     let term = view.vote.map_or(0, |vote| vote.leader_id().term);
     let machine = StateMachine::new(image, snapshots, Checks::None, Workers::Threads);
     recovery::replay(&*disk, &machine, u64::MAX - 1)?;
-    Ok((machine.copy(), term))
+    Ok((machine.view().copy(), term))
 }
 
 /// Durable when it returns.

@@ -78,6 +78,14 @@ pub fn sync_tree(path: &Path) -> Result<(), StoreError> {
     sync_directory(path)
 }
 
+/// None: there is no such file.
+pub fn read_file(path: &Path) -> Result<Option<Vec<u8>>, StoreError> {
+    match fs::read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        read => read.map(Some).map_err(io_error("read the file", path)),
+    }
+}
+
 /// Writes a file beside its place, and renames it there when it is durable: at every moment the old one or the new one
 /// is there whole.
 pub fn replace_file(directory: &Path, name: &str, bytes: &[u8]) -> Result<(), StoreError> {

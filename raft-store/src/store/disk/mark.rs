@@ -43,10 +43,7 @@ impl Mark {
             Err(error) => return Err(io_error("open the mark", &path)(error)),
         };
         let newest = [0, SLOT_DISTANCE].into_iter().filter_map(|offset| read_slot(&file, offset)).max();
-        newest.map(Some).ok_or_else(|| StoreError::Damaged {
-            what: "the mark of its newest batch is unreadable".to_owned(),
-            path: directory.to_owned(),
-        })
+        newest.map(Some).ok_or_else(|| StoreError::damaged(directory, "the mark of its newest batch is unreadable"))
     }
 
     /// Makes the mark, durable and naming `number`.

@@ -108,8 +108,7 @@ impl SledDisk {
     }
 
     fn read_value(&self, key: &[u8], first: &[u8]) -> Result<Vec<u8>, StoreError> {
-        let damaged =
-            |what: &str| StoreError::Damaged { what: format!("{what} of key {key:?}"), path: self.path.clone() };
+        let damaged = |what: &str| StoreError::damaged(&self.path, format!("{what} of key {key:?}"));
         let Some((count, first)) = first.split_first_chunk::<COUNT_BYTES>() else {
             return Err(damaged("the part count is missing"));
         };
@@ -160,12 +159,7 @@ impl Disk for SledDisk {
     }
 
     fn get_file(&self, name: &str) -> Result<Option<Vec<u8>>, StoreError> {
-        let path = self.files.join(name);
-        match fs::read(&path) {
-            Ok(bytes) => Ok(Some(bytes)),
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
-            Err(error) => Err(io_error("read the file", &path)(error)),
-        }
+        durable::read_file(&self.files.join(name))
     }
 
     fn has_room(&self, octets: usize) -> bool {
@@ -298,7 +292,7 @@ fn check_number(path: &Path, number: u64, marked: Option<u64>) -> Result<(), Sto
         }
         _ => return Ok(()),
     };
-    Err(StoreError::Damaged { what, path: path.to_owned() })
+    Err(StoreError::damaged(path, what))
 }
 
 thread_local! {
@@ -332,9 +326,7 @@ fn sled_error(path: &Path, operation: &'static str, error: sled::Error) -> Store
         sled::Error::Io(source) if source.kind() != std::io::ErrorKind::UnexpectedEof => {
             StoreError::Io { operation, path: path.to_owned(), source }
         }
-        error => {
-            StoreError::Damaged { what: format!("cannot {operation} its database: {error}"), path: path.to_owned() }
-        }
+        error => StoreError::damaged(path, format!("cannot {operation} its database: {error}")),
     }
 }
 

@@ -222,7 +222,7 @@ async fn answers_and_events() {
             assert_eq!((changed.revision, &changed.events), (expected.revision, &expected.events));
         }
         assert!(notices.try_recv().is_err(), "something that changed nothing was told");
-        let missed = member.view.events_since(created.revision).unwrap();
+        let missed = member.view.resume(created.revision).unwrap().0;
         assert_eq!(missed.iter().map(|events| events.revision).collect::<Vec<_>>(), [other.revision]);
     }
 }
