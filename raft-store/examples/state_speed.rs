@@ -2,21 +2,29 @@
 //!
 //! `cargo run --release -p twinrail-raft-store --example state_speed`
 
-use std::collections::{BTreeMap, BTreeSet};
+#[path = "../tests/raft-store/state_support/mod.rs"]
+#[expect(dead_code, reason = "only its language for commands is used")]
+mod state_support;
+
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use twinrail_proto::domain::{
-    AdminState, Director, DirectorId, DirectorRole, HomeMove, Lan, MacAddress, MacSource, Mtu, Name, Pool, PoolRanges,
-    RailAddresses, Revision, Server, Template, TemplateMode, VnicSettings, VnicTemplate,
-};
+use twinrail_proto::domain::{HomeMove, MacAddress, Name, Revision};
 use twinrail_raft_store::packed;
-use twinrail_raft_store::state::{Applied, Command, Operation, ProfileSpec, State, VnicSpec};
+use twinrail_raft_store::state::{Applied, Command, Operation, State};
+
+use state_support::Cluster;
 
 const PROFILES: usize = 1_000;
 const VNICS_PER_PROFILE: usize = 4;
 
 fn name(text: impl Into<String>) -> Name {
     Name::new(text).expect("a name")
+}
+
+/// Parses a line of the tests' language. The line must not depend on the state.
+fn operation(line: &str) -> Operation {
+    Cluster::default().command(line).operation
 }
 
 /// A state, and the revision of its next command.
@@ -50,70 +58,31 @@ fn report(what: &str, count: usize, took: Duration) {
 fn main() {
     let mut bench = Bench::default();
     found(&mut bench);
-    bench.timed("profiles of 4 vNICs from a template", profiles(PROFILES));
-    bench.timed("single vNICs, 16 to a profile", single_vnics(PROFILES * VNICS_PER_PROFILE));
+    let profiles = (0..PROFILES).map(|number| operation(&format!("profile p{number} template=web")));
+    bench.timed("profiles of 4 vNICs from a template", profiles.collect());
+    let vnic = |number: usize| operation(&format!("vnic p{}/own{} prod,macs", number / 16, number % 16));
+    bench.timed("single vNICs, 16 to a profile", (0..PROFILES * VNICS_PER_PROFILE).map(vnic).collect());
     bench.timed("bindings", bindings(&bench.state));
     failover(&mut bench);
-    bench.timed(
-        "an updating template that reaches 1,000 profiles",
-        vec![Operation::UpdateTemplate { template: template(9000), if_match: None }],
-    );
+    bench.timed("an updating template that reaches 1,000 profiles", vec![template("update-template", 9000)]);
     reads(&bench.state);
 }
 
 fn found(bench: &mut Bench) {
-    for id in 1..=3u8 {
-        bench.apply(Operation::CreateDirector(Director {
-            name: name(format!("d{id}")),
-            id: DirectorId(id.into()),
-            role: DirectorRole::Active,
-            admin_state: AdminState::Enabled,
-            rails: RailAddresses { a: [10, 1, 0, id].into(), b: [10, 2, 0, id].into() },
-            api_address: format!("d{id}:7400"),
-            store_id: None,
-        }));
+    for id in 1..=3 {
+        bench.apply(operation(&format!("director d{id} id={id} api=d{id}:7400")));
     }
-    let uplinks = (1..=3).map(|id| (name(format!("d{id}")), "lan0".to_owned())).collect();
-    bench.apply(Operation::CreateLan(Lan { name: name("prod"), uplinks }));
-    let mac = |octets| MacAddress::new(octets).expect("a MAC");
-    let ranges = PoolRanges::Mac(vec![(mac([2, 0, 0, 0, 0, 0]), mac([2, 0, 0, 1, 0xff, 0xff]))]);
-    bench.apply(Operation::CreatePool(Pool { name: name("macs"), ranges, quarantine_seconds: 3_600 }));
-    bench.apply(Operation::CreateTemplate(template(1500)));
+    bench.apply(operation("lan prod d1=lan0 d2=lan0 d3=lan0"));
+    bench.apply(operation("pool macs mac=02:00:00:00:00:00-02:00:00:01:ff:ff quarantine=3600"));
+    bench.apply(template("template", 1500));
     for number in 0..PROFILES {
-        let server = Server {
-            name: name(format!("s{number}")),
-            machine_id: None,
-            rails: None,
-            spare: false,
-            max_adapters: 64,
-            forgotten_machines: Vec::new(),
-            renamed_from: None,
-        };
-        bench.apply(Operation::CreateServer(server));
+        bench.apply(operation(&format!("server s{number} max=64")));
     }
 }
 
-fn template(mtu: u16) -> Template {
-    let settings = VnicSettings { mtu: Mtu::new(mtu).expect("an MTU"), ..VnicSettings::on(name("prod")) };
-    let vnic = VnicTemplate { settings, mac_pool: name("macs") };
-    let vnics = (0..VNICS_PER_PROFILE).map(|number| (name(format!("eth{number}")), vnic.clone())).collect();
-    Template { name: name("web"), mode: TemplateMode::Updating, vnics, vhbas: BTreeMap::new() }
-}
-
-fn profiles(count: usize) -> Vec<Operation> {
-    let spec = ProfileSpec { template: Some(name("web")), ..ProfileSpec::default() };
-    (0..count).map(|number| Operation::CreateProfile { name: name(format!("p{number}")), spec: spec.clone() }).collect()
-}
-
-fn single_vnics(count: usize) -> Vec<Operation> {
-    let spec = VnicSpec { settings: VnicSettings::on(name("prod")), mac: MacSource::Pool(name("macs")) };
-    let create = |number: usize| Operation::CreateVnic {
-        profile: name(format!("p{}", number / 16)),
-        name: name(format!("own{}", number % 16)),
-        spec: spec.clone(),
-        if_match: None,
-    };
-    (0..count).map(create).collect()
+fn template(verb: &str, mtu: u16) -> Operation {
+    let vnics: String = (0..VNICS_PER_PROFILE).map(|number| format!(" vnic:eth{number}=prod,macs,mtu={mtu}")).collect();
+    operation(&format!("{verb} web updating{vnics}"))
 }
 
 /// Each adapter with a home; a third of them on each director.

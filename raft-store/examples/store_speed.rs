@@ -8,6 +8,10 @@
 //!
 //! The directory (default: one below the current) decides which disk is measured.
 
+#[path = "../tests/raft-store/store/wires.rs"]
+#[expect(dead_code, reason = "a director alone has no peers to plug in")]
+mod wires;
+
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::path::Path;
@@ -15,9 +19,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use openraft::entry::RaftEntry;
-use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
-use openraft::network::{RPCOption, RaftNetworkFactory, RaftNetworkV2};
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, VoteRequest, VoteResponse};
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::type_config::TypeConfigExt;
 use openraft::type_config::alias::LeaderIdOf;
@@ -27,10 +28,12 @@ use tokio::sync::Mutex;
 use twinrail_proto::domain::{DirectorId, Name};
 use twinrail_raft_store::packed;
 use twinrail_raft_store::proposal::Proposal;
-use twinrail_raft_store::raft::{self, Entry, LogId, Peer, Raft, Snapshot, TypeConfig, Vote};
+use twinrail_raft_store::raft::{self, Entry, LogId, Peer, Raft, TypeConfig, Vote};
 use twinrail_raft_store::state::{Command, Operation, ProfileSpec};
 use twinrail_raft_store::store::disk::{Change, Disk, SledDisk};
 use twinrail_raft_store::store::{Checks, CountersView, Identity, LogStore, Store};
+
+use wires::{Plug, Wires};
 
 const TIME: Duration = Duration::from_secs(3);
 
@@ -53,20 +56,18 @@ async fn main() -> anyhow::Result<()> {
     measure_space(Path::new(&directory)).await
 }
 
-fn open(directory: &Path) -> anyhow::Result<Store> {
+fn open(disk: Arc<SledDisk>) -> anyhow::Result<Store> {
     let identity = Identity { cluster: "speed".to_owned(), director: DirectorId(1), store_id: "speed".to_owned() };
-    Ok(Store::open_directory(directory, identity, Checks::None)?)
+    Ok(Store::open(disk, identity, Checks::None)?)
 }
 
 /// A command of about the size that creating a profile has.
-fn command(number: u64) -> Command {
+fn proposal(number: u64) -> Proposal {
     let name = Name::new(format!("profile-{number}")).expect("a valid name");
     let operation = Operation::CreateProfile { name, spec: ProfileSpec::default() };
-    Command { request_id: None, intent: number, at: number, actor: "speed".to_owned(), rules: 0, operation }
-}
-
-fn proposal(number: u64) -> Proposal {
-    Proposal::new(command(number)).expect("a command that can be encoded")
+    let command =
+        Command { request_id: None, intent: number, at: number, actor: "speed".to_owned(), rules: 0, operation };
+    Proposal::new(command).expect("a command that can be encoded")
 }
 
 fn entry(index: u64) -> Entry {
@@ -108,7 +109,7 @@ struct Shared {
 
 async fn measure_log(directory: &Path, proposers: usize) -> anyhow::Result<()> {
     let directory = tempfile::tempdir_in(directory)?;
-    let mut store = open(directory.path())?;
+    let mut store = open(Arc::new(SledDisk::open(directory.path())?))?;
     store.log.save_vote(&Vote::new(1, 1)).await?;
     let before = store.counters.view();
     let shared = Arc::new(Mutex::new(Shared { log: store.log.clone(), next: 0 }));
@@ -130,10 +131,10 @@ async fn append_one(shared: Arc<Mutex<Shared>>) -> anyhow::Result<()> {
 
 async fn measure_raft(directory: &Path, proposers: usize) -> anyhow::Result<()> {
     let directory = tempfile::tempdir_in(directory)?;
-    let store = open(directory.path())?;
+    let store = open(Arc::new(SledDisk::open(directory.path())?))?;
     let counters = store.counters.clone();
     let config = Config { snapshot_policy: SnapshotPolicy::LogsSinceLast(10_000), ..Config::default() };
-    let raft = raft::start(1, config, Alone, store.log, store.machine).await?;
+    let raft = raft::start(1, config, Plug { wires: Wires::default(), id: 1 }, store.log, store.machine).await?;
     raft.initialize(BTreeMap::from([(1, Peer::default())])).await?;
     raft.wait(Some(Duration::from_secs(5))).current_leader(1, "alone").await?;
     let before = counters.view();
@@ -157,8 +158,7 @@ async fn write_one(raft: Raft, number: u64) -> anyhow::Result<()> {
 async fn measure_space(directory: &Path) -> anyhow::Result<()> {
     let directory = tempfile::tempdir_in(directory)?;
     let disk = Arc::new(SledDisk::open(directory.path())?);
-    let identity = Identity { cluster: "speed".to_owned(), director: DirectorId(1), store_id: "speed".to_owned() };
-    let mut store = Store::open(disk.clone(), identity, Checks::None)?;
+    let mut store = open(disk.clone())?;
     store.log.save_vote(&Vote::new(1, 1)).await?;
     let mut most = 0;
     for thousand in 0..1000 {
@@ -227,49 +227,4 @@ fn report(
         after.sync_time_average(),
         after.sync_time_max,
     );
-}
-
-/// The network of a director that has no peers.
-struct Alone;
-
-fn nobody() -> Unreachable<TypeConfig> {
-    Unreachable::from_string("there are no peers")
-}
-
-impl RaftNetworkFactory<TypeConfig> for Alone {
-    type Network = Alone;
-
-    async fn new_client(&mut self, _: u64, _: &Peer) -> Alone {
-        Alone
-    }
-}
-
-impl RaftNetworkV2<TypeConfig> for Alone {
-    type SnapshotData = Vec<u8>;
-
-    async fn append_entries(
-        &mut self,
-        _: AppendEntriesRequest<TypeConfig>,
-        _: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
-        Err(nobody().into())
-    }
-
-    async fn vote(
-        &mut self,
-        _: VoteRequest<TypeConfig>,
-        _: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        Err(nobody().into())
-    }
-
-    async fn full_snapshot(
-        &mut self,
-        _: Vote,
-        _: Snapshot,
-        _: impl Future<Output = ReplicationClosed> + Send + 'static,
-        _: RPCOption,
-    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        Err(nobody().into())
-    }
 }

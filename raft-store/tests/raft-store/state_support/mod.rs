@@ -81,7 +81,7 @@ impl Cluster {
         let actor = words.option("actor").unwrap_or_else(|| "test".to_owned());
         let back = words.flag("back");
         let rules = if words.flag("old-rules") { 0 } else { Command::NEWEST_RULES };
-        let operation = operations::parse_operation(&mut words, &self.state);
+        let operation = operations::parse_operation(words.next(), &mut words, &self.state);
         let operation = if back { self.state.with_former(operation) } else { operation };
         words.finish();
         Command { request_id, at, actor, intent, rules, operation }
@@ -92,8 +92,7 @@ impl Cluster {
         let command = self.command(line);
         let (before, previewed) = (self.state.hash(), self.state.preview(&command));
         assert_eq!(self.state.hash(), before, "a preview changed something: {line}");
-        self.revision += 1;
-        let outcome = self.state.apply(Revision(self.revision), &command);
+        let outcome = self.apply(&command);
         match (&outcome, &previewed) {
             (Err(rejection), Err(previewed)) => {
                 assert_eq!(rejection, previewed, "{line}");
@@ -109,6 +108,16 @@ impl Cluster {
             panic!("{line}: {violations:?}");
         }
         outcome
+    }
+
+    /// Applies without those checks, which take time in proportion to the state.
+    pub fn apply(&mut self, command: &Command) -> Outcome {
+        self.revision += 1;
+        self.state.apply(Revision(self.revision), command)
+    }
+
+    pub fn tell_unchecked(&mut self, line: &str) -> Outcome {
+        self.apply(&self.command(line))
     }
 
     pub fn skip_revisions(&mut self, count: u64) {

@@ -13,11 +13,7 @@ use twinrail_raft_store::state::{Former, Operation, ProfileSpec, State};
 use super::adapters::{adapter_id, home_move, receipt, vhba, vhba_template, vnic, vnic_template};
 use super::line::{Line, name, parse};
 
-pub fn parse_operation(words: &mut Line<'_>, state: &State) -> Operation {
-    parse_machines(words.next(), words, state)
-}
-
-fn parse_machines(verb: &str, words: &mut Line<'_>, state: &State) -> Operation {
+pub fn parse_operation(verb: &str, words: &mut Line<'_>, state: &State) -> Operation {
     let if_match = words.etag();
     match verb {
         "recall" => Operation::RepeatAnswer,
@@ -96,50 +92,30 @@ fn parse_networks(verb: &str, words: &mut Line<'_>, state: &State, if_match: Opt
         "update-template" => Operation::UpdateTemplate { template: template(words), if_match },
         "rename" => Operation::Rename { key: key(words.next()), to: words.name(), if_match },
         "delete" => Operation::Delete { key: key(words.next()), if_match },
+        _ if verb.ends_with("vnic") || verb.ends_with("vhba") => parse_adapters(verb, words, if_match),
         _ => parse_profiles(verb, words, state, if_match),
     }
 }
 
-fn parse_profiles(verb: &str, words: &mut Line<'_>, state: &State, if_match: Option<Revision>) -> Operation {
-    let adapter = |words: &mut Line<'_>| words.adapter();
+fn parse_adapters(verb: &str, words: &mut Line<'_>, if_match: Option<Revision>) -> Operation {
+    let (profile, name) = words.adapter();
+    let kind = if verb.ends_with("vnic") { AdapterKind::Vnic } else { AdapterKind::Vhba };
     match verb {
-        "profile" => Operation::CreateProfile { name: words.name(), spec: profile(words) },
-        "delete-profile" => Operation::DeleteProfile { name: words.name(), if_match },
-        "vnic" => {
-            let (profile, name) = adapter(words);
-            Operation::CreateVnic { profile, name, spec: vnic(words.next()), if_match }
-        }
-        "update-vnic" => {
-            let (profile, name) = adapter(words);
-            Operation::UpdateVnic { profile, name, spec: vnic(words.next()), if_match }
-        }
-        "delete-vnic" => {
-            let (profile, name) = adapter(words);
-            Operation::DeleteVnic { profile, name, if_match }
-        }
-        "vhba" => {
-            let (profile, name) = adapter(words);
-            Operation::CreateVhba { profile, name, spec: vhba(words.next()), if_match }
-        }
-        "update-vhba" => {
-            let (profile, name) = adapter(words);
-            Operation::UpdateVhba { profile, name, spec: vhba(words.next()), if_match }
-        }
-        "delete-vhba" => {
-            let (profile, name) = adapter(words);
-            Operation::DeleteVhba { profile, name, if_match }
-        }
-        "rename-vnic" | "rename-vhba" => {
-            let kind = if verb == "rename-vnic" { AdapterKind::Vnic } else { AdapterKind::Vhba };
-            let (profile, name) = adapter(words);
-            Operation::RenameAdapter { profile, kind, name, to: words.name(), if_match }
-        }
-        _ => parse_bindings(verb, words, state, if_match),
+        "vnic" => Operation::CreateVnic { profile, name, spec: vnic(words.next()), if_match },
+        "update-vnic" => Operation::UpdateVnic { profile, name, spec: vnic(words.next()), if_match },
+        "delete-vnic" => Operation::DeleteVnic { profile, name, if_match },
+        "vhba" => Operation::CreateVhba { profile, name, spec: vhba(words.next()), if_match },
+        "update-vhba" => Operation::UpdateVhba { profile, name, spec: vhba(words.next()), if_match },
+        "delete-vhba" => Operation::DeleteVhba { profile, name, if_match },
+        "rename-vnic" | "rename-vhba" => Operation::RenameAdapter { profile, kind, name, to: words.name(), if_match },
+        _ => panic!("unknown verb {verb}"),
     }
 }
 
-fn parse_bindings(verb: &str, words: &mut Line<'_>, state: &State, if_match: Option<Revision>) -> Operation {
+fn parse_profiles(verb: &str, words: &mut Line<'_>, state: &State, if_match: Option<Revision>) -> Operation {
     match verb {
+        "profile" => Operation::CreateProfile { name: words.name(), spec: profile(words) },
+        "delete-profile" => Operation::DeleteProfile { name: words.name(), if_match },
         "bind" => {
             let (profile, server) = (words.name(), words.name());
             let homes = homes(words, state, Some(&profile));

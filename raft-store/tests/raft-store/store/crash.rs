@@ -11,13 +11,13 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use openraft::RaftSnapshotBuilder;
-use openraft::storage::{EntryResponder, IOFlushed, RaftLogStorage, RaftStateMachine};
+use openraft::storage::{IOFlushed, RaftLogStorage, RaftStateMachine};
 use openraft::type_config::TypeConfigExt;
 use twinrail_raft_store::raft::TypeConfig;
 use twinrail_raft_store::store::disk::SledDisk;
 use twinrail_raft_store::store::{Store, StoreError};
 
-use super::support::{contents, entry, log_id, open, vote};
+use super::support::{apply, contents, entry, log_id, open, vote};
 
 const DIRECTORY: &str = "TWINRAIL_CRASH_TEST_DIRECTORY";
 /// Appends that the writer leaves unacknowledged at a time.
@@ -216,8 +216,7 @@ async fn writer() {
 async fn compact(store: &mut Store, upto: u64) {
     let from = store.machine.applied_state().await.unwrap().0.map_or(0, |applied| applied.index() + 1);
     let first = store.log.get_log_state().await.unwrap().last_purged_log_id.map_or(0, |purged| purged.index() + 1);
-    let applied = (from.max(first)..=upto).map(|index| Ok::<EntryResponder<TypeConfig>, _>((entry(1, index), None)));
-    store.machine.apply(futures::stream::iter(applied)).await.unwrap();
+    apply(store, 1, from.max(first)..=upto).await;
     store.machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
     store.log.purge(log_id(1, upto.saturating_sub(2))).await.unwrap();
 }

@@ -5,23 +5,19 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use openraft::RaftSnapshotBuilder;
-use openraft::storage::{EntryResponder, RaftLogStorage, RaftStateMachine};
-use twinrail_raft_store::raft::TypeConfig;
+use openraft::storage::{RaftLogStorage, RaftStateMachine};
 use twinrail_raft_store::store::disk::{ChaosDisk, Disk, SledDisk};
 use twinrail_raft_store::store::{Store, StoreError};
 
-use super::support::{Contents, append, contents, entry, log_id, open, vote};
+use super::support::{Contents, apply, contents, filled, log_id, open, vote};
 
 const ENTRIES: u64 = 60;
 const PURGED: u64 = 20;
 
 /// A store with everything in it: vote, log, committed, a snapshot, a purged beginning.
 async fn fill(disk: impl Disk) -> Contents {
-    let mut store = open(disk).unwrap();
-    store.log.save_vote(&vote(1)).await.unwrap();
-    append(&mut store.log, (0..ENTRIES).map(|index| entry(1, index)).collect()).await.unwrap();
-    let applied = (0..=PURGED).map(|index| Ok::<EntryResponder<TypeConfig>, _>((entry(1, index), None)));
-    store.machine.apply(futures::stream::iter(applied)).await.unwrap();
+    let mut store = filled(disk, ENTRIES).await;
+    apply(&mut store, 1, 0..=PURGED).await;
     store.machine.get_snapshot_builder().await.build_snapshot().await.unwrap();
     store.log.purge(log_id(1, PURGED)).await.unwrap();
     store.log.save_committed(Some(log_id(1, ENTRIES - 1))).await.unwrap();

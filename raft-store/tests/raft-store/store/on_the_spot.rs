@@ -7,7 +7,7 @@ use tokio::sync::Semaphore;
 use twinrail_raft_store::store::disk::ChaosDisk;
 use twinrail_raft_store::store::{Checks, Settle, Store, Workers};
 
-use super::support::{append, contents, entry, identity, open, vote};
+use super::support::{append, contents, identity, open, vote};
 
 /// A disk that settles as often as it is told to.
 fn settles() -> (Arc<Semaphore>, Settle) {
@@ -47,7 +47,7 @@ async fn a_store_that_was_dropped_is_found_as_it_was() {
     let workers = Workers::OnTheSpot(settle);
     let mut store = Store::open_with(Arc::new(disk.clone()), identity(), Checks::EveryApply, workers).unwrap();
     store.log.save_vote(&vote(2)).await.unwrap();
-    append(&mut store.log, (0..20).map(|index| entry(2, index)).collect()).await.unwrap();
+    append(&mut store.log, 2, 0..20).await.unwrap();
     let kept = contents(&mut store.log).await;
     drop(store);
     let mut found = open(disk).unwrap();

@@ -2,13 +2,13 @@
 
 use openraft::RaftSnapshotBuilder;
 use openraft::entry::RaftEntry;
-use openraft::storage::{EntryResponder, IOFlushed, RaftLogStorage, RaftStateMachine};
+use openraft::storage::{IOFlushed, RaftLogStorage, RaftStateMachine};
 use openraft::type_config::TypeConfigExt;
 use twinrail_raft_store::raft::{Entry, LogId, TypeConfig};
 use twinrail_raft_store::store::Store;
 use twinrail_raft_store::store::disk::ChaosDisk;
 
-use super::support::{Contents, append, contents, entry, log_id, open, vote};
+use super::support::{Contents, append, apply, contents, entry, filled, log_id, open, vote};
 
 /// What was durable, and acknowledged, when so many bytes were written.
 struct Moment {
@@ -34,16 +34,11 @@ impl Recording {
 
     async fn acknowledged(&mut self) {
         self.store.log.sync().await.unwrap();
-        let snapshot = self.store.machine.get_current_snapshot().await.unwrap();
-        self.moments.push(Moment {
-            written: self.disk.written(),
-            contents: contents(&mut self.store.log).await,
-            snapshot: snapshot.and_then(|snapshot| snapshot.meta.last_log_id),
-        });
+        self.moments.push(Moment::of(&mut self.store, self.disk.written()).await);
     }
 
     async fn append(&mut self, term: u64, indexes: std::ops::Range<u64>) {
-        append(&mut self.store.log, indexes.map(|index| entry(term, index)).collect()).await.unwrap();
+        append(&mut self.store.log, term, indexes).await.unwrap();
         self.acknowledged().await;
     }
 
@@ -59,8 +54,7 @@ impl Recording {
 
     async fn commit_and_apply(&mut self, term: u64, indexes: std::ops::RangeInclusive<u64>) {
         self.store.log.save_committed(Some(log_id(term, *indexes.end()))).await.unwrap();
-        let applied = indexes.map(|index| Ok::<EntryResponder<TypeConfig>, _>((entry(term, index), None)));
-        self.store.machine.apply(futures::stream::iter(applied)).await.unwrap();
+        apply(&mut self.store, term, indexes).await;
     }
 
     async fn snapshot(&mut self) {
@@ -105,9 +99,7 @@ async fn a_cut_at_any_byte_loses_nothing_acknowledged() {
         let before = recording.moments.iter().rposition(|moment| moment.written <= cut).unwrap();
         let after = recording.moments.len().min(before + 2) - 1;
         let mut store = open(recording.disk.cut(cut)).unwrap_or_else(|error| panic!("cut at byte {cut}: {error}"));
-        let snapshot = store.machine.get_current_snapshot().await.unwrap();
-        let snapshot = snapshot.and_then(|snapshot| snapshot.meta.last_log_id);
-        let found = Moment { written: cut, contents: contents(&mut store.log).await, snapshot };
+        let found = Moment::of(&mut store, cut).await;
         found.assert_between(&recording.moments[before], &recording.moments[after]);
         found_exactly[before] |= found.contents == recording.moments[before].contents;
     }
@@ -115,6 +107,11 @@ async fn a_cut_at_any_byte_loses_nothing_acknowledged() {
 }
 
 impl Moment {
+    async fn of(store: &mut Store, written: usize) -> Self {
+        let snapshot = store.machine.get_current_snapshot().await.unwrap().and_then(|it| it.meta.last_log_id);
+        Self { written, contents: contents(&mut store.log).await, snapshot }
+    }
+
     fn assert_between(&self, before: &Self, after: &Self) {
         let [found, old, new] = [self, before, after].map(|moment| &moment.contents);
         let cut = self.written;
@@ -138,7 +135,7 @@ async fn a_store_that_was_cut_goes_on() {
         let mut store = open(disk.clone()).unwrap();
         let next = store.log.get_log_state().await.unwrap().last_log_id.map_or(0, |last| last.index() + 1);
         store.log.save_vote(&vote(9)).await.unwrap();
-        append(&mut store.log, (next..next + 3).map(|index| entry(9, index)).collect()).await.unwrap();
+        append(&mut store.log, 9, next..next + 3).await.unwrap();
         let before = contents(&mut store.log).await;
         let mut again = open(disk.cut(disk.written())).unwrap();
         assert_eq!(contents(&mut again.log).await, before, "cut at byte {cut}");
@@ -175,17 +172,15 @@ async fn callbacks_of_overlapping_appends_come_after_the_sync() {
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_failed_write_nothing_is_acknowledged() {
     let disk = ChaosDisk::new();
-    let mut store = open(disk.clone()).unwrap();
-    store.log.save_vote(&vote(1)).await.unwrap();
-    append(&mut store.log, vec![entry(1, 0)]).await.unwrap();
+    let mut store = filled(disk.clone(), 1).await;
     disk.fail_after(1);
-    append(&mut store.log, vec![entry(1, 1)]).await.unwrap();
-    let refused = append(&mut store.log, vec![entry(1, 2)]).await.unwrap_err().to_string();
+    append(&mut store.log, 1, 1..2).await.unwrap();
+    let refused = append(&mut store.log, 1, 2..3).await.unwrap_err().to_string();
     assert!(refused.contains("cannot write a batch"), "{refused}");
     disk.fail_after(1000);
     let refused = store.log.save_vote(&vote(2)).await.unwrap_err().to_string();
     assert!(refused.contains("takes no more writes"), "{refused}");
-    assert!(append(&mut store.log, vec![entry(1, 3)]).await.is_err());
+    assert!(append(&mut store.log, 1, 3..4).await.is_err());
     drop(store);
     let after = contents(&mut open(disk).unwrap().log).await;
     assert_eq!(after.entries, [entry(1, 0), entry(1, 1)]);
@@ -196,11 +191,8 @@ async fn after_a_failed_write_nothing_is_acknowledged() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_snapshot_waits_for_room() {
     let disk = ChaosDisk::new();
-    let mut store = open(disk.clone()).unwrap();
-    store.log.save_vote(&vote(1)).await.unwrap();
-    append(&mut store.log, vec![entry(1, 0)]).await.unwrap();
-    let applied = futures::stream::iter([Ok::<EntryResponder<TypeConfig>, _>((entry(1, 0), None))]);
-    store.machine.apply(applied).await.unwrap();
+    let mut store = filled(disk.clone(), 1).await;
+    apply(&mut store, 1, 0..=0).await;
     disk.fail_after(0);
     let mut builder = store.machine.get_snapshot_builder().await;
     let building = tokio::spawn(async move { builder.build_snapshot().await });
@@ -214,9 +206,7 @@ async fn a_snapshot_waits_for_room() {
 #[tokio::test(flavor = "multi_thread")]
 async fn committed_is_saved_in_time() {
     let disk = ChaosDisk::new();
-    let mut store = open(disk.clone()).unwrap();
-    store.log.save_vote(&vote(1)).await.unwrap();
-    append(&mut store.log, (0..4).map(|index| entry(1, index)).collect()).await.unwrap();
+    let mut store = filled(disk.clone(), 4).await;
     let before = store.counters.view().batches;
     store.log.save_committed(Some(log_id(1, 1))).await.unwrap();
     store.log.save_committed(Some(log_id(1, 2))).await.unwrap();

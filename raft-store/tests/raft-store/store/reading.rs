@@ -9,18 +9,12 @@ use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::type_config::TypeConfigExt;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
-use twinrail_raft_store::proposal::Proposal;
 use twinrail_raft_store::raft::{Entry, TypeConfig};
+use twinrail_raft_store::state::Command;
 use twinrail_raft_store::store::disk::{Change, ChaosDisk, Disk, Record, SledDisk};
-use twinrail_raft_store::store::{CACHE_ENTRIES, LogStore, QUEUE_LIMIT, REPLICATION_BYTES, Store, StoreError};
+use twinrail_raft_store::store::{CACHE_ENTRIES, LogStore, QUEUE_LIMIT, REPLICATION_BYTES, StoreError};
 
-use super::support::{append, command, entry, log_id, open, vote};
-
-async fn filled(mut store: Store, count: u64) -> Store {
-    store.log.save_vote(&vote(1)).await.unwrap();
-    append(&mut store.log, (0..count).map(|index| entry(1, index)).collect()).await.unwrap();
-    store
-}
+use super::support::{append, command, entry, entry_with, filled, log_id};
 
 fn indexes(entries: &[Entry]) -> Vec<u64> {
     entries.iter().map(|entry| entry.log_id().index()).collect()
@@ -30,7 +24,7 @@ fn indexes(entries: &[Entry]) -> Vec<u64> {
 async fn the_tail_is_read_from_memory_and_the_rest_from_the_disk() {
     let directory = tempfile::tempdir().unwrap();
     let count = CACHE_ENTRIES as u64 + 300;
-    let mut store = filled(open(SledDisk::open(directory.path()).unwrap()).unwrap(), count).await;
+    let mut store = filled(SledDisk::open(directory.path()).unwrap(), count).await;
     let mut reader = store.log.get_log_reader().await;
     let tail = reader.try_get_log_entries(count - 500..count).await.unwrap();
     assert_eq!(tail, (count - 500..count).map(|index| entry(1, index)).collect::<Vec<_>>());
@@ -102,7 +96,7 @@ impl Disk for SlowDisk {
 /// Starts to read everything, changes the log while the disk is being read, and answers what was read in the end.
 async fn read_overtaken_by(change: impl AsyncFnOnce(&mut LogStore)) -> Vec<Entry> {
     let disk = SlowDisk::default();
-    let mut store = filled(open(disk.clone()).unwrap(), COUNT).await;
+    let mut store = filled(disk.clone(), COUNT).await;
     let mut reader = store.log.get_log_reader().await;
     let (is_reading, release) = disk.hold_next_read();
     let read = tokio::spawn(async move { reader.try_get_log_entries(..).await.unwrap() });
@@ -120,7 +114,7 @@ const COUNT: u64 = CACHE_ENTRIES as u64 + 2000;
 async fn a_read_that_a_truncation_overtakes_starts_again() {
     let read = read_overtaken_by(async |log| {
         log.truncate_after(Some(log_id(1, 999))).await.unwrap();
-        append(log, (1000..COUNT).map(|index| entry(2, index)).collect()).await.unwrap();
+        append(log, 2, 1000..COUNT).await.unwrap();
     });
     let term = |index| if index < 1000 { 1 } else { 2 };
     let found: Vec<_> = read.await.iter().map(Entry::log_id).collect();
@@ -135,15 +129,10 @@ async fn a_read_that_a_purge_overtakes_starts_again() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_message_takes_only_so_much() {
-    let mut store = filled(open(ChaosDisk::new()).unwrap(), 1).await;
-    let large = |index: u64| {
-        let mut command = command(index);
-        command.actor = "x".repeat(REPLICATION_BYTES / 2 - 1000);
-        Entry::new(log_id(1, index), openraft::EntryPayload::Normal(Proposal::new(command).unwrap()))
-    };
-    let mut huge = command(6);
-    huge.actor = "x".repeat(2 * REPLICATION_BYTES);
-    let huge = Entry::new(log_id(1, 6), openraft::EntryPayload::Normal(Proposal::new(huge).unwrap()));
+    let mut store = filled(ChaosDisk::new(), 1).await;
+    let padded = |index, length| entry_with(1, index, Command { actor: "x".repeat(length), ..command(index) });
+    let large = |index| padded(index, REPLICATION_BYTES / 2 - 1000);
+    let huge = padded(6, 2 * REPLICATION_BYTES);
     // Not durable yet, so that nobody knows their sizes; then durable.
     store.log.append((1..6).map(large).chain([huge, entry(1, 7)]), IOFlushed::noop()).await.unwrap();
     let mut reader = store.log.get_log_reader().await;
@@ -161,7 +150,7 @@ async fn one_message_takes_only_so_much() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_queue_pushes_back() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = filled(open(SledDisk::open(directory.path()).unwrap()).unwrap(), 1).await;
+    let mut store = filled(SledDisk::open(directory.path()).unwrap(), 1).await;
     let mut waiting = Vec::new();
     let count = 8 * QUEUE_LIMIT as u64;
     for index in 1..count {
@@ -181,10 +170,10 @@ async fn a_full_queue_pushes_back() {
 
 #[tokio::test]
 async fn a_gap_is_refused_and_changes_nothing() {
-    let mut store = filled(open(ChaosDisk::new()).unwrap(), 3).await;
-    let refused = append(&mut store.log, vec![entry(1, 4)]).await.unwrap_err().to_string();
+    let mut store = filled(ChaosDisk::new(), 3).await;
+    let refused = append(&mut store.log, 1, 4..5).await.unwrap_err().to_string();
     assert!(refused.contains("do not follow the last one; the next index is 3"), "{refused}");
-    append(&mut store.log, vec![entry(1, 3)]).await.unwrap();
+    append(&mut store.log, 1, 3..4).await.unwrap();
     let mut reader = store.log.get_log_reader().await;
     assert_eq!(indexes(&reader.try_get_log_entries(..).await.unwrap()), [0, 1, 2, 3]);
 }

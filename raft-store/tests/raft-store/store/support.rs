@@ -1,9 +1,10 @@
 //! Helpers that the scenarios share.
 
+use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
 use openraft::entry::RaftEntry;
-use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
+use openraft::storage::{RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
 use openraft::type_config::alias::LeaderIdOf;
 use openraft::vote::RaftLeaderIdExt;
 use openraft::{EntryPayload, RaftLogReader, StorageError};
@@ -38,12 +39,29 @@ pub fn command(index: u64) -> Command {
 }
 
 pub fn entry(term: u64, index: u64) -> Entry {
-    Entry::new(log_id(term, index), EntryPayload::Normal(Proposal::new(command(index)).unwrap()))
+    entry_with(term, index, command(index))
+}
+
+pub fn entry_with(term: u64, index: u64, command: Command) -> Entry {
+    Entry::new(log_id(term, index), EntryPayload::Normal(Proposal::new(command).unwrap()))
 }
 
 /// Appends and waits until it is durable.
-pub async fn append(log: &mut LogStore, entries: Vec<Entry>) -> Result<(), StorageError<TypeConfig>> {
-    log.blocking_append(entries).await
+pub async fn append(log: &mut LogStore, term: u64, indexes: Range<u64>) -> Result<(), StorageError<TypeConfig>> {
+    log.blocking_append(indexes.map(|index| entry(term, index))).await
+}
+
+/// A new store with a vote and so many entries, all of term 1.
+pub async fn filled(disk: impl Disk, count: u64) -> Store {
+    let mut store = open(disk).unwrap();
+    store.log.save_vote(&vote(1)).await.unwrap();
+    append(&mut store.log, 1, 0..count).await.unwrap();
+    store
+}
+
+pub async fn apply(store: &mut Store, term: u64, indexes: RangeInclusive<u64>) {
+    let entries = indexes.map(|index| Ok((entry(term, index), None)));
+    store.machine.apply(futures::stream::iter(entries)).await.unwrap();
 }
 
 /// Everything that a log says of itself.

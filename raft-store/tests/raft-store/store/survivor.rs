@@ -2,24 +2,21 @@
 //! stores'.
 
 use std::net::Ipv4Addr;
+use std::path::Path;
 
-use openraft::EntryPayload;
-use openraft::entry::RaftEntry;
-use openraft::storage::{RaftLogStorage, RaftStateMachine};
+use openraft::storage::{RaftLogStorage, RaftLogStorageExt, RaftStateMachine};
 use twinrail_proto::domain::{AdminState, Director, DirectorId, DirectorRole, Name, RailAddresses, Revision};
-use twinrail_raft_store::proposal::Proposal;
-use twinrail_raft_store::raft::Entry;
 use twinrail_raft_store::state::{Command, Operation};
 use twinrail_raft_store::store::disk::SledDisk;
 use twinrail_raft_store::store::{Backup, Checks, Identity, Store, StoreError, go_on_alone};
 
-use super::support::{append, identity, log_id, open, vote};
+use super::support::{entry_with, identity, log_id, open, vote};
 
 const PARTS: [&str; 3] = ["sled", "mark", "files"];
 const NOW: u64 = 2;
 
-/// None of it is known to be committed.
-fn founding() -> Vec<Entry> {
+/// Makes a store whose log founds a cluster. None of it is known to be committed.
+async fn found(path: &Path) {
     let rails = RailAddresses { a: Ipv4Addr::new(10, 1, 0, 1).into(), b: Ipv4Addr::new(10, 2, 0, 1).into() };
     let director = Director {
         name: Name::new("d1").unwrap(),
@@ -33,18 +30,17 @@ fn founding() -> Vec<Entry> {
     let operations = [Operation::CreateDirector(director), Operation::Found { cluster: "blue".to_owned() }];
     let entry = |(index, operation)| {
         let command = Command { request_id: None, intent: 0, at: 1, actor: "test".to_owned(), rules: 0, operation };
-        Entry::new(log_id(3, index), EntryPayload::Normal(Proposal::new(command).unwrap()))
+        entry_with(3, index, command)
     };
-    (0..).zip(operations).map(entry).collect()
+    let mut store = Store::open_directory(path, identity(), Checks::None).unwrap();
+    store.log.save_vote(&vote(3)).await.unwrap();
+    store.log.blocking_append((0..).zip(operations).map(entry)).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_the_last_store_had_goes_on_alone() {
     let directory = tempfile::tempdir().unwrap();
-    let mut store = open(SledDisk::open(directory.path()).unwrap()).unwrap();
-    store.log.save_vote(&vote(3)).await.unwrap();
-    append(&mut store.log, founding()).await.unwrap();
-    drop(store);
+    found(directory.path()).await;
 
     let survivor = go_on_alone(directory.path(), NOW).unwrap();
     assert_eq!(survivor.revision, Revision(1));
@@ -72,10 +68,7 @@ async fn a_recovery_that_was_cut_short_is_ended_by_the_next() {
     for steps in 0..=6 {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path();
-        let mut store = Store::open_directory(path, identity(), Checks::None).unwrap();
-        store.log.save_vote(&vote(3)).await.unwrap();
-        append(&mut store.log, founding()).await.unwrap();
-        drop(store);
+        found(path).await;
         // Its folder cannot be made: it gets no further than to the new store.
         let kept = path.join("before-recovery-1");
         std::os::unix::fs::symlink("/nowhere", &kept).unwrap();
@@ -100,10 +93,7 @@ async fn a_recovery_that_was_cut_short_is_ended_by_the_next() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_that_was_cut_short_is_ended_by_the_next_start() {
     let source = tempfile::tempdir().unwrap();
-    let mut store = Store::open_directory(source.path(), identity(), Checks::None).unwrap();
-    store.log.save_vote(&vote(3)).await.unwrap();
-    append(&mut store.log, founding()).await.unwrap();
-    drop(store);
+    found(source.path()).await;
     go_on_alone(source.path(), NOW).unwrap();
     let backup = Store::open_directory(source.path(), identity(), Checks::None).unwrap().view.backup().unwrap();
     for cut_off in [&backup[..0], &backup[..5]] {
