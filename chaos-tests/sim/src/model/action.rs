@@ -6,110 +6,66 @@ use super::failover::Failover;
 use super::rules::Rule;
 use super::state::{Answer, DIRECTORS, Id, Request, Session, State};
 
+type DirectorId = Id;
+type ServerId = Id;
+/// Which of the frames, writes, resets, commands or completions that are under way.
+type Place = usize;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Action {
-    ChangeHome {
-        to: Id,
-    },
-    Release {
-        to: Id,
-    },
+    ChangeHome(DirectorId),
+    /// Its server is to let go, for this one.
+    Release(ServerId),
     /// The leader looks whether a release is over, and completes it.
     LookAtRelease,
     /// The acknowledgement of a server reaches the leader.
-    Acknowledge {
-        server: Id,
-    },
+    Acknowledge(ServerId),
 
-    Apply {
-        director: Id,
-    },
+    Apply(DirectorId),
     /// A quorum round grants it a lease; the grant is on its way.
-    Round {
-        director: Id,
-    },
-    TakeGrant {
-        director: Id,
-    },
+    Round(DirectorId),
+    TakeGrant(DirectorId),
     /// Its lease, or the one that is on its way, is over.
-    Lapse {
-        director: Id,
-    },
-    Kill {
-        director: Id,
-    },
-    Restart {
-        director: Id,
-    },
+    Lapse(DirectorId),
+    Kill(DirectorId),
+    Restart(DirectorId),
 
     /// A director tells a server what it has.
     Assign {
-        director: Id,
-        server: Id,
+        director: DirectorId,
+        server: ServerId,
     },
     /// The wait for the new home's message is over, or there is no path to the old home.
-    Follow {
-        server: Id,
-    },
+    Follow(ServerId),
     SwitchAhead {
-        server: Id,
-        to: Id,
+        server: ServerId,
+        to: DirectorId,
     },
-    SwitchBack {
-        server: Id,
-    },
+    SwitchBack(ServerId),
     RestartAgent {
-        server: Id,
+        server: ServerId,
         lost: bool,
     },
 
-    Send {
-        server: Id,
-    },
-    PassUp {
-        frame: usize,
-    },
-    SendDown {
-        director: Id,
-    },
-    PassDown {
-        frame: usize,
-    },
+    Send(ServerId),
+    PassUp(Place),
+    SendDown(DirectorId),
+    PassDown(Place),
 
     /// The array takes the next request of a connection.
-    AtArray {
-        session: Session,
-    },
+    AtArray(Session),
     /// A director hears the next answer.
-    FromArray {
-        session: Session,
-    },
-    Execute {
-        write: usize,
-    },
-    FinishReset {
-        reset: usize,
-    },
+    FromArray(Session),
+    Execute(Place),
+    FinishReset(Place),
     /// The network or the array ends a session.
-    Break {
-        session: Session,
-    },
+    Break(Session),
     /// The time comes that the takeover has set itself.
-    Retry {
-        director: Id,
-    },
-    Attach {
-        server: Id,
-    },
-    Write {
-        server: Id,
-    },
-    PassCommand {
-        command: usize,
-    },
-    PassCompletion {
-        completion: usize,
-    },
+    Retry(DirectorId),
+    Attach(ServerId),
+    Write(ServerId),
+    PassCommand(Place),
+    PassCompletion(Place),
 }
 
 impl Failover {
@@ -122,7 +78,8 @@ impl Failover {
         (0..DIRECTORS).for_each(|director| self.of_director(state, director, &mut actions));
         (0..self.bounds.servers).for_each(|server| self.of_server(state, server, &mut actions));
         if self.bounds.vnic {
-            self.of_frames(state, &mut actions);
+            actions.extend((0..state.ups.len()).map(Action::PassUp));
+            actions.extend((0..state.downs.len()).map(Action::PassDown));
         }
         if self.bounds.vhba {
             self.of_storage(state, &mut actions);
@@ -134,47 +91,47 @@ impl Failover {
         let entry = state.newest();
         if state.spent.home_changes < self.bounds.home_changes {
             let others = (0..DIRECTORS).filter(|it| *it != entry.home);
-            actions.extend(others.map(|to| Action::ChangeHome { to }));
+            actions.extend(others.map(Action::ChangeHome));
         }
         if entry.releasing_to.is_some() {
             actions.push(Action::LookAtRelease);
         } else if state.spent.moves < self.bounds.moves {
             let others = (0..self.bounds.servers).filter(|it| *it != entry.server);
-            actions.extend(others.map(|to| Action::Release { to }));
+            actions.extend(others.map(Action::Release));
         }
     }
 
     fn of_director(&self, state: &State, director: Id, actions: &mut Vec<Action>) {
         let it = state.director(director);
         if !it.alive {
-            return actions.push(Action::Restart { director });
+            return actions.push(Action::Restart(director));
         }
         if it.applied < state.last() {
-            actions.push(Action::Apply { director });
+            actions.push(Action::Apply(director));
         }
         // A renewal of a lease that lives, and answers nothing, changes nothing.
         let asks = it.vhba.as_ref().is_some_and(|it| it.question.is_some());
         let tells = state.newest().releasing_to.is_some() && it.applied == state.last();
         let renews = !it.lease || asks || tells || self.without(Rule::ConfirmationOrder);
         if it.grant.is_none() && renews {
-            actions.push(Action::Round { director });
+            actions.push(Action::Round(director));
         }
         if it.grant.is_some() {
-            actions.push(Action::TakeGrant { director });
+            actions.push(Action::TakeGrant(director));
         }
         // The lease of a director that carries nothing matters to releases alone.
         let matters = state.shown(director).home == director || state.newest().releasing_to.is_some();
         if matters && (it.lease || it.grant.is_some()) && state.spent.lapses < self.bounds.lapses {
-            actions.push(Action::Lapse { director });
+            actions.push(Action::Lapse(director));
         }
         if state.spent.kills < self.bounds.kills {
-            actions.push(Action::Kill { director });
+            actions.push(Action::Kill(director));
         }
         if self.bounds.vnic && state.downs.len() < usize::from(self.bounds.downs) {
-            actions.push(Action::SendDown { director });
+            actions.push(Action::SendDown(director));
         }
         if it.vhba.as_ref().is_some_and(|it| it.takeover.next_deadline().is_some()) {
-            actions.push(Action::Retry { director });
+            actions.push(Action::Retry(director));
         }
     }
 
@@ -182,14 +139,14 @@ impl Failover {
         actions.extend((0..DIRECTORS).map(|director| Action::Assign { director, server }));
         let it = state.server(server);
         if it.agent.next_deadline().is_some() {
-            actions.push(Action::Follow { server });
+            actions.push(Action::Follow(server));
         }
         if it.acknowledged.is_some() && state.newest().releasing_to.is_some() {
-            actions.push(Action::Acknowledge { server });
+            actions.push(Action::Acknowledge(server));
         }
         if self.bounds.ahead {
             actions.extend((0..DIRECTORS).map(|to| Action::SwitchAhead { server, to }));
-            actions.extend(it.ahead.map(|_| Action::SwitchBack { server }));
+            actions.extend(it.ahead.map(|_| Action::SwitchBack(server)));
         }
         if state.spent.agent_restarts < self.bounds.agent_restarts {
             actions.push(Action::RestartAgent { server, lost: false });
@@ -198,16 +155,11 @@ impl Failover {
             }
         }
         if self.bounds.vnic && state.ups.len() < usize::from(self.bounds.ups) {
-            actions.push(Action::Send { server });
+            actions.push(Action::Send(server));
         }
         if self.bounds.vhba {
-            actions.extend([Action::Attach { server }, Action::Write { server }]);
+            actions.extend([Action::Attach(server), Action::Write(server)]);
         }
-    }
-
-    fn of_frames(&self, state: &State, actions: &mut Vec<Action>) {
-        actions.extend((0..state.ups.len()).map(|frame| Action::PassUp { frame }));
-        actions.extend((0..state.downs.len()).map(|frame| Action::PassDown { frame }));
     }
 
     fn of_storage(&self, state: &State, actions: &mut Vec<Action>) {
@@ -215,19 +167,19 @@ impl Failover {
         for it in &storage.connections {
             let session = it.session;
             if !it.requests.is_empty() {
-                actions.push(Action::AtArray { session });
+                actions.push(Action::AtArray(session));
             }
             if !it.answers.is_empty() {
-                actions.push(Action::FromArray { session });
+                actions.push(Action::FromArray(session));
             }
             if state.spent.breaks < self.bounds.breaks && storage.sessions.contains(&session) && !it.cut {
-                actions.push(Action::Break { session });
+                actions.push(Action::Break(session));
             }
         }
-        actions.extend((0..storage.taken.len()).map(|write| Action::Execute { write }));
-        actions.extend((0..storage.resets.len()).map(|reset| Action::FinishReset { reset }));
-        actions.extend((0..storage.commands.len()).map(|command| Action::PassCommand { command }));
-        actions.extend((0..storage.completions.len()).map(|completion| Action::PassCompletion { completion }));
+        actions.extend((0..storage.taken.len()).map(Action::Execute));
+        actions.extend((0..storage.resets.len()).map(Action::FinishReset));
+        actions.extend((0..storage.commands.len()).map(Action::PassCommand));
+        actions.extend((0..storage.completions.len()).map(Action::PassCompletion));
     }
 }
 
@@ -238,11 +190,11 @@ pub fn tell(state: &State, action: Action) -> String {
     let owner =
         |session: Session| state.storage.connection(session).map_or("a dead home".to_owned(), |it| d(it.director));
     match action {
-        Action::ChangeHome { to } => format!("commit: {} is the home", d(to)),
-        Action::Release { to } => format!("commit: {} is to let go, for {}", s(state.newest().server), s(to)),
+        Action::ChangeHome(to) => format!("commit: {} is the home", d(to)),
+        Action::Release(to) => format!("commit: {} is to let go, for {}", s(state.newest().server), s(to)),
         Action::LookAtRelease => "the leader looks whether the release is over".to_owned(),
-        Action::Acknowledge { server } => format!("the leader hears that {} has let go", s(server)),
-        Action::Apply { director } => {
+        Action::Acknowledge(server) => format!("the leader hears that {} has let go", s(server)),
+        Action::Apply(director) => {
             let next = state.record[usize::from(state.director(director).applied) + 1];
             let mut line =
                 format!("{} applies: home {}, epoch {}, {}", d(director), d(next.home), next.epoch, s(next.server));
@@ -251,33 +203,33 @@ pub fn tell(state: &State, action: Action) -> String {
             }
             line
         }
-        Action::Round { director } => format!("a quorum round grants {} a lease", d(director)),
-        Action::TakeGrant { director } => format!("{} takes its grant", d(director)),
-        Action::Lapse { director } => format!("the lease of {} runs out", d(director)),
-        Action::Kill { director } => format!("{} loses its power", d(director)),
-        Action::Restart { director } => format!("{} starts again", d(director)),
+        Action::Round(director) => format!("a quorum round grants {} a lease", d(director)),
+        Action::TakeGrant(director) => format!("{} takes its grant", d(director)),
+        Action::Lapse(director) => format!("the lease of {} runs out", d(director)),
+        Action::Kill(director) => format!("{} loses its power", d(director)),
+        Action::Restart(director) => format!("{} starts again", d(director)),
         Action::Assign { director, server } => {
             let it = state.shown(director);
             format!("{} tells {}: home {}, epoch {}, {}", d(director), s(server), d(it.home), it.epoch, s(it.server))
         }
-        Action::Follow { server } => format!("{} waits no longer for the word of its new home", s(server)),
+        Action::Follow(server) => format!("{} waits no longer for the word of its new home", s(server)),
         Action::SwitchAhead { server, to } => format!("{} switches to {}, ahead of the commit", s(server), d(to)),
-        Action::SwitchBack { server } => format!("{} switches back to the committed home", s(server)),
+        Action::SwitchBack(server) => format!("{} switches back to the committed home", s(server)),
         Action::RestartAgent { server, lost: false } => format!("the agent of {} starts again", s(server)),
         Action::RestartAgent { server, lost: true } => {
             format!("the agent of {} starts again, without what it saved last", s(server))
         }
-        Action::Send { server } => format!("{} sends a frame", s(server)),
-        Action::PassUp { frame } => {
+        Action::Send(server) => format!("{} sends a frame", s(server)),
+        Action::PassUp(frame) => {
             let it = state.ups[frame];
             format!("the frame of {} in epoch {} reaches {}{}", s(it.server), it.epoch, d(it.director), number(frame))
         }
-        Action::SendDown { director } => format!("{} sends a frame from the LAN to its server", d(director)),
-        Action::PassDown { frame } => {
+        Action::SendDown(director) => format!("{} sends a frame from the LAN to its server", d(director)),
+        Action::PassDown(frame) => {
             let it = state.downs[frame];
             format!("the frame of {} in epoch {} reaches {}{}", d(it.director), it.epoch, s(it.server), number(frame))
         }
-        Action::AtArray { session } => {
+        Action::AtArray(session) => {
             let request = state.storage.connection(session).and_then(|it| it.requests.first());
             let what = match request {
                 Some(Request::LogIn) => "login".to_owned(),
@@ -288,7 +240,7 @@ pub fn tell(state: &State, action: Action) -> String {
             };
             format!("the array gets the {what} of {}{}", owner(session), number(session.into()))
         }
-        Action::FromArray { session } => {
+        Action::FromArray(session) => {
             let answer = state.storage.connection(session).and_then(|it| it.answers.first());
             let what = match answer {
                 Some(Answer::Heard(heard)) => format!("{heard:?}"),
@@ -298,19 +250,19 @@ pub fn tell(state: &State, action: Action) -> String {
             let what = what.split(" {").next().unwrap_or_default().to_owned();
             format!("{} hears from the array: {what}{}", owner(session), number(session.into()))
         }
-        Action::Execute { write } => {
+        Action::Execute(write) => {
             let it = state.storage.taken[write];
             format!("the array executes write {} of epoch {}{}", it.value, it.epoch, number(write))
         }
-        Action::FinishReset { reset } => {
+        Action::FinishReset(reset) => {
             let it = &state.storage.resets[reset];
             format!("the array has done the LUN RESET of {}{}", owner(it.session), number(reset))
         }
-        Action::Break { session } => format!("the session of {} breaks{}", owner(session), number(session.into())),
-        Action::Retry { director } => format!("{}: its time to try again has come", d(director)),
-        Action::Attach { server } => format!("{} attaches to its home", s(server)),
-        Action::Write { server } => format!("{} writes {}", s(server), state.storage.issued + 1),
-        Action::PassCommand { command } => {
+        Action::Break(session) => format!("the session of {} breaks{}", owner(session), number(session.into())),
+        Action::Retry(director) => format!("{}: its time to try again has come", d(director)),
+        Action::Attach(server) => format!("{} attaches to its home", s(server)),
+        Action::Write(server) => format!("{} writes {}", s(server), state.storage.issued + 1),
+        Action::PassCommand(command) => {
             let it = state.storage.commands[command];
             format!(
                 "write {} of {} reaches {} in epoch {}{}",
@@ -321,7 +273,7 @@ pub fn tell(state: &State, action: Action) -> String {
                 number(command)
             )
         }
-        Action::PassCompletion { completion } => {
+        Action::PassCompletion(completion) => {
             let it = state.storage.completions[completion];
             format!(
                 "{} hears from {} that write {} is done{}",

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use twinrail_failover::Moment;
 use twinrail_failover::lease::{Grantor, LEASE};
 use twinrail_failover::release::Releasing;
+use twinrail_failover::takeover::Event as Told;
 use twinrail_proto::domain::{Name, Revision};
 
 use super::action::Action;
@@ -71,54 +72,53 @@ impl Failover {
     /// None: nothing changes.
     pub(super) fn after(&self, before: &State, action: Action) -> Option<State> {
         let mut state = before.clone();
-        let done = match action {
-            Action::ChangeHome { to } => self.change_home(&mut state, to),
-            Action::Release { to } => self.release(&mut state, to),
-            Action::LookAtRelease => self.look_at_release(&mut state),
-            Action::Acknowledge { server } => acknowledge(&mut state, server),
-            Action::Apply { director } => self.apply(&mut state, director),
-            Action::Round { director } => self.round(&mut state, director),
-            Action::TakeGrant { director } => self.take_grant(&mut state, director),
-            Action::Lapse { director } => self.lapse(&mut state, director),
-            Action::Kill { director } => self.kill(&mut state, director),
-            Action::Restart { director } => self.restart(&mut state, director),
-            Action::Assign { director, server } => self.assign(&mut state, director, server),
-            Action::Follow { server } => self.follow(&mut state, server),
-            Action::SwitchAhead { server, to } => self.switch_ahead(&mut state, server, to),
-            Action::SwitchBack { server } => self.switch_back(&mut state, server),
+        let mut changed = true;
+        match action {
+            Action::ChangeHome(to) => self.change_home(&mut state, to),
+            Action::Release(to) => self.release(&mut state, to),
+            Action::LookAtRelease => changed = self.look_at_release(&mut state),
+            Action::Acknowledge(server) => changed = acknowledge(&mut state, server),
+            Action::Apply(director) => self.apply(&mut state, director),
+            Action::Round(director) => self.round(&mut state, director),
+            Action::TakeGrant(director) => changed = self.take_grant(&mut state, director),
+            Action::Lapse(director) => self.lapse(&mut state, director),
+            Action::Kill(director) => self.kill(&mut state, director),
+            Action::Restart(director) => self.restart(&mut state, director),
+            Action::Assign { director, server } => changed = self.assign(&mut state, director, server),
+            Action::Follow(server) => self.follow(&mut state, server),
+            Action::SwitchAhead { server, to } => changed = self.switch_ahead(&mut state, server, to),
+            Action::SwitchBack(server) => changed = self.switch_back(&mut state, server),
             Action::RestartAgent { server, lost } => self.restart_agent(&mut state, server, lost),
-            Action::Send { server } => self.send(&mut state, server),
-            Action::PassUp { frame } => self.pass_up(&mut state, frame),
-            Action::SendDown { director } => self.send_down(&mut state, director),
-            Action::PassDown { frame } => self.pass_down(&mut state, frame),
-            Action::AtArray { session } => self.at_array(&mut state, session),
-            Action::FromArray { session } => self.hear_array(&mut state, session),
-            Action::Execute { write } => self.execute(&mut state, write),
-            Action::FinishReset { reset } => self.finish_reset(&mut state, reset),
-            Action::Break { session } => self.break_session(&mut state, session),
-            Action::Retry { director } => self.retry(&mut state, director),
-            Action::Attach { server } => self.attach(&mut state, server),
-            Action::Write { server } => self.write(&mut state, server),
-            Action::PassCommand { command } => self.pass_command(&mut state, command),
-            Action::PassCompletion { completion } => self.pass_completion(&mut state, completion),
-        };
-        done.then_some(state)
+            Action::Send(server) => changed = self.send(&mut state, server),
+            Action::PassUp(frame) => self.pass_up(&mut state, frame),
+            Action::SendDown(director) => changed = self.send_down(&mut state, director),
+            Action::PassDown(frame) => self.pass_down(&mut state, frame),
+            Action::AtArray(session) => changed = self.at_array(&mut state, session),
+            Action::FromArray(session) => changed = self.hear_array(&mut state, session),
+            Action::Execute(write) => self.execute(&mut state, write),
+            Action::FinishReset(reset) => self.finish_reset(&mut state, reset),
+            Action::Break(session) => self.break_session(&mut state, session),
+            Action::Retry(director) => changed = self.retry(&mut state, director),
+            Action::Attach(server) => changed = self.attach(&mut state, server),
+            Action::Write(server) => changed = self.write(&mut state, server),
+            Action::PassCommand(command) => self.pass_command(&mut state, command),
+            Action::PassCompletion(completion) => self.pass_completion(&mut state, completion),
+        }
+        changed.then_some(state)
     }
 
-    fn change_home(&self, state: &mut State, to: Id) -> bool {
+    fn change_home(&self, state: &mut State, to: Id) {
         let entry = state.newest();
         let epoch = if self.without(Rule::Epoch) { entry.epoch } else { entry.epoch + 1 };
         state.spent.home_changes += 1;
         self.seen.note(Event::HomeChanged);
         self.commit(state, Entry { home: to, epoch, ..entry });
-        true
     }
 
-    fn release(&self, state: &mut State, to: Id) -> bool {
+    fn release(&self, state: &mut State, to: Id) {
         let entry = state.newest();
         state.spent.moves += 1;
         self.commit(state, Entry { releasing_to: Some(to), ..entry });
-        true
     }
 
     /// The leader's own decision, on a view of the leases that says no more than that one has certainly ended.
@@ -176,10 +176,9 @@ impl Failover {
         self.check_homes(state);
     }
 
-    fn apply(&self, state: &mut State, director: Id) -> bool {
+    fn apply(&self, state: &mut State, director: Id) {
         state.director_mut(director).applied += 1;
         self.enforce(state, director);
-        true
     }
 
     /// The tables of a director are put into force.
@@ -192,7 +191,7 @@ impl Failover {
         self.check_homes(state);
     }
 
-    fn round(&self, state: &mut State, director: Id) -> bool {
+    fn round(&self, state: &mut State, director: Id) {
         let (commit, applied) = (state.last(), state.director(director).applied);
         let it = state.director_mut(director);
         let answers = it.vhba.as_ref().and_then(|it| it.question);
@@ -205,7 +204,6 @@ impl Failover {
         if applied == commit && !self.bounds.vhba {
             self.take_grant(state, director);
         }
-        true
     }
 
     /// A lease says that a director may carry what its tables say: so they must be as new as the grant.
@@ -229,20 +227,19 @@ impl Failover {
         true
     }
 
-    fn lapse(&self, state: &mut State, director: Id) -> bool {
+    fn lapse(&self, state: &mut State, director: Id) {
         if self.bounds.lapses < u8::MAX {
             state.spent.lapses += 1;
         }
         let it = state.director_mut(director);
         it.grant = None;
         if std::mem::replace(&mut it.lease, false) {
-            self.vhba_lapsed(state, director);
+            self.tell_vhba(state, director, Told::LeaseLapsed);
         }
-        true
     }
 
     /// The machine loses its power: nobody is told, and sessions at the array live on until somebody logs in.
-    fn kill(&self, state: &mut State, director: Id) -> bool {
+    fn kill(&self, state: &mut State, director: Id) {
         state.spent.kills += 1;
         let it = state.director_mut(director);
         (it.alive, it.lease, it.grant, it.vhba, it.ahead) = (false, false, None, None, None);
@@ -251,16 +248,14 @@ impl Failover {
             it.answers.clear();
         }
         self.forget_connections(state);
-        true
     }
 
     /// It knows again what it knew at the beginning, and learns the rest.
-    fn restart(&self, state: &mut State, director: Id) -> bool {
+    fn restart(&self, state: &mut State, director: Id) {
         let it = state.director_mut(director);
         (it.alive, it.applied) = (true, 0);
         self.seen.note(Event::DirectorRestarted);
         self.enforce(state, director);
-        true
     }
 
     /// In the record, and in the tables of those that are alive.

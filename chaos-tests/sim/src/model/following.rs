@@ -165,11 +165,10 @@ impl Failover {
         }
     }
 
-    pub(super) fn follow(&self, state: &mut State, server: Id) -> bool {
+    pub(super) fn follow(&self, state: &mut State, server: Id) {
         let mut agent = Agent::clone(&state.server(server).agent);
         let effects = agent.tick(LATER);
         self.adopt(state, server, agent, &effects);
-        true
     }
 
     pub(super) fn switch_ahead(&self, state: &mut State, server: Id, to: Id) -> bool {
@@ -200,7 +199,7 @@ impl Failover {
         true
     }
 
-    pub(super) fn restart_agent(&self, state: &mut State, server: Id, lost: bool) -> bool {
+    pub(super) fn restart_agent(&self, state: &mut State, server: Id, lost: bool) {
         state.spent.agent_restarts += 1;
         self.seen.note(Event::AgentRestarted);
         let it = state.server_mut(server);
@@ -209,7 +208,6 @@ impl Failover {
         (it.saved, it.saved_before) = (memory.clone(), memory);
         it.life += 1;
         (it.ahead, it.attached, it.outstanding, it.acknowledged) = (None, None, None, None);
-        true
     }
 
     pub(super) fn send(&self, state: &mut State, server: Id) -> bool {
@@ -244,12 +242,12 @@ impl Failover {
         it.alive && (it.lease || self.without(Rule::Lease))
     }
 
-    pub(super) fn pass_up(&self, state: &mut State, frame: usize) -> bool {
+    pub(super) fn pass_up(&self, state: &mut State, frame: usize) {
         let frame = state.ups.remove(frame);
         let director = frame.director;
         if !self.carries(state, director) {
             self.seen.note(Event::NoLease);
-            return true;
+            return;
         }
         let shown = state.shown(director);
         let row = shown.home == director && shown.releasing_to.is_none() && shown.server == frame.server;
@@ -257,7 +255,7 @@ impl Failover {
         let ahead = state.director(director).ahead == Some((frame.epoch, frame.server));
         if !(row && right || ahead) {
             self.seen.note(Event::Refused);
-            return true;
+            return;
         }
         self.note_passed(state, frame);
         let newest = state.newest();
@@ -268,7 +266,6 @@ impl Failover {
         if frame.late || (moved && !frame.let_go) || shown.epoch > frame.epoch {
             self.violate(state, Property::LanOrder);
         }
-        true
     }
 
     fn note_passed(&self, state: &State, frame: Up) {
@@ -297,13 +294,13 @@ impl Failover {
         true
     }
 
-    pub(super) fn pass_down(&self, state: &mut State, frame: usize) -> bool {
+    pub(super) fn pass_down(&self, state: &mut State, frame: usize) {
         let Down { director, server, epoch } = state.downs.remove(frame);
         let route = state.server(server).route();
         let any = self.without(Rule::ServerEpoch) && route.is_some();
         if route != Some((director, epoch)) && !any {
             self.seen.note(Event::ServerRefused);
-            return true;
+            return;
         }
         self.seen.note(Event::Delivered);
         if epoch < state.server(server).newest {
@@ -316,7 +313,6 @@ impl Failover {
             let memory = newer(&it.saved, &Memory { epochs: seen, ..Memory::default() });
             (it.saved, it.saved_before) = (memory.clone(), memory);
         }
-        true
     }
 }
 

@@ -87,10 +87,10 @@ impl Failover {
     fn next_of_healing(&self, state: &State, end: End, passed: &[u64]) -> Option<State> {
         let mut actions: Vec<Action> = self.possible(state);
         if end == End::TheLiving {
-            actions.retain(|it| !matches!(it, Action::Restart { .. } | Action::Acknowledge { .. }));
+            actions.retain(|it| !matches!(it, Action::Restart(_) | Action::Acknowledge(_)));
             let living = (0..DIRECTORS).find(|it| state.director(*it).alive);
             if !state.director(state.newest().home).alive {
-                return self.after(state, Action::ChangeHome { to: living? });
+                return self.after(state, Action::ChangeHome(living?));
             }
         }
         actions.retain(|it| rank(*it).is_some());
@@ -128,19 +128,19 @@ fn disk_serves(state: &State, server: Id) -> bool {
 /// What comes first. None: a fault, or something new.
 fn rank(action: Action) -> Option<u8> {
     match action {
-        Action::Restart { .. } => Some(0),
-        Action::Apply { .. } => Some(1),
-        Action::TakeGrant { .. } => Some(2),
-        Action::Round { .. } => Some(3),
-        Action::FromArray { .. } => Some(4),
-        Action::AtArray { .. } => Some(5),
-        Action::Execute { .. } | Action::FinishReset { .. } => Some(6),
-        Action::PassCommand { .. } | Action::PassCompletion { .. } => Some(7),
+        Action::Restart(_) => Some(0),
+        Action::Apply(_) => Some(1),
+        Action::TakeGrant(_) => Some(2),
+        Action::Round(_) => Some(3),
+        Action::FromArray(_) => Some(4),
+        Action::AtArray(_) => Some(5),
+        Action::Execute(_) | Action::FinishReset(_) => Some(6),
+        Action::PassCommand(_) | Action::PassCompletion(_) => Some(7),
         Action::Assign { director, .. } => Some(8 + director.min(DIRECTORS)),
-        Action::Follow { .. } | Action::SwitchBack { .. } => Some(20),
-        Action::Acknowledge { .. } | Action::LookAtRelease => Some(21),
-        Action::Attach { .. } => Some(22),
-        Action::Retry { .. } => Some(23),
+        Action::Follow(_) | Action::SwitchBack(_) => Some(20),
+        Action::Acknowledge(_) | Action::LookAtRelease => Some(21),
+        Action::Attach(_) => Some(22),
+        Action::Retry(_) => Some(23),
         _ => None,
     }
 }

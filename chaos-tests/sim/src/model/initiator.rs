@@ -52,7 +52,7 @@ impl Failover {
         may
     }
 
-    pub(super) fn pass_command(&self, state: &mut State, command: usize) -> bool {
+    pub(super) fn pass_command(&self, state: &mut State, command: usize) {
         let Command { server, life, to, value } = state.storage.commands.remove(command);
         let it = state.director(to.home);
         let any = self.without(Rule::CommandInstance);
@@ -62,14 +62,13 @@ impl Failover {
         });
         let Some((session, epoch)) = session else {
             self.seen.note(Event::OldCommand);
-            return true;
+            return;
         };
-        let Some(connection) = state.storage.connection_mut(session) else { return true };
+        let Some(connection) = state.storage.connection_mut(session) else { return };
         if connection.initiator == Some((server, life)) || any {
             connection.under_way.push(value);
             connection.requests.push(Request::Write(Write { session, epoch, value }));
         }
-        true
     }
 
     pub(super) fn complete(&self, state: &mut State, director: Id, session: Session, value: Value) {
@@ -82,7 +81,7 @@ impl Failover {
         }
     }
 
-    pub(super) fn pass_completion(&self, state: &mut State, completion: usize) -> bool {
+    pub(super) fn pass_completion(&self, state: &mut State, completion: usize) {
         let Completion { server, life, from, value } = state.storage.completions.remove(completion);
         let it = state.server_mut(server);
         if it.life == life && it.attached == Some(from) && it.outstanding == Some(value) {
@@ -90,7 +89,6 @@ impl Failover {
             state.storage.acknowledged = state.storage.acknowledged.max(value);
             self.check_block(state);
         }
-        true
     }
 }
 

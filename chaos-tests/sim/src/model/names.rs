@@ -9,25 +9,20 @@ use super::state::Id;
 pub const VNIC: AdapterId = AdapterId(1);
 pub const VHBA: AdapterId = AdapterId(2);
 
-static NAMES: LazyLock<[[Name; 3]; 2]> = LazyLock::new(|| {
-    let name = |kind, number| format!("{kind}{number}").parse().expect("a valid name");
-    [["d", "d", "d"], ["s", "s", "s"]].map(|kinds| {
-        let mut number = 0;
-        kinds.map(|kind| {
-            number += 1;
-            name(kind, number)
-        })
-    })
-});
+static DIRECTORS: LazyLock<[Name; 3]> = LazyLock::new(|| ["d1", "d2", "d3"].map(name));
+static SERVERS: LazyLock<[Name; 3]> = LazyLock::new(|| ["s1", "s2", "s3"].map(name));
+static PROFILE: LazyLock<Name> = LazyLock::new(|| name("web"));
 
-static PROFILE: LazyLock<Name> = LazyLock::new(|| "web".parse().expect("a valid name"));
+fn name(text: &str) -> Name {
+    text.parse().expect("a valid name")
+}
 
 pub fn director(id: Id) -> &'static Name {
-    &NAMES[0][usize::from(id)]
+    &DIRECTORS[usize::from(id)]
 }
 
 pub fn server(id: Id) -> &'static Name {
-    &NAMES[1][usize::from(id)]
+    &SERVERS[usize::from(id)]
 }
 
 pub fn profile() -> &'static Name {

@@ -4,8 +4,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+/// Declares an enum whose variants have a name and a sentence. `$describe` is the method that returns the sentence.
 macro_rules! named {
-    ($(#[$doc:meta])* $kind:ident: $($variant:ident $name:literal $what:literal,)*) => {
+    ($(#[$doc:meta])* $kind:ident, $describe:ident: $($variant:ident $name:literal $what:literal,)*) => {
         $(#[$doc])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum $kind {
@@ -21,7 +22,7 @@ macro_rules! named {
                 }
             }
 
-            pub fn what(self) -> &'static str {
+            pub fn $describe(self) -> &'static str {
                 match self {
                     $(Self::$variant => $what,)*
                 }
@@ -29,10 +30,11 @@ macro_rules! named {
         }
     };
 }
+pub(super) use named;
 
 named! {
     /// Always.
-    Property:
+    Property, what:
     OneHome "one-home" "each epoch has one home and one server, in the record and in the directors' tables",
     Epochs "epochs-grow" "the epochs of the record, and those that a server follows, never go back",
     Following "following" "a server sends to nobody but homes of the record and their listed successors",
@@ -47,7 +49,7 @@ named! {
 
 named! {
     /// Sometimes.
-    Event:
+    Event, what:
     HomeChanged "home-changed" "a home is changed",
     HomeAlive "two-leases" "a former home that does not know it has its lease, while the new one has its own",
     Passed "frame-passed" "a frame passes to the LAN",

@@ -2,33 +2,11 @@
 
 use twinrail_chaos_tests::nemesis::suggestion::suggestion;
 
-macro_rules! rules {
-    ($($variant:ident $name:literal $off:literal,)*) => {
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-        pub enum Rule {
-            $($variant,)*
-        }
+use super::properties::named;
 
-        impl Rule {
-            pub const ALL: &'static [Self] = &[$(Self::$variant,)*];
-
-            pub fn name(self) -> &'static str {
-                match self {
-                    $(Self::$variant => $name,)*
-                }
-            }
-
-            /// What is done instead when it is switched off.
-            pub fn without(self) -> &'static str {
-                match self {
-                    $(Self::$variant => $off,)*
-                }
-            }
-        }
-    };
-}
-
-rules! {
+named! {
+    /// The sentence of a rule says what is done instead when it is switched off.
+    Rule, without:
     Epoch "new-epoch" "a home is changed without a new epoch",
     ServerEpoch "server-checks-epoch" "a server takes frames of every epoch from every director",
     AgentOrder "agent-keeps-order" "an agent follows whatever it was told last, however old",

@@ -61,10 +61,6 @@ impl Failover {
         Told::Assigned(Assignment { epoch: domain(epoch), identity, fenced_by, registrations: BTreeMap::new() })
     }
 
-    pub(super) fn vhba_lapsed(&self, state: &mut State, director: Id) {
-        self.tell_vhba(state, director, Told::LeaseLapsed);
-    }
-
     pub(super) fn vhba_granted(&self, state: &mut State, director: Id, grant: Grant) {
         self.tell_vhba(state, director, Told::LeaseLive);
         let Some(home) = &mut state.director_mut(director).vhba else { return };
@@ -84,7 +80,7 @@ impl Failover {
     }
 
     /// Tells the takeover, and does what it says, until nothing is left.
-    fn tell_vhba(&self, state: &mut State, director: Id, event: Told) {
+    pub(super) fn tell_vhba(&self, state: &mut State, director: Id, event: Told) {
         self.tell_all(state, director, VecDeque::from([event]));
     }
 
@@ -238,7 +234,7 @@ impl Failover {
         }
     }
 
-    pub(super) fn finish_reset(&self, state: &mut State, reset: usize) -> bool {
+    pub(super) fn finish_reset(&self, state: &mut State, reset: usize) {
         let Reset { session, ends } = state.storage.resets.remove(reset);
         let before = state.storage.taken.len();
         state.storage.taken.retain(|it| !ends.contains(it));
@@ -248,7 +244,6 @@ impl Failover {
         if state.storage.sessions.contains(&session) {
             answer(state, session, Heard::Reset { lun: LUN, answer: ResetAnswer::Complete });
         }
-        true
     }
 
     fn take_write(&self, state: &mut State, write: Write) {
@@ -262,7 +257,7 @@ impl Failover {
         }
     }
 
-    pub(super) fn execute(&self, state: &mut State, write: usize) -> bool {
+    pub(super) fn execute(&self, state: &mut State, write: usize) {
         let write = state.storage.taken.remove(write);
         state.storage.block = write.value;
         if state.storage.sessions.contains(&write.session) {
@@ -273,7 +268,6 @@ impl Failover {
             self.seen.note(Event::LateWrite);
         }
         self.check_block(state);
-        true
     }
 
     pub(super) fn check_block(&self, state: &mut State) {
@@ -282,14 +276,13 @@ impl Failover {
         }
     }
 
-    pub(super) fn break_session(&self, state: &mut State, session: Session) -> bool {
+    pub(super) fn break_session(&self, state: &mut State, session: Session) {
         state.spent.breaks += 1;
         state.storage.sessions.retain(|it| *it != session);
         if let Some(it) = state.storage.connection_mut(session) {
             it.requests.clear();
         }
         answer(state, session, Heard::Lost);
-        true
     }
 
     pub(super) fn hear_array(&self, state: &mut State, session: Session) -> bool {
