@@ -8,7 +8,7 @@
 //!                                                               consistency   what a disk may and may not read back
 //!                                                               target     the SAN of files, for initiators not ours
 //!                                                               nemesis       faults from a seed, real clients, a report
-//!   seeds      what both simulators have around their worlds
+//!   harness    names, schedules and the search through seeds, for the nemesis and both simulators
 //!   guest      a Debian kernel with RDMA under QEMU, in which the lab runs too
 //! ```
 //!
@@ -21,8 +21,8 @@ pub mod bench;
 pub mod consistency;
 pub mod demo;
 pub mod guest;
+pub mod harness;
 pub mod lab;
 pub mod measure;
 pub mod nemesis;
-pub mod seeds;
 pub mod target;

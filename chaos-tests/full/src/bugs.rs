@@ -1,6 +1,8 @@
 //! Deliberate bugs for this simulator. Each is a twin at an edge of the product, or a client that breaks the API's
 //! rules. The product does not contain them.
 
+use twinrail_chaos_tests::harness;
+
 use super::faults::Kind;
 
 twinrail_chaos_tests::named! { Bug "bug" {
@@ -16,9 +18,10 @@ twinrail_chaos_tests::named! { Bug "bug" {
     OldShow "old-show" "what directors say of each other is what was so some time ago",
 } }
 
-impl Bug {
-    /// The faults that show it; none named: of every kind.
-    pub fn kinds(self) -> Vec<Kind> {
+impl harness::Bug for Bug {
+    type Kind = Kind;
+
+    fn kinds(self) -> Vec<Kind> {
         match self {
             Self::AckBeforeFlush | Self::Amnesia => vec![Kind::Power, Kind::PowerAll],
             Self::SnapshotForgetsAnswers => vec![Kind::Kill, Kind::Power, Kind::PowerAll],

@@ -17,7 +17,7 @@ use twinrail_proto::rail::{Hello, Incarnation};
 
 use super::bugs::Bug;
 use super::clock;
-use super::invariants::Carried;
+use super::invariants::{self, Carried};
 use super::record::Record;
 use super::wire::{host, rail_port};
 
@@ -213,7 +213,7 @@ impl FramePath for Frames {
         let carried = inner.carried.clone();
         drop(inner);
         self.record.note(|| format!("d{} carries {}", self.director, words(&carried)));
-        self.record.observe(|seen| &mut seen.homes, |homes| homes.published(self.director, carried, now()));
+        self.record.observe(invariants::ONE_HOME, |seen| seen.homes.published(self.director, carried, now()));
         PublishReport::default()
     }
 
@@ -221,7 +221,7 @@ impl FramePath for Frames {
         let mut inner = self.inner.lock();
         inner.lease_until = inner.lease_until.max(grant.until);
         drop(inner);
-        self.record.observe(|seen| &mut seen.homes, |homes| homes.leased(self.director, grant.until, now()));
+        self.record.observe(invariants::ONE_HOME, |seen| seen.homes.leased(self.director, grant.until, now()));
     }
 
     /// These say hello at their own pace, whatever the cluster's is.

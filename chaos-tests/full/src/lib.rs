@@ -33,6 +33,5 @@ mod machine;
 pub mod process;
 mod record;
 pub mod run;
-pub mod shrink;
 mod wire;
 mod world;

@@ -22,6 +22,7 @@ use super::bugs::Bug;
 use super::clock;
 use super::disk::SimDisk;
 use super::frames::Frames;
+use super::invariants;
 use super::record::{Record, digest};
 use super::wire::{self, API_PORT, host, listen, rail_port};
 
@@ -261,7 +262,7 @@ async fn follow(director: u8, state: StateView, record: Record) {
             Ok(Notice::Changed(changed)) => {
                 let (revision, changes) = (changed.revision.0, digest(&format!("{:?}", changed.events)));
                 record.note(|| format!("d{director} applied {revision} {changes:016x}"));
-                record.observe(|seen| &mut seen.applied, |it| it.changed(director, revision, changes));
+                record.observe(invariants::APPLIED_ALIKE, |seen| seen.applied.changed(director, revision, changes));
             }
             Ok(Notice::Restored(revision)) => {
                 record.note(|| format!("d{director} restored {revision}"));
@@ -293,13 +294,13 @@ async fn look(machine: Machine, cluster: Cluster, state: StateView) {
         if bug != Some(Bug::OldShow) || number.is_multiple_of(OLD_SHOW) {
             said = status.clone();
         }
-        record.observe(|seen| &mut seen.shown, |it| it.shown(director, &said, clock::now()));
+        record.observe(invariants::SHOWN_IS_TRUE, |seen| seen.shown.shown(director, &said, clock::now()));
         if let Some(founded) = state.read().founded_at() {
-            record.observe(|seen| &mut seen.founded, |it| it.founded(director, founded));
+            record.observe(invariants::FOUNDED_ONCE, |seen| seen.founded.founded(director, founded));
         }
         let leads = (status.leader == Some(own.clone())).then_some(status.term);
         if let Some(term) = leads {
-            record.observe(|seen| &mut seen.one_leader, |it| it.leads(director, term, clock::now()));
+            record.observe(invariants::ONE_LEADER, |seen| seen.one_leader.leads(director, term, clock::now()));
         }
         machine.own.lock().leads = leads.is_some();
         if matches!(machine.own.lock().backup, Backing::Wanted) {
@@ -314,7 +315,7 @@ async fn look(machine: Machine, cluster: Cluster, state: StateView) {
                 let state = state.read();
                 (state.revision().0, state.hash())
             };
-            record.observe(|seen| &mut seen.applied, |it| it.state(director, revision, hash));
+            record.observe(invariants::APPLIED_ALIKE, |seen| seen.applied.state(director, revision, hash));
         }
     }
 }

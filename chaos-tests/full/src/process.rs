@@ -3,15 +3,15 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use tracing_subscriber::EnvFilter;
+use twinrail_chaos_tests::harness::{Named, Simulator, spread, write_schedule};
 use twinrail_chaos_tests::lab::preload;
 
-use super::faults;
-use super::run::{Options, Outcome};
+use super::bugs::Bug;
+use super::run::{Figures, Options, Outcome};
 
 /// Where the library is told the seed.
 const SEED: &str = "TWINRAIL_SIM_SEED";
@@ -31,35 +31,45 @@ pub struct Worlds {
     program: PathBuf,
     library: PathBuf,
     /// Has the library.
-    _folder: Folder,
-}
-
-struct Folder(PathBuf);
-
-/// Of the folders of one process.
-static NUMBER: AtomicU32 = AtomicU32::new(0);
-
-impl Drop for Folder {
-    fn drop(&mut self) {
-        if let Err(error) = std::fs::remove_dir_all(&self.0) {
-            eprintln!("could not remove {}: {error}", self.0.display());
-        }
-    }
+    _folder: tempfile::TempDir,
 }
 
 impl Worlds {
     /// `program` is the one that calls [`answer`].
     pub fn new(program: &Path) -> Result<Self> {
-        let number = NUMBER.fetch_add(1, Ordering::Relaxed);
-        let folder = std::env::temp_dir().join(format!("twinrail-sim-full-{}-{number}", std::process::id()));
-        std::fs::create_dir_all(&folder).with_context(|| format!("could not make {}", folder.display()))?;
-        let folder = Folder(folder);
-        let library = preload::compile(&folder.0, "seeded", include_str!("../seeded/seeded.c"))?;
+        let folder =
+            tempfile::TempDir::with_prefix("twinrail-sim-full-").context("could not make a temporary folder")?;
+        let library = preload::compile(folder.path(), "seeded", include_str!("../seeded/seeded.c"))?;
         Ok(Self { program: program.to_owned(), library, _folder: folder })
     }
+}
 
-    /// Runs one world to its end. With `options.lines` what happens in it is printed.
-    pub fn run(&self, options: &Options) -> Result<Outcome> {
+impl Simulator for Worlds {
+    type Bug = Bug;
+    type Figures = Figures;
+
+    const COMMAND: &str = "cargo run --release -p twinrail-sim-full";
+    const SEEDS: u64 = 200;
+    /// Each takes seconds.
+    const SHRINK_RUNS: usize = 40;
+
+    fn summary(all: &[Figures]) -> String {
+        let sum = |of: fn(&Figures) -> u64| all.iter().map(of).sum::<u64>();
+        format!(
+            "{} operations ({} of unknown outcome), {} changes sent again, {} watched, {} terms, {} restarts, {} snapshots installed\n\
+             serves again after {}",
+            sum(|it| it.operations),
+            sum(|it| it.unknown),
+            sum(|it| it.sent_again),
+            sum(|it| it.watched),
+            sum(|it| it.terms),
+            sum(|it| it.restarts),
+            sum(|it| it.snapshots_installed),
+            spread(all.iter().filter_map(|it| it.healed)),
+        )
+    }
+
+    fn run(&self, options: &Options) -> Result<Outcome> {
         let seed = options.seed.to_string();
         let mut command = Command::new(&self.program);
         command.args(["--seed", &seed]).env(WORLD, "1").env(SEED, &seed).env("LD_PRELOAD", &self.library);
@@ -67,7 +77,7 @@ impl Worlds {
             command.args(["--bug", bug.name()]);
         }
         if let Some(schedule) = &options.schedule {
-            command.args(["--faults", &faults::write(schedule)]);
+            command.args(["--faults", &write_schedule(schedule)]);
         }
         if !options.kinds.is_empty() {
             let kinds: Vec<&str> = options.kinds.iter().map(|it| it.name()).collect();

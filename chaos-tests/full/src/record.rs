@@ -5,17 +5,19 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use twinrail_chaos_tests::harness::Finding;
 use twinrail_chaos_tests::nemesis::history::Operation;
 
 use super::clock::{self, MILLI, Nanos};
 use super::invariants::{
-    AppliedAlike, FoundedOnce, OneHome, OneLeader, Online, RequestIds, Resources, ShownIsTrue, Violation, WatchShowsAll,
+    AppliedAlike, FoundedOnce, OneHome, OneLeader, RequestIds, Resources, ShownIsTrue, WatchShowsAll,
 };
 
 /// Clones are the same record.
 #[derive(Clone)]
 pub struct Record(Arc<Mutex<Seen>>);
 
+#[derive(Default)]
 pub struct Seen {
     pub history: Vec<Operation>,
     pub one_leader: OneLeader,
@@ -34,13 +36,6 @@ pub struct Seen {
     pub counts: Counts,
     trace: u64,
     lines: bool,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
-    pub invariant: &'static str,
-    pub at: Nanos,
-    pub detail: String,
 }
 
 /// How much happened, so that a world in which nothing does is noticed.
@@ -65,23 +60,7 @@ fn fold(hash: u64, text: &str) -> u64 {
 impl Record {
     /// `lines`: what happens is printed, too.
     pub fn new(lines: bool) -> Self {
-        Self(Arc::new(Mutex::new(Seen {
-            history: Vec::new(),
-            one_leader: OneLeader::default(),
-            founded: FoundedOnce::default(),
-            shown: ShownIsTrue::default(),
-            applied: AppliedAlike::default(),
-            homes: OneHome::default(),
-            requests: RequestIds::default(),
-            resources: Resources::default(),
-            watch: WatchShowsAll::default(),
-            served: BTreeMap::new(),
-            ends: Vec::new(),
-            finding: None,
-            counts: Counts::default(),
-            trace: BASIS,
-            lines,
-        })))
+        Self(Arc::new(Mutex::new(Seen { trace: BASIS, lines, ..Seen::default() })))
     }
 
     pub fn with<T>(&self, act: impl FnOnce(&mut Seen) -> T) -> T {
@@ -94,23 +73,17 @@ impl Record {
     }
 
     /// Something that an invariant is judged by as it happens.
-    pub fn observe<I: Online>(
-        &self,
-        of: impl FnOnce(&mut Seen) -> &mut I,
-        act: impl FnOnce(&mut I) -> Result<(), Violation>,
-    ) {
-        self.with(|seen| {
-            if let Err(violation) = act(of(seen)) {
-                seen.find(I::NAME, violation);
-            }
-        });
+    pub fn observe(&self, invariant: &str, judge: impl FnOnce(&mut Seen) -> Result<(), String>) {
+        if let Err(violation) = self.with(judge) {
+            self.find(invariant, violation);
+        }
     }
 
     pub fn found(&self) -> bool {
         self.with(|seen| seen.finding.is_some())
     }
 
-    pub fn find(&self, invariant: &'static str, violation: Violation) {
+    pub fn find(&self, invariant: &str, violation: String) {
         self.with(|seen| seen.find(invariant, violation));
     }
 }
@@ -130,9 +103,9 @@ impl Seen {
     }
 
     /// The first finding counts.
-    pub fn find(&mut self, invariant: &'static str, violation: Violation) {
-        self.note(&format!("VIOLATION of {invariant}: {}", violation.0));
+    pub fn find(&mut self, invariant: &str, violation: String) {
+        self.note(&format!("VIOLATION of {invariant}: {violation}"));
         let at = clock::now();
-        self.finding.get_or_insert(Finding { invariant, at, detail: violation.0 });
+        self.finding.get_or_insert(Finding { invariant: invariant.to_owned(), at, detail: violation });
     }
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use serde::{Deserialize, Serialize};
+use twinrail_chaos_tests::harness;
 use twinrail_chaos_tests::nemesis::evidence::Evidence;
 use twinrail_chaos_tests::nemesis::history::Answer;
 use twinrail_chaos_tests::nemesis::invariants as nemesis;
@@ -14,7 +15,7 @@ use super::bugs::Bug;
 use super::clients::operator::Order;
 use super::clock::{self, MILLI, Nanos, SECOND};
 use super::faults::{self, Fault, Kind};
-use super::invariants::{CONVERGENCE, NO_PANIC, Online, SERVES_AGAIN, ShownIsTrue, Violation};
+use super::invariants::{CONVERGENCE, NO_PANIC, SERVES_AGAIN, SHOWN_IS_TRUE, WATCH};
 use super::record::Record;
 use super::wire::host;
 use super::world::World;
@@ -31,28 +32,13 @@ const ENDS_WITHIN: Nanos = 30 * SECOND;
 const CONVERGES_WITHIN: Nanos = 10 * SECOND;
 const FAULTS: std::ops::Range<usize> = 4..14;
 
-#[derive(Clone, Debug, Default)]
-pub struct Options {
-    pub seed: u64,
-    pub bug: Option<Bug>,
-    /// Instead of what the seed draws.
-    pub schedule: Option<Vec<Fault>>,
-    pub kinds: Vec<Kind>,
-    /// What happens is printed.
-    pub lines: bool,
-}
+pub type Options = harness::Options<Bug>;
+pub type Outcome = harness::Outcome<Figures>;
 
-/// What came of a world, as its process tells it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Outcome {
-    pub seed: u64,
-    pub finding: Option<Found>,
-    pub schedule: String,
-    /// A digest of everything that was noted, with its time.
-    pub trace: u64,
-    pub simulated: Nanos,
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Figures {
     /// From the last fault's end until everything served.
-    pub healed: Nanos,
+    pub healed: Option<Nanos>,
     pub operations: u64,
     pub unknown: u64,
     pub terms: u64,
@@ -63,13 +49,6 @@ pub struct Outcome {
     pub sent_again: u64,
     pub watched: u64,
     pub revisions: u64,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Found {
-    pub invariant: String,
-    pub at: Nanos,
-    pub detail: String,
 }
 
 /// What a panic said; the panic itself ends one task only.
@@ -92,7 +71,7 @@ pub fn run(options: &Options) -> Outcome {
     catch_panics();
     clock::install();
     let record = Record::new(options.lines);
-    let mut run = Run { world: World::new(options.seed, options.bug, record.clone()), record, healed: 0 };
+    let mut run = Run { world: World::new(options.seed, options.bug, record.clone()), record, healed: None };
     let mut random = SmallRng::seed_from_u64(options.seed ^ 0xfa17);
     let count = random.random_range(FAULTS);
     let directors: Vec<u8> = run.world.machines.keys().copied().collect();
@@ -106,7 +85,7 @@ pub fn run(options: &Options) -> Outcome {
 struct Run<'a> {
     world: World<'a>,
     record: Record,
-    healed: Nanos,
+    healed: Option<Nanos>,
 }
 
 /// Something does not hold: it is in the record.
@@ -129,7 +108,7 @@ impl Run<'_> {
     fn faults(&mut self, schedule: &[Fault]) -> Result<(), Broken> {
         let mut start = self.world.now();
         for fault in schedule {
-            self.until_then(start + fault.at * MILLI)?;
+            self.until_then(start + fault.at_ms * MILLI)?;
             if fault.kind == Kind::Restore {
                 let before = self.world.now();
                 self.restore(fault)?;
@@ -138,7 +117,7 @@ impl Run<'_> {
                 self.world.begin(fault);
             }
         }
-        let last = schedule.iter().map(|it| it.at + it.lasts).max().unwrap_or_default();
+        let last = schedule.iter().map(|it| it.at_ms + it.for_ms).max().unwrap_or_default();
         self.until_then(start + last * MILLI)
     }
 
@@ -149,7 +128,7 @@ impl Run<'_> {
         let writers = self.world.machines.len() + 1;
         self.within(ENDS_WITHIN, "clients do not come to rest", |it| it.common.words.lock().resting == writers)?;
         let directors: Vec<u8> = self.world.machines.keys().copied().collect();
-        let first = self.world.machines[&directors[fault.lasts as usize % directors.len()]].clone();
+        let first = self.world.machines[&directors[fault.for_ms as usize % directors.len()]].clone();
         first.back_up();
         let mut backup = None;
         self.within(SERVES_WITHIN, "no backup is made", |_| {
@@ -204,13 +183,13 @@ impl Run<'_> {
                 format!("{} s after the last fault not every director serves: {served:?}", SERVES_WITHIN / SECOND);
             return Err(self.broken(SERVES_AGAIN, what));
         }
-        self.healed = self.world.now() - since;
+        self.healed = Some(self.world.now() - since);
         let well = |it: &mut World<'_>| {
             it.machines.keys().all(|director| it.record.with(|seen| seen.shown.says_all_well(*director)))
         };
         match self.until(SHOWS_WITHIN, well)? {
             true => Ok(()),
-            false => Err(self.broken(ShownIsTrue::NAME, "all serve, and not every director says so".to_owned())),
+            false => Err(self.broken(SHOWN_IS_TRUE, "all serve, and not every director says so".to_owned())),
         }
     }
 
@@ -241,22 +220,22 @@ impl Run<'_> {
     /// What can be judged only when all is over.
     fn look_back(&mut self) -> Result<(), Broken> {
         let watched = self.record.with(|seen| seen.watch.finish(seen.applied.revisions()));
-        if let Err(Violation(what)) = watched {
-            return Err(self.broken("watch", what));
+        if let Err(what) = watched {
+            return Err(self.broken(WATCH, what));
         }
         let history = self.record.with(|seen| seen.history.clone());
         let evidence = Evidence { history, ..Evidence::default() };
         for name in ["linearizable", "acknowledged-writes"] {
-            let invariant = nemesis::ALL.iter().find(|it| it.name() == name).expect("the nemesis has it");
-            if let Some(violation) = invariant.judge(&evidence).violations.into_iter().next() {
-                return Err(self.broken(invariant.name(), violation.what));
+            let invariant = nemesis::named(name).expect("the nemesis has it");
+            if let Some(violation) = (invariant.judge)(&evidence).violations.into_iter().next() {
+                return Err(self.broken(name, violation.what));
             }
         }
         Ok(())
     }
 
     fn broken(&self, invariant: &'static str, what: String) -> Broken {
-        self.record.find(invariant, Violation(what));
+        self.record.find(invariant, what);
         Broken
     }
 
@@ -296,24 +275,22 @@ impl Run<'_> {
     fn outcome(&self, seed: u64, schedule: &[Fault]) -> Outcome {
         self.record.with(|seen| Outcome {
             seed,
-            finding: seen.finding.clone().map(|it| Found {
-                invariant: it.invariant.to_owned(),
-                at: it.at,
-                detail: it.detail,
-            }),
-            schedule: faults::write(schedule),
+            finding: seen.finding.clone(),
+            schedule: harness::write_schedule(schedule),
             trace: seen.trace(),
             simulated: self.world.now(),
-            healed: self.healed,
-            operations: seen.history.len() as u64,
-            unknown: seen.history.iter().filter(|it| it.answer == Answer::Unknown).count() as u64,
-            terms: seen.one_leader.terms() as u64,
-            leaderless: seen.one_leader.longest_vacancy,
-            restarts: seen.counts.restarts,
-            snapshots_installed: seen.counts.snapshots_installed,
-            sent_again: seen.requests.count(),
-            watched: seen.watch.count() as u64,
-            revisions: seen.applied.revisions().len() as u64,
+            figures: Figures {
+                healed: self.healed,
+                operations: seen.history.len() as u64,
+                unknown: seen.history.iter().filter(|it| it.answer == Answer::Unknown).count() as u64,
+                terms: seen.one_leader.terms() as u64,
+                leaderless: seen.one_leader.longest_vacancy,
+                restarts: seen.counts.restarts,
+                snapshots_installed: seen.counts.snapshots_installed,
+                sent_again: seen.requests.count(),
+                watched: seen.watch.count() as u64,
+                revisions: seen.applied.revisions().len() as u64,
+            },
         })
     }
 }

@@ -16,7 +16,7 @@ use super::clients::operator::Order;
 use super::clients::{Common, Words, add_users};
 use super::clock::{self, MILLI, Nanos};
 use super::faults::{Fault, Kind, USERS};
-use super::invariants::{DIRECTORS_RUN, FAILED_DISK_STOPS, Gone, Violation};
+use super::invariants::{DIRECTORS_RUN, FAILED_DISK_STOPS, Gone};
 use super::machine::Machine;
 use super::record::{Record, digest};
 use super::wire::host;
@@ -90,14 +90,14 @@ struct Link {
 impl Active {
     /// Whether this director, one of so many, cannot run now.
     fn keeps_off(&self, director: u8, now: Nanos, all: usize) -> bool {
-        let named = self.fault.directors.contains(&director);
+        let named = self.fault.directors().contains(&director);
         match self.fault.kind {
             Kind::PowerAll => true,
             Kind::Kill | Kind::Power | Kind::Full | Kind::Replace => named,
             Kind::Reinstall => named && self.step != Step::Installed,
             Kind::StopAll => {
                 let rank = digest(&format!("{} d{director}", self.fault)) % all as u64 + 1;
-                now < self.began + self.fault.lasts * MILLI * rank / all as u64
+                now < self.began + self.fault.for_ms * MILLI * rank / all as u64
             }
             _ => false,
         }
@@ -155,12 +155,12 @@ impl World<'_> {
         self.record.note(|| format!("fault begins: {fault}"));
         let mut step = Step::Plain;
         match fault.kind {
-            Kind::Kill => self.switch_off(fault.directors[0]),
+            Kind::Kill => self.switch_off(fault.directors()[0]),
             // The links go first, or a dead machine would say goodbye.
             Kind::Power | Kind::PowerAll => {}
             Kind::StopAll => self.everybody().into_iter().for_each(|it| self.switch_off(it)),
             Kind::Reinstall => {
-                let director = fault.directors[0];
+                let director = fault.directors()[0];
                 self.switch_off(director);
                 self.machines[&director].install_anew();
                 self.switch_on(director);
@@ -168,21 +168,21 @@ impl World<'_> {
                 step = Step::Installed;
             }
             Kind::OtherTiming => {
-                let director = fault.directors[0];
+                let director = fault.directors()[0];
                 self.switch_off(director);
                 self.machines[&director].set_timing(OTHER_TIMING);
                 self.switch_on(director);
             }
-            Kind::SetBack => self.machines[&fault.directors[0]].disk.copy(),
-            Kind::Full => self.machines[&fault.directors[0]].disk.fail(),
-            Kind::Stall => self.machines[&fault.directors[0]].disk.stall(true),
+            Kind::SetBack => self.machines[&fault.directors()[0]].disk.copy(),
+            Kind::Full => self.machines[&fault.directors()[0]].disk.fail(),
+            Kind::Stall => self.machines[&fault.directors()[0]].disk.stall(true),
             Kind::Slow => self.sim.set_max_message_latency(SLOW_LATENCY),
             Kind::Jump => clock::jump(JUMP_MILLIS),
             Kind::ServersAway => self.common.words.lock().servers_away = true,
             Kind::CopiedServer => self.common.words.lock().copied = true,
             Kind::Transfer => _ = self.order(Order::Transfer),
-            Kind::Drain => _ = self.order(Order::Drain(fault.directors[0])),
-            Kind::Replace => step = Step::Removing(self.order(Order::Remove(fault.directors[0]))),
+            Kind::Drain => _ = self.order(Order::Drain(fault.directors()[0])),
+            Kind::Replace => step = Step::Removing(self.order(Order::Remove(fault.directors()[0]))),
             Kind::Cut | Kind::OneWay | Kind::Isolate | Kind::CutOff | Kind::Hold | Kind::Restore => {}
         }
         self.active.push(Active { fault: fault.clone(), began: self.now(), step });
@@ -198,7 +198,7 @@ impl World<'_> {
         let now = self.now();
         let disrupted = self.active.iter().any(|it| it.fault.kind.disrupts());
         let due = |it: &Active| {
-            (all || it.began + it.fault.lasts * MILLI <= now) && !(disrupted && it.fault.kind == Kind::SetBack)
+            (all || it.began + it.fault.for_ms * MILLI <= now) && !(disrupted && it.fault.kind == Kind::SetBack)
         };
         let (over, active) =
             std::mem::take(&mut self.active).into_iter().partition(|it: &Active| it.step == Step::Plain && due(it));
@@ -238,13 +238,14 @@ impl World<'_> {
         let forgets = self.forgetful.is_some() && (fault.kind.disrupts() || fault.kind == Kind::SetBack);
         let replaces = |kind: Kind| matches!(kind, Kind::Replace | Kind::Reinstall);
         let replacing = replaces(fault.kind) && self.active.iter().any(|it| replaces(it.fault.kind));
-        let same = self.active.iter().any(|it| it.fault.kind == fault.kind && it.fault.directors == fault.directors);
+        let same =
+            self.active.iter().any(|it| it.fault.kind == fault.kind && it.fault.directors() == fault.directors());
         let heavy = matches!(fault.kind, Kind::Full) && self.active.iter().any(|it| it.fault.kind == Kind::Full);
         self.joining &= !self.machines.keys().all(|it| self.record.with(|seen| seen.shown.says_all_well(*it)));
         let loses = self.joining && (replaces(fault.kind) || fault.kind == Kind::SetBack);
         // One that is off has no state to look at.
         let knows_timing = |director: &u8| self.machines.get(director).is_some_and(Machine::has_timing);
-        let too_soon = fault.kind == Kind::OtherTiming && !fault.directors.iter().all(knows_timing);
+        let too_soon = fault.kind == Kind::OtherTiming && !fault.directors().iter().all(knows_timing);
         // A server that is silent for long has moved to where the copy is.
         let both = [Kind::ServersAway, Kind::CopiedServer];
         let taken = both.contains(&fault.kind) && self.active.iter().any(|it| both.contains(&it.fault.kind));
@@ -274,34 +275,34 @@ impl World<'_> {
     }
 
     fn named_exist(&self, fault: &Fault) -> bool {
-        fault.directors.iter().all(|it| self.machines.contains_key(it))
+        fault.directors().iter().all(|it| self.machines.contains_key(it))
     }
 
     fn end(&mut self, fault: &Fault) {
         self.record.note(|| format!("fault ends: {fault}"));
         match fault.kind {
             Kind::Full => {
-                let director = fault.directors[0];
+                let director = fault.directors()[0];
                 self.switch_off(director);
                 self.machines[&director].disk.cut_power();
             }
             Kind::SetBack => {
-                let director = fault.directors[0];
+                let director = fault.directors()[0];
                 self.forgetful = self.machines[&director].state().map(|(revision, _)| (director, revision));
                 self.switch_off(director);
                 self.machines[&director].disk.set_back();
             }
             Kind::OtherTiming => {
-                let director = fault.directors[0];
+                let director = fault.directors()[0];
                 self.switch_off(director);
                 self.machines[&director].set_timing(TimingSettings::default());
             }
-            Kind::Stall => self.machines[&fault.directors[0]].disk.stall(false),
+            Kind::Stall => self.machines[&fault.directors()[0]].disk.stall(false),
             Kind::Slow => self.sim.set_max_message_latency(LATENCY.1),
             Kind::Jump => clock::jump(-JUMP_MILLIS),
             Kind::ServersAway => self.common.words.lock().servers_away = false,
             Kind::CopiedServer => self.common.words.lock().copied = false,
-            Kind::Drain => _ = self.order(Order::Resume(fault.directors[0])),
+            Kind::Drain => _ = self.order(Order::Resume(fault.directors()[0])),
             _ => {}
         }
     }
@@ -317,7 +318,7 @@ impl World<'_> {
         let (obeyed, now) = (self.common.words.lock().obeyed, self.now());
         for index in 0..self.active.len() {
             let Active { fault, began, step } = &self.active[index];
-            let (director, over) = (fault.directors.first().copied(), began + fault.lasts * MILLI <= now);
+            let (director, over) = (fault.directors().first().copied(), began + fault.for_ms * MILLI <= now);
             let Some(director) = director.filter(|_| *step != Step::Plain) else { continue };
             self.active[index].step = match *step {
                 Step::Installed if over => Step::Removing(self.order(Order::Remove(director))),
@@ -344,7 +345,7 @@ impl World<'_> {
         for (_, director, why) in ends {
             let refused = self.machines[&director].disk.refused().is_some();
             if !refused && !self.suffers(Kind::Reinstall, director) && !self.was_removed(director) {
-                self.record.find(DIRECTORS_RUN, Violation(format!("d{director} ended: {why}")));
+                self.record.find(DIRECTORS_RUN, format!("d{director} ended: {why}"));
             }
             self.switch_off(director);
             if refused {
@@ -354,7 +355,7 @@ impl World<'_> {
         for director in &self.running {
             if self.machines[director].disk.refused().is_some_and(|at| at + FAILED_DISK <= self.now()) {
                 let what = format!("d{director} runs though its disk refused a write long ago");
-                self.record.find(FAILED_DISK_STOPS, Violation(what));
+                self.record.find(FAILED_DISK_STOPS, what);
             }
         }
     }
@@ -365,7 +366,7 @@ impl World<'_> {
     }
 
     fn suffers(&self, kind: Kind, director: u8) -> bool {
-        self.active.iter().any(|it| it.fault.kind == kind && it.fault.directors.contains(&director))
+        self.active.iter().any(|it| it.fault.kind == kind && it.fault.directors().contains(&director))
     }
 
     /// As a service manager does.
@@ -403,7 +404,7 @@ impl World<'_> {
 
     fn powerless(&self, fault: &Fault) -> Vec<u8> {
         match fault.kind {
-            Kind::Power => fault.directors.clone(),
+            Kind::Power => fault.directors(),
             Kind::PowerAll => self.everybody(),
             _ => Vec::new(),
         }
@@ -426,7 +427,7 @@ impl World<'_> {
         let is = |director: u8| [from, to].contains(&host(director).as_str());
         let director = |it: &str| !USERS.contains(&it);
         self.active.iter().any(|Active { fault, .. }| {
-            let named = &fault.directors;
+            let named = fault.directors();
             match fault.kind {
                 Kind::Power | Kind::CutOff => is(named[0]),
                 Kind::PowerAll => director(from) || director(to),
@@ -442,7 +443,7 @@ impl World<'_> {
         let is = |director: u8| [one, other].contains(&host(director).as_str());
         self.active
             .iter()
-            .any(|Active { fault, .. }| fault.kind == Kind::Hold && fault.directors.iter().all(|it| is(*it)))
+            .any(|Active { fault, .. }| fault.kind == Kind::Hold && fault.directors().iter().all(|it| is(*it)))
     }
 
     fn set_link(&mut self, (one, other): (&str, &str), wanted: Link) {

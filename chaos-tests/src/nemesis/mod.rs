@@ -29,5 +29,4 @@ pub mod report;
 pub mod run;
 pub mod schedule;
 mod stage;
-pub mod suggestion;
 mod world;

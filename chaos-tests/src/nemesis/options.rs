@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::Args;
 
-use super::faults::{self, FaultRef, Means};
-use super::invariants::{self, InvariantRef};
+use super::faults::{self, Fault};
+use super::invariants::{self, Invariant};
 use super::report;
 use super::schedule::{self, Step};
 
@@ -57,11 +57,12 @@ pub struct Plan {
     pub length: Length,
     pub directors: u8,
     /// Of these the steps are drawn.
-    pub faults: Vec<FaultRef>,
+    pub faults: Vec<Fault>,
     /// In place of drawn ones.
     pub steps: Option<Vec<Step>>,
-    pub invariants: Vec<InvariantRef>,
-    pub means: Means,
+    pub invariants: Vec<Invariant>,
+    /// An older build, for the fault that needs one.
+    pub old_program: Option<PathBuf>,
     pub report: PathBuf,
     /// As given, or `all`: for the line that reproduces the run.
     pub fault_words: String,
@@ -75,52 +76,61 @@ pub enum Length {
 
 impl Options {
     pub fn plan(&self) -> Result<Plan> {
-        let means = Means { old_program: self.old_binary.clone() };
-        if let Some(path) = &means.old_program {
+        if let Some(path) = &self.old_binary {
             ensure!(path.is_file(), "--old-binary {}: there is no such file", path.display());
         }
         let seed = self.seed.unwrap_or_else(|| rand::random::<u32>().into());
-        let steps = self.schedule.as_ref().map(|path| read(path, &means)).transpose()?;
+        let steps = self.schedule.as_ref().map(|path| self.read(path)).transpose()?;
         let length = match (&steps, self.rounds, self.minutes) {
             (Some(steps), ..) => Length::Rounds(steps.len()),
             (None, Some(rounds), _) => Length::Rounds(rounds as usize),
             (None, None, minutes) => Length::Time(Duration::from_secs_f64(60.0 * minutes.unwrap_or(1.0))),
         };
         let report = self.report.clone().unwrap_or_else(|| PathBuf::from(format!("{FOLDER}/seed-{seed}.html")));
-        let (faults, invariants) = (self.faults(&means)?, self.invariants()?);
+        let (faults, invariants) = (self.faults()?, self.invariants()?);
         report::prepare(&report)?;
         let all = self.faults.is_empty() || self.faults.iter().any(|it| it == "all");
         let fault_words = if all { "all".to_owned() } else { self.faults.join(",") };
         let directors = self.directors.unwrap_or(USUAL_DIRECTORS);
-        Ok(Plan { seed, length, directors, faults, steps, invariants, means, report, fault_words })
+        Ok(Plan {
+            seed,
+            length,
+            directors,
+            faults,
+            steps,
+            invariants,
+            old_program: self.old_binary.clone(),
+            report,
+            fault_words,
+        })
     }
 
-    fn faults(&self, means: &Means) -> Result<Vec<FaultRef>> {
+    fn faults(&self) -> Result<Vec<Fault>> {
         if self.faults.is_empty() || self.faults.iter().any(|it| it == "all") {
-            return Ok(faults::all().into_iter().filter(|it| it.lacks(means).is_none()).collect());
+            return Ok(faults::ALL.into_iter().filter(|it| self.check(*it).is_ok()).collect());
         }
-        self.faults.iter().map(|name| able(faults::named(name)?, means)).collect()
+        self.faults.iter().map(|name| self.check(faults::named(name)?)).collect()
     }
 
-    fn invariants(&self) -> Result<Vec<InvariantRef>> {
+    fn invariants(&self) -> Result<Vec<Invariant>> {
         if self.invariants.is_empty() {
             return Ok(invariants::ALL.to_vec());
         }
         self.invariants.iter().map(|name| invariants::named(name)).collect()
     }
-}
 
-fn read(path: &PathBuf, means: &Means) -> Result<Vec<Step>> {
-    let text = std::fs::read_to_string(path).with_context(|| format!("could not read {}", path.display()))?;
-    let steps = schedule::parse(&text).with_context(|| format!("the schedule {}", path.display()))?;
-    steps.iter().try_for_each(|it| able(it.fault, means).map(drop))?;
-    Ok(steps)
-}
+    fn read(&self, path: &PathBuf) -> Result<Vec<Step>> {
+        let text = std::fs::read_to_string(path).with_context(|| format!("could not read {}", path.display()))?;
+        let steps = schedule::parse(&text).with_context(|| format!("the schedule {}", path.display()))?;
+        steps.iter().try_for_each(|it| self.check(it.fault).map(drop))?;
+        Ok(steps)
+    }
 
-fn able(fault: FaultRef, means: &Means) -> Result<FaultRef> {
-    match fault.lacks(means) {
-        Some(what) => bail!("the fault '{}' needs {what}", fault.name()),
-        None => Ok(fault),
+    /// Refuses a fault that cannot be inflicted with these options.
+    fn check(&self, fault: Fault) -> Result<Fault> {
+        let able = fault != faults::OLD_VERSION || self.old_binary.is_some();
+        ensure!(able, "the fault '{}' needs an older build: give its path with --old-binary", fault.name);
+        Ok(fault)
     }
 }
 
@@ -135,7 +145,7 @@ fn minutes(text: &str) -> Result<f64, String> {
 /// Prints what there is.
 pub fn list() {
     println!("faults (--faults):");
-    faults::all().iter().for_each(|it| println!("  {:<20} {}", it.name(), it.means()));
+    faults::ALL.iter().for_each(|it| println!("  {:<20} {}", it.name, it.means));
     println!("\ninvariants (--invariants):");
-    invariants::ALL.iter().for_each(|it| println!("  {:<20} {}", it.name(), it.means()));
+    invariants::ALL.iter().for_each(|it| println!("  {:<20} {}", it.name, it.means));
 }

@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 
 use super::evidence::{Evidence, Round};
 use super::faults::Struck;
-use super::invariants::{Finding, InvariantRef, STOPS_WITHIN, Verdict};
+use super::invariants::{Finding, Invariant, STOPS_WITHIN, Verdict};
 use super::options::{Length, Plan};
 use super::quiet::{self, Service};
 use super::report;
@@ -29,7 +29,7 @@ const PRINTED: usize = 5;
 /// What a run came to.
 pub struct Outcome {
     pub evidence: Evidence,
-    pub findings: Vec<(InvariantRef, Finding)>,
+    pub findings: Vec<(Invariant, Finding)>,
     pub interrupted: bool,
 }
 
@@ -50,7 +50,7 @@ pub fn run(plan: &Plan) -> Result<Outcome> {
     let cleared = stage.clear(&mut evidence);
     let errors = broken_off.iter().chain(cleared.as_ref().err()).map(|it| format!("{it:#}")).collect::<Vec<_>>();
     evidence.broken_off = Some(errors.join("; ")).filter(|it| !it.is_empty() && !interrupt::was_told());
-    let findings = plan.invariants.iter().map(|it| (*it, it.judge(&evidence))).collect();
+    let findings = plan.invariants.iter().map(|it| (*it, (it.judge)(&evidence))).collect();
     let outcome = Outcome { evidence, findings, interrupted: interrupt::was_told() };
     report::write(plan, &outcome)?;
     if let (Ok(mut world), false) = (cleared, outcome.is_clean()) {
@@ -99,7 +99,7 @@ fn steps(plan: &Plan) -> Box<dyn Iterator<Item = Step> + '_> {
 fn perform_one(stage: &mut Stage, evidence: &mut Evidence, number: usize, step: Step) -> Result<Round> {
     wait(step.rest);
     let from = clock::now();
-    let struck = step.fault.inflict(&mut stage.world, &step).context("it could not be inflicted")?;
+    let struck = (step.fault.inflict)(&mut stage.world, &step).context("it could not be inflicted")?;
     let inflicted = clock::now();
     stage.world.set_away(&struck.away);
     wait(step.hold);
@@ -110,7 +110,7 @@ fn perform_one(stage: &mut Stage, evidence: &mut Evidence, number: usize, step: 
         // Somebody must be asked by whoever heals.
         stage.world.set_back();
     }
-    step.fault.heal(&mut stage.world, &step, &struck).context("it could not be healed")?;
+    (step.fault.heal)(&mut stage.world, &step, &struck).context("it could not be healed")?;
     let healed = clock::now();
     stage.world.set_back();
     let (served, missing) = match quiet::serves_again(stage, healed)? {
@@ -141,14 +141,14 @@ fn still_running(stage: &mut Stage, struck: &Struck) -> Result<Vec<String>> {
 
 fn tell(round: &Round) {
     let Round { number, step, struck, from, healed, served, missing, .. } = round;
-    let (name, whom, lasted) = (step.fault.name(), &struck.whom, milliseconds(healed - from));
+    let (name, subject, lasted) = (step.fault.name, &struck.subject, milliseconds(healed - from));
     match served {
         Some(at) => println!(
-            "{number:>4}  {name:<20} {whom:<26} {lasted:>7} ms, serves again after {} ms",
+            "{number:>4}  {name:<20} {subject:<26} {lasted:>7} ms, serves again after {} ms",
             milliseconds(at - healed)
         ),
-        None if missing.is_empty() => println!("{number:>4}  {name:<20} {whom}: interrupted"),
-        None => println!("{number:>4}  {name:<20} {whom}: DOES NOT SERVE AGAIN: {missing}"),
+        None if missing.is_empty() => println!("{number:>4}  {name:<20} {subject}: interrupted"),
+        None => println!("{number:>4}  {name:<20} {subject}: DOES NOT SERVE AGAIN: {missing}"),
     }
     // Whoever reads along through a pipe sees it now.
     std::io::stdout().flush().ok();
@@ -157,7 +157,7 @@ fn tell(round: &Round) {
 fn print(plan: &Plan, outcome: &Outcome) {
     println!();
     for (invariant, finding) in &outcome.findings {
-        println!("{:<10} {:<20} {}", finding.verdict().to_string(), invariant.name(), finding.looked_at);
+        println!("{:<10} {:<20} {}", finding.verdict().to_string(), invariant.name, finding.looked_at);
         for violation in finding.violations.iter().take(PRINTED) {
             let at = violation.at.map_or(String::new(), |at| format!("at {:.3} s: ", outcome.evidence.seconds(at)));
             println!("             {at}{}", violation.what);

@@ -1,7 +1,7 @@
 //! The schedule: a run's steps in order, drawn from a seed or read from a file. Pure.
 //!
 //! ```text
-//!   # fault          on whom          after            lasts            what else is drawn
+//!   # fault          on what          after            lasts            what else is drawn
 //!   power-cut        target=leader    rest=812ms       hold=1930ms      draw=81239
 //! ```
 //!
@@ -16,7 +16,8 @@ use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand::{Rng, SeedableRng};
 
-use super::faults::{self, FaultRef};
+use super::faults::{self, Fault};
+use crate::harness::{self, Named};
 
 /// Clients are left alone for so long before a step, in ms.
 const REST_MS: std::ops::Range<u64> = 300..1_200;
@@ -27,23 +28,16 @@ const LONGEST: Duration = Duration::from_secs(600);
 /// Decimal digits of a draw are enough for every choice that a fault makes.
 const DRAWS: u64 = 1_000_000;
 
-/// Which director a step is about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Target {
-    Leader,
-    /// The home of an adapter, which of them is drawn.
-    Home,
-    /// One that does not lead.
-    Follower,
-    Any,
-}
+crate::named! { Target "target" {
+    Leader "leader" "the leader",
+    Home "home" "the home of an adapter that is drawn",
+    Follower "follower" "a director that does not lead",
+    Any "any" "any director",
+} }
 
-const TARGETS: [(Target, &str); 4] =
-    [(Target::Leader, "leader"), (Target::Home, "home"), (Target::Follower, "follower"), (Target::Any, "any")];
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Step {
-    pub fault: FaultRef,
+    pub fault: Fault,
     pub target: Target,
     pub rest: Duration,
     pub hold: Duration,
@@ -52,7 +46,7 @@ pub struct Step {
 }
 
 /// The series of a seed: each of these faults as often as the others, in a random order. It does not end.
-pub fn series(seed: u64, faults: &[FaultRef]) -> impl Iterator<Item = Step> {
+pub fn series(seed: u64, faults: &[Fault]) -> impl Iterator<Item = Step> {
     let mut random = SmallRng::seed_from_u64(seed);
     let faults = faults.to_vec();
     std::iter::repeat_with(move || {
@@ -63,8 +57,8 @@ pub fn series(seed: u64, faults: &[FaultRef]) -> impl Iterator<Item = Step> {
     .flatten()
 }
 
-fn draw(random: &mut SmallRng, fault: FaultRef) -> Step {
-    let target = TARGETS.choose(random).map_or(Target::Any, |it| it.0);
+fn draw(random: &mut SmallRng, fault: Fault) -> Step {
+    let target = Target::ALL.choose(random).copied().unwrap_or(Target::Any);
     let mut time = |range| Duration::from_millis(random.random_range(range));
     let (rest, hold) = (time(REST_MS), time(HOLD_MS));
     Step { fault, target, rest, hold, draw: random.random_range(0..DRAWS) }
@@ -73,21 +67,18 @@ fn draw(random: &mut SmallRng, fault: FaultRef) -> Step {
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { fault, target, rest, hold, draw } = self;
-        let target = TARGETS.iter().find(|it| it.0 == *target).map_or("any", |it| it.1);
         let (rest, hold) = (rest.as_millis(), hold.as_millis());
-        write!(f, "{:<20} target={target:<8} rest={rest}ms hold={hold}ms draw={draw}", fault.name())
+        write!(f, "{:<20} target={target:<8} rest={rest}ms hold={hold}ms draw={draw}", fault.name)
     }
 }
 
-/// Reads a schedule: one step a line; empty lines and what follows a `#` do not count.
+/// The one that a step's number chooses.
+pub fn pick<T>(from: &[T], draw: u64) -> Result<&T> {
+    from.get(draw as usize % from.len().max(1)).context("nobody to choose from")
+}
+
 pub fn parse(text: &str) -> Result<Vec<Step>> {
-    let mut steps = Vec::new();
-    for (number, line) in (1..).zip(text.lines()) {
-        let line = line.split('#').next().unwrap_or_default().trim();
-        if !line.is_empty() {
-            steps.push(parse_step(line).with_context(|| format!("line {number}: `{line}`"))?);
-        }
-    }
+    let steps = harness::read_lines(text, parse_step)?;
     ensure!(!steps.is_empty(), "a schedule without a single step");
     Ok(steps)
 }
@@ -98,21 +89,16 @@ fn parse_step(line: &str) -> Result<Step> {
     let ms = Duration::from_millis;
     let mut step = Step { fault, target: Target::Any, rest: ms(REST_MS.start), hold: ms(1_000), draw: 0 };
     for word in words {
-        let (key, value) = word.split_once('=').with_context(|| format!("'{word}' is not key=value"))?;
+        let (key, value) = word.split_once('=').with_context(|| format!("'{word}' is not KEY=VALUE"))?;
         match key {
-            "target" => step.target = parse_target(value)?,
+            "target" => step.target = value.parse()?,
             "rest" => step.rest = parse_time(value)?,
             "hold" => step.hold = parse_time(value)?,
             "draw" => step.draw = value.parse().with_context(|| format!("draw '{value}' is not a whole number"))?,
-            _ => bail!("'{key}' is none of target, rest, hold, draw"),
+            _ => bail!("'{key}' is not one of target, rest, hold, draw"),
         }
     }
     Ok(step)
-}
-
-fn parse_target(text: &str) -> Result<Target> {
-    let found = TARGETS.iter().find(|it| it.1 == text).map(|it| it.0);
-    found.with_context(|| format!("target '{text}' is none of {}", TARGETS.map(|it| it.1).join(", ")))
 }
 
 fn parse_time(text: &str) -> Result<Duration> {
@@ -129,18 +115,18 @@ mod tests {
 
     #[test]
     fn a_seed_gives_one_series_with_every_fault_in_it() {
-        let all = faults::all();
+        let all = faults::ALL;
         let first = |seed| series(seed, &all).take(2 * all.len()).collect::<Vec<_>>();
         assert_eq!(first(1), first(1));
         assert_ne!(first(1), first(2));
         for fault in &all {
-            assert_eq!(first(3).iter().filter(|it| it.fault == *fault).count(), 2, "{}", fault.name());
+            assert_eq!(first(3).iter().filter(|it| it.fault == *fault).count(), 2, "{}", fault.name);
         }
     }
 
     #[test]
     fn what_is_printed_is_read_again() {
-        let steps: Vec<Step> = series(7, &faults::all()).take(40).collect();
+        let steps: Vec<Step> = series(7, &faults::ALL).take(40).collect();
         let text: Vec<String> = steps.iter().map(Step::to_string).collect();
         assert_eq!(parse(&text.join("\n")).unwrap(), steps);
         let short = parse("# by hand\n\n  pause  # the rest is usual\n").unwrap();
@@ -154,10 +140,10 @@ mod tests {
             ("pause hold=2s", "'2s' is not a time like 250ms"),
             ("pause hold=x9ms", "'x9ms' is not a time like 250ms"),
             ("pause hold=9999999ms", "more than 600 s"),
-            ("pause targt=leader", "'targt' is none of target, rest, hold, draw"),
-            ("pause target=boss", "target 'boss' is none of leader, home, follower, any"),
+            ("pause targt=leader", "'targt' is not one of target, rest, hold, draw"),
+            ("pause target=boss", "there is no target 'boss'; there are: leader, home, follower, any"),
             ("pause draw=-1", "draw '-1' is not a whole number"),
-            ("pause leader", "'leader' is not key=value"),
+            ("pause leader", "'leader' is not KEY=VALUE"),
             ("# nothing", "without a single step"),
         ] {
             let error = format!("{:#}", parse(text).unwrap_err());

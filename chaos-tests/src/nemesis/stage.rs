@@ -126,7 +126,7 @@ impl Parts {
         let Self { sick, array, watched, blocks, api, observers, spoofer, foundings } = self;
         let vnics = watched.iter().map(|it| it.card.short_name()).collect();
         let mut world = World::new(lab, array, sick, vnics);
-        world.old_program = plan.means.old_program.clone();
+        world.old_program = plan.old_program.clone();
         world.changes = api.changes();
         Stage { world, watched, blocks, api, observers, spoofer, foundings }
     }

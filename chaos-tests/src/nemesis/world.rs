@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use tokio::sync::RwLock;
 
-use super::schedule::{Step, Target};
+use super::schedule::{Step, Target, pick};
 use crate::lab::array::Array;
 use crate::lab::interrupt;
 use crate::lab::scenario::eventually;
@@ -76,10 +76,7 @@ impl World {
     /// The name of the step's target.
     pub fn target(&self, step: &Step) -> Result<String> {
         let names = self.directors();
-        let draw = |from: &[String]| {
-            let index = usize::try_from(step.draw).unwrap_or_default() % from.len().max(1);
-            from.get(index).cloned().context("nobody to choose from")
-        };
+        let draw = |from: &[String]| pick(from, step.draw).cloned();
         match step.target {
             Target::Any => draw(&names),
             Target::Leader => self.leader(),

@@ -35,10 +35,10 @@ fn the_invariants_hold_through_a_short_schedule_and_the_report_says_so() -> Resu
     for (invariant, finding) in &outcome.findings {
         let held = finding.verdict() == Verdict::Held;
         // Only `make chaos` on an idle machine judges milliseconds.
-        if invariant.name() == "failover-time" {
+        if invariant.name == "failover-time" {
             println!("failover-time: {finding:?}");
         } else {
-            ensure!(held, "{}: {finding:?}", invariant.name());
+            ensure!(held, "{}: {finding:?}", invariant.name);
         }
         all_held &= held;
     }

@@ -17,7 +17,7 @@ use twinrail_proto::grpc::internal::v1::{AgentMessage, AssignedProfile, AttachRe
 use super::{CALL_WITHIN, Common, REST_AFTER_ERROR};
 use crate::bugs::Bug;
 use crate::frames::{HELLO_PORT, server_hello};
-use crate::invariants::{ONE_MACHINE, Violation};
+use crate::invariants::ONE_MACHINE;
 use crate::machine::CLUSTER;
 use crate::wire::{host, internal_of, rail_port};
 
@@ -81,7 +81,7 @@ pub(crate) async fn run_copy(common: Common, server: u8, director: u8) {
         let attached = tokio::time::timeout(CALL_WITHIN, attach(director, said)).await;
         if let Ok(Ok(_)) = attached {
             let what = format!("d{director} takes a copy of s{server} for that server, which is there");
-            common.record.find(ONE_MACHINE, Violation(what));
+            common.record.find(ONE_MACHINE, what);
         }
     }
 }

@@ -12,7 +12,7 @@ use twinrail_proto::grpc::v1::profile_service_client::ProfileServiceClient;
 
 use super::operator::SERVERS;
 use super::{CALL_WITHIN, Common, REST_AFTER_ERROR, is_refusal};
-use crate::invariants::Form;
+use crate::invariants::{self, Form};
 use crate::wire::api_of;
 
 const REST: Duration = Duration::from_millis(60);
@@ -143,7 +143,7 @@ impl Client {
 async fn check(common: &Common, channel: Channel, name: &str) {
     let Ok(form) = read(channel, name).await else { return };
     common.record.note(|| format!("{name} is {form:?}"));
-    common.record.observe(|seen| &mut seen.resources, |it| it.read(name, &form));
+    common.record.observe(invariants::RESOURCES, |seen| seen.resources.read(name, &form));
 }
 
 async fn read(channel: Channel, name: &str) -> Result<Form, Status> {

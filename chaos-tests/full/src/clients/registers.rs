@@ -15,6 +15,7 @@ use twinrail_proto::grpc::v1::qos_policy_service_client::QosPolicyServiceClient;
 use super::{CALL_WITHIN, Common, REST_AFTER_ERROR, is_refusal};
 use crate::bugs::Bug;
 use crate::clock::{self, Nanos, SECOND};
+use crate::invariants;
 use crate::wire::{api_of, host};
 
 const REGISTERS: u32 = 3;
@@ -189,7 +190,7 @@ impl Client {
         };
         let record = &self.common.record;
         record.note(|| format!("{request_id} again: {answer:?}"));
-        record.observe(|seen| &mut seen.requests, |it| it.answered_again(&request_id, revision, answer));
+        record.observe(invariants::REQUEST_IDS, |seen| seen.requests.answered_again(&request_id, revision, answer));
     }
 }
 

@@ -12,6 +12,7 @@ use twinrail_proto::grpc::v1::{ListQosPoliciesRequest, WatchRequest};
 
 use super::{CALL_WITHIN, Common, REST_AFTER_ERROR};
 use crate::bugs::Bug;
+use crate::invariants;
 use crate::wire::api_of;
 
 /// There is always something to tell: a stream that is silent for so long is a connection that was cut.
@@ -58,7 +59,7 @@ async fn follow(common: &Common, director: u8, reached: &mut u64) -> Result<(), 
         let Some(message) = tokio::time::timeout(SILENCE, stream.message()).await.map_err(silent)?? else { break };
         let shown = matches!(message.content, Some(Content::Changes(_)));
         common.record.note(|| format!("watched {} {shown}", message.revision));
-        common.record.observe(|seen| &mut seen.watch, |it| it.reached(message.revision, shown));
+        common.record.observe(invariants::WATCH, |seen| seen.watch.reached(message.revision, shown));
         *reached = message.revision;
     }
     Ok(())

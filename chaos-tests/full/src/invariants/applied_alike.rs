@@ -3,8 +3,6 @@
 
 use std::collections::BTreeMap;
 
-use super::{Online, Violation, violated};
-
 #[derive(Debug, Default)]
 pub struct AppliedAlike {
     /// The digest of what a revision changed, and who said so first.
@@ -12,25 +10,19 @@ pub struct AppliedAlike {
     states: BTreeMap<u64, (u64, u8)>,
 }
 
-impl Online for AppliedAlike {
-    const NAME: &'static str = "applied-alike";
-}
-
 impl AppliedAlike {
-    pub fn changed(&mut self, director: u8, revision: u64, changes: u64) -> Result<(), Violation> {
+    pub fn changed(&mut self, director: u8, revision: u64, changes: u64) -> Result<(), String> {
         let &mut (known, first) = self.changes.entry(revision).or_insert((changes, director));
         if known != changes {
-            return violated(format!("revision {revision} changed other things at d{director} than at d{first}"));
+            return Err(format!("revision {revision} changed other things at d{director} than at d{first}"));
         }
         Ok(())
     }
 
-    pub fn state(&mut self, director: u8, revision: u64, hash: u64) -> Result<(), Violation> {
+    pub fn state(&mut self, director: u8, revision: u64, hash: u64) -> Result<(), String> {
         let &mut (known, first) = self.states.entry(revision).or_insert((hash, director));
         if known != hash {
-            return violated(format!(
-                "at revision {revision} the state of d{director} is another than that of d{first}"
-            ));
+            return Err(format!("at revision {revision} the state of d{director} is another than that of d{first}"));
         }
         Ok(())
     }

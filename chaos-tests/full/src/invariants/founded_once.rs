@@ -1,25 +1,17 @@
 //! A cluster is founded once: all directors with its state report the same founding time, whatever happens to stores
 //! and machines (rule 11).
 
-use super::{Online, Violation, violated};
-
 #[derive(Debug, Default)]
 pub struct FoundedOnce {
     first: Option<(u64, u8)>,
 }
 
-impl Online for FoundedOnce {
-    const NAME: &'static str = "founded-once";
-}
-
 impl FoundedOnce {
     /// A director says when its cluster was founded.
-    pub fn founded(&mut self, director: u8, at: u64) -> Result<(), Violation> {
+    pub fn founded(&mut self, director: u8, at: u64) -> Result<(), String> {
         let (known, first) = *self.first.get_or_insert((at, director));
         if known != at {
-            return violated(format!(
-                "d{director} is of a cluster founded at {at}, and d{first} of one founded at {known}"
-            ));
+            return Err(format!("d{director} is of a cluster founded at {at}, and d{first} of one founded at {known}"));
         }
         Ok(())
     }

@@ -1,5 +1,5 @@
-//! The invariants of every world, one per file. Those that implement [`Online`] are checked during the run, the others
-//! at its end (`finish`). The checks of linearizability and acknowledged writes come from the nemesis.
+//! The invariants of every world, one per file. They are checked during the run, the watch also at its end.
+//! The checks of linearizability and acknowledged writes come from the nemesis.
 
 mod applied_alike;
 mod founded_once;
@@ -19,22 +19,18 @@ pub use resources::{Form, Resources};
 pub use shown::{Gone, ShownIsTrue};
 pub use watch::WatchShowsAll;
 
-/// What is wrong, in words.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Violation(pub String);
-
-pub trait Online {
-    const NAME: &'static str;
-}
-
-/// Those that have no type of their own.
+pub const APPLIED_ALIKE: &str = "applied-alike";
+pub const FOUNDED_ONCE: &str = "founded-once";
+pub const ONE_HOME: &str = "one-home";
+pub const ONE_LEADER: &str = "one-leader";
+pub const REQUEST_IDS: &str = "request-ids";
+pub const RESOURCES: &str = "resources";
+pub const SHOWN_IS_TRUE: &str = "shown-is-true";
+pub const WATCH: &str = "watch";
+// These have no type of their own.
 pub const NO_PANIC: &str = "no-panic";
 pub const FAILED_DISK_STOPS: &str = "failed-disk-stops";
 pub const DIRECTORS_RUN: &str = "directors-run";
 pub const SERVES_AGAIN: &str = "serves-again";
 pub const ONE_MACHINE: &str = "one-machine";
 pub const CONVERGENCE: &str = "convergence";
-
-fn violated(what: String) -> Result<(), Violation> {
-    Err(Violation(what))
-}

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use super::{Online, Violation, violated};
 use crate::clock::Nanos;
 
 /// What a director's table says of an adapter that it carries.
@@ -29,24 +28,18 @@ pub struct OneHome {
     let_go: BTreeMap<(String, u32), u64>,
 }
 
-impl Online for OneHome {
-    const NAME: &'static str = "one-home";
-}
-
 impl OneHome {
     /// A director has put a table in force.
-    pub fn published(&mut self, director: u8, table: BTreeMap<u32, Carried>, now: Nanos) -> Result<(), Violation> {
+    pub fn published(&mut self, director: u8, table: BTreeMap<u32, Carried>, now: Nanos) -> Result<(), String> {
         let carrier = self.carriers.entry(director).or_default();
         for (&adapter, Carried { epoch, .. }) in &table {
             if let Some(before) = carrier.table.get(&adapter).filter(|before| before.epoch > *epoch) {
                 let before = before.epoch;
-                return violated(format!("d{director} carries adapter {adapter} in epoch {epoch} after {before}"));
+                return Err(format!("d{director} carries adapter {adapter} in epoch {epoch} after {before}"));
             }
             let home = *self.homes.entry((adapter, *epoch)).or_insert(director);
             if home != director {
-                return violated(format!(
-                    "d{home} and d{director} are both home of adapter {adapter} in epoch {epoch}"
-                ));
+                return Err(format!("d{home} and d{director} are both home of adapter {adapter} in epoch {epoch}"));
             }
         }
         carrier.table = table;
@@ -54,7 +47,7 @@ impl OneHome {
     }
 
     /// A director may carry until then.
-    pub fn leased(&mut self, director: u8, until: Nanos, now: Nanos) -> Result<(), Violation> {
+    pub fn leased(&mut self, director: u8, until: Nanos, now: Nanos) -> Result<(), String> {
         let carrier = self.carriers.entry(director).or_default();
         carrier.lease_until = carrier.lease_until.max(until);
         self.check(director, now)
@@ -71,7 +64,7 @@ impl OneHome {
         self.carriers.remove(&director);
     }
 
-    fn check(&self, director: u8, now: Nanos) -> Result<(), Violation> {
+    fn check(&self, director: u8, now: Nanos) -> Result<(), String> {
         let live = |it: &Carrier| it.lease_until > now;
         let Some(own) = self.carriers.get(&director).filter(|it| live(it)) else { return Ok(()) };
         for (other, theirs) in self.carriers.iter().filter(|(other, it)| **other != director && live(it)) {
@@ -79,7 +72,7 @@ impl OneHome {
                 let Some(there) = theirs.table.get(&adapter).filter(|it| it.server != here.server) else { continue };
                 let former = if here.epoch < there.epoch { here } else { there };
                 if self.let_go.get(&(former.server.clone(), adapter)).is_none_or(|epoch| *epoch < former.epoch) {
-                    return violated(format!(
+                    return Err(format!(
                         "adapter {adapter} is carried for {} by d{director} and for {} by d{other}, and {} has not let go",
                         here.server, there.server, former.server
                     ));

@@ -4,7 +4,6 @@
 
 use std::collections::BTreeMap;
 
-use super::{Online, Violation, violated};
 use crate::clock::{MILLI, Nanos};
 
 /// A leader is asked now and then, and knows that it was elected when its disk has flushed: one that was first may say so second.
@@ -19,19 +18,15 @@ pub struct OneLeader {
     pub longest_vacancy: Nanos,
 }
 
-impl Online for OneLeader {
-    const NAME: &'static str = "one-leader";
-}
-
 impl OneLeader {
     /// A director says that it leads.
-    pub fn leads(&mut self, director: u8, term: u64, now: Nanos) -> Result<(), Violation> {
+    pub fn leads(&mut self, director: u8, term: u64, now: Nanos) -> Result<(), String> {
         let leaders = self.leaders.entry(term).or_default();
         if leaders.iter().any(|it| it.0 == director) {
             return Ok(());
         }
         if let Some((newest, _)) = leaders.iter().find(|&&(it, since)| it > director && since + LATE < now) {
-            return violated(format!("d{director} was elected in term {term} after d{newest}"));
+            return Err(format!("d{director} was elected in term {term} after d{newest}"));
         }
         leaders.push((director, now));
         if let Some(since) = self.vacant.take() {

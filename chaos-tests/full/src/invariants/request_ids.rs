@@ -1,15 +1,9 @@
 //! A request id takes effect once: a change that is sent again, at any time and to any director, returns its original
 //! revision.
 
-use super::{Online, Violation, violated};
-
 #[derive(Debug, Default)]
 pub struct RequestIds {
     sent_again: u64,
-}
-
-impl Online for RequestIds {
-    const NAME: &'static str = "request-ids";
 }
 
 impl RequestIds {
@@ -19,13 +13,13 @@ impl RequestIds {
         request_id: &str,
         acted: u64,
         answer: Option<Result<u64, String>>,
-    ) -> Result<(), Violation> {
+    ) -> Result<(), String> {
         let Some(answer) = answer else { return Ok(()) };
         self.sent_again += 1;
         match answer {
             Ok(revision) if revision == acted => Ok(()),
-            Ok(revision) => violated(format!("request {request_id} acted at {acted}, and again at {revision}")),
-            Err(refusal) => violated(format!("request {request_id} acted at {acted}, and was then refused: {refusal}")),
+            Ok(revision) => Err(format!("request {request_id} acted at {acted}, and again at {revision}")),
+            Err(refusal) => Err(format!("request {request_id} acted at {acted}, and was then refused: {refusal}")),
         }
     }
 

@@ -3,18 +3,12 @@
 
 use std::collections::BTreeMap;
 
-use super::{Online, Violation, violated};
-
 /// None: it is not there. Otherwise where it is bound, or is going; empty: nowhere.
 pub type Form = Option<String>;
 
 #[derive(Debug, Default)]
 pub struct Resources {
     forms: BTreeMap<String, Form>,
-}
-
-impl Online for Resources {
-    const NAME: &'static str = "resources";
 }
 
 impl Resources {
@@ -27,9 +21,9 @@ impl Resources {
     }
 
     /// The resource was read, and no change of it was under way.
-    pub fn read(&mut self, name: &str, form: &Form) -> Result<(), Violation> {
+    pub fn read(&mut self, name: &str, form: &Form) -> Result<(), String> {
         match self.forms.get(name) {
-            Some(known) if known != form => violated(format!("{name} is {form:?}, and was acknowledged as {known:?}")),
+            Some(known) if known != form => Err(format!("{name} is {form:?}, and was acknowledged as {known:?}")),
             _ => Ok(()),
         }
     }

@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail::director::{ClusterStatus, Vote};
 
-use super::{Online, Violation, violated};
 use crate::clock::{Nanos, SECOND};
 use crate::wire::host;
 
@@ -27,10 +26,6 @@ pub struct ShownIsTrue {
     all_well: BTreeSet<u8>,
 }
 
-impl Online for ShownIsTrue {
-    const NAME: &'static str = "shown-is-true";
-}
-
 impl ShownIsTrue {
     /// `None`: it is what it was again. One that is gone in another way than before has been gone since then.
     pub fn is(&mut self, director: u8, gone: Option<Gone>, now: Nanos) {
@@ -44,12 +39,12 @@ impl ShownIsTrue {
     }
 
     /// What a director answers to `cluster show`.
-    pub fn shown(&mut self, by: u8, status: &ClusterStatus, now: Nanos) -> Result<(), Violation> {
+    pub fn shown(&mut self, by: u8, status: &ClusterStatus, now: Nanos) -> Result<(), String> {
         for (&director, &(gone, since)) in self.gone.iter().filter(|(_, (_, since))| since + NOTICED_WITHIN < now) {
             let said = status.directors.iter().find(|it| it.name.as_str() == host(director));
             let wrong = said.is_some_and(|it| it.voter && it.vote == Vote::Counts || it.alive && gone == Gone::Off);
             if wrong {
-                return violated(format!("d{by} says {said:?}, and d{director} has been {gone:?} since {since}"));
+                return Err(format!("d{by} says {said:?}, and d{director} has been {gone:?} since {since}"));
             }
         }
         let (all, most) = (status.directors.len(), status.directors.len().saturating_sub(1) / 2);

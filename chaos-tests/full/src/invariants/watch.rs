@@ -4,16 +4,10 @@
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Included};
 
-use super::{Online, Violation, violated};
-
 #[derive(Debug, Default)]
 pub struct WatchShowsAll {
     /// Stretches of revisions that were followed without a gap: after the first, up to the second, and what was shown.
     stretches: Vec<(u64, u64, Vec<u64>)>,
-}
-
-impl Online for WatchShowsAll {
-    const NAME: &'static str = "watch";
 }
 
 impl WatchShowsAll {
@@ -23,10 +17,10 @@ impl WatchShowsAll {
     }
 
     /// Everything up to the revision was sent; `shown`: it changed something.
-    pub fn reached(&mut self, revision: u64, shown: bool) -> Result<(), Violation> {
+    pub fn reached(&mut self, revision: u64, shown: bool) -> Result<(), String> {
         let Some((_, upto, revisions)) = self.stretches.last_mut() else { return Ok(()) };
         if revision < *upto || (shown && revision == *upto) {
-            return violated(format!("revision {revision} was shown after {upto}"));
+            return Err(format!("revision {revision} was shown after {upto}"));
         }
         *upto = revision;
         if shown {
@@ -40,13 +34,13 @@ impl WatchShowsAll {
     }
 
     /// Compares with what the directors say that changed.
-    pub fn finish<T>(&self, changed: &BTreeMap<u64, T>) -> Result<(), Violation> {
+    pub fn finish<T>(&self, changed: &BTreeMap<u64, T>) -> Result<(), String> {
         for (after, upto, shown) in &self.stretches {
             let expected: Vec<u64> = changed.range((Excluded(after), Included(upto))).map(|it| *it.0).collect();
             if expected != *shown {
                 let missed: Vec<&u64> = expected.iter().filter(|it| !shown.contains(it)).take(5).collect();
                 let invented: Vec<&u64> = shown.iter().filter(|it| !expected.contains(it)).take(5).collect();
-                return violated(format!(
+                return Err(format!(
                     "after {after} up to {upto}: not shown {missed:?}, shown though nobody applied them {invented:?}"
                 ));
             }

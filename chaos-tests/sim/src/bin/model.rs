@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use comfy_table::Table;
+use twinrail_chaos_tests::harness::Named;
 use twinrail_sim::model::properties::Event;
 use twinrail_sim::model::rules::Rule;
 use twinrail_sim::model::scopes::{self, Proof, Run, Scope};
@@ -58,7 +59,7 @@ fn list() {
         table.add_row([if it.small { "model, small" } else { "model" }, it.name, it.what]);
     }
     for it in Rule::ALL {
-        table.add_row(["rule", it.name(), &format!("switched off: {}", it.without())]);
+        table.add_row(["rule", it.name(), &format!("switched off: {}", it.what())]);
     }
     println!("{table}");
 }
@@ -108,7 +109,7 @@ fn tell(scope: &Scope, run: &Run) -> bool {
 fn without(rule: Rule) -> bool {
     let proof = Proof::of(rule);
     let outcome = proof.check().outcome;
-    println!("without {rule}: {}", rule.without());
+    println!("without {rule}: {}", rule.what());
     println!("  {} states, {:.1} s", outcome.states, outcome.took.as_secs_f64());
     outcome.broken.iter().for_each(|(name, lines)| story(name, lines));
     if outcome.broken.is_empty() {

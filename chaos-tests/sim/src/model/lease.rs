@@ -8,6 +8,7 @@
 use std::time::Duration;
 
 use stateright::{Model, Property as Checked};
+use twinrail_chaos_tests::harness::Named;
 use twinrail_failover::Moment;
 use twinrail_failover::lease::{DRIFT_MARGIN_PERCENT, Grantor, Holder};
 use twinrail_proto::domain::Revision;

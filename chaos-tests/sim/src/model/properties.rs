@@ -4,37 +4,11 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Declares an enum whose variants have a name and a sentence. `$describe` is the method that returns the sentence.
-macro_rules! named {
-    ($(#[$doc:meta])* $kind:ident, $describe:ident: $($variant:ident $name:literal $what:literal,)*) => {
-        $(#[$doc])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub enum $kind {
-            $($variant,)*
-        }
+use twinrail_chaos_tests::harness::Named;
+use twinrail_chaos_tests::named;
 
-        impl $kind {
-            pub const ALL: &'static [Self] = &[$(Self::$variant,)*];
-
-            pub fn name(self) -> &'static str {
-                match self {
-                    $(Self::$variant => $name,)*
-                }
-            }
-
-            pub fn $describe(self) -> &'static str {
-                match self {
-                    $(Self::$variant => $what,)*
-                }
-            }
-        }
-    };
-}
-pub(super) use named;
-
-named! {
-    /// Always.
-    Property, what:
+// Always.
+named! { Property "property" {
     OneHome "one-home" "each epoch has one home and one server, in the record and in the directors' tables",
     Epochs "epochs-grow" "the epochs of the record, and those that a server follows, never go back",
     Following "following" "a server sends to nobody but homes of the record and their listed successors",
@@ -45,11 +19,10 @@ named! {
     Blocks "acknowledged-writes" "what was acknowledged is on the block, or something newer",
     Serves "serves-again" "whatever has happened, when faults end a home serves again: whether the dead come back, and a leaving server speaks, or not",
     LeaseOver "lease-over" "a director does not carry when its lease has certainly ended for the leader",
-}
+} }
 
-named! {
-    /// Sometimes.
-    Event, what:
+// Sometimes.
+named! { Event "event" {
     HomeChanged "home-changed" "a home is changed",
     HomeAlive "two-leases" "a former home that does not know it has its lease, while the new one has its own",
     Passed "frame-passed" "a frame passes to the LAN",
@@ -79,7 +52,7 @@ named! {
     LateGrant "late-grant" "a grant comes when the lease that it gives is over",
     OldLeader "old-leader" "a leader that is none any more is asked for a lease",
     LeaseEnded "lease-ended" "a leader finds that a lease has certainly ended",
-}
+} }
 
 /// How often each event was seen in a run.
 #[derive(Clone, Debug)]

@@ -1,12 +1,9 @@
 //! The protocol rules that can be switched off, one at a time. The model must find a counter-example for each.
 
-use twinrail_chaos_tests::nemesis::suggestion::suggestion;
+use twinrail_chaos_tests::named;
 
-use super::properties::named;
-
-named! {
-    /// The sentence of a rule says what is done instead when it is switched off.
-    Rule, without:
+// The sentence of a rule says what is done instead when it is switched off.
+named! { Rule "rule" {
     Epoch "new-epoch" "a home is changed without a new epoch",
     ServerEpoch "server-checks-epoch" "a server takes frames of every epoch from every director",
     AgentOrder "agent-keeps-order" "an agent follows whatever it was told last, however old",
@@ -30,21 +27,4 @@ named! {
     DriftMargin "drift-margin" "the leader waits for as long as the lease, without a margin for clocks",
     ElectionWait "election-wait" "a new leader takes leases that others granted to have ended",
     QuorumRound "quorum-round" "a leader grants without asking a majority whether it still leads",
-}
-
-impl std::str::FromStr for Rule {
-    type Err = String;
-
-    fn from_str(name: &str) -> Result<Self, String> {
-        let known = Self::ALL.iter().find(|it| it.name() == name).copied();
-        known.ok_or_else(|| {
-            format!("there is no rule '{name}'{}", suggestion(name, Self::ALL.iter().map(|it| it.name())))
-        })
-    }
-}
-
-impl std::fmt::Display for Rule {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.pad(self.name())
-    }
-}
+} }

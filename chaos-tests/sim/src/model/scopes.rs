@@ -1,6 +1,6 @@
 //! The checked models by name, and for each rule the model that shows why it is needed.
 
-use twinrail_chaos_tests::nemesis::suggestion::suggestion;
+use twinrail_chaos_tests::harness::{self, Named};
 
 use super::bounds::Bounds;
 use super::check::{Outcome, check};
@@ -147,9 +147,8 @@ pub struct Run {
 }
 
 impl Scope {
-    pub fn by_name(name: &str) -> Result<&'static Self, String> {
-        let known = ALL.iter().find(|it| it.name == name);
-        known.ok_or_else(|| format!("there is no model '{name}'{}", suggestion(name, ALL.iter().map(|it| it.name))))
+    pub fn by_name(name: &str) -> anyhow::Result<&'static Self> {
+        harness::find("model", name, &Vec::from_iter(ALL), |it| it.name)
     }
 
     pub fn check(&self, threads: usize) -> Run {

@@ -1,6 +1,10 @@
 //! Deliberate bugs. Each removes one safeguard from the code around the control core, and the simulator must find it.
 //! The product contains no such switches.
 
+use twinrail_chaos_tests::harness;
+
+use super::faults::Kind;
+
 twinrail_chaos_tests::named! { Bug "bug" {
     NoLease "no-lease" "a director carries whether its lease lives or not",
     LeaseFromGrant "lease-from-grant" "a lease counts from when the grant arrives, not from when it was asked for",
@@ -25,13 +29,11 @@ twinrail_chaos_tests::named! { Bug "bug" {
     WatchSkips "watch-skips" "a watch that goes on after an interruption skips one revision",
 } }
 
-impl Bug {
-    /// The faults that show it; none named: of every kind. A server and its home must be cut off together for a release that
-    /// did not wait for them to do harm.
-    pub fn kinds(self) -> Vec<String> {
-        match self {
-            Self::ReleaseAtOnce => vec!["split".to_owned()],
-            _ => Vec::new(),
-        }
+impl harness::Bug for Bug {
+    type Kind = Kind;
+
+    /// A server and its home must be cut off together for a release that did not wait for them to do harm.
+    fn kinds(self) -> Vec<Kind> {
+        if self == Self::ReleaseAtOnce { vec![Kind::Split] } else { Vec::new() }
     }
 }

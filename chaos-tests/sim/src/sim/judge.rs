@@ -1,45 +1,38 @@
 //! The judge of a world. It passes every observation to every invariant, keeps the first violation, and hashes all
 //! events so that two runs of a seed can be compared.
 
+use twinrail_chaos_tests::harness::Finding;
+
 use super::invariants::{self, Invariant};
 use super::observation::Observation;
 use super::queue::{MILLI, Nanos};
 
-/// An invariant did not hold.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Finding {
-    pub invariant: &'static str,
-    pub at: Nanos,
-    pub detail: String,
-}
-
 pub struct Judge {
-    invariants: Vec<Box<dyn Invariant>>,
+    invariants: Vec<(&'static str, Box<dyn Invariant>)>,
     /// Only this one counts.
     only: Option<&'static str>,
     pub finding: Option<Finding>,
     /// The highest index that any director has applied.
     pub committed: u64,
     trace: u64,
-    lines: Option<Vec<String>>,
+    /// What happens is printed.
+    lines: bool,
 }
 
 impl Judge {
-    pub fn new(only: Option<&'static str>, with_lines: bool) -> Self {
+    pub fn new(only: Option<&'static str>, lines: bool) -> Self {
         Self {
-            invariants: invariants::all(),
+            invariants: invariants::ALL.map(|(name, make)| (name, make())).into(),
             only,
             finding: None,
             committed: 0,
             trace: 0xcbf2_9ce4_8422_2325,
-            lines: with_lines.then(Vec::new),
+            lines,
         }
     }
 
     pub fn observe(&mut self, at: Nanos, observation: &Observation<'_>) {
-        if let Some(lines) = &mut self.lines
-            && !matches!(observation, Observation::LeaseEnded { .. } | Observation::Acted { .. })
-        {
+        if self.lines && !matches!(observation, Observation::LeaseEnded { .. } | Observation::Acted { .. }) {
             let said = match observation {
                 Observation::Committed { index, applied, .. } => {
                     let keys = applied.iter().flat_map(|it| &it.events).map(|it| it.key.to_string());
@@ -47,29 +40,22 @@ impl Judge {
                 }
                 other => format!("{other:?}"),
             };
-            lines.push(line(at, &said));
+            self.note(at, &said);
         }
-        for invariant in &mut self.invariants {
-            if let Err(detail) = invariant.observe(at, observation) {
-                let name = invariant.name();
-                self.found(at, name, detail);
-                return;
-            }
-        }
+        self.ask_all(at, |it| it.observe(at, observation));
     }
 
     pub fn tolerated(&self) -> u64 {
-        self.invariants.iter().map(|it| it.tolerated()).sum()
+        self.invariants.iter().map(|(_, it)| it.tolerated()).sum()
     }
 
     /// The end of the run: what can only be said then.
     pub fn finish(&mut self, at: Nanos) {
-        let mut found = None;
-        for invariant in &mut self.invariants {
-            if let Err(detail) = invariant.finish() {
-                found.get_or_insert((invariant.name(), detail));
-            }
-        }
+        self.ask_all(at, |it| it.finish());
+    }
+
+    fn ask_all(&mut self, at: Nanos, ask: impl Fn(&mut dyn Invariant) -> Result<(), String>) {
+        let found = self.invariants.iter_mut().find_map(|(name, it)| Some((*name, ask(it.as_mut()).err()?)));
         if let Some((name, detail)) = found {
             self.found(at, name, detail);
         }
@@ -78,7 +64,7 @@ impl Judge {
     pub fn found(&mut self, at: Nanos, invariant: &'static str, detail: String) {
         if self.finding.is_none() && self.only.is_none_or(|it| it == invariant) {
             self.note(at, &format!("VIOLATION {invariant}: {detail}"));
-            self.finding = Some(Finding { invariant, at, detail });
+            self.finding = Some(Finding { invariant: invariant.to_owned(), at, detail });
         }
     }
 
@@ -93,19 +79,11 @@ impl Judge {
         self.trace
     }
 
-    pub fn note(&mut self, at: Nanos, said: &str) {
-        if let Some(lines) = &mut self.lines {
-            lines.push(line(at, said));
+    pub fn note(&self, at: Nanos, said: &str) {
+        if self.lines {
+            println!("{:>9.3} ms  {said}", at as f64 / MILLI as f64);
         }
     }
-
-    pub fn take_lines(&mut self) -> Vec<String> {
-        self.lines.take().unwrap_or_default()
-    }
-}
-
-fn line(at: Nanos, said: &str) -> String {
-    format!("{:>9.3} ms  {said}", at as f64 / MILLI as f64)
 }
 
 impl std::fmt::Debug for Judge {

@@ -36,14 +36,9 @@ mod message;
 mod network;
 mod observation;
 pub mod params;
-pub mod prove;
 mod queue;
-pub mod report;
 mod rng;
 pub mod run;
 mod san;
 mod server;
-pub mod shrink;
 mod world;
-
-pub use judge::Finding;

@@ -21,10 +21,13 @@ const DOWN_AFTER: Nanos = 35 * MILLI;
 /// After so long it is up: a hello each way.
 const UP_AFTER: Nanos = 15 * MILLI;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
 pub enum Node {
+    #[display("d{}", _0 + 1)]
     Director(u8),
+    #[display("s{}", _0 + 1)]
     Server(u8),
+    #[display("c{}", _0 + 1)]
     Client(u8),
 }
 

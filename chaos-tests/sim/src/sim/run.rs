@@ -1,10 +1,11 @@
 //! One run of one seed: its phases and its outcome.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
+use twinrail_chaos_tests::harness::{self, Simulator, spread, write_schedule};
 use twinrail_proto::domain::{AdapterId, AdminState, BindingPhase, Name, Profile};
 
-use super::Finding;
 use super::bugs::Bug;
 use super::faults::{self, Fault};
 use super::invariants::{FAILOVER_BOUND, SERVES};
@@ -24,28 +25,22 @@ const CALM: Nanos = 2 * SECOND;
 /// Of a thousand worlds, in how many a minority stays dead.
 const DEAD_MINORITY: u64 = 300;
 
-#[derive(Clone, Debug, Default)]
-pub struct Options {
-    pub seed: u64,
-    pub bug: Option<Bug>,
-    /// Instead of the one that the seed draws.
-    pub schedule: Option<Vec<Fault>>,
-    /// Only faults of these kinds are drawn.
-    pub kinds: Vec<String>,
-    /// Only this invariant counts.
-    pub only: Option<&'static str>,
-    /// What happened is written down.
-    pub lines: bool,
+pub type Options = harness::Options<Bug>;
+pub type Outcome = harness::Outcome<Figures>;
+
+thread_local! {
+    /// Of the world that this thread runs, for whoever tells of a panic.
+    pub static SEED: Cell<u64> = const { Cell::new(0) };
 }
 
-#[derive(Clone, Debug)]
-pub struct Outcome {
-    pub seed: u64,
-    pub finding: Option<Finding>,
-    /// Of everything that happened: the same for the same seed.
-    pub trace: u64,
-    pub schedule: Vec<Fault>,
-    pub simulated: Nanos,
+#[derive(Debug, Default)]
+pub struct Sim {
+    /// Only this invariant counts.
+    pub only: Option<&'static str>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Figures {
     pub events: u64,
     /// How often an invariant saw what it tolerates.
     pub tolerated: u64,
@@ -53,12 +48,34 @@ pub struct Outcome {
     pub healed: Option<Nanos>,
     /// How long it took until what a dead home had carried served again.
     pub failover: Option<Nanos>,
-    pub lines: Vec<String>,
 }
 
-pub fn run(options: &Options) -> Outcome {
+impl Simulator for Sim {
+    type Bug = Bug;
+    type Figures = Figures;
+
+    const COMMAND: &str = "cargo run --release -p twinrail-sim --bin sim";
+    const SEEDS: u64 = 1000;
+    const SHRINK_RUNS: usize = 120;
+
+    fn run(&self, options: &Options) -> anyhow::Result<Outcome> {
+        SEED.set(options.seed);
+        Ok(run(options, Judge::new(self.only, options.lines)))
+    }
+
+    fn summary(all: &[Figures]) -> String {
+        format!(
+            "{} events a seed; healed after {}; vNICs of a dead home answer after {}; {} late announcements tolerated",
+            all.iter().map(|it| it.events).sum::<u64>() / all.len().max(1) as u64,
+            spread(all.iter().filter_map(|it| it.healed)),
+            spread(all.iter().filter_map(|it| it.failover)),
+            all.iter().map(|it| it.tolerated).sum::<u64>(),
+        )
+    }
+}
+
+fn run(options: &Options, judge: Judge) -> Outcome {
     let schedule = options.schedule.clone().unwrap_or_else(|| drawn_schedule(options));
-    let judge = Judge::new(options.only, options.lines);
     let mut world = World::new(options.seed, options.bug, schedule.clone(), judge);
     let mut chance = Rng::new(options.seed ^ 0x5eed, Stream::Faults);
     let (mut healed, mut failover) = (None, None);
@@ -76,13 +93,9 @@ pub fn run(options: &Options) -> Outcome {
         seed: options.seed,
         finding: world.ctx.judge.finding.take(),
         trace: world.ctx.judge.trace(),
-        schedule,
+        schedule: write_schedule(&schedule),
         simulated: now,
-        events: world.events,
-        tolerated: world.ctx.judge.tolerated(),
-        healed,
-        failover,
-        lines: world.ctx.judge.take_lines(),
+        figures: Figures { events: world.events, tolerated: world.ctx.judge.tolerated(), healed, failover },
     }
 }
 
@@ -219,8 +232,8 @@ mod tests {
 
     #[test]
     fn a_world_without_faults_serves() {
-        let outcome = run(&Options { seed: 1, schedule: Some(Vec::new()), ..Options::default() });
+        let outcome = Sim::default().run(&Options { schedule: Some(Vec::new()), ..Options::seed(1) }).unwrap();
         assert_eq!(outcome.finding, None);
-        assert!(outcome.healed.is_some());
+        assert!(outcome.figures.healed.is_some());
     }
 }

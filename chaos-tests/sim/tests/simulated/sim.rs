@@ -1,13 +1,13 @@
 //! The simulator's part of `make test`: all invariants hold, deliberate bugs are found, and bad input is refused.
 
 use std::process::{Command, Output};
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
+use anyhow::{Context, Result};
+use twinrail_chaos_tests::harness::{Named, Simulator, in_parallel, parse_schedule};
 use twinrail_sim::sim::bugs::Bug;
-use twinrail_sim::sim::prove::prove;
-use twinrail_sim::sim::run::{Options, run};
-use twinrail_sim::sim::shrink::shrink;
+use twinrail_sim::sim::run::{Options, Sim};
 
+const SIM: Sim = Sim { only: None };
 /// An unoptimised build does a few in a second; `make test-long` runs thousands.
 const WORLDS: u64 = 30;
 /// Seeds in which a deliberate bug must show.
@@ -25,61 +25,50 @@ const LATE: [(Bug, u64); 8] = [
 ];
 
 #[test]
-fn no_world_violates_an_invariant() {
-    let next = AtomicU64::new(1);
-    let work = || {
-        while let seed @ 1..=WORLDS = next.fetch_add(1, Ordering::Relaxed) {
-            let outcome = run(&Options { seed, ..Options::default() });
-            assert_eq!(outcome.finding, None, "seed {seed}; `sim --seed {seed}` says more");
-        }
-    };
-    std::thread::scope(|scope| (0..2).for_each(|_| _ = scope.spawn(work)));
+fn no_world_violates_an_invariant() -> Result<()> {
+    in_parallel(1..=WORLDS, 2, |seed| {
+        assert_eq!(SIM.run(&Options::seed(seed))?.finding, None, "seed {seed}; `sim --seed {seed}` says more");
+        Ok(())
+    })
 }
 
 #[test]
-fn a_seed_is_the_same_world_every_time() {
-    let traces: Vec<u64> = (1..=3)
-        .map(|seed| {
-            let options = Options { seed, lines: true, ..Options::default() };
-            let (one, other) = (run(&options), run(&options));
-            assert_eq!((one.trace, one.events), (other.trace, other.events), "seed {seed}");
-            assert_eq!(one.lines, other.lines, "seed {seed}");
-            one.trace
-        })
-        .collect();
+fn a_seed_is_the_same_world_every_time() -> Result<()> {
+    let mut traces = Vec::new();
+    for seed in 1..=3 {
+        let outcome = SIM.run(&Options::seed(seed))?;
+        assert_eq!(outcome, SIM.run(&Options::seed(seed))?);
+        traces.push(outcome.trace);
+    }
     assert!(traces.windows(2).all(|it| it[0] != it[1]), "other seeds are other worlds");
+    // The summary at the end has the real time in it.
+    let story = || said(&["--seed", "1", "--trace"]).split_once("1 seeds in").map(|it| it.0.to_owned());
+    assert!(story().is_some_and(|one| one.contains("fault begins") && Some(one) == story()));
+    Ok(())
 }
 
 #[test]
-fn every_deliberate_bug_is_found() {
-    let next = AtomicUsize::new(0);
-    let work = || {
-        while let Some(&bug) = Bug::ALL.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let first = LATE.iter().find(|it| it.0 == bug).map_or(1, |it| it.1);
-            let proof = prove(bug, first..=MOST_SEEDS);
-            let finding = proof.found.and_then(|it| it.finding);
-            let finding =
-                finding.unwrap_or_else(|| panic!("{bug} ({}) was not found in {MOST_SEEDS} seeds", bug.what()));
-            println!("{bug}: {} at seed {} after {:?}", finding.invariant, proof.seeds, proof.took);
-        }
-    };
-    std::thread::scope(|scope| (0..2).for_each(|_| _ = scope.spawn(work)));
+fn every_deliberate_bug_is_found() -> Result<()> {
+    in_parallel(Bug::ALL.iter(), 2, |&bug| {
+        let first = LATE.iter().find(|it| it.0 == bug).map_or(1, |it| it.1);
+        let found = SIM.find_bug(bug, first..=MOST_SEEDS)?;
+        let (seed, finding) = found.with_context(|| format!("{bug} was not found in {MOST_SEEDS} seeds"))?;
+        println!("{bug}: {} at seed {seed}", finding.invariant);
+        Ok(())
+    })
 }
 
 #[test]
-fn a_finding_is_made_again_by_a_shorter_schedule() {
-    let options = Options { bug: Some(Bug::NoLease), ..Options::default() };
-    let (seed, found) = (1..=MOST_SEEDS)
-        .map(|seed| (seed, run(&Options { seed, ..options.clone() })))
-        .find(|(_, it)| it.finding.is_some())
-        .expect("the bug shows");
-    let options = Options { seed, ..options };
-    let before = found.schedule.len();
-    let shortest = shrink(&options, found.clone());
-    assert!(shortest.schedule.len() <= before);
-    let again = run(&Options { schedule: Some(shortest.schedule.clone()), ..options });
+fn a_finding_is_made_again_by_a_shorter_schedule() -> Result<()> {
+    let (seed, finding) = SIM.find_bug(Bug::NoLease, 1..=MOST_SEEDS)?.context("the bug does not show")?;
+    let options = Options::with_bug(seed, Bug::NoLease);
+    let found = SIM.run(&options)?;
+    let shortest = SIM.shrink(&options, found.clone())?;
+    assert!(shortest.schedule.len() < found.schedule.len());
+    let again = SIM.run(&Options { schedule: Some(parse_schedule(&shortest.schedule)?), ..options })?;
     assert_eq!(again.finding, shortest.finding);
-    assert_eq!(again.finding.map(|it| it.invariant), found.finding.map(|it| it.invariant));
+    assert_eq!(again.finding.map(|it| it.invariant), Some(finding.invariant));
+    Ok(())
 }
 
 /// What was found once: the flaw that brings it back, and the seed and the faults that show it.
@@ -89,8 +78,7 @@ const FOUND: [(Bug, u64, &str); 1] = [(Bug::AnnounceUnheard, 14, "3531 split d3 
 fn what_was_found_does_not_come_back() {
     for (bug, seed, faults) in FOUND {
         let run = |more: &[&str]| sim(&[&["--seed", &seed.to_string(), "--faults", faults], more].concat());
-        let said = String::from_utf8(run(&[]).stdout).unwrap();
-        assert!(said.starts_with("1 seeds in") && said.lines().count() == 1, "{bug}: {said}");
+        assert!(run(&[]).status.success(), "{bug}: `sim --seed {seed} --faults '{faults}'` says more");
         assert!(!run(&["--bug", bug.name()]).status.success(), "{bug} does not show any more: take another schedule");
     }
 }
@@ -99,10 +87,10 @@ fn sim(arguments: &[&str]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_sim")).args(arguments).output().expect("the simulator starts")
 }
 
-fn refused(arguments: &[&str]) -> String {
+fn said(arguments: &[&str]) -> String {
     let output = sim(arguments);
-    assert!(!output.status.success(), "{arguments:?} was taken");
-    String::from_utf8(output.stderr).unwrap()
+    assert!(output.status.success(), "{output:?}");
+    String::from_utf8(output.stdout).unwrap()
 }
 
 #[test]
@@ -113,17 +101,18 @@ fn what_is_wrong_with_the_input_is_said() {
     let file = schedule.to_str().unwrap();
     let cases: [(&[&str], &str); 8] = [
         (&["--seed", "seven"], "invalid value 'seven' for '--seed"),
-        (&["--only", "kil"], "there is no fault 'kil'; there are: kill, power"),
-        (&["--invariant", "leas"], "there is no invariant 'leas'; there are: unique-identity"),
-        (&["--bug", "no-leas"], "there is no bug 'no-leas'; there are: no-lease"),
-        (&["--schedule", file], "line 3: there is no fault 'cutt'; there are: kill"),
+        (&["--only", "kil"], "there is no fault 'kil'; did you mean 'kill'?"),
+        (&["--invariant", "leas"], "there is no invariant 'leas'; did you mean 'lease'?"),
+        (&["--bug", "no-leas"], "there is no bug 'no-leas'; did you mean 'no-lease'?"),
+        (&["--schedule", file], "line 3: `4000 cutt d1 d2 A for 900`: there is no fault 'cutt'"),
         (&["--schedule", "/nonexistent/schedule"], "cannot read the schedule /nonexistent/schedule"),
-        (&["--faults", "3000 kill d9 for 5"], "'d9' is neither a director (d1 to d5) nor a server (s1 to s5)"),
+        (&["--faults", "3000 kill d9 for 5"], "'d9' is not a director (d1 to d5) or a server (s1 to s5)"),
         (&["--trace"], "--seed"),
     ];
     for (arguments, expected) in cases {
-        let said = refused(arguments);
-        assert!(said.contains(expected), "{arguments:?}: {said}");
+        let output = sim(arguments);
+        let said = String::from_utf8(output.stderr).unwrap();
+        assert!(!output.status.success() && said.contains(expected), "{arguments:?}: {said}");
     }
 }
 
@@ -132,9 +121,7 @@ fn a_schedule_from_a_file_is_what_happens() {
     let folder = tempfile::tempdir().unwrap();
     let schedule = folder.path().join("schedule");
     std::fs::write(&schedule, "3000 kill d1 for 500\n").unwrap();
-    let output = sim(&["--seed", "1", "--trace", "--schedule", schedule.to_str().unwrap()]);
-    let said = String::from_utf8(output.stdout).unwrap();
-    assert!(output.status.success(), "{said}");
+    let said = said(&["--seed", "1", "--trace", "--threads", "1", "--schedule", schedule.to_str().unwrap()]);
     assert!(said.contains("fault begins: 3000 kill d1 for 500") && said.contains("d1 starts"), "{said}");
-    assert!(said.starts_with("1 seeds in"), "{said}");
+    assert!(said.contains("\n1 seeds in"), "{said}");
 }

@@ -7,25 +7,19 @@ use crate::measure::clock::Nanos;
 use crate::nemesis::evidence::Evidence;
 use crate::nemesis::history::{Act, Answer, Operation};
 
-pub struct AcknowledgedWrites;
+pub const INVARIANT: Invariant = Invariant {
+    name: "acknowledged-writes",
+    means: "what the API acknowledged is there at the end, each acknowledged change has a revision of its own, and a change that was \
+         sent after another was acknowledged has a later one",
+    judge,
+};
 
-impl Invariant for AcknowledgedWrites {
-    fn name(&self) -> &'static str {
-        "acknowledged-writes"
-    }
-
-    fn means(&self) -> &'static str {
-        "what the API acknowledged is there at the end, each acknowledged change has a revision of its own, and a change that was \
-         sent after another was acknowledged has a later one"
-    }
-
-    fn judge(&self, seen: &Evidence) -> Finding {
-        let mut done: Vec<&Operation> = seen.history.iter().filter(|it| it.answer == Answer::Done).collect();
-        done.sort_by_key(|it| it.from);
-        let violations = [gone(&seen.history), doubled(&done), backwards(&done)].concat();
-        let looked_at = format!("{} acknowledged changes", done.len());
-        Finding::new(looked_at, !done.is_empty(), violations)
-    }
+fn judge(seen: &Evidence) -> Finding {
+    let mut done: Vec<&Operation> = seen.history.iter().filter(|it| it.answer == Answer::Done).collect();
+    done.sort_by_key(|it| it.from);
+    let violations = [gone(&seen.history), doubled(&done), backwards(&done)].concat();
+    let looked_at = format!("{} acknowledged changes", done.len());
+    Finding::new(looked_at, !done.is_empty(), violations)
 }
 
 /// Registers that were acknowledged, and are not there at the last look.
@@ -96,7 +90,7 @@ mod tests {
     }
 
     fn judge(history: Vec<Operation>) -> Vec<String> {
-        let found = AcknowledgedWrites.judge(&Evidence { history, ..Evidence::default() });
+        let found = super::judge(&Evidence { history, ..Evidence::default() });
         found.violations.into_iter().map(|it| it.what).collect()
     }
 

@@ -6,32 +6,26 @@ use super::{Finding, Invariant, Violation};
 use crate::nemesis::evidence::Evidence;
 use crate::nemesis::observation::Sighting;
 
-pub struct Epochs;
+pub const INVARIANT: Invariant = Invariant {
+    name: "epochs-grow",
+    means: "no adapter's epoch ever goes back, and a new home always has a new epoch",
+    judge,
+};
 
-impl Invariant for Epochs {
-    fn name(&self) -> &'static str {
-        "epochs-grow"
+fn judge(seen: &Evidence) -> Finding {
+    let mut by_adapter: BTreeMap<&str, Vec<&Sighting>> = BTreeMap::new();
+    for it in &seen.observed.sightings {
+        by_adapter.entry(&it.adapter).or_default().push(it);
     }
-
-    fn means(&self) -> &'static str {
-        "no adapter's epoch ever goes back, and a new home always has a new epoch"
-    }
-
-    fn judge(&self, seen: &Evidence) -> Finding {
-        let mut by_adapter: BTreeMap<&str, Vec<&Sighting>> = BTreeMap::new();
-        for it in &seen.observed.sightings {
-            by_adapter.entry(&it.adapter).or_default().push(it);
+    let (mut changes, mut violations) = (0, Vec::new());
+    for sightings in by_adapter.values_mut() {
+        sightings.sort_by_key(|it| (it.revision, it.epoch));
+        for (before, after) in sightings.iter().zip(sightings.iter().skip(1)) {
+            changes += usize::from(before.epoch != after.epoch);
+            violations.extend(wrong(before, after));
         }
-        let (mut changes, mut violations) = (0, Vec::new());
-        for sightings in by_adapter.values_mut() {
-            sightings.sort_by_key(|it| (it.revision, it.epoch));
-            for (before, after) in sightings.iter().zip(sightings.iter().skip(1)) {
-                changes += usize::from(before.epoch != after.epoch);
-                violations.extend(wrong(before, after));
-            }
-        }
-        Finding::new(format!("{changes} changes of epochs"), changes > 0, violations)
     }
+    Finding::new(format!("{changes} changes of epochs"), changes > 0, violations)
 }
 
 fn wrong(before: &Sighting, after: &Sighting) -> Option<Violation> {

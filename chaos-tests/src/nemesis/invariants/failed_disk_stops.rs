@@ -8,24 +8,18 @@ use crate::nemesis::evidence::{Evidence, Round};
 /// After the fault's time. Changes come all the time, so that every director writes many times in so long, also on a busy machine.
 pub const STOPS_WITHIN: Duration = Duration::from_secs(3);
 
-pub struct FailedDiskStops;
+pub const INVARIANT: Invariant = Invariant {
+    name: "failed-disk-stops",
+    means: "a director whose disk could not make something durable stops by itself within 3 s, and starts again when its disk is well",
+    judge,
+};
 
-impl Invariant for FailedDiskStops {
-    fn name(&self) -> &'static str {
-        "failed-disk-stops"
-    }
-
-    fn means(&self) -> &'static str {
-        "a director whose disk could not make something durable stops by itself within 3 s, and starts again when its disk is well"
-    }
-
-    fn judge(&self, seen: &Evidence) -> Finding {
-        let rounds: Vec<&Round> = seen.rounds.iter().filter(|it| !it.struck.must_stop.is_empty()).collect();
-        let running = rounds.iter().filter(|it| !it.still_running.is_empty());
-        let violations = running.map(|it| {
-            let (number, fault, who) = (it.number, it.step.fault.name(), it.still_running.join(", "));
-            Violation::at(it.healing, format!("round {number}, {fault}: {who} still ran"))
-        });
-        Finding::new(format!("{} failed disks", rounds.len()), !rounds.is_empty(), violations.collect())
-    }
+fn judge(seen: &Evidence) -> Finding {
+    let rounds: Vec<&Round> = seen.rounds.iter().filter(|it| !it.struck.must_stop.is_empty()).collect();
+    let running = rounds.iter().filter(|it| !it.still_running.is_empty());
+    let violations = running.map(|it| {
+        let (number, fault, who) = (it.number, it.step.fault.name, it.still_running.join(", "));
+        Violation::at(it.healing, format!("round {number}, {fault}: {who} still ran"))
+    });
+    Finding::new(format!("{} failed disks", rounds.len()), !rounds.is_empty(), violations.collect())
 }

@@ -3,23 +3,16 @@
 use super::{Finding, Invariant, Violation};
 use crate::nemesis::evidence::Evidence;
 
-pub struct FoundedOnce;
+pub const INVARIANT: Invariant = Invariant {
+    name: "founded-once",
+    means: "no second cluster is founded, also where directors start with empty or older stores",
+    judge,
+};
 
-impl Invariant for FoundedOnce {
-    fn name(&self) -> &'static str {
-        "founded-once"
-    }
-
-    fn means(&self) -> &'static str {
-        "no second cluster is founded, also where directors start with empty or older stores"
-    }
-
-    fn judge(&self, seen: &Evidence) -> Finding {
-        let again = seen.founded_again;
-        let violations =
-            if again > 0 { vec![Violation::sometime(format!("{again} more were founded"))] } else { vec![] };
-        Finding::new(format!("the logs of {} directors", seen.directors.len()), !seen.directors.is_empty(), violations)
-    }
+fn judge(seen: &Evidence) -> Finding {
+    let again = seen.founded_again;
+    let violations = if again > 0 { vec![Violation::sometime(format!("{again} more were founded"))] } else { vec![] };
+    Finding::new(format!("the logs of {} directors", seen.directors.len()), !seen.directors.is_empty(), violations)
 }
 
 #[cfg(test)]
@@ -28,8 +21,7 @@ mod tests {
 
     #[test]
     fn a_second_founding_is_found() {
-        let judge =
-            |founded_again| FoundedOnce.judge(&Evidence { founded_again, ..Evidence::default() }).violations.len();
+        let judge = |founded_again| super::judge(&Evidence { founded_again, ..Evidence::default() }).violations.len();
         assert_eq!((judge(0), judge(1)), (0, 1));
     }
 }

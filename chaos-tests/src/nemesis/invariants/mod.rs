@@ -18,29 +18,20 @@ mod serves_again;
 mod true_votes;
 mod unique;
 
-use std::fmt;
-
-use anyhow::{Context, Result};
+use anyhow::Result;
 
 pub use self::failed_disk_stops::STOPS_WITHIN;
 pub use self::failover_time::{FAILOVER_WITHIN, PLANNED_WITHIN};
 use super::evidence::Evidence;
-use super::suggestion::suggestion;
+use crate::harness;
 use crate::measure::clock::Nanos;
 
-pub trait Invariant: Sync {
-    fn name(&self) -> &'static str;
-
+#[derive(Clone, Copy, Debug)]
+pub struct Invariant {
+    pub name: &'static str,
     /// In one sentence, for people who read the report.
-    fn means(&self) -> &'static str;
-
-    fn judge(&self, seen: &Evidence) -> Finding;
-}
-
-impl fmt::Debug for dyn Invariant {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
+    pub means: &'static str,
+    pub judge: fn(&Evidence) -> Finding,
 }
 
 /// What one invariant found.
@@ -83,49 +74,37 @@ impl Finding {
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::Display)]
 pub enum Verdict {
+    #[display("held")]
     Held,
+    #[display("BROKEN")]
     Broken,
     /// Too little was observed to say anything.
+    #[display("not seen")]
     NotSeen,
 }
 
-impl fmt::Display for Verdict {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Held => "held",
-            Self::Broken => "BROKEN",
-            Self::NotSeen => "not seen",
-        })
-    }
-}
-
-/// One of the invariants that there are.
-pub type InvariantRef = &'static dyn Invariant;
-
-pub const ALL: [InvariantRef; 17] = [
-    &unique::Unique,
-    &one_home::OneHome,
-    &epochs::Epochs,
-    &old_epochs::OldEpochs,
-    &acknowledged_writes::AcknowledgedWrites,
-    &linearizable::Linearizable,
-    &acknowledged_blocks::AcknowledgedBlocks,
-    &isolation::Isolation,
-    &one_leader::OneLeader,
-    &one_lease::OneLease,
-    &founded_once::FoundedOnce,
-    &true_votes::TrueVotes,
-    &failover_time::FailoverTime,
-    &serves_again::ServesAgain,
-    &connections::Connections,
-    &converged::Converged,
-    &failed_disk_stops::FailedDiskStops,
+pub const ALL: [Invariant; 17] = [
+    unique::INVARIANT,
+    one_home::INVARIANT,
+    epochs::INVARIANT,
+    old_epochs::INVARIANT,
+    acknowledged_writes::INVARIANT,
+    linearizable::INVARIANT,
+    acknowledged_blocks::INVARIANT,
+    isolation::INVARIANT,
+    one_leader::INVARIANT,
+    one_lease::INVARIANT,
+    founded_once::INVARIANT,
+    true_votes::INVARIANT,
+    failover_time::INVARIANT,
+    serves_again::INVARIANT,
+    connections::INVARIANT,
+    converged::INVARIANT,
+    failed_disk_stops::INVARIANT,
 ];
 
-/// The invariant of that name, or an error that says which there are.
-pub fn named(name: &str) -> Result<InvariantRef> {
-    let found = ALL.into_iter().find(|it| it.name() == name);
-    found.with_context(|| format!("there is no invariant '{name}'{}", suggestion(name, ALL.iter().map(|it| it.name()))))
+pub fn named(name: &str) -> Result<Invariant> {
+    harness::find("invariant", name, &ALL, |it| it.name)
 }

@@ -13,36 +13,26 @@ use crate::lab::flight;
 use crate::measure::clock::{Nanos, milliseconds};
 use crate::nemesis::evidence::Evidence;
 
-pub struct OldEpochs;
+pub const INVARIANT: Invariant = Invariant {
+    name: "no-old-epoch",
+    means: "no frame of an older epoch reaches the LAN or a server after one of a newer epoch did, but for what the server had given to its \
+         former home before it switched (for the disk: acknowledged-blocks)",
+    judge,
+};
 
-impl Invariant for OldEpochs {
-    fn name(&self) -> &'static str {
-        "no-old-epoch"
-    }
-
-    fn means(&self) -> &'static str {
-        "no frame of an older epoch reaches the LAN or a server after one of a newer epoch did, but for what the server had given to its \
-         former home before it switched (for the disk: acknowledged-blocks)"
-    }
-
-    fn judge(&self, seen: &Evidence) -> Finding {
-        let arrived = |(machine, records): (&String, &Vec<FlightRecord>)| {
-            let off_lan = off_lan(seen, machine);
-            (machine.clone(), records.iter().filter_map(|record| reached(*record, &off_lan)).collect())
-        };
-        let (report, late) = flight::examine(&seen.flights.iter().map(arrived).collect(), flight::under_way());
-        let looked_at = format!(
-            "{} frames, {} successions of epochs; under way for at most {} ms when the next one had begun",
-            report.frames,
-            report.successions,
-            milliseconds(report.under_way)
-        );
-        Finding::new(
-            looked_at,
-            report.successions > 0,
-            late.into_iter().map(|it| Violation::at(it.at, it.what)).collect(),
-        )
-    }
+fn judge(seen: &Evidence) -> Finding {
+    let arrived = |(machine, records): (&String, &Vec<FlightRecord>)| {
+        let off_lan = off_lan(seen, machine);
+        (machine.clone(), records.iter().filter_map(|record| reached(*record, &off_lan)).collect())
+    };
+    let (report, late) = flight::examine(&seen.flights.iter().map(arrived).collect(), flight::under_way());
+    let looked_at = format!(
+        "{} frames, {} successions of epochs; under way for at most {} ms when the next one had begun",
+        report.frames,
+        report.successions,
+        milliseconds(report.under_way)
+    );
+    Finding::new(looked_at, report.successions > 0, late.into_iter().map(|it| Violation::at(it.at, it.what)).collect())
 }
 
 /// When this machine's port on the LAN surely had no link.

@@ -9,35 +9,29 @@ use super::{Finding, Invariant, Violation};
 use crate::measure::clock::Nanos;
 use crate::nemesis::evidence::Evidence;
 
-pub struct OneLeader;
+pub const INVARIANT: Invariant = Invariant {
+    name: "one-leader",
+    means: "no two directors say of themselves at the same time that they lead one term",
+    judge,
+};
 
-impl Invariant for OneLeader {
-    fn name(&self) -> &'static str {
-        "one-leader"
+fn judge(seen: &Evidence) -> Finding {
+    // When each said it first, and last.
+    let mut leaders: BTreeMap<u64, BTreeMap<&str, (Nanos, Nanos)>> = BTreeMap::new();
+    for it in seen.observed.pulses.iter().filter(|it| it.leader == it.director) {
+        let said = leaders.entry(it.term).or_default().entry(&it.director).or_insert((it.to, it.from));
+        *said = (said.0.min(it.to), said.1.max(it.from));
     }
-
-    fn means(&self) -> &'static str {
-        "no two directors say of themselves at the same time that they lead one term"
-    }
-
-    fn judge(&self, seen: &Evidence) -> Finding {
-        // When each said it first, and last.
-        let mut leaders: BTreeMap<u64, BTreeMap<&str, (Nanos, Nanos)>> = BTreeMap::new();
-        for it in seen.observed.pulses.iter().filter(|it| it.leader == it.director) {
-            let said = leaders.entry(it.term).or_default().entry(&it.director).or_insert((it.to, it.from));
-            *said = (said.0.min(it.to), said.1.max(it.from));
-        }
-        let together = |leaders: &&BTreeMap<&str, (Nanos, Nanos)>| {
-            let mut times: Vec<_> = leaders.values().collect();
-            times.sort_unstable();
-            times.windows(2).any(|pair| pair[1].0 <= pair[0].1)
-        };
-        let several = leaders.iter().filter(|(_, leaders)| together(leaders));
-        let several = several.map(|(term, who)| format!("term {term} was led by {:?} together", who.keys()));
-        let violations = several.map(Violation::sometime).collect();
-        let looked_at = format!("{} answers, {} terms with a leader", seen.observed.pulses.len(), leaders.len());
-        Finding::new(looked_at, !leaders.is_empty(), violations)
-    }
+    let together = |leaders: &&BTreeMap<&str, (Nanos, Nanos)>| {
+        let mut times: Vec<_> = leaders.values().collect();
+        times.sort_unstable();
+        times.windows(2).any(|pair| pair[1].0 <= pair[0].1)
+    };
+    let several = leaders.iter().filter(|(_, leaders)| together(leaders));
+    let several = several.map(|(term, who)| format!("term {term} was led by {:?} together", who.keys()));
+    let violations = several.map(Violation::sometime).collect();
+    let looked_at = format!("{} answers, {} terms with a leader", seen.observed.pulses.len(), leaders.len());
+    Finding::new(looked_at, !leaders.is_empty(), violations)
 }
 
 #[cfg(test)]
@@ -59,7 +53,7 @@ mod tests {
             hash: None,
         };
         let observed = Observed { pulses: said.iter().map(pulse).collect(), ..Observed::default() };
-        OneLeader.judge(&Evidence { observed, ..Evidence::default() }).violations.len()
+        super::judge(&Evidence { observed, ..Evidence::default() }).violations.len()
     }
 
     #[test]

@@ -14,28 +14,22 @@ use crate::nemesis::evidence::{Evidence, Round};
 /// A lease that was asked for just before the cut is granted just after it; and the answer that tells of it takes its time.
 const SLACK: Duration = Duration::from_millis(500);
 
-pub struct OneLease;
+pub const INVARIANT: Invariant = Invariant {
+    name: "one-lease",
+    means: "no two directors hold a lease on an adapter at the same epoch, and one that is cut off from a quorum has none after the \
+         lease's time, and sends no frame to the LAN then",
+    judge,
+};
 
-impl Invariant for OneLease {
-    fn name(&self) -> &'static str {
-        "one-lease"
-    }
-
-    fn means(&self) -> &'static str {
-        "no two directors hold a lease on an adapter at the same epoch, and one that is cut off from a quorum has none after the \
-         lease's time, and sends no frame to the LAN then"
-    }
-
-    fn judge(&self, seen: &Evidence) -> Finding {
-        let cut_off = seen.rounds.iter().flat_map(|round| round.struck.cut_off.iter().map(move |it| (round, it)));
-        let stretches: Vec<(String, Nanos, Nanos)> =
-            cut_off.filter_map(|(round, name)| without_lease(round).map(|(a, b)| (name.clone(), a, b))).collect();
-        let kept = stretches.iter().flat_map(|it| [holds(seen, it), sends(seen, it)]).flatten();
-        let violations: Vec<Violation> = kept.chain(shared(seen)).collect();
-        let leases = seen.observed.pulses.iter().filter(|it| it.lease_left.is_some()).count();
-        let looked_at = format!("{leases} leases told, {} directors cut off for longer than one", stretches.len());
-        Finding::new(looked_at, leases > 0, violations)
-    }
+fn judge(seen: &Evidence) -> Finding {
+    let cut_off = seen.rounds.iter().flat_map(|round| round.struck.cut_off.iter().map(move |it| (round, it)));
+    let stretches: Vec<(String, Nanos, Nanos)> =
+        cut_off.filter_map(|(round, name)| without_lease(round).map(|(a, b)| (name.clone(), a, b))).collect();
+    let kept = stretches.iter().flat_map(|it| [holds(seen, it), sends(seen, it)]).flatten();
+    let violations: Vec<Violation> = kept.chain(shared(seen)).collect();
+    let leases = seen.observed.pulses.iter().filter(|it| it.lease_left.is_some()).count();
+    let looked_at = format!("{leases} leases told, {} directors cut off for longer than one", stretches.len());
+    Finding::new(looked_at, leases > 0, violations)
 }
 
 /// From when until when a director that was cut off has no lease; None: it was not for long enough.

@@ -10,33 +10,27 @@ use crate::nemesis::observation::Pulse;
 /// Directors ask each other every second how their stores are.
 const TOLD_WITHIN: Duration = Duration::from_secs(2);
 
-pub struct TrueVotes;
+pub const INVARIANT: Invariant = Invariant {
+    name: "true-votes",
+    means: "2 s after a director is lost, cut off or installed anew, no other one says that it lives and votes, or that more directors may be \
+         lost than is true; in the end each says of all that they do",
+    judge,
+};
 
-impl Invariant for TrueVotes {
-    fn name(&self) -> &'static str {
-        "true-votes"
-    }
-
-    fn means(&self) -> &'static str {
-        "2 s after a director is lost, cut off or installed anew, no other one says that it lives and votes, or that more directors may be \
-         lost than is true; in the end each says of all that they do"
-    }
-
-    fn judge(&self, seen: &Evidence) -> Finding {
-        let judged =
-            |round| seen.observed.pulses.iter().filter(move |pulse| is_judged(round, pulse)).map(move |it| (round, it));
-        let answers: Vec<(&Round, &Pulse)> = seen.rounds.iter().flat_map(judged).collect();
-        let untrue = answers.iter().filter_map(|(round, pulse)| untrue(round, pulse, seen.directors.len()));
-        let missing = |(director, votes): (&String, &Vec<String>)| {
-            let missing: Vec<&String> = seen.directors.iter().filter(|it| !votes.contains(it)).collect();
-            (!missing.is_empty())
-                .then(|| Violation::sometime(format!("at the end {director} does not count on {missing:?}")))
-        };
-        let violations = untrue.chain(seen.last_votes.iter().filter_map(missing)).collect();
-        let looked_at =
-            format!("{} answers while a director was lost, {} at the end", answers.len(), seen.last_votes.len());
-        Finding::new(looked_at, !answers.is_empty() || !seen.last_votes.is_empty(), violations)
-    }
+fn judge(seen: &Evidence) -> Finding {
+    let judged =
+        |round| seen.observed.pulses.iter().filter(move |pulse| is_judged(round, pulse)).map(move |it| (round, it));
+    let answers: Vec<(&Round, &Pulse)> = seen.rounds.iter().flat_map(judged).collect();
+    let untrue = answers.iter().filter_map(|(round, pulse)| untrue(round, pulse, seen.directors.len()));
+    let missing = |(director, votes): (&String, &Vec<String>)| {
+        let missing: Vec<&String> = seen.directors.iter().filter(|it| !votes.contains(it)).collect();
+        (!missing.is_empty())
+            .then(|| Violation::sometime(format!("at the end {director} does not count on {missing:?}")))
+    };
+    let violations = untrue.chain(seen.last_votes.iter().filter_map(missing)).collect();
+    let looked_at =
+        format!("{} answers while a director was lost, {} at the end", answers.len(), seen.last_votes.len());
+    Finding::new(looked_at, !answers.is_empty() || !seen.last_votes.is_empty(), violations)
 }
 
 /// Another director said it when it must have known.
@@ -54,10 +48,10 @@ fn untrue(round: &Round, pulse: &Pulse, directors: usize) -> Option<Violation> {
         None if pulse.losses_tolerated as usize > may_go => format!("that {} more may be lost", pulse.losses_tolerated),
         None => return None,
     };
-    let (director, after, fault) = (&pulse.director, milliseconds(pulse.from - inflicted), round.step.fault.name());
+    let (director, after, fault) = (&pulse.director, milliseconds(pulse.from - inflicted), round.step.fault.name);
     Some(Violation::at(
         pulse.from,
-        format!("{director} said {says}, {after} ms after {fault} ({}) in round {number}", struck.whom),
+        format!("{director} said {says}, {after} ms after {fault} ({}) in round {number}", struck.subject),
     ))
 }
 
@@ -66,7 +60,7 @@ mod tests {
     use std::collections::BTreeMap;
 
     use super::*;
-    use crate::nemesis::faults::{Interruption, Struck, named};
+    use crate::nemesis::faults::{Struck, named};
     use crate::nemesis::observation::Observed;
     use crate::nemesis::schedule::{Step, Target};
 
@@ -80,16 +74,7 @@ mod tests {
     fn judge(at: u64, votes: &[&str], losses_tolerated: u32) -> usize {
         let rest = Duration::ZERO;
         let step = Step { fault: named("kill").unwrap(), target: Target::Any, rest, hold: rest, draw: 0 };
-        let lost = names(&["d3"]);
-        let struck = Struck {
-            whom: "d3".to_owned(),
-            away: lost.clone(),
-            cut_off: Vec::new(),
-            voteless: lost,
-            must_stop: Vec::new(),
-            off_lan: Vec::new(),
-            interruption: Interruption::Failover,
-        };
+        let struck = Struck::lost("d3");
         let (still_running, missing) = Default::default();
         let (healing, healed, served) = (10 * SECOND, 11 * SECOND, Some(12 * SECOND));
         let round =
@@ -108,7 +93,7 @@ mod tests {
         let observed = Observed { pulses: vec![pulse], ..Observed::default() };
         let seen =
             Evidence { directors: names(&["d1", "d2", "d3"]), rounds: vec![round], observed, ..Evidence::default() };
-        TrueVotes.judge(&seen).violations.len()
+        super::judge(&seen).violations.len()
     }
 
     #[test]
@@ -125,7 +110,7 @@ mod tests {
         let all = names(&["d1", "d2"]);
         let judge = |votes: &[&str]| {
             let last_votes = BTreeMap::from([("d1".to_owned(), names(votes))]);
-            TrueVotes.judge(&Evidence { directors: all.clone(), last_votes, ..Evidence::default() }).violations.len()
+            super::judge(&Evidence { directors: all.clone(), last_votes, ..Evidence::default() }).violations.len()
         };
         assert_eq!((judge(&["d1", "d2"]), judge(&["d1"])), (0, 1));
     }

@@ -4,7 +4,7 @@ use super::same_kind;
 use super::svg::{GAP, line, picture, rect, text};
 use crate::measure::clock::{MILLISECOND, Nanos, nanos};
 use crate::nemesis::evidence::Evidence;
-use crate::nemesis::faults::{FaultRef, Interruption};
+use crate::nemesis::faults::{Fault, Interruption};
 use crate::nemesis::gaps::{self, Gap};
 use crate::nemesis::invariants;
 use crate::nemesis::schedule::Step;
@@ -21,7 +21,7 @@ const PER_DECADE: f64 = 10.0;
 
 /// Everything about one kind of fault.
 struct Kind {
-    fault: FaultRef,
+    fault: Fault,
     interruption: Interruption,
     /// For each fault and card the longest gap, shortest first; 0: none was long enough to be told.
     gaps: Vec<Nanos>,
@@ -69,7 +69,7 @@ fn scale(height: f64) -> String {
 }
 
 fn row(kind: &Kind, y: f64) -> String {
-    let mut drawn = text(LEFT - 10.0, y + BARS - 6.0, "end", "lane", kind.fault.name());
+    let mut drawn = text(LEFT - 10.0, y + BARS - 6.0, "end", "lane", kind.fault.name);
     drawn += &line(LEFT, y + BARS, WIDTH - RIGHT, y + BARS, "axis");
     let bins = bins(&kind.gaps);
     let most = bins.iter().copied().max().unwrap_or(1).max(1);

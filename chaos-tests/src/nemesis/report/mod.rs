@@ -44,7 +44,7 @@ pub fn write(plan: &Plan, outcome: &Outcome) -> Result<()> {
 /// One line that does it again.
 pub fn reproduction(plan: &Plan, rounds: usize) -> String {
     let (seed, faults) = (plan.seed, &plan.fault_words);
-    let old = plan.means.old_program.as_ref().map_or(String::new(), |it| format!(" OLD_BINARY={}", it.display()));
+    let old = plan.old_program.as_ref().map_or(String::new(), |it| format!(" OLD_BINARY={}", it.display()));
     let many = if plan.directors == USUAL_DIRECTORS { String::new() } else { format!(" DIRECTORS={}", plan.directors) };
     match plan.steps {
         Some(_) => format!("make chaos SEED={seed} SCHEDULE={}{many}{old}", schedule_file(&plan.report).display()),
@@ -72,7 +72,7 @@ fn versions(plan: &Plan) -> Vec<(String, String)> {
         ("kernel".to_owned(), said(Command::new("uname").arg("-r"))),
         ("build".to_owned(), if cfg!(debug_assertions) { "unoptimised" } else { "optimised" }.to_owned()),
     ];
-    if let Some(old) = &plan.means.old_program {
+    if let Some(old) = &plan.old_program {
         versions.push(("older build".to_owned(), said(Command::new(old).arg("--version"))));
     }
     versions

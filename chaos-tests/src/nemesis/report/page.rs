@@ -7,7 +7,7 @@ use super::{histogram, length, reproduction, schedule_text, timeline};
 use crate::measure::clock::{MILLISECOND, Nanos, milliseconds};
 use crate::nemesis::evidence::{Evidence, Round};
 use crate::nemesis::gaps::{self, Gap};
-use crate::nemesis::invariants::{Finding, InvariantRef, Verdict};
+use crate::nemesis::invariants::{Finding, Invariant, Verdict};
 use crate::nemesis::options::Plan;
 use crate::nemesis::run::Outcome;
 
@@ -87,7 +87,7 @@ fn summary(outcome: &Outcome) -> (&'static str, String) {
         return ("broken", format!("The run broke off: {why}. {broken} invariants were broken, {held} held."));
     }
     if broken > 0 {
-        let names = outcome.findings.iter().filter(|it| it.1.verdict() == Verdict::Broken).map(|it| it.0.name());
+        let names = outcome.findings.iter().filter(|it| it.1.verdict() == Verdict::Broken).map(|it| it.0.name);
         let names = names.collect::<Vec<_>>().join(", ");
         return (
             "broken",
@@ -105,7 +105,7 @@ fn verdicts(outcome: &Outcome) -> String {
     )
 }
 
-fn verdict(seen: &Evidence, invariant: InvariantRef, finding: &Finding) -> String {
+fn verdict(seen: &Evidence, invariant: Invariant, finding: &Finding) -> String {
     let class = match finding.verdict() {
         Verdict::Held => "held",
         Verdict::Broken => "broken",
@@ -125,8 +125,8 @@ fn verdict(seen: &Evidence, invariant: InvariantRef, finding: &Finding) -> Strin
     format!(
         "<tr><td><span class=\"tag {class}\">{}</span></td><td>{}</td><td>{}{told}</td><td>{}</td></tr>\n",
         finding.verdict(),
-        invariant.name(),
-        escaped(invariant.means()),
+        invariant.name,
+        escaped(invariant.means),
         escaped(&finding.looked_at)
     )
 }
@@ -145,8 +145,16 @@ fn key(seen: &Evidence) -> String {
 }
 
 fn rounds(seen: &Evidence) -> String {
-    let heads =
-        ["", "at", "fault", "whom", "lasted", "longest gap of a card", "longest gap of the disk", "served again after"];
+    let heads = [
+        "",
+        "at",
+        "fault",
+        "subject",
+        "lasted",
+        "longest gap of a card",
+        "longest gap of the disk",
+        "served again after",
+    ];
     let class = |index: usize| if index < 4 { "" } else { " class=\"number\"" };
     let heads: String = heads.iter().enumerate().map(|(index, it)| format!("<th{}>{it}</th>", class(index))).collect();
     let cards: Vec<Vec<Gap>> = seen.cards.iter().map(|it| gaps::of_prober(&it.events)).collect();
@@ -165,7 +173,7 @@ fn round(seen: &Evidence, cards: &[Vec<Gap>], round: &Round) -> String {
     };
     let mut row = format!("<tr><td class=\"number\">{}</td>", round.number);
     let words =
-        [format!("{:.1} s", seen.seconds(round.from)), round.step.fault.name().to_owned(), round.struck.whom.clone()];
+        [format!("{:.1} s", seen.seconds(round.from)), round.step.fault.name.to_owned(), round.struck.subject.clone()];
     words.iter().for_each(|it| row += &format!("<td>{}</td>", escaped(it)));
     let numbers = [
         ms(round.healed - round.from),
@@ -181,7 +189,7 @@ fn kinds(plan: &Plan, seen: &Evidence) -> String {
     let mut rows = String::new();
     for fault in &plan.faults {
         let times = seen.rounds.iter().filter(|it| it.step.fault == *fault).count();
-        let (name, means) = (fault.name(), escaped(fault.means()));
+        let (name, means) = (fault.name, escaped(fault.means));
         // Writing to a String cannot fail.
         writeln!(rows, "<tr><td>{name}</td><td class=\"number\">{times}</td><td>{means}</td></tr>").ok();
     }

@@ -96,7 +96,7 @@ impl Strip<'_> {
             if round.from < self.from {
                 continue;
             }
-            let label = format!("{} {}", round.number, round.step.fault.name());
+            let label = format!("{} {}", round.number, round.step.fault.name);
             let row = ends.iter().position(|end| *end <= x).unwrap_or(LABEL_ROWS - 1);
             ends[row] = x + LETTER * label.len() as f64 + 6.0;
             let label_y = y - 4.0 - LABEL * row as f64;
@@ -132,7 +132,7 @@ impl Strip<'_> {
 }
 
 fn title(round: &Round, seen: &Evidence) -> String {
-    let (name, whom) = (round.step.fault.name(), &round.struck.whom);
+    let (name, subject) = (round.step.fault.name, &round.struck.subject);
     let (from, lasted) = (seen.seconds(round.from), (round.healed - round.from) / 1_000_000);
-    format!("{}: {name} ({whom}) at {from:.1} s for {lasted} ms", round.number)
+    format!("{}: {name} ({subject}) at {from:.1} s for {lasted} ms", round.number)
 }

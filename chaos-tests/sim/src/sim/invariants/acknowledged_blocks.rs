@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::AdapterId;
 
-use super::Invariant;
-use crate::sim::observation::Observation;
-use crate::sim::queue::Nanos;
+use super::{Invariant, Nanos, Observation};
 
 #[derive(Debug, Default)]
 pub struct AcknowledgedBlocks {
@@ -31,10 +29,6 @@ impl Default for Block {
 }
 
 impl Invariant for AcknowledgedBlocks {
-    fn name(&self) -> &'static str {
-        "acknowledged-blocks"
-    }
-
     fn observe(&mut self, at: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         match *observation {
             Observation::BlockWrite { adapter, block, value, ended } => {

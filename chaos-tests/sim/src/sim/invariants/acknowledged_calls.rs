@@ -19,10 +19,6 @@ pub struct AcknowledgedCalls {
 }
 
 impl Invariant for AcknowledgedCalls {
-    fn name(&self) -> &'static str {
-        "acknowledged-calls"
-    }
-
     fn observe(&mut self, _: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         match observation {
             Observation::Committed { index, command: Some(command), applied: Some(applied), .. }

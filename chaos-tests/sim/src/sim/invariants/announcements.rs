@@ -7,9 +7,8 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{AdapterId, Epoch};
 
-use super::Invariant;
-use crate::sim::observation::Observation;
-use crate::sim::queue::{MILLI, Nanos};
+use super::{Invariant, Nanos, Observation};
+use crate::sim::queue::MILLI;
 
 /// Longer than a frame takes from a server to the LAN.
 const UNDER_WAY: Nanos = 2 * MILLI;
@@ -24,10 +23,6 @@ pub struct Announcements {
 }
 
 impl Invariant for Announcements {
-    fn name(&self) -> &'static str {
-        "announcements"
-    }
-
     fn observe(&mut self, at: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         let &Observation::ToLan { director, adapter, epoch, server, .. } = observation else { return Ok(()) };
         let newest = self.newest.entry(adapter).or_default();

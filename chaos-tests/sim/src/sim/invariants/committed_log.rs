@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Invariant;
-use crate::sim::observation::Observation;
-use crate::sim::queue::Nanos;
+use super::{Invariant, Nanos, Observation};
 
 #[derive(Debug, Default)]
 pub struct CommittedLog {
@@ -13,10 +11,6 @@ pub struct CommittedLog {
 }
 
 impl Invariant for CommittedLog {
-    fn name(&self) -> &'static str {
-        "committed-log"
-    }
-
     fn observe(&mut self, _: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         match *observation {
             Observation::Applied { director, index, entry, .. } => {

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Invariant;
-use crate::sim::observation::Observation;
-use crate::sim::queue::Nanos;
+use super::{Invariant, Nanos, Observation};
 
 /// The record's own invariants are checked at every so many-th index.
 const VALIDATE_EVERY: u64 = 8;
@@ -28,10 +26,6 @@ impl Convergence {
 }
 
 impl Invariant for Convergence {
-    fn name(&self) -> &'static str {
-        "convergence"
-    }
-
     fn observe(&mut self, _: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         match *observation {
             Observation::Committed { index, state, .. } if index.is_multiple_of(VALIDATE_EVERY) => {

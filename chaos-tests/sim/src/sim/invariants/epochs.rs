@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{AdapterId, Epoch};
 
-use super::Invariant;
-use crate::sim::observation::Observation;
-use crate::sim::queue::Nanos;
+use super::{Invariant, Nanos, Observation};
 
 #[derive(Debug, Default)]
 pub struct Epochs {
@@ -30,10 +28,6 @@ fn grow<K: Ord>(
 }
 
 impl Invariant for Epochs {
-    fn name(&self) -> &'static str {
-        "epochs"
-    }
-
     fn observe(&mut self, _: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         match observation {
             Observation::Committed { index, state, applied: Some(applied), .. } if !applied.events.is_empty() => {

@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{AdapterId, Epoch};
 
-use super::Invariant;
-use crate::sim::observation::Observation;
-use crate::sim::queue::Nanos;
+use super::{Invariant, Nanos, Observation};
 
 #[derive(Debug, Default)]
 pub struct Isolation {
@@ -33,10 +31,6 @@ impl Isolation {
 }
 
 impl Invariant for Isolation {
-    fn name(&self) -> &'static str {
-        "isolation"
-    }
-
     fn observe(&mut self, _: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         match *observation {
             Observation::Committed { state, applied: Some(applied), .. } if !applied.events.is_empty() => {

@@ -9,9 +9,8 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{AdapterId, Epoch};
 
-use super::Invariant;
-use crate::sim::observation::Observation;
-use crate::sim::queue::{MILLI, Nanos};
+use super::{Invariant, Nanos, Observation};
+use crate::sim::queue::MILLI;
 
 /// Longer than a frame takes from a server to the LAN.
 const UNDER_WAY: Nanos = 2 * MILLI;
@@ -23,10 +22,6 @@ pub struct LanOrder {
 }
 
 impl Invariant for LanOrder {
-    fn name(&self) -> &'static str {
-        "lan-order"
-    }
-
     fn observe(&mut self, at: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         let &Observation::ToLan { director, adapter, epoch, server: Some(server), .. } = observation else {
             return Ok(());

@@ -3,9 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::Invariant;
-use crate::sim::observation::Observation;
-use crate::sim::queue::Nanos;
+use super::{Invariant, Nanos, Observation};
 
 /// Of a time on one clock seen on another.
 const ROUNDING: Nanos = 100;
@@ -20,10 +18,6 @@ pub struct Lease {
 }
 
 impl Invariant for Lease {
-    fn name(&self) -> &'static str {
-        "lease"
-    }
-
     fn observe(&mut self, at: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         match *observation {
             Observation::Elected { term, .. } if term > self.elected.0 => self.elected = (term, at),

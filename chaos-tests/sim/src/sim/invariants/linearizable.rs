@@ -20,10 +20,6 @@ pub struct Linearizable {
 }
 
 impl Invariant for Linearizable {
-    fn name(&self) -> &'static str {
-        "linearizable"
-    }
-
     fn observe(&mut self, at: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         match observation {
             Observation::CallBegan { client, number, what } => {

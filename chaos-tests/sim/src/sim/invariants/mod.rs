@@ -17,6 +17,8 @@ mod server_order;
 mod unique_identity;
 mod watch;
 
+use twinrail_chaos_tests::harness;
+
 use super::observation::Observation;
 use super::queue::Nanos;
 
@@ -25,9 +27,6 @@ pub const SERVES: &str = "serves";
 pub const FAILOVER_BOUND: &str = "failover-bound";
 
 pub trait Invariant {
-    /// As its file is called.
-    fn name(&self) -> &'static str;
-
     fn observe(&mut self, at: Nanos, observation: &Observation<'_>) -> Result<(), String>;
 
     /// The run is over: what can only be said then.
@@ -41,30 +40,32 @@ pub trait Invariant {
     }
 }
 
-pub fn all() -> Vec<Box<dyn Invariant>> {
-    vec![
-        Box::<unique_identity::UniqueIdentity>::default(),
-        Box::<one_home::OneHome>::default(),
-        Box::<epochs::Epochs>::default(),
-        Box::<lan_order::LanOrder>::default(),
-        Box::<server_order::ServerOrder>::default(),
-        Box::<announcements::Announcements>::default(),
-        Box::<san_order::SanOrder>::default(),
-        Box::<san_admission::SanAdmission>::default(),
-        Box::<acknowledged_calls::AcknowledgedCalls>::default(),
-        Box::<linearizable::Linearizable>::default(),
-        Box::<acknowledged_blocks::AcknowledgedBlocks>::default(),
-        Box::<isolation::Isolation>::default(),
-        Box::<lease::Lease>::default(),
-        Box::<committed_log::CommittedLog>::default(),
-        Box::<convergence::Convergence>::default(),
-        Box::<watch::Watch>::default(),
-    ]
+type Make = fn() -> Box<dyn Invariant>;
+
+pub const ALL: [(&str, Make); 16] = [
+    ("unique-identity", boxed::<unique_identity::UniqueIdentity>),
+    ("one-home", boxed::<one_home::OneHome>),
+    ("epochs", boxed::<epochs::Epochs>),
+    ("lan-order", boxed::<lan_order::LanOrder>),
+    ("server-order", boxed::<server_order::ServerOrder>),
+    ("announcements", boxed::<announcements::Announcements>),
+    ("san-order", boxed::<san_order::SanOrder>),
+    ("san-admission", boxed::<san_admission::SanAdmission>),
+    ("acknowledged-calls", boxed::<acknowledged_calls::AcknowledgedCalls>),
+    ("linearizable", boxed::<linearizable::Linearizable>),
+    ("acknowledged-blocks", boxed::<acknowledged_blocks::AcknowledgedBlocks>),
+    ("isolation", boxed::<isolation::Isolation>),
+    ("lease", boxed::<lease::Lease>),
+    ("committed-log", boxed::<committed_log::CommittedLog>),
+    ("convergence", boxed::<convergence::Convergence>),
+    ("watch", boxed::<watch::Watch>),
+];
+
+fn boxed<T: Invariant + Default + 'static>() -> Box<dyn Invariant> {
+    Box::<T>::default()
 }
 
-/// The name of an invariant, if there is one.
-pub fn by_name(name: &str) -> Result<&'static str, String> {
-    let names: Vec<&'static str> = all().iter().map(|it| it.name()).chain([SERVES, FAILOVER_BOUND]).collect();
-    let found = names.iter().find(|it| **it == name).copied();
-    found.ok_or_else(|| format!("there is no invariant '{name}'; there are: {}", names.join(", ")))
+pub fn named(name: &str) -> anyhow::Result<&'static str> {
+    let names: Vec<&'static str> = ALL.iter().map(|it| it.0).chain([SERVES, FAILOVER_BOUND]).collect();
+    harness::find("invariant", name, &names, |it| it)
 }

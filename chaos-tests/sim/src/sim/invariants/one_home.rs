@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{AdapterId, Epoch, Name};
 
-use super::Invariant;
-use crate::sim::observation::Observation;
-use crate::sim::queue::Nanos;
+use super::{Invariant, Nanos, Observation};
 
 #[derive(Debug, Default)]
 pub struct OneHome {
@@ -15,10 +13,6 @@ pub struct OneHome {
 }
 
 impl Invariant for OneHome {
-    fn name(&self) -> &'static str {
-        "one-home"
-    }
-
     fn observe(&mut self, _: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         match observation {
             Observation::Committed { state, applied: Some(applied), .. } if !applied.events.is_empty() => {

@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{AdapterId, Epoch};
 
-use super::Invariant;
-use crate::sim::observation::Observation;
-use crate::sim::queue::Nanos;
+use super::{Invariant, Nanos, Observation};
 
 #[derive(Debug, Default)]
 pub struct SanAdmission {
@@ -18,10 +16,6 @@ pub struct SanAdmission {
 }
 
 impl Invariant for SanAdmission {
-    fn name(&self) -> &'static str {
-        "san-admission"
-    }
-
     fn observe(&mut self, _: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         match *observation {
             Observation::Committed { state, applied: Some(applied), .. } if !applied.events.is_empty() => {

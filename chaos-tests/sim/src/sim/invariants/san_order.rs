@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{AdapterId, Epoch};
 
-use super::Invariant;
-use crate::sim::observation::Observation;
-use crate::sim::queue::Nanos;
+use super::{Invariant, Nanos, Observation};
 
 #[derive(Debug, Default)]
 pub struct SanOrder {
@@ -14,10 +12,6 @@ pub struct SanOrder {
 }
 
 impl Invariant for SanOrder {
-    fn name(&self) -> &'static str {
-        "san-order"
-    }
-
     fn observe(&mut self, _: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         let &Observation::Executed { adapter, epoch, login, .. } = observation else { return Ok(()) };
         let newest = self.newest.entry(adapter).or_insert((epoch, login));

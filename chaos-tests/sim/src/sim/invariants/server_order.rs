@@ -4,9 +4,7 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{AdapterId, Epoch};
 
-use super::Invariant;
-use crate::sim::observation::Observation;
-use crate::sim::queue::Nanos;
+use super::{Invariant, Nanos, Observation};
 
 #[derive(Debug, Default)]
 pub struct ServerOrder {
@@ -14,10 +12,6 @@ pub struct ServerOrder {
 }
 
 impl Invariant for ServerOrder {
-    fn name(&self) -> &'static str {
-        "server-order"
-    }
-
     fn observe(&mut self, _: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         match *observation {
             Observation::AgentStarted { server, .. } => self.follows.retain(|(it, _), _| *it != server),

@@ -4,10 +4,8 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{AdapterId, UnixMillis};
 
-use super::Invariant;
-use crate::sim::observation::Observation;
+use super::{Invariant, Nanos, Observation};
 use crate::sim::params::QUARANTINE_SECONDS;
-use crate::sim::queue::Nanos;
 
 #[derive(Debug, Default)]
 pub struct UniqueIdentity {
@@ -17,10 +15,6 @@ pub struct UniqueIdentity {
 }
 
 impl Invariant for UniqueIdentity {
-    fn name(&self) -> &'static str {
-        "unique-identity"
-    }
-
     fn observe(&mut self, _: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         let Observation::Committed { index, state, applied: Some(applied), .. } = observation else { return Ok(()) };
         if applied.events.is_empty() {

@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Bound::{Excluded, Included};
 
-use super::Invariant;
-use crate::sim::observation::Observation;
-use crate::sim::queue::Nanos;
+use super::{Invariant, Nanos, Observation};
 
 #[derive(Debug, Default)]
 pub struct Watch {
@@ -13,10 +11,6 @@ pub struct Watch {
 }
 
 impl Invariant for Watch {
-    fn name(&self) -> &'static str {
-        "watch"
-    }
-
     fn observe(&mut self, _: Nanos, observation: &Observation<'_>) -> Result<(), String> {
         match observation {
             Observation::Committed { index, applied: Some(applied), .. } => {

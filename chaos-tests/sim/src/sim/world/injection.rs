@@ -1,13 +1,37 @@
 //! Injection of faults into the world, and their healing.
 
+use twinrail_chaos_tests::harness::Argument;
 use twinrail_proto::domain::{AdminState, Rail};
 
 use super::{Remains, World};
 use crate::sim::context::Event;
-use crate::sim::faults::Kind;
+use crate::sim::faults::{Fault, Kind};
 use crate::sim::message::Intent;
 use crate::sim::network::{Node, Weather};
 use crate::sim::queue::{MILLI, Nanos};
+
+/// The arguments of a fault, by their sorts. The grammar has checked that they are what its kind takes.
+#[derive(Default)]
+struct Arguments {
+    nodes: Vec<Node>,
+    rails: Vec<Rail>,
+    numbers: Vec<i64>,
+}
+
+impl Arguments {
+    fn of(fault: &Fault) -> Self {
+        let mut sorted = Self::default();
+        for argument in &fault.arguments {
+            match *argument {
+                Argument::Director(it) => sorted.nodes.push(Node::Director(it - 1)),
+                Argument::Server(it) => sorted.nodes.push(Node::Server(it - 1)),
+                Argument::Rail(it) => sorted.rails.push(it),
+                Argument::Number(it) => sorted.numbers.push(it),
+            }
+        }
+        sorted
+    }
+}
 
 impl World {
     /// Faults end; from now on none begins. `dead`: stays away.
@@ -17,7 +41,7 @@ impl World {
             client.meddles = false;
         }
         for number in 0..self.schedule.len() {
-            self.end(number);
+            self.fault_ends(number);
         }
         for node in self.machines() {
             if Some(node) == dead {
@@ -50,51 +74,50 @@ impl World {
         let now = self.ctx.now;
         self.ctx.judge.note(now, &format!("fault begins: {fault}"));
         self.ctx.judge.fold([now, 4, number as u64]);
+        let Arguments { nodes, numbers, .. } = Arguments::of(&fault);
         match fault.kind {
-            Kind::Kill(node) => self.stop(node, false),
-            Kind::Power(node) => self.stop(node, true),
+            Kind::Kill => self.stop(nodes[0], false),
+            Kind::Power => self.stop(nodes[0], true),
             Kind::PowerAll => self.all_directors(|world, node| world.stop(node, true)),
-            Kind::Pause(node) => self.pause(node, now + fault.for_ms * MILLI),
-            Kind::Storm { lost, doubled, delay_ms } => {
+            Kind::Pause => self.pause(nodes[0], now + fault.for_ms * MILLI),
+            Kind::Storm => {
+                let [lost, doubled, delay_ms] = [0, 1, 2].map(|it| numbers[it] as u64);
                 self.ctx.network.weather = Weather { lost, doubled, delay: delay_ms * MILLI };
             }
-            Kind::StallDisk(node) => {
-                self.with_director(node, |it| it.disk.stalled_until = now + fault.for_ms * MILLI);
+            Kind::StallDisk => {
+                self.with_director(nodes[0], |it| it.disk.stalled_until = now + fault.for_ms * MILLI);
             }
-            Kind::FailFlush(node) => self.with_director(node, |it| it.disk.fails = true),
-            Kind::Jump(node, by) => self.with_director(node, |it| it.clock.jump(by)),
-            Kind::SlowArray(permille) => self.array.slow = permille,
-            Kind::NoArray(node) => self.cut_array(node, true),
-            Kind::NoLan(node) => self.with_director(node, |it| it.has_lan = false),
-            _ => self.cut(&fault.kind, true),
+            Kind::FailFlush => self.with_director(nodes[0], |it| it.disk.fails = true),
+            Kind::Jump => self.with_director(nodes[0], |it| it.clock.jump(numbers[0])),
+            Kind::SlowArray => self.array.slow = numbers[0] as u64,
+            Kind::NoArray => self.cut_array(nodes[0], true),
+            Kind::NoLan => self.with_director(nodes[0], |it| it.has_lan = false),
+            _ => self.cut(&fault, true),
         }
     }
 
     pub(super) fn fault_ends(&mut self, number: usize) {
-        self.end(number);
-    }
-
-    fn end(&mut self, number: usize) {
         if !std::mem::take(&mut self.active[number]) {
             return;
         }
         let fault = self.schedule[number].clone();
         let now = self.ctx.now;
         self.ctx.judge.note(now, &format!("fault ends: {fault}"));
+        let Arguments { nodes, numbers, .. } = Arguments::of(&fault);
         match fault.kind {
-            Kind::Kill(node) | Kind::Power(node) | Kind::FailFlush(node) => {
-                self.with_director(node, |it| it.disk.fails = false);
-                self.start(node);
+            Kind::Kill | Kind::Power | Kind::FailFlush => {
+                self.with_director(nodes[0], |it| it.disk.fails = false);
+                self.start(nodes[0]);
             }
             Kind::PowerAll => self.all_directors(Self::start),
-            Kind::Pause(node) => self.resume(node),
-            Kind::Storm { .. } => self.ctx.network.weather = Weather::default(),
-            Kind::StallDisk(node) => self.with_director(node, |it| it.disk.stalled_until = now),
-            Kind::Jump(node, by) => self.with_director(node, |it| it.clock.jump(-by)),
-            Kind::SlowArray(_) => self.array.slow = self.ctx.params.slow_writes,
-            Kind::NoArray(node) => self.cut_array(node, false),
-            Kind::NoLan(node) => self.with_director(node, |it| it.has_lan = true),
-            _ => self.cut(&fault.kind, false),
+            Kind::Pause => self.resume(nodes[0]),
+            Kind::Storm => self.ctx.network.weather = Weather::default(),
+            Kind::StallDisk => self.with_director(nodes[0], |it| it.disk.stalled_until = now),
+            Kind::Jump => self.with_director(nodes[0], |it| it.clock.jump(-numbers[0])),
+            Kind::SlowArray => self.array.slow = self.ctx.params.slow_writes,
+            Kind::NoArray => self.cut_array(nodes[0], false),
+            Kind::NoLan => self.with_director(nodes[0], |it| it.has_lan = true),
+            _ => self.cut(&fault, false),
         }
     }
 
@@ -119,28 +142,30 @@ impl World {
         }
     }
 
-    fn cut(&mut self, kind: &Kind, cut: bool) {
+    fn cut(&mut self, fault: &Fault, cut: bool) {
+        let Arguments { nodes, rails, .. } = Arguments::of(fault);
         let machines = self.machines();
         let to_all = |node: Node| machines.iter().filter(move |it| **it != node).map(move |it| (node, *it));
         let between = |pairs: Vec<(Node, Node)>, rails: &[Rail]| -> Vec<(Node, Node, Rail)> {
             let both = pairs.into_iter().flat_map(|(one, other)| [(one, other), (other, one)]);
             both.flat_map(|(from, to)| rails.iter().map(move |rail| (from, to, *rail))).collect()
         };
-        let directions = match *kind {
-            Kind::Cut(one, other, rail) => between(vec![(one, other)], &[rail]),
-            Kind::CutOneWay(from, to, rail) => vec![(from, to, rail)],
-            Kind::Isolate(node) => between(to_all(node).collect(), &Rail::ALL),
-            Kind::Part(node) => {
-                let directors = to_all(node).filter(|(_, it)| matches!(it, Node::Director(_)));
+        let directions = match fault.kind {
+            Kind::Cut => between(vec![(nodes[0], nodes[1])], &rails),
+            Kind::CutOneWay => vec![(nodes[0], nodes[1], rails[0])],
+            Kind::Isolate => between(to_all(nodes[0]).collect(), &Rail::ALL),
+            Kind::Part => {
+                let directors = to_all(nodes[0]).filter(|(_, it)| matches!(it, Node::Director(_)));
                 between(directors.collect(), &Rail::ALL)
             }
-            Kind::Split(one, other) => {
+            Kind::Split => {
+                let (one, other) = (nodes[0], nodes[1]);
                 let apart = to_all(one).chain(to_all(other)).filter(|(_, it)| *it != one && *it != other);
                 between(apart.collect(), &Rail::ALL)
             }
-            Kind::RailOut(rail) => {
+            Kind::RailOut => {
                 let all = machines.iter().flat_map(|one| machines.iter().map(move |other| (*one, *other)));
-                all.filter(|(one, other)| one != other).map(|(from, to)| (from, to, rail)).collect()
+                all.filter(|(one, other)| one != other).map(|(from, to)| (from, to, rails[0])).collect()
             }
             _ => Vec::new(),
         };

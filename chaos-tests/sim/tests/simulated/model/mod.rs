@@ -5,6 +5,7 @@ mod stories;
 
 use std::process::{Command, Output};
 
+use twinrail_chaos_tests::harness::Named;
 use twinrail_sim::model::properties::Event;
 use twinrail_sim::model::rules::Rule;
 use twinrail_sim::model::scopes::{ALL, Proof, Scope};
@@ -65,7 +66,7 @@ fn the_checker_finds_what_a_rule_is_there_for() {
     for &rule in Rule::ALL.iter().filter(|it| !long.contains(it)) {
         let proof = Proof::of(rule);
         let found = proof.check().outcome.broken;
-        assert_eq!(found.len(), 1, "without {rule} ({}) {} holds", rule.without(), proof.property.name());
+        assert_eq!(found.len(), 1, "without {rule} ({}) {} holds", rule.what(), proof.property.name());
         assert_eq!(found[0].0, proof.property.name(), "without {rule}");
     }
 }

@@ -1,0 +1,145 @@
+//! The kinds of faults, and how a seed draws a schedule of them.
+
+use twinrail_chaos_tests::harness::{self, Argument, FaultKind, Named, Takes};
+use twinrail_proto::domain::Rail;
+
+use super::params::{Params, SAFETY, WARM_UP};
+use super::queue::MILLI;
+use super::rng::Rng;
+
+pub type Fault = harness::Fault<Kind>;
+
+twinrail_chaos_tests::named! { Kind "fault" {
+    Kill "kill" "the process of a machine dies",
+    Power "power" "a machine loses its power",
+    PowerAll "power-all" "all directors lose their power",
+    Pause "pause" "the process of a director does not run",
+    Cut "cut" "two machines do not reach each other on a rail",
+    CutOneWay "cut-one-way" "the first machine does not reach the second on a rail",
+    Isolate "isolate" "a machine reaches nobody",
+    Part "part" "a director reaches the servers, and no other director",
+    Split "split" "a director and a server keep each other, and lose all others",
+    RailOut "rail-out" "a whole rail is down",
+    Storm "storm" "of a thousand datagrams so many are lost, so many doubled, and all are up to so many ms late",
+    StallDisk "stall-disk" "the disk of a director does not flush",
+    FailFlush "fail-flush" "the next flush of a director fails: it stops, and is started again",
+    Jump "jump" "the wall clock of a director jumps by so many ms, and jumps back",
+    SlowArray "slow-array" "of a thousand writes of the array so many are slow",
+    NoArray "no-array" "a director does not reach the array",
+    NoLan "no-lan" "the port of a director on the LAN is down",
+} }
+
+impl FaultKind for Kind {
+    const MACHINES: u8 = 5;
+
+    fn takes(self) -> &'static [Takes] {
+        use Takes::{Director, Machine, Number, Rail, Server, SignedNumber};
+        match self {
+            Self::PowerAll => &[],
+            Self::Kill | Self::Power | Self::Isolate => &[Machine],
+            Self::Pause | Self::Part | Self::StallDisk | Self::FailFlush | Self::NoArray | Self::NoLan => &[Director],
+            Self::Cut | Self::CutOneWay => &[Machine, Machine, Rail],
+            Self::Split => &[Director, Server],
+            Self::RailOut => &[Rail],
+            Self::Storm => &[Number, Number, Number],
+            Self::Jump => &[Director, SignedNumber],
+            Self::SlowArray => &[Number],
+        }
+    }
+}
+
+/// A schedule from chance. `only`: of these kinds, if any are named.
+pub fn draw(rng: &mut Rng, params: &Params, only: &[Kind]) -> Vec<Fault> {
+    let kinds: Vec<Kind> = Kind::ALL.iter().copied().filter(|it| only.is_empty() || only.contains(it)).collect();
+    let (first, last) = (WARM_UP / MILLI, (WARM_UP + SAFETY) / MILLI);
+    let mut faults: Vec<Fault> = (0..rng.between(4, 14))
+        .map(|_| {
+            let (at_ms, kind) = (rng.between(first, last - 500), *rng.pick(&kinds));
+            let (arguments, for_ms) = draw_arguments(rng, kind, params);
+            Fault { at_ms, kind, arguments, for_ms: for_ms.min(last - at_ms) }
+        })
+        .collect();
+    brown_outs(&mut faults, params);
+    faults.sort_by_key(|it| it.at_ms);
+    faults
+}
+
+/// With how long the fault lasts.
+fn draw_arguments(rng: &mut Rng, kind: Kind, params: &Params) -> (Vec<Argument>, u64) {
+    let mut machine = |count: u8| 1 + rng.below(count.into()) as u8;
+    let [director, other] = [params.directors; 2].map(|it| Argument::Director(machine(it)));
+    let server = Argument::Server(machine(params.servers));
+    let rail = Argument::Rail(*rng.pick(&Rail::ALL));
+    let number = |it: u64| Argument::Number(it as i64);
+    // Servers fail more rarely than directors here: there is less to be learned from it.
+    let anybody = if rng.permille(200) { server } else { director };
+    let end = if other == director || rng.permille(500) { server } else { other };
+    // Around the times at which something is decided: the detector's, the lease's.
+    let long = *rng.pick(&[60, 130, 400, 1200, 1700, 3000]) + rng.below(200);
+    match kind {
+        Kind::Kill | Kind::Power | Kind::Isolate => (vec![anybody], long),
+        Kind::PowerAll => (vec![], rng.between(100, 800)),
+        Kind::Pause => (vec![director], *rng.pick(&[30, 70, 200, 900, 2000]) + rng.below(100)),
+        Kind::CutOneWay if !rng.permille(500) => (vec![end, director, rail], long),
+        Kind::Cut | Kind::CutOneWay => (vec![director, end, rail], long),
+        Kind::Part | Kind::NoLan => (vec![director], long),
+        Kind::Split => (vec![director, server], long),
+        Kind::RailOut => (vec![rail], long),
+        Kind::Storm => ([200, 100, 120].map(|most| number(rng.below(most))).into(), long),
+        Kind::StallDisk => (vec![director], rng.between(20, 600)),
+        Kind::FailFlush => (vec![director], rng.between(100, 700)),
+        Kind::Jump => (vec![director, Argument::Number(rng.between(0, 120_000) as i64 - 60_000)], long),
+        Kind::SlowArray => (vec![number(rng.between(100, 700))], long),
+        // Twice as long: a SAN counts as lost after seconds.
+        Kind::NoArray => (vec![director], 2 * long),
+    }
+}
+
+const BROWN_OUT_MS: u64 = 40;
+
+/// Before all power goes disks cannot flush any more: what was acknowledged too early is lost.
+fn brown_outs(faults: &mut Vec<Fault>, params: &Params) {
+    let outages: Vec<u64> = faults.iter().filter(|it| it.kind == Kind::PowerAll).map(|it| it.at_ms).collect();
+    for at_ms in outages {
+        faults.extend((1..=params.directors).map(|it| Fault {
+            at_ms: at_ms - BROWN_OUT_MS,
+            for_ms: BROWN_OUT_MS + 20,
+            kind: Kind::StallDisk,
+            arguments: vec![Argument::Director(it)],
+        }));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use harness::{parse_schedule, write_schedule};
+
+    use super::*;
+    use crate::sim::rng::Stream;
+
+    #[test]
+    fn what_is_drawn_is_written_and_read_again() {
+        for seed in 0..200 {
+            let params = Params::draw(&mut Rng::new(seed, Stream::World), true);
+            let faults = draw(&mut Rng::new(seed, Stream::Faults), &params, &[]);
+            assert_eq!(parse_schedule(&write_schedule(&faults)).unwrap(), faults);
+        }
+    }
+
+    #[test]
+    fn what_is_wrong_is_said() {
+        for (text, words) in [
+            ("10 kil d1 for 5", "line 1: `10 kil d1 for 5`: there is no fault 'kil'; did you mean 'kill'?"),
+            ("# first\n10 kill d1; 20 kill d2 # too\nten kill d1", "line 3: `ten kill d1`: 'ten' is not a number"),
+            ("10 kill x1 for 5", "'x1' is not a director (d1 to d5) or a server (s1 to s5)"),
+            ("10 pause s1 for 5", "'s1' is not a director"),
+            ("10 cut d1 d2 C for 5", "'C' is not a rail"),
+            ("10 slow-array -1 for 5", "'-1' is not a number from 0 on"),
+            ("10 kill d1 for", "this is not like '3000 kill d1 for 500'"),
+            ("10 kill d1 d2 for 9", "'kill' takes 1 argument, not 2"),
+        ] {
+            let error = format!("{:#}", parse_schedule::<Kind>(text).unwrap_err());
+            assert!(error.contains(words), "{text:?}: {error}");
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! Faults of a machine: its clock, its disk, or a copy of it.
+
+use std::fs::File;
+use std::io::{ErrorKind, Write};
+
+use anyhow::Context;
+
+use super::stores::copy;
+use super::{Fault, Interruption, Struck};
+use crate::lab::cluster::ELECTS_WITHIN;
+use crate::nemesis::schedule::pick;
+use crate::nemesis::world::{SMALL_DISK, SPARE_SERVER};
+
+/// In seconds: small and large, ahead and back, and a day.
+const JUMPS: [i64; 6] = [1, -1, 90, -90, -3_600, 86_400];
+/// Beside the director's store.
+const FILLER: &str = "filler";
+const PIECE: usize = 1 << 20;
+/// What the copy's agent remembers.
+const FOLDER: &str = "copy";
+
+/// The monotonic clock does not jump, because it cannot be set.
+pub const CLOCK_JUMP: Fault = Fault {
+    name: "clock-jump",
+    means: "a director's wall clock jumps by a second to a day, ahead or back, and back again",
+    inflict: |world, step| {
+        let director = world.target(step)?;
+        let jump = *pick(&JUMPS, step.draw)?;
+        world.sick(&director)?.set_clock(jump)?;
+        Ok(Struck::seen(format!("{director} by {jump} s"), Interruption::Planned))
+    },
+    heal: |world, _, _| world.sick.values().try_for_each(|it| it.set_clock(0)),
+};
+
+pub const DISK_FULL: Fault = Fault {
+    name: "disk-full",
+    means: "a director's disk (a small tmpfs of its own) is full, and is emptied later; it may live on the space that its store has, or stop, and is \
+         started again before there is room",
+    inflict: |world, _| {
+        let (director, _) = SMALL_DISK;
+        let path = world.lab.run_dir().join(director).join(FILLER);
+        let mut file = File::create(&path).with_context(|| format!("could not create {}", path.display()))?;
+        let piece = vec![0; PIECE];
+        // Whole pieces, and then the last pages one by one.
+        for piece in [&piece[..], &piece[..4_096]] {
+            while let Err(error) = fill(&mut file, piece) {
+                if error.kind() != ErrorKind::Interrupted {
+                    break;
+                }
+            }
+        }
+        Ok(Struck::unreliable(director))
+    },
+    heal: |world, _, struck| {
+        let ended = world.revive(&struck.subject)?;
+        if ended {
+            // Whoever starts services does not wait until there is room.
+            world.lab.wait_for_end(&struck.subject, ELECTS_WITHIN).context("it runs on a disk without room")?;
+        }
+        let path = world.lab.run_dir().join(&struck.subject).join(FILLER);
+        std::fs::remove_file(&path).with_context(|| format!("could not remove {}", path.display()))?;
+        if ended { world.lab.start(&struck.subject) } else { world.revive(&struck.subject).map(drop) }
+    },
+};
+
+pub const FSYNC_ERROR: Fault = Fault {
+    name: "fsync-error",
+    means: "fsync gives EIO to a director: it must stop, because nobody knows what its disk holds",
+    inflict: |world, step| {
+        let director = world.target(step)?;
+        world.sick(&director)?.break_disk()?;
+        Ok(Struck::disk_failed(&director))
+    },
+    heal: |world, _, struck| {
+        world.sick(&struck.subject)?.mend_disk()?;
+        world.revive(&struck.subject).map(drop)
+    },
+};
+
+pub const COPIED_SERVER: Fault = Fault {
+    name: "copied-server",
+    means: "a copy of a server's machine runs on another one, under the same name: it must get nothing of the server",
+    inflict: |world, step| {
+        let servers: Vec<String> = world.lab.layout.servers.iter().filter(|it| *it != SPARE_SERVER).cloned().collect();
+        let server = pick(&servers, step.draw)?;
+        let folder = world.lab.run_dir().join(FOLDER);
+        copy(&world.lab.run_dir().join(server), &folder)?;
+        world.lab.kill(SPARE_SERVER)?;
+        world.lab.start_with(SPARE_SERVER, |file| {
+            file.insert("name".to_owned(), server.clone().into());
+            file.insert("state_dir".to_owned(), folder.display().to_string().into());
+        })?;
+        Ok(Struck::seen(format!("{server} on {SPARE_SERVER}"), Interruption::Planned))
+    },
+    heal: |world, _, _| {
+        world.lab.kill(SPARE_SERVER)?;
+        std::fs::remove_dir_all(world.lab.run_dir().join(FOLDER))?;
+        world.lab.start(SPARE_SERVER)
+    },
+};
+
+/// Writes until it fails.
+fn fill(file: &mut File, piece: &[u8]) -> std::io::Result<()> {
+    loop {
+        file.write_all(piece)?;
+    }
+}
