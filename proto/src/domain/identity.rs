@@ -1,16 +1,19 @@
 use std::fmt;
 use std::str::FromStr;
 
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 /// A unicast EUI-48 MAC address (IEEE 802, clause 8.2): six octets, the group bit clear, not all zero.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Display, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
+#[display("{}", colons(_0))]
 pub struct MacAddress([u8; 6]);
 
 /// A Fibre Channel world-wide name of 64 bits (FC-FS-3, clause 14): NAA 1, 2, 3 or 5, or a mapped EUI-64, which begins with C to F.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Display, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
+#[display("{}", colons(&_0.to_be_bytes()))]
 pub struct Wwn(u64);
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -118,18 +121,6 @@ impl FromStr for Wwn {
         let digits = ["naa.", "NAA.", "0x"].iter().find_map(|prefix| text.strip_prefix(prefix)).unwrap_or(text);
         let octets = parse_octets(digits).ok_or_else(|| IdentityError::WwnSyntax(text.to_owned()))?;
         Self::new(u64::from_be_bytes(octets))
-    }
-}
-
-impl fmt::Display for MacAddress {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&colons(&self.0))
-    }
-}
-
-impl fmt::Display for Wwn {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&colons(&self.0.to_be_bytes()))
     }
 }
 

@@ -1,11 +1,11 @@
-use std::fmt;
 use std::str::FromStr;
 
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 /// A resource's own name, the last segment of its resource name: an RFC 1035 label in lower case
 /// (AIP-122): starts with a letter, then letters, digits and hyphens, ends with no hyphen, 63 characters at most.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, Display, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Name(String);
 
@@ -52,12 +52,6 @@ fn allowed(c: char, position: usize, length: usize) -> bool {
         '0'..='9' => position > 0,
         '-' => position > 0 && position + 1 < length,
         _ => false,
-    }
-}
-
-impl fmt::Display for Name {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.0)
     }
 }
 

@@ -1,30 +1,33 @@
 use std::collections::BTreeSet;
-use std::fmt;
 
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 use super::MAX_TRUNK_VLANS;
 
 /// A VLAN identifier (IEEE 802.1Q, clause 9.6): 1 to 4094.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "u16", into = "u16")]
 pub struct VlanId(u16);
 
 /// What a vNIC carries of its LAN's VLANs.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Display, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum VlanMode {
     /// Untagged frames, as the LAN's port gives them.
     #[default]
+    #[display("native")]
     Native,
     /// Untagged at the server, tagged with this VLAN on the LAN.
+    #[display("access {_0}")]
     Access(VlanId),
     /// Tagged at both, with one of these VLANs; untagged frames are dropped.
+    #[display("trunk {}", _0.iter().map(VlanId::to_string).collect::<Vec<_>>().join(","))]
     Trunk(BTreeSet<VlanId>),
 }
 
 /// The largest layer-3 packet of a vNIC, in octets: 1280 (IPv6's minimum, RFC 8200 section 5) to 9000.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "u16", into = "u16")]
 pub struct Mtu(u16);
 
@@ -82,31 +85,6 @@ impl Mtu {
 impl Default for Mtu {
     fn default() -> Self {
         Self::DEFAULT
-    }
-}
-
-impl fmt::Display for VlanId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
-impl fmt::Display for Mtu {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.0.fmt(f)
-    }
-}
-
-impl fmt::Display for VlanMode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Native => f.write_str("native"),
-            Self::Access(vlan) => write!(f, "access {vlan}"),
-            Self::Trunk(vlans) => {
-                let list: Vec<String> = vlans.iter().map(VlanId::to_string).collect();
-                write!(f, "trunk {}", list.join(","))
-            }
-        }
     }
 }
 

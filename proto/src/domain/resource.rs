@@ -1,5 +1,6 @@
 use std::collections::BTreeMap;
 
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 use super::{Director, FailoverReceipt, MacAddress, Name, Profile, San, Server, VhbaTemplate, VnicTemplate, Wwn};
@@ -105,16 +106,11 @@ impl ResourceKind {
 }
 
 /// Names one resource: `profiles/web-1`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, Display, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[display("{}/{name}", kind.collection())]
 pub struct ResourceKey {
     pub kind: ResourceKind,
     pub name: Name,
-}
-
-impl std::fmt::Display for ResourceKey {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}/{}", self.kind.collection(), self.name)
-    }
 }
 
 /// A whole resource, as an event carries it.

@@ -1,9 +1,14 @@
 use std::time::Duration;
 
+use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 /// How fast the cluster notices and forgives. The same on every machine of a cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Display, PartialEq, Eq, Serialize, Deserialize)]
+#[display(
+    "hello_interval_ms = {hello_interval_ms}, missed_hellos = {missed_hellos}, \
+     director_lost_after_ms = {director_lost_after_ms}, lease_ms = {lease_ms}"
+)]
 #[serde(default)]
 pub struct Timing {
     /// A hello goes out on every path this often.
@@ -62,16 +67,5 @@ impl Timing {
             ));
         }
         Ok(())
-    }
-}
-
-impl std::fmt::Display for Timing {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let Self { hello_interval_ms, missed_hellos, director_lost_after_ms, lease_ms } = self;
-        write!(
-            f,
-            "hello_interval_ms = {hello_interval_ms}, missed_hellos = {missed_hellos}, \
-             director_lost_after_ms = {director_lost_after_ms}, lease_ms = {lease_ms}"
-        )
     }
 }

@@ -1,7 +1,8 @@
 use serde::{Deserialize, Serialize};
 
 /// How a director's port on a LAN is. Only one that is up is relied upon; one that settles is used where no other is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
+#[display("{}", self.as_str())]
 #[serde(rename_all = "snake_case")]
 pub enum UplinkState {
     Up,
@@ -31,11 +32,5 @@ impl UplinkState {
 
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|it| it.as_str() == text)
-    }
-}
-
-impl std::fmt::Display for UplinkState {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.pad(self.as_str())
     }
 }

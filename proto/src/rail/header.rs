@@ -14,7 +14,9 @@ pub struct ClusterTag(pub u32);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Incarnation(NonZeroU64);
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, derive_more::TryFrom)]
+#[try_from(repr)]
+#[repr(u8)]
 pub enum Kind {
     Hello = 1,
     Frames = 2,
@@ -53,18 +55,6 @@ impl Incarnation {
     }
 }
 
-impl Kind {
-    fn from_wire(octet: u8) -> Result<Self, ParseError> {
-        match octet {
-            1 => Ok(Self::Hello),
-            2 => Ok(Self::Frames),
-            3 => Ok(Self::Fragment),
-            4 => Ok(Self::Connection),
-            other => Err(ParseError::Kind(other)),
-        }
-    }
-}
-
 impl Header {
     pub fn encode(&self) -> [u8; HEADER_LENGTH] {
         let mut bytes = [0; HEADER_LENGTH];
@@ -88,7 +78,7 @@ impl Header {
             (magic, _) => return Err(ParseError::Magic(magic)),
         }
         let header = Self {
-            kind: Kind::from_wire(message[3])?,
+            kind: Kind::try_from(message[3]).map_err(|_| ParseError::Kind(message[3]))?,
             cluster: ClusterTag(be32(message, 4)),
             incarnation: Incarnation::from_wire(be64(message, 8)).ok_or(ParseError::NoIncarnation)?,
         };

@@ -1,5 +1,3 @@
-use std::collections::BTreeSet;
-
 use crate::domain::{
     AdapterKind, Home, MacSource, Mtu, Name, ResourceKind, Revision, Vhba, VlanId, VlanMode, Vnic, VnicSettings,
     VnicTemplate, WwnSource,
@@ -32,6 +30,12 @@ pub fn write_vnic(profile: &Name, vnic: &Vnic, modified: Revision) -> v1::Vnic {
 pub fn vnic_like(template: v1::VnicTemplate, mac_source: Option<v1::vnic::MacSource>) -> v1::Vnic {
     let v1::VnicTemplate { lan, vlan, mtu, qos_policy, mac_pool: _ } = template;
     v1::Vnic { mac_source, lan, vlan, mtu, qos_policy, ..Default::default() }
+}
+
+/// A vHBA with the settings of a template's one.
+pub fn vhba_like(template: v1::VhbaTemplate, wwn_source: Option<v1::vhba::WwnSource>) -> v1::Vhba {
+    let v1::VhbaTemplate { san, qos_policy, lun_mask, boot_lun, wwn_pool: _ } = template;
+    v1::Vhba { wwn_source, san, qos_policy, lun_mask, boot_lun, ..Default::default() }
 }
 
 /// The settings of a vNIC, as a template has them. The pool is left out.
@@ -115,7 +119,7 @@ pub fn write_vhba(profile: &Name, vhba: &Vhba, modified: Revision) -> v1::Vhba {
     }
 }
 
-pub fn write_home(home: &Home) -> v1::Home {
+fn write_home(home: &Home) -> v1::Home {
     let Home { director, epoch, successors } = home;
     v1::Home {
         director: reference(ResourceKind::Director, director.as_ref()),
@@ -166,7 +170,7 @@ pub fn read_mtu(mtu: Option<u32>, at: &Path<'_>, problems: &mut Problems) -> Opt
     mtu.map_or(Some(Mtu::DEFAULT), |octets| problems.check(at, Mtu::try_from(octets)))
 }
 
-pub fn write_vlan(vlan: &VlanMode) -> v1::Vlan {
+fn write_vlan(vlan: &VlanMode) -> v1::Vlan {
     let mode = match vlan {
         VlanMode::Native => v1::vlan::Mode::Native(v1::vlan::Native {}),
         VlanMode::Access(vlan) => v1::vlan::Mode::Access(u32::from(vlan.get())),
@@ -182,7 +186,9 @@ pub fn read_vlan(vlan: Option<v1::Vlan>, at: &Path<'_>, problems: &mut Problems)
     let v1::Vlan { mode } = vlan.unwrap_or_default();
     match mode {
         None | Some(v1::vlan::Mode::Native(v1::vlan::Native {})) => Some(VlanMode::Native),
-        Some(v1::vlan::Mode::Access(vlan)) => read_vlan_id(vlan, &at.field("access"), problems).map(VlanMode::Access),
+        Some(v1::vlan::Mode::Access(vlan)) => {
+            problems.check(&at.field("access"), VlanId::try_from(vlan)).map(VlanMode::Access)
+        }
         Some(v1::vlan::Mode::Trunk(v1::vlan::Trunk { vlans })) => {
             read_trunk(&vlans, &at.field("trunk").field("vlans"), problems)
         }
@@ -190,15 +196,8 @@ pub fn read_vlan(vlan: Option<v1::Vlan>, at: &Path<'_>, problems: &mut Problems)
 }
 
 fn read_trunk(vlans: &[u32], at: &Path<'_>, problems: &mut Problems) -> Option<VlanMode> {
-    let mut set = BTreeSet::new();
-    for (i, &vlan) in vlans.iter().enumerate() {
-        set.insert(read_vlan_id(vlan, &at.index(i), problems)?);
-    }
-    let trunk = VlanMode::Trunk(set);
+    let read = |(i, &vlan): (usize, &u32)| problems.check(&at.index(i), VlanId::try_from(vlan));
+    let trunk = VlanMode::Trunk(vlans.iter().enumerate().map(read).collect::<Option<_>>()?);
     problems.check(at, trunk.check())?;
     Some(trunk)
-}
-
-fn read_vlan_id(vlan: u32, at: &Path<'_>, problems: &mut Problems) -> Option<VlanId> {
-    problems.check(at, VlanId::try_from(vlan))
 }

@@ -68,11 +68,8 @@ pub fn write_admin_state(state: AdminState) -> v1::AdminState {
 }
 
 fn read_id(id: u64, at: &Path<'_>, problems: &mut Problems) -> Option<DirectorId> {
-    if id == 0 {
-        problems.add(at, "a director needs an id, a number from 1 that no other director has or had");
-        return None;
-    }
-    Some(DirectorId(id))
+    let id = (id != 0).then_some(DirectorId(id));
+    problems.check(at, id.ok_or("a director needs an id, a number from 1 that no other director has or had"))
 }
 
 fn read_role(role: i32, at: &Path<'_>, problems: &mut Problems) -> Option<DirectorRole> {
@@ -99,10 +96,6 @@ fn read_admin_state(state: i32, at: &Path<'_>, problems: &mut Problems) -> Optio
 }
 
 fn read_api_address(address: &str, at: &Path<'_>, problems: &mut Problems) -> Option<String> {
-    let whole = api_address::with_port(address);
-    if whole.is_none() {
-        problems
-            .add(at, format!("expected host or host:port, as 192.0.2.1:7400 or [2001:db8::1]:7400, got {address:?}"));
-    }
-    whole
+    let wrong = || format!("expected host or host:port, as 192.0.2.1:7400 or [2001:db8::1]:7400, got {address:?}");
+    problems.check(at, api_address::with_port(address).ok_or_else(wrong))
 }

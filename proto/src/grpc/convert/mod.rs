@@ -26,8 +26,8 @@ mod template;
 mod timing;
 
 pub use adapter::{
-    read_mtu, read_vlan, read_vnic, read_vnic_template, read_wwn_source, settings_of, vnic_like, write_home,
-    write_vhba, write_vlan, write_vnic, write_vnic_template,
+    read_mtu, read_vlan, read_vnic, read_vnic_template, read_wwn_source, settings_of, vhba_like, vnic_like, write_vhba,
+    write_vnic, write_vnic_template,
 };
 pub use director::{read_director, write_admin_state, write_director, write_director_role};
 pub use failover::write_failover;

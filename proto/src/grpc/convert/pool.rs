@@ -74,7 +74,7 @@ where
     T::Err: Display,
 {
     let at = at.field("ranges");
-    let mut ranges = Some(Vec::new());
+    let mut ranges = Vec::new();
     for (i, (first, last)) in ends.enumerate() {
         let at = at.index(i);
         let first = problems.check(&at.field("first"), first.parse::<T>());
@@ -85,23 +85,15 @@ where
         {
             problems.add(&at, format!("the range ends ({last}) before it begins ({first})"));
         }
-        ranges = ranges.zip(range).map(|(mut ranges, range)| {
-            ranges.push(range);
-            ranges
-        });
+        ranges.push(range);
     }
-    ranges
+    ranges.into_iter().collect()
 }
 
 fn read_quarantine(quarantine: Option<Duration>, at: &Path<'_>, problems: &mut Problems) -> Option<u64> {
     let Some(Duration { seconds, nanos }) = quarantine else {
         return Some(DEFAULT_QUARANTINE_SECONDS);
     };
-    match u64::try_from(seconds) {
-        Ok(seconds) if nanos == 0 => Some(seconds),
-        _ => {
-            problems.add(at, "expected whole seconds, 0 or more");
-            None
-        }
-    }
+    let whole = u64::try_from(seconds).ok().filter(|_| nanos == 0);
+    problems.check(at, whole.ok_or("expected whole seconds, 0 or more"))
 }

@@ -51,19 +51,13 @@ pub fn read_map<M, T>(
     problems: &mut Problems,
     read: fn(M, &Path<'_>, &mut Problems) -> Option<T>,
 ) -> Option<BTreeMap<Name, T>> {
-    let mut values = BTreeMap::new();
-    let mut complete = true;
+    let mut entries = Vec::new();
     for (key, message) in messages {
         let at = at.key(&key);
         let name = parse_name(&key, &at, problems);
-        match name.zip(read(message, &at, problems)) {
-            Some((name, value)) => {
-                values.insert(name, value);
-            }
-            None => complete = false,
-        }
+        entries.push(name.zip(read(message, &at, problems)));
     }
-    complete.then_some(values)
+    entries.into_iter().collect()
 }
 
 fn write_vhba(vhba: &VhbaTemplate) -> v1::VhbaTemplate {

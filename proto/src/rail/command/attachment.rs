@@ -48,7 +48,9 @@ pub struct Refused {
     pub known: Epoch,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, derive_more::TryFrom)]
+#[try_from(repr)]
+#[repr(u8)]
 pub enum RefusalCause {
     /// The adapter has a newer epoch than the message.
     NewerEpoch = 1,
@@ -67,16 +69,6 @@ pub enum RefusalCause {
 }
 
 impl RefusalCause {
-    pub const ALL: [Self; 7] = [
-        Self::NewerEpoch,
-        Self::NotHome,
-        Self::NoLease,
-        Self::NotBound,
-        Self::Fencing,
-        Self::Replaced,
-        Self::OtherCluster,
-    ];
-
     /// As counters and logs name it.
     pub fn name(self) -> &'static str {
         match self {
@@ -137,7 +129,7 @@ impl Attach {
         let length = fields.u8("the length of the server's name")?;
         let incarnation = Incarnation::from_wire(fields.u64("the agent's incarnation")?)
             .ok_or(CommandError::Unknown { field: "the agent's incarnation", value: 0 })?;
-        let (attempt, first) = (fields.u64("the attempt")?, CommandNumber::parse(fields, "the first command")?);
+        let (attempt, first) = (fields.u64("the attempt")?, CommandNumber(fields.counter("the first command")?));
         let first_function = fields.u64("the first function")?;
         let name = fields.octets("the server's name", length.into())?;
         let name = std::str::from_utf8(name).ok().and_then(|it| Name::new(it).ok());
@@ -169,9 +161,7 @@ impl Refused {
     }
 
     pub(super) fn parse(fields: &mut Reader<'_>) -> Result<Self, CommandError> {
-        let octet = fields.u8("the cause of a refusal")?;
-        let cause = RefusalCause::ALL.into_iter().find(|it| *it as u8 == octet);
-        let cause = cause.ok_or(CommandError::Unknown { field: "the cause of a refusal", value: octet.into() })?;
+        let cause = fields.variant("the cause of a refusal")?;
         fields.skip(7)?;
         Ok(Self { cause, known: Epoch(fields.u64("the known epoch")?) })
     }

@@ -18,7 +18,9 @@ pub struct Command {
 }
 
 /// SAM-5, clause 8.9.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::TryFrom)]
+#[try_from(repr)]
+#[repr(u8)]
 pub enum Attribute {
     Simple = 0,
     Ordered = 1,
@@ -47,15 +49,6 @@ pub enum Residual {
     Overflow(u32),
 }
 
-impl Attribute {
-    const ALL: [Self; 4] = [Self::Simple, Self::Ordered, Self::HeadOfQueue, Self::Aca];
-
-    fn from_wire(octet: u8) -> Result<Self, CommandError> {
-        let known = Self::ALL.into_iter().find(|it| *it as u8 == octet);
-        known.ok_or(CommandError::Unknown { field: "the task attribute", value: octet.into() })
-    }
-}
-
 impl Command {
     /// What it takes of the credit in octets.
     pub fn cost(&self) -> u64 {
@@ -72,9 +65,9 @@ impl Command {
     }
 
     pub(super) fn parse(fields: &mut Reader<'_>, data_length: usize) -> Result<Self, CommandError> {
-        let number = CommandNumber::parse(fields, "the command's number")?;
+        let number = CommandNumber(fields.counter("the command's number")?);
         let (lun, cdb) = (fields.array("the LUN")?, fields.array("the CDB")?);
-        let attribute = Attribute::from_wire(fields.u8("the task attribute")?)?;
+        let attribute = fields.variant("the task attribute")?;
         let cdb_length = fields.u8("the CDB's length")?;
         if !matches!(cdb_length, 6 | 10 | 12 | 16) {
             return Err(CommandError::Unknown { field: "the CDB's length", value: cdb_length.into() });
@@ -102,7 +95,7 @@ impl Answer {
     }
 
     pub(super) fn parse(fields: &mut Reader<'_>, data_length: usize) -> Result<Self, CommandError> {
-        let number = CommandNumber::parse(fields, "the answer's number")?;
+        let number = CommandNumber(fields.counter("the answer's number")?);
         let octets = fields.u32("the residual")?;
         let residual = match (fields.u8("the residual's kind")?, octets) {
             (0, 0) => Residual::Exact,

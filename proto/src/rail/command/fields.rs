@@ -41,6 +41,20 @@ impl<'a> Reader<'a> {
         self.array(field).map(u64::from_be_bytes)
     }
 
+    /// An octet that stands for a variant of `T`.
+    pub fn variant<T: TryFrom<u8>>(&mut self, field: &'static str) -> Result<T, CommandError> {
+        let octet = self.u8(field)?;
+        T::try_from(octet).map_err(|_| CommandError::Unknown { field, value: octet.into() })
+    }
+
+    /// A number that counts from 1.
+    pub fn counter(&mut self, field: &'static str) -> Result<u64, CommandError> {
+        match self.u64(field)? {
+            0 => Err(CommandError::Unknown { field, value: 0 }),
+            number => Ok(number),
+        }
+    }
+
     /// Octets that have no meaning in this version.
     pub fn skip(&mut self, length: usize) -> Result<(), CommandError> {
         self.octets("reserved octets", length).map(drop)

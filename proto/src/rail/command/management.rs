@@ -27,7 +27,9 @@ pub struct TaskAnswer {
 }
 
 /// SAM-5, clause 7.1, with what RFC 7143, 11.6.1 adds.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::TryFrom)]
+#[try_from(repr)]
+#[repr(u8)]
 pub enum FunctionResult {
     Complete = 0,
     NoSuchTask = 1,
@@ -64,7 +66,7 @@ impl TaskManagement {
     }
 
     pub(super) fn parse(fields: &mut Reader<'_>) -> Result<Self, CommandError> {
-        let number = function_number(fields)?;
+        let number = fields.counter("the function's number")?;
         let lun = fields.array("the LUN")?;
         let kind = fields.u8("the function")?;
         fields.skip(7)?;
@@ -82,11 +84,6 @@ impl TaskManagement {
     }
 }
 
-impl FunctionResult {
-    const ALL: [Self; 6] =
-        [Self::Complete, Self::NoSuchTask, Self::NoSuchLun, Self::NotSupported, Self::NotAuthorized, Self::Rejected];
-}
-
 impl TaskAnswer {
     pub(super) fn write(&self, into: &mut Vec<u8>) {
         into.extend(self.number.to_be_bytes());
@@ -94,10 +91,8 @@ impl TaskAnswer {
     }
 
     pub(super) fn parse(fields: &mut Reader<'_>) -> Result<Self, CommandError> {
-        let number = function_number(fields)?;
-        let octet = fields.u8("the function's result")?;
-        let result = FunctionResult::ALL.into_iter().find(|it| *it as u8 == octet);
-        let result = result.ok_or(CommandError::Unknown { field: "the function's result", value: octet.into() })?;
+        let number = fields.counter("the function's number")?;
+        let result = fields.variant("the function's result")?;
         fields.skip(7)?;
         Ok(Self { number, result })
     }
@@ -124,12 +119,5 @@ impl Notice {
             (1 | 2, number) => Err(CommandError::Unknown { field: "the notice's number", value: number.into() }),
             _ => Err(CommandError::Unknown { field: "the notice", value: kind.into() }),
         }
-    }
-}
-
-fn function_number(fields: &mut Reader<'_>) -> Result<u64, CommandError> {
-    match fields.u64("the function's number")? {
-        0 => Err(CommandError::Unknown { field: "the function's number", value: 0 }),
-        number => Ok(number),
     }
 }

@@ -129,7 +129,9 @@ pub struct Acknowledge {
     pub functions: u64,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, derive_more::TryFrom)]
+#[try_from(repr)]
+#[repr(u8)]
 enum Kind {
     Attach = 1,
     Attached = 2,
@@ -145,42 +147,6 @@ enum Kind {
     Place = 12,
     Fetched = 13,
     Released = 14,
-}
-
-impl Kind {
-    const ALL: [Self; 14] = [
-        Self::Attach,
-        Self::Attached,
-        Self::Refused,
-        Self::Command,
-        Self::Answer,
-        Self::Credit,
-        Self::TaskManagement,
-        Self::TaskAnswer,
-        Self::Notice,
-        Self::Acknowledge,
-        Self::Meeting,
-        Self::Place,
-        Self::Fetched,
-        Self::Released,
-    ];
-
-    fn from_wire(octet: u8) -> Result<Self, CommandError> {
-        Self::ALL.into_iter().find(|it| *it as u8 == octet).ok_or(CommandError::Kind(octet))
-    }
-
-    fn has_data(self) -> bool {
-        matches!(self, Self::Command | Self::Answer)
-    }
-}
-
-impl CommandNumber {
-    fn parse(fields: &mut Reader<'_>, field: &'static str) -> Result<Self, CommandError> {
-        match fields.u64(field)? {
-            0 => Err(CommandError::Unknown { field, value: 0 }),
-            number => Ok(Self(number)),
-        }
-    }
 }
 
 impl Body {
@@ -261,7 +227,7 @@ impl Released {
     }
 
     fn parse(fields: &mut Reader<'_>) -> Result<Self, CommandError> {
-        let first = CommandNumber::parse(fields, "the first released command")?;
+        let first = CommandNumber(fields.counter("the first released command")?);
         let last = fields.u64("the last released command")?;
         at_least("the last released command", last, first.0)?;
         Ok(Self { first, last: CommandNumber(last) })

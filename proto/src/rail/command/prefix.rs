@@ -41,11 +41,11 @@ impl Prefix {
             (MAGIC, version) => return Err(CommandError::Version(version)),
             (magic, _) => return Err(CommandError::Magic(magic)),
         }
-        let kind = Kind::from_wire(fields.u8("the kind")?)?;
+        let kind = Kind::try_from(fields.u8("the kind")?).map_err(|unknown| CommandError::Kind(unknown.input))?;
         let body_length = at_most("the body's length", fields.u16("the body's length")?.into(), MAX_BODY as u64)?;
         fields.skip(2)?;
         let data_length = at_most("the data's length", fields.u32("the data's length")?.into(), MAX_DATA.into())?;
-        if data_length > 0 && !kind.has_data() {
+        if data_length > 0 && !matches!(kind, Kind::Command | Kind::Answer) {
             return Err(CommandError::LyingLength { field: "the data's length", says: data_length as usize, has: 0 });
         }
         let (adapter, epoch) = (AdapterId(fields.u32("the adapter")?), Epoch(fields.u64("the epoch")?));
