@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use twinrail_proto::domain::{Name, ResourceKind};
+use twinrail_proto::domain::{AdapterKind, Name, ResourceKind};
+use twinrail_proto::grpc::convert::{adapter_name, resource_name};
 use twinrail_proto::grpc::v1;
 
 use super::ClusterFile;
 use super::calls::Call;
 use super::entries::{Profile, Template, Vhba, Vnic};
-use super::messages::reference;
 
 pub trait Adapter: Clone + Default + PartialEq + Serialize + 'static {
     /// What its fields begin with: `vnic.eth0`.
@@ -22,6 +22,8 @@ pub trait Adapter: Clone + Default + PartialEq + Serialize + 'static {
     /// Without its identity: one like it is drawn.
     fn drawn(&self) -> Self;
     fn pool(&self) -> Option<&Name>;
+    /// The fields that can name another resource.
+    fn references(&self) -> [(&'static str, ResourceKind, &Option<Name>); 3];
     /// The addresses that no other adapter may have.
     fn addresses(&self) -> Vec<String>;
     /// Without what `other` does not say of the identity and of where it is from.
@@ -36,7 +38,7 @@ pub trait Adapter: Clone + Default + PartialEq + Serialize + 'static {
 macro_rules! adapter {
     (
         $Entry:ident, $noun:ident in $collection:ident: [$($address:ident),*] or $pool:ident as $source:ident;
-        $Create:ident, $Update:ident
+        on $network:ident: $Network:ident; $Create:ident, $Update:ident
     ) => {
         impl Adapter for $Entry {
             const NOUN: &'static str = stringify!($noun);
@@ -65,6 +67,14 @@ macro_rules! adapter {
                 self.$pool.as_ref()
             }
 
+            fn references(&self) -> [(&'static str, ResourceKind, &Option<Name>); 3] {
+                [
+                    (stringify!($network), ResourceKind::$Network, &self.$network),
+                    (stringify!($pool), ResourceKind::Pool, &self.$pool),
+                    ("qos", ResourceKind::QosPolicy, &self.qos),
+                ]
+            }
+
             fn addresses(&self) -> Vec<String> {
                 [$(self.$address),*].into_iter().flatten().map(|it| it.to_string()).collect()
             }
@@ -80,12 +90,12 @@ macro_rules! adapter {
             }
 
             fn create(&self, profile: &Name, name: &Name) -> Result<Call, String> {
-                Ok(Call::$Create(reference(ResourceKind::Profile, profile), name.to_string(), self.message()?))
+                Ok(Call::$Create(resource_name(ResourceKind::Profile, profile), name.to_string(), self.message()?))
             }
 
             fn update(&self, profile: &Name, name: &Name, kept: Option<&v1::Profile>) -> Result<Call, String> {
                 let mut message = self.message()?;
-                message.name = adapter_name(profile, stringify!($collection), name);
+                message.name = adapter_name(profile, AdapterKind::$Entry, name);
                 if let Some(present) = kept.and_then(|it| it.$collection.get(name.as_str())) {
                     message.$source = present.$source.clone();
                 }
@@ -95,12 +105,8 @@ macro_rules! adapter {
     };
 }
 
-adapter!(Vnic, vnic in vnics: [mac] or mac_pool as mac_source; CreateVnic, UpdateVnic);
-adapter!(Vhba, vhba in vhbas: [wwpn, wwnn] or wwn_pool as wwn_source; CreateVhba, UpdateVhba);
-
-fn adapter_name(profile: &Name, collection: &str, name: &Name) -> String {
-    format!("{}/{collection}/{name}", reference(ResourceKind::Profile, profile))
-}
+adapter!(Vnic, vnic in vnics: [mac] or mac_pool as mac_source; on lan: Lan; CreateVnic, UpdateVnic);
+adapter!(Vhba, vhba in vhbas: [wwpn, wwnn] or wwn_pool as wwn_source; on san: San; CreateVhba, UpdateVhba);
 
 /// The adapters of all profiles, each by where it stands.
 pub fn adapters_of<A: Adapter>(file: &ClusterFile) -> impl Iterator<Item = (String, &A)> {

@@ -35,7 +35,7 @@ impl Call {
         macro_rules! send {
             ($client:ident.$method:ident($Request:ident { $($field:ident),* })) => {{
                 let request = v1::$Request { $($field: $field.into(),)* request_id, validate_only, ..Default::default() };
-                session.$client().$method(session.ask(request)).await?.into_inner()
+                session.$client().$method(session.ask(request)).await?;
             }};
         }
         // What does not differ is not named: a field that this program does not know stays as it is.
@@ -44,24 +44,24 @@ impl Call {
                 let request = v1::$Get { name: $one.name.clone(), ..Default::default() };
                 let present = session.$client().$get(session.ask(request)).await?.into_inner();
                 let update_mask = changes(&present, &$one);
-                drop(send!($client.$update($Update { $one, update_mask })));
+                send!($client.$update($Update { $one, update_mask }));
             }};
         }
         match self {
-            Self::CreateLan(lan_id, lan) => drop(send!(lans.create_lan(CreateLanRequest { lan_id, lan }))),
+            Self::CreateLan(lan_id, lan) => send!(lans.create_lan(CreateLanRequest { lan_id, lan })),
             Self::UpdateLan(lan) => update!(lans: get_lan(GetLanRequest), update_lan(UpdateLanRequest { lan })),
-            Self::CreateSan(san_id, san) => drop(send!(sans.create_san(CreateSanRequest { san_id, san }))),
+            Self::CreateSan(san_id, san) => send!(sans.create_san(CreateSanRequest { san_id, san })),
             Self::UpdateSan(san) => update!(sans: get_san(GetSanRequest), update_san(UpdateSanRequest { san })),
-            Self::CreatePool(pool_id, pool) => drop(send!(pools.create_pool(CreatePoolRequest { pool_id, pool }))),
+            Self::CreatePool(pool_id, pool) => send!(pools.create_pool(CreatePoolRequest { pool_id, pool })),
             Self::UpdatePool(pool) => update!(pools: get_pool(GetPoolRequest), update_pool(UpdatePoolRequest { pool })),
             Self::CreateQosPolicy(qos_policy_id, qos_policy) => {
-                drop(send!(qos_policies.create_qos_policy(CreateQosPolicyRequest { qos_policy_id, qos_policy })));
+                send!(qos_policies.create_qos_policy(CreateQosPolicyRequest { qos_policy_id, qos_policy }));
             }
             Self::UpdateQosPolicy(qos_policy) => {
                 update!(qos_policies: get_qos_policy(GetQosPolicyRequest), update_qos_policy(UpdateQosPolicyRequest { qos_policy }));
             }
             Self::CreateTemplate(template_id, template) => {
-                drop(send!(templates.create_template(CreateTemplateRequest { template_id, template })));
+                send!(templates.create_template(CreateTemplateRequest { template_id, template }));
             }
             Self::UpdateTemplate(template) => {
                 update!(templates: get_template(GetTemplateRequest), update_template(UpdateTemplateRequest { template }));
@@ -71,11 +71,11 @@ impl Call {
                 session.profiles().create_profile(session.ask(request)).await?;
             }
             Self::CreateVnic(parent, vnic_id, vnic) => {
-                drop(send!(vnics.create_vnic(CreateVnicRequest { parent, vnic_id, vnic })));
+                send!(vnics.create_vnic(CreateVnicRequest { parent, vnic_id, vnic }))
             }
             Self::UpdateVnic(vnic) => update!(vnics: get_vnic(GetVnicRequest), update_vnic(UpdateVnicRequest { vnic })),
             Self::CreateVhba(parent, vhba_id, vhba) => {
-                drop(send!(vhbas.create_vhba(CreateVhbaRequest { parent, vhba_id, vhba })));
+                send!(vhbas.create_vhba(CreateVhbaRequest { parent, vhba_id, vhba }))
             }
             Self::UpdateVhba(vhba) => update!(vhbas: get_vhba(GetVhbaRequest), update_vhba(UpdateVhbaRequest { vhba })),
         }

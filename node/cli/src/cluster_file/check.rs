@@ -52,35 +52,20 @@ fn references(file: &ClusterFile) -> Vec<Reference<'_>> {
     }
     for (name, template) in &file.template {
         let place = format!("template {name}");
-        all.extend(template.vnic.iter().flat_map(|(name, vnic)| of_vnic(&place, name, vnic)));
-        all.extend(template.vhba.iter().flat_map(|(name, vhba)| of_vhba(&place, name, vhba)));
+        all.extend(template.vnic.iter().flat_map(|(name, vnic)| of_adapter(&place, name, vnic)));
+        all.extend(template.vhba.iter().flat_map(|(name, vhba)| of_adapter(&place, name, vhba)));
     }
     for (name, profile) in &file.profile {
         let place = format!("profile {name}");
         all.extend(profile.template.iter().map(|it| (format!("{place}: template"), ResourceKind::Template, it)));
-        all.extend(profile.vnic.iter().flatten().flat_map(|(name, vnic)| of_vnic(&place, name, vnic)));
-        all.extend(profile.vhba.iter().flatten().flat_map(|(name, vhba)| of_vhba(&place, name, vhba)));
+        all.extend(profile.vnic.iter().flatten().flat_map(|(name, vnic)| of_adapter(&place, name, vnic)));
+        all.extend(profile.vhba.iter().flatten().flat_map(|(name, vhba)| of_adapter(&place, name, vhba)));
     }
     all
 }
 
-fn of_vnic<'a>(place: &str, name: &Name, vnic: &'a Vnic) -> impl Iterator<Item = Reference<'a>> + use<'a> {
-    let place = format!("{place}: vnic.{name}");
-    let named = [
-        ("lan", ResourceKind::Lan, &vnic.lan),
-        ("mac_pool", ResourceKind::Pool, &vnic.mac_pool),
-        ("qos", ResourceKind::QosPolicy, &vnic.qos),
-    ];
-    named.into_iter().filter_map(move |(field, kind, name)| Some((format!("{place}.{field}"), kind, name.as_ref()?)))
-}
-
-fn of_vhba<'a>(place: &str, name: &Name, vhba: &'a Vhba) -> impl Iterator<Item = Reference<'a>> + use<'a> {
-    let place = format!("{place}: vhba.{name}");
-    let named = [
-        ("san", ResourceKind::San, &vhba.san),
-        ("wwn_pool", ResourceKind::Pool, &vhba.wwn_pool),
-        ("qos", ResourceKind::QosPolicy, &vhba.qos),
-    ];
+fn of_adapter<'a, A: Adapter>(place: &str, name: &Name, it: &'a A) -> impl Iterator<Item = Reference<'a>> + use<'a, A> {
+    let (place, named) = (format!("{place}: {}.{name}", A::NOUN), it.references());
     named.into_iter().filter_map(move |(field, kind, name)| Some((format!("{place}.{field}"), kind, name.as_ref()?)))
 }
 

@@ -17,7 +17,6 @@ mod check;
 mod entries;
 mod export;
 mod format;
-mod messages;
 mod plan;
 mod present;
 mod profiles;

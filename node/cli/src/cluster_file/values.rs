@@ -31,7 +31,8 @@ macro_rules! text_value {
 text_value!(Range<I>, Mask, Size, Quarantine);
 
 /// Both ends belong to it: `02:00:5e:00:00:00-02:00:5e:00:ff:ff`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
+#[display("{_0}-{_1}")]
 #[serde(try_from = "String", into = "String")]
 #[serde(bound(serialize = "I: Display + Clone", deserialize = "I: FromStr<Err: Display>"))]
 pub struct Range<I>(pub I, pub I);
@@ -45,14 +46,9 @@ impl<I: FromStr<Err: Display>> FromStr for Range<I> {
     }
 }
 
-impl<I: Display> Display for Range<I> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.0, self.1)
-    }
-}
-
 /// A WWPN that is shown a disk: `50:01:43:80:00:00:00:01,lun=0,disk=root`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, derive_more::Display)]
+#[display("{wwpn},lun={lun},disk={disk}")]
 #[serde(try_from = "String", into = "String")]
 pub struct Mask {
     pub wwpn: Wwn,
@@ -67,12 +63,6 @@ impl FromStr for Mask {
         let wwpn = words.wwpn.parse().map_err(|error| format!("{error}"))?;
         let lun = LunNumber::new(words.lun).map_err(|error| error.to_string())?;
         Ok(Self { wwpn, lun, disk: Name::new(words.disk).map_err(|error| error.to_string())? })
-    }
-}
-
-impl Display for Mask {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{},lun={},disk={}", self.wwpn, self.lun, self.disk)
     }
 }
 
@@ -99,18 +89,12 @@ impl Display for Size {
 
 /// Octets of a block; 0 stands for the usual ones, as in the API.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(from = "u32", into = "u32")]
+#[serde(from = "u32")]
 pub struct Block(pub u32);
 
 impl From<u32> for Block {
     fn from(octets: u32) -> Self {
         if octets == 0 { Self::default() } else { Self(octets) }
-    }
-}
-
-impl From<Block> for u32 {
-    fn from(block: Block) -> Self {
-        block.0
     }
 }
 
@@ -121,7 +105,8 @@ impl Default for Block {
 }
 
 /// How long a released identity rests: `10m`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
+#[display("{}", humantime::format_duration(*_0))]
 #[serde(try_from = "String", into = "String")]
 pub struct Quarantine(pub Duration);
 
@@ -135,12 +120,6 @@ impl FromStr for Quarantine {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
         humantime::parse_duration(text).map(Self).map_err(|error| format!("{text:?} is not a time, as 10m: {error}"))
-    }
-}
-
-impl Display for Quarantine {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        humantime::format_duration(self.0).fmt(f)
     }
 }
 

@@ -31,10 +31,21 @@ fn lun() -> impl Strategy<Value = LunNumber> {
     (0u32..16384).prop_map(|it| LunNumber::new(it).unwrap())
 }
 
+#[allow(clippy::needless_update, reason = "a new setting needs no line here")]
 fn vnic() -> impl Strategy<Value = Vnic> {
     let mtu = (1280u16..=9000).prop_map(|it| Mtu::new(it).unwrap());
     let parts = (of(mac()), of(name()), of(name()), of(vlan()), btree_set(vlan(), 0..4), mtu, of(name()));
-    parts.prop_map(|(mac, mac_pool, lan, vlan, trunk, mtu, qos)| Vnic { mac, mac_pool, lan, vlan, trunk, mtu, qos })
+    let vnic = |(mac, mac_pool, lan, vlan, trunk, mtu, qos)| Vnic {
+        mac,
+        mac_pool,
+        lan,
+        vlan,
+        trunk,
+        mtu,
+        qos,
+        ..Default::default()
+    };
+    parts.prop_map(vnic)
 }
 
 fn vhba() -> impl Strategy<Value = Vhba> {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{MacAddress, Name, Wwn};
-use twinrail_proto::grpc::convert::vnic_like;
+use twinrail_proto::grpc::convert::{vhba_like, vnic_like};
 use twinrail_proto::grpc::v1;
 
 use crate::cluster_file::calls::Call;
@@ -106,9 +106,8 @@ impl Fake {
                 }
             }
             for (id, it) in vhbas {
-                let source = Some(v1::vhba::WwnSource::WwnPool(it.wwn_pool));
-                let v1::VhbaTemplate { san, qos_policy, lun_mask, boot_lun, .. } = it;
-                let vhba = v1::Vhba { wwn_source: source, san, qos_policy, lun_mask, boot_lun, ..Default::default() };
+                let source = Some(v1::vhba::WwnSource::WwnPool(it.wwn_pool.clone()));
+                let vhba = vhba_like(it, source);
                 match template_wwns.get(&id).cloned() {
                     Some(v1::FixedWwns { wwpn, wwnn }) => {
                         assert!(!self.taken().contains(&wwpn), "{wwpn} is taken");

@@ -1,0 +1,158 @@
+//! `vnic.NAME` and `vhba.NAME`, in a template or a profile.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+
+use serde::{Deserialize, Serialize};
+use twinrail_proto::domain::{LunNumber, MacAddress, Mtu, Name, ResourceKind, VlanId, Wwn};
+use twinrail_proto::grpc::convert::{reference, settings_of, vhba_like, vnic_like};
+use twinrail_proto::grpc::v1;
+
+use super::{Pool, each, is_default, own_or_none, read, strange};
+use crate::cluster_file::values::Range;
+use crate::failure::Failure;
+use crate::spec::{mac_source, vlan, wwn_source};
+
+/// Of a template, or of a profile. One that an updating template rules has nothing but its identity.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Vnic {
+    #[serde(skip_serializing_if = "is_default")]
+    pub mac: Option<MacAddress>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub mac_pool: Option<Name>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub lan: Option<Name>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub vlan: Option<VlanId>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub trunk: BTreeSet<VlanId>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub mtu: Mtu,
+    #[serde(skip_serializing_if = "is_default")]
+    pub qos: Option<Name>,
+}
+
+impl Vnic {
+    fn settings(&self) -> Result<v1::VnicTemplate, String> {
+        let trunk = Some(&self.trunk).filter(|it| !it.is_empty());
+        let number = |vlan: &VlanId| u32::from(vlan.get());
+        Ok(v1::VnicTemplate {
+            lan: reference(ResourceKind::Lan, self.lan.as_ref()),
+            vlan: vlan(self.vlan.as_ref().map(number), trunk.map(|it| it.iter().map(number).collect()))?,
+            mtu: Some(self.mtu.get().into()),
+            qos_policy: reference(ResourceKind::QosPolicy, self.qos.as_ref()),
+            mac_pool: reference(ResourceKind::Pool, self.mac_pool.as_ref()),
+        })
+    }
+
+    pub fn template(&self) -> Result<v1::VnicTemplate, String> {
+        if self.mac.is_some() {
+            return Err("a template gives no MAC of its own; name a mac_pool".to_owned());
+        }
+        self.settings()
+    }
+
+    pub fn message(&self) -> Result<v1::Vnic, String> {
+        let source = mac_source(text(self.mac).as_deref(), self.mac_pool.as_ref().map(Name::as_str));
+        let source = source.map_err(in_words_of_the_file)?;
+        Ok(vnic_like(self.settings()?, source))
+    }
+
+    pub fn describe_template(template: &v1::VnicTemplate) -> Result<Self, Failure> {
+        let v1::VnicTemplate { lan, vlan, mtu, qos_policy, mac_pool } = template;
+        let mac_pool = own_or_none(mac_pool)?;
+        let id = |vlan: &u32| VlanId::try_from(*vlan).map_err(strange);
+        let (vlan, trunk) = match vlan.as_ref().and_then(|it| it.mode.as_ref()) {
+            None | Some(v1::vlan::Mode::Native(_)) => (None, BTreeSet::new()),
+            Some(v1::vlan::Mode::Access(vlan)) => (Some(id(vlan)?), BTreeSet::new()),
+            Some(v1::vlan::Mode::Trunk(trunk)) => (None, each(&trunk.vlans, id)?),
+        };
+        let (lan, qos) = (own_or_none(lan)?, own_or_none(qos_policy)?);
+        let mtu = mtu.map_or(Ok(Mtu::DEFAULT), Mtu::try_from).map_err(strange)?;
+        Ok(Self { mac: None, mac_pool, lan, vlan, trunk, mtu, qos })
+    }
+
+    pub fn describe(vnic: &v1::Vnic, pools: &BTreeMap<Name, Pool>) -> Result<Self, Failure> {
+        let mac: MacAddress = read(&vnic.mac)?;
+        let mac_pool = pool_of(mac, pools, |pool| &pool.mac_range);
+        Ok(Self { mac: Some(mac), mac_pool, ..Self::describe_template(&settings_of(vnic.clone()))? })
+    }
+}
+
+/// As [`Vnic`].
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Vhba {
+    #[serde(skip_serializing_if = "is_default")]
+    pub wwpn: Option<Wwn>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub wwnn: Option<Wwn>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub wwn_pool: Option<Name>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub san: Option<Name>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub luns: BTreeSet<LunNumber>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub boot_lun: Option<LunNumber>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub qos: Option<Name>,
+}
+
+impl Vhba {
+    fn settings(&self) -> v1::VhbaTemplate {
+        v1::VhbaTemplate {
+            san: reference(ResourceKind::San, self.san.as_ref()),
+            qos_policy: reference(ResourceKind::QosPolicy, self.qos.as_ref()),
+            wwn_pool: reference(ResourceKind::Pool, self.wwn_pool.as_ref()),
+            lun_mask: self.luns.iter().map(|it| it.get().into()).collect(),
+            boot_lun: self.boot_lun.map(|it| it.get().into()),
+        }
+    }
+
+    pub fn template(&self) -> Result<v1::VhbaTemplate, String> {
+        if self.wwpn.or(self.wwnn).is_some() {
+            return Err("a template gives no world-wide names of its own; name a wwn_pool".to_owned());
+        }
+        Ok(self.settings())
+    }
+
+    pub fn message(&self) -> Result<v1::Vhba, String> {
+        let pool = self.wwn_pool.as_ref().map(Name::as_str);
+        let source = wwn_source(text(self.wwpn).as_deref(), text(self.wwnn).as_deref(), pool);
+        Ok(vhba_like(self.settings(), source.map_err(in_words_of_the_file)?))
+    }
+
+    pub fn describe_template(template: &v1::VhbaTemplate) -> Result<Self, Failure> {
+        let v1::VhbaTemplate { san, qos_policy, wwn_pool, lun_mask, boot_lun } = template;
+        let (san, qos, wwn_pool) = (own_or_none(san)?, own_or_none(qos_policy)?, own_or_none(wwn_pool)?);
+        let lun = |number: &u32| LunNumber::new(*number).map_err(strange);
+        let (luns, boot_lun) = (each(lun_mask, lun)?, boot_lun.as_ref().map(lun).transpose()?);
+        Ok(Self { wwpn: None, wwnn: None, wwn_pool, san, luns, boot_lun, qos })
+    }
+
+    pub fn describe(vhba: &v1::Vhba, pools: &BTreeMap<Name, Pool>) -> Result<Self, Failure> {
+        let (wwpn, wwnn): (Wwn, Wwn) = (read(&vhba.wwpn)?, read(&vhba.wwnn)?);
+        let wwn_pool = pool_of(wwpn, pools, |pool| &pool.wwn_range);
+        let v1::Vhba { san, qos_policy, lun_mask, boot_lun, .. } = vhba.clone();
+        let settings = v1::VhbaTemplate { san, qos_policy, lun_mask, boot_lun, wwn_pool: String::new() };
+        Ok(Self { wwpn: Some(wwpn), wwnn: Some(wwnn), wwn_pool, ..Self::describe_template(&settings)? })
+    }
+}
+
+fn text(value: Option<impl Display>) -> Option<String> {
+    value.map(|value| value.to_string())
+}
+
+/// The command line has `mac-pool`.
+fn in_words_of_the_file(problem: String) -> String {
+    problem.replace("-pool", "_pool")
+}
+
+/// Ranges never overlap, and a pool keeps those from which it has given something: an identity is of one pool at most, whether it was
+/// drawn or given.
+fn pool_of<I: Ord>(identity: I, pools: &BTreeMap<Name, Pool>, ranges: fn(&Pool) -> &Vec<Range<I>>) -> Option<Name> {
+    let holds = |pool: &Pool| ranges(pool).iter().any(|Range(first, last)| *first <= identity && identity <= *last);
+    pools.iter().find(|(_, pool)| holds(pool)).map(|(name, _)| name.clone())
+}

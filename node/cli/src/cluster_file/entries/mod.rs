@@ -1,0 +1,66 @@
+//! The entries of the file, named as on the command line: `--mac-pool` is `mac_pool`. Defaults are left out.
+//!
+//! Each entry has two conversions: `message` makes what the API takes, and `describe` reads what the API gives.
+
+mod adapter;
+mod network;
+mod pool;
+mod profile;
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::str::FromStr;
+
+use serde::{Deserialize, Serialize};
+use twinrail_proto::domain::Name;
+
+pub use adapter::{Vhba, Vnic};
+#[cfg(test)]
+pub use network::Disk;
+pub use network::{Lan, San};
+pub use pool::{Pool, Qos};
+pub use profile::{Profile, Template};
+
+use crate::failure::Failure;
+use crate::text::short;
+
+/// Sections by noun and name: `[lan.prod]`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct ClusterFile {
+    pub lan: BTreeMap<Name, Lan>,
+    pub san: BTreeMap<Name, San>,
+    pub pool: BTreeMap<Name, Pool>,
+    pub qos: BTreeMap<Name, Qos>,
+    pub template: BTreeMap<Name, Template>,
+    pub profile: BTreeMap<Name, Profile>,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+fn read<T: FromStr<Err: Display>>(text: &str) -> Result<T, Failure> {
+    text.parse().map_err(strange)
+}
+
+fn strange(error: impl Display) -> Failure {
+    Failure::Stopped(format!("the director's answer is not understood: {error}; use the program of its version"))
+}
+
+/// `prod` of `lans/prod`.
+pub fn own(reference: &str) -> Result<Name, Failure> {
+    read(&short(reference))
+}
+
+fn own_or_none(reference: &str) -> Result<Option<Name>, Failure> {
+    Some(reference).filter(|it| !it.is_empty()).map(own).transpose()
+}
+
+/// Describes each item of a list or a map, or fails with the first that is not understood.
+pub fn each<I: IntoIterator, E, All: FromIterator<E>>(
+    items: I,
+    describe: impl Fn(I::Item) -> Result<E, Failure>,
+) -> Result<All, Failure> {
+    items.into_iter().map(describe).collect()
+}

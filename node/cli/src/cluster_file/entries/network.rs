@@ -1,0 +1,124 @@
+//! `[lan.NAME]` and `[san.NAME]`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+use twinrail_proto::domain::{LunNumber, Name, ResourceKind, SanFence, SanPort};
+use twinrail_proto::grpc::convert::resource_name;
+use twinrail_proto::grpc::v1;
+
+use super::{each, is_default, own, read, strange};
+use crate::cluster_file::values::{Block, Mask, Size, fence};
+use crate::failure::Failure;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Lan {
+    /// Of every director that may carry adapters and has no uplink of its own here.
+    #[serde(skip_serializing_if = "is_default")]
+    pub port: Option<String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub uplink: BTreeMap<Name, String>,
+}
+
+impl Lan {
+    pub fn message(&self) -> v1::Lan {
+        let uplink = |(director, port): (&Name, &String)| v1::LanUplink {
+            director: resource_name(ResourceKind::Director, director),
+            port: port.clone(),
+        };
+        v1::Lan { uplinks: self.uplink.iter().map(uplink).collect(), ..Default::default() }
+    }
+
+    pub fn describe(lan: &v1::Lan) -> Result<Self, Failure> {
+        Ok(Self { port: None, uplink: each(&lan.uplinks, |it| Ok((own(&it.director)?, it.port.clone())))? })
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct San {
+    /// As of a LAN.
+    #[serde(skip_serializing_if = "is_default")]
+    pub port: Option<SanPort>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub uplink: BTreeMap<Name, SanPort>,
+    #[serde(skip_serializing_if = "is_default", with = "fence")]
+    pub fence: SanFence,
+    #[serde(skip_serializing_if = "is_default")]
+    pub initiator_prefix: String,
+    #[serde(skip_serializing_if = "is_default")]
+    pub chap_user: Option<String>,
+    /// Read where the cluster does not know the user's secret. No cluster gives it away, so it is never exported.
+    #[serde(skip_serializing_if = "is_default")]
+    pub chap_secret_file: Option<PathBuf>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub header_digest: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub data_digest: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub disk: BTreeMap<Name, Disk>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub mask: BTreeSet<Mask>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Disk {
+    pub size: Size,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub block: Block,
+}
+
+impl San {
+    /// `secret`: of the CHAP user; empty where the cluster knows it.
+    pub fn message(&self, secret: String) -> v1::San {
+        let Self { port: _, uplink, fence, initiator_prefix, chap_user, chap_secret_file: _, .. } = self;
+        let Self { header_digest, data_digest, disk, mask, .. } = self;
+        let uplinks = uplink.iter().map(|(director, port)| v1::SanUplink {
+            director: resource_name(ResourceKind::Director, director),
+            port: port.to_string(),
+        });
+        let disks = disk
+            .iter()
+            .map(|(name, disk)| (name.to_string(), v1::SanDisk { octets: disk.size.0, block_length: disk.block.0 }));
+        let masks = mask.iter().map(|it| v1::LunMask {
+            wwpn: it.wwpn.to_string(),
+            lun: it.lun.get().into(),
+            disk: it.disk.to_string(),
+        });
+        let fence = match fence {
+            SanFence::LunReset => v1::SanFence::LunReset,
+            SanFence::Login => v1::SanFence::Login,
+        };
+        v1::San {
+            uplinks: uplinks.collect(),
+            fence: fence.into(),
+            initiator_prefix: initiator_prefix.clone(),
+            chap: chap_user.clone().map(|user| v1::Chap { user, secret }),
+            header_digest: *header_digest,
+            data_digest: *data_digest,
+            disks: disks.collect(),
+            masks: masks.collect(),
+            ..Default::default()
+        }
+    }
+
+    pub fn describe(san: &v1::San) -> Result<Self, Failure> {
+        let disk = |it: &v1::SanDisk| Disk { size: Size(it.octets), block: Block(it.block_length) };
+        let lun = |number| LunNumber::new(number).map_err(strange);
+        Ok(Self {
+            port: None,
+            uplink: each(&san.uplinks, |it| Ok((own(&it.director)?, read(&it.port)?)))?,
+            fence: if san.fence() == v1::SanFence::Login { SanFence::Login } else { SanFence::LunReset },
+            initiator_prefix: san.initiator_prefix.clone(),
+            chap_user: san.chap.as_ref().map(|it| it.user.clone()),
+            chap_secret_file: None,
+            header_digest: san.header_digest,
+            data_digest: san.data_digest,
+            disk: each(&san.disks, |(name, it)| Ok((read(name)?, disk(it))))?,
+            mask: each(&san.masks, |it| Ok(Mask { wwpn: read(&it.wwpn)?, lun: lun(it.lun)?, disk: read(&it.disk)? }))?,
+        })
+    }
+}

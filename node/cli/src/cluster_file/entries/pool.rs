@@ -1,0 +1,76 @@
+//! `[pool.NAME]` and `[qos.NAME]`.
+
+use serde::{Deserialize, Serialize};
+use twinrail_proto::domain::{MacAddress, Wwn};
+use twinrail_proto::grpc::v1;
+use v1::pool::Ranges;
+
+use super::{each, is_default, read};
+use crate::cluster_file::values::{Quarantine, Range};
+use crate::failure::Failure;
+use crate::text::span;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Pool {
+    #[serde(skip_serializing_if = "is_default")]
+    pub mac_range: Vec<Range<MacAddress>>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub wwn_range: Vec<Range<Wwn>>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub quarantine: Quarantine,
+}
+
+impl Pool {
+    pub fn message(&self) -> Result<v1::Pool, String> {
+        let Self { mac_range, wwn_range, quarantine } = self;
+        let macs = mac_range.iter().map(|it| v1::MacRange { first: it.0.to_string(), last: it.1.to_string() });
+        let wwns = wwn_range.iter().map(|it| v1::WwnRange { first: it.0.to_string(), last: it.1.to_string() });
+        let ranges = match (mac_range.is_empty(), wwn_range.is_empty()) {
+            (true, true) => return Err("needs a range: mac_range or wwn_range".to_owned()),
+            (false, false) => return Err("holds MACs (mac_range) or WWNs (wwn_range), not both".to_owned()),
+            (false, true) => Ranges::Mac(v1::MacRanges { ranges: macs.collect() }),
+            (true, false) => Ranges::Wwn(v1::WwnRanges { ranges: wwns.collect() }),
+        };
+        let quarantine = quarantine.0.try_into().map_err(|_| "quarantine is too long".to_owned())?;
+        Ok(v1::Pool { ranges: Some(ranges), quarantine: Some(quarantine), ..Default::default() })
+    }
+
+    pub fn describe(pool: &v1::Pool) -> Result<Self, Failure> {
+        let (macs, wwns) = match &pool.ranges {
+            Some(Ranges::Mac(it)) => (&it.ranges[..], &[][..]),
+            Some(Ranges::Wwn(it)) => (&[][..], &it.ranges[..]),
+            None => Default::default(),
+        };
+        Ok(Self {
+            mac_range: each(macs, |it| Ok(Range(read(&it.first)?, read(&it.last)?)))?,
+            wwn_range: each(wwns, |it| Ok(Range(read(&it.first)?, read(&it.last)?)))?,
+            quarantine: span(pool.quarantine.as_ref()).map(Quarantine).unwrap_or_default(),
+        })
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Qos {
+    #[serde(skip_serializing_if = "is_default")]
+    pub min_mbps: u32,
+    #[serde(skip_serializing_if = "is_default")]
+    pub max_mbps: u32,
+    #[serde(skip_serializing_if = "is_default")]
+    pub burst_kib: u32,
+    #[serde(skip_serializing_if = "is_default")]
+    pub priority: u32,
+}
+
+impl Qos {
+    pub fn message(&self) -> v1::QosPolicy {
+        let Self { min_mbps, max_mbps, burst_kib, priority } = *self;
+        v1::QosPolicy { min_mbps, max_mbps, burst_kib, priority, ..Default::default() }
+    }
+
+    pub fn describe(policy: &v1::QosPolicy) -> Self {
+        let v1::QosPolicy { min_mbps, max_mbps, burst_kib, priority, .. } = *policy;
+        Self { min_mbps, max_mbps, burst_kib, priority }
+    }
+}

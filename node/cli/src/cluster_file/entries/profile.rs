@@ -1,0 +1,95 @@
+//! `[template.NAME]` and `[profile.NAME]`.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use twinrail_proto::domain::{Name, ResourceKind, TemplateMode};
+use twinrail_proto::grpc::convert::reference;
+use twinrail_proto::grpc::v1;
+
+use super::{Pool, Vhba, Vnic, each, is_default, own_or_none, read};
+use crate::cluster_file::adapters::Adapter;
+use crate::failure::Failure;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Template {
+    #[serde(skip_serializing_if = "is_initial")]
+    pub mode: TemplateMode,
+    #[serde(skip_serializing_if = "is_default")]
+    pub vnic: BTreeMap<Name, Vnic>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub vhba: BTreeMap<Name, Vhba>,
+}
+
+fn is_initial(mode: &TemplateMode) -> bool {
+    *mode == TemplateMode::Initial
+}
+
+impl Default for Template {
+    fn default() -> Self {
+        Self { mode: TemplateMode::Initial, vnic: BTreeMap::new(), vhba: BTreeMap::new() }
+    }
+}
+
+impl Template {
+    pub fn message(&self) -> Result<v1::Template, String> {
+        let mode = match self.mode {
+            TemplateMode::Initial => v1::TemplateMode::Initial,
+            TemplateMode::Updating => v1::TemplateMode::Updating,
+        };
+        let vnics = messages(&self.vnic, Vnic::template)?;
+        let vhbas = messages(&self.vhba, Vhba::template)?;
+        Ok(v1::Template { mode: mode.into(), vnics, vhbas, ..Default::default() })
+    }
+
+    pub fn describe(template: &v1::Template) -> Result<Self, Failure> {
+        let updating = template.mode() == v1::TemplateMode::Updating;
+        Ok(Self {
+            mode: if updating { TemplateMode::Updating } else { TemplateMode::Initial },
+            vnic: each(&template.vnics, |(name, it)| Ok((read(name)?, Vnic::describe_template(it)?)))?,
+            vhba: each(&template.vhbas, |(name, it)| Ok((read(name)?, Vhba::describe_template(it)?)))?,
+        })
+    }
+}
+
+/// The adapters that stand there are all that a new profile gets; where nothing is said of them (None), it gets those of its template.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Profile {
+    #[serde(skip_serializing_if = "is_default")]
+    pub template: Option<Name>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub vnic: Option<BTreeMap<Name, Vnic>>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub vhba: Option<BTreeMap<Name, Vhba>>,
+}
+
+impl Profile {
+    pub fn message(&self) -> Result<v1::Profile, String> {
+        let template = reference(ResourceKind::Template, self.template.as_ref());
+        let vnics = messages(self.vnic.iter().flatten(), Vnic::message)?;
+        let vhbas = messages(self.vhba.iter().flatten(), Vhba::message)?;
+        Ok(v1::Profile { template, vnics, vhbas, ..Default::default() })
+    }
+
+    pub fn describe(profile: &v1::Profile, pools: &BTreeMap<Name, Pool>) -> Result<Self, Failure> {
+        Ok(Self {
+            template: own_or_none(&profile.template)?,
+            vnic: Some(each(&profile.vnics, |(name, it)| Ok((read(name)?, Vnic::describe(it, pools)?)))?),
+            vhba: Some(each(&profile.vhbas, |(name, it)| Ok((read(name)?, Vhba::describe(it, pools)?)))?),
+        })
+    }
+}
+
+/// The messages of these adapters by name. An error names the adapter.
+fn messages<'a, A: Adapter, M>(
+    adapters: impl IntoIterator<Item = (&'a Name, &'a A)>,
+    message: fn(&A) -> Result<M, String>,
+) -> Result<BTreeMap<String, M>, String> {
+    let place = |name: &Name, problem| format!("{}.{name}: {problem}", A::NOUN);
+    adapters
+        .into_iter()
+        .map(|(name, it)| Ok((name.to_string(), message(it).map_err(|why| place(name, why))?)))
+        .collect()
+}
