@@ -87,16 +87,13 @@ pub fn problems_of(status: &Status) -> Vec<String> {
 }
 
 fn refused(status: &Status, meant: Option<&str>, endpoint: &str, again: Option<&str>) -> String {
-    let details = status.get_error_details();
-    let violations = details.bad_request().map(|it| it.field_violations.as_slice()).unwrap_or_default();
-    if violations.len() > 1 {
-        let lines: Vec<String> = violations.iter().map(|it| format!("  {}: {}", it.field, it.description)).collect();
-        return format!("error: {} fields are wrong\n{}", lines.len(), lines.join("\n"));
+    if let problems @ [_, _, ..] = problems_of(status).as_slice() {
+        return format!("error: {} fields are wrong\n  {}", problems.len(), problems.join("\n  "));
     }
     let message = if status.message().is_empty() { status.code().description() } else { status.message() };
     let meant = meant.map(|meant| format!("; did you mean '{meant}'?")).unwrap_or_default();
     let again = again.map(repeat).unwrap_or_default();
-    match (details.error_info().is_some(), status.code()) {
+    match (status.get_error_details().error_info().is_some(), status.code()) {
         // Not from our handlers: the way there failed, or nobody there knows what we want.
         (false, _) => format!("error: the call to {endpoint} failed: {message}{again}"),
         (true, Code::DeadlineExceeded) => format!("error: {message}{again}"),

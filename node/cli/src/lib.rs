@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   twinrail [options] <noun> <verb> …
-//!               │         └── noun/*      one file a noun: its verbs, and its rows for people
+//!               │         └── noun/*      one file a noun: its options and its rows for people; `verbs` has the common verbs
 //!               ▼
 //!            session      deadline, request id and actor of every call
 //!            endpoints    the directors that may be asked, one after the other until one answers
@@ -36,14 +36,12 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, Subcommand, ValueEnum};
 use futures::future::LocalBoxFuture;
+use twinrail_proto::grpc::v1;
 
 pub use noun::{ClusterCommand, DirectorCommand, ServerCommand};
 
 use failure::Failure;
-use noun::{
-    EventCommand, FailoverCommand, LanCommand, PoolCommand, ProfileCommand, QosCommand, SanCommand, TemplateCommand,
-    VhbaCommand, VnicCommand,
-};
+use noun::{EventCommand, FailoverCommand, ProfileCommand, SanCommand, Verb, VhbaCommand, VnicCommand};
 use session::Session;
 
 /// What all client commands have in common.
@@ -122,19 +120,19 @@ pub enum Format {
 pub enum Client {
     /// Networks outside, and the device by which each director reaches them.
     #[command(subcommand)]
-    Lan(LanCommand),
+    Lan(Verb<v1::Lan>),
     /// Storage networks outside, and the port by which each director reaches them.
     #[command(subcommand)]
     San(SanCommand),
     /// Ranges from which MACs and world-wide names are drawn.
     #[command(subcommand)]
-    Pool(PoolCommand),
+    Pool(Verb<v1::Pool>),
     /// Classes of service.
     #[command(subcommand)]
-    Qos(QosCommand),
+    Qos(Verb<v1::QosPolicy>),
     /// What profiles are made from.
     #[command(subcommand)]
-    Template(TemplateCommand),
+    Template(Verb<v1::Template>),
     /// Sets of adapters that move as one.
     #[command(subcommand)]
     Profile(ProfileCommand),

@@ -20,7 +20,9 @@ pub trait Readable: Message + Name {
     const HEADINGS: &'static [&'static str];
     fn row(&self, now: SystemTime) -> Vec<String>;
     /// What `show` tells, one fact a line.
-    fn facts(&self, now: SystemTime) -> Vec<(&'static str, String)>;
+    fn facts(&self, now: SystemTime) -> Vec<(&'static str, String)> {
+        Self::HEADINGS.iter().copied().zip(self.row(now)).collect()
+    }
     /// Tables of `show` below the facts, each with its title.
     fn parts(&self, _now: SystemTime) -> Vec<(&'static str, Table)> {
         Vec::new()
@@ -81,16 +83,11 @@ impl Session {
         outcome: Option<&v1::Outcome>,
         done: &str,
     ) {
-        match self.format() {
-            Format::Json => print_json(&to_json(response)),
-            Format::Table => {
-                let outcome = outcome.cloned().unwrap_or_default();
-                if let Some(item) = what.filter(|_| !outcome.validate_only) {
-                    say(format_args!("{}\n", render(&list(std::slice::from_ref(item), SystemTime::now()))));
-                }
-                say(tell(&outcome, done));
-            }
+        let is_made = !outcome.is_some_and(|it| it.validate_only);
+        if let Some(item) = what.filter(|_| is_made && self.format() == Format::Table) {
+            say(format_args!("{}\n", render(&list(std::slice::from_ref(item), SystemTime::now()))));
         }
+        self.print_done(response, outcome, done);
     }
 
     /// The same where the answer has no resource.

@@ -189,7 +189,7 @@ macro_rules! send {
 
 /// The same, and prints the resource as it is then, with what was done to it: `change!(session, pools.…, pool, "updated")`.
 macro_rules! change {
-    ($session:expr, $client:ident.$method:ident($Request:ident { $($field:ident $(: $value:expr)?),* }), $one:ident, $done:literal) => {{
+    ($session:expr, $client:ident.$method:ident($Request:ident { $($field:ident $(: $value:expr)?),* }), $one:ident, $done:expr) => {{
         let response = $crate::session::send!($session, $client.$method($Request { $($field $(: $value)?),* }));
         $session.print_changed(&response, response.$one.as_ref(), response.outcome.as_ref(), $done);
     }};
@@ -197,7 +197,7 @@ macro_rules! change {
 
 /// The same for an answer without a resource.
 macro_rules! act {
-    ($session:expr, $client:ident.$method:ident($Request:ident { $($field:ident $(: $value:expr)?),* }), $done:literal) => {{
+    ($session:expr, $client:ident.$method:ident($Request:ident { $($field:ident $(: $value:expr)?),* }), $done:expr) => {{
         let response = $crate::session::send!($session, $client.$method($Request { $($field $(: $value)?),* }));
         $session.print_done(&response, response.outcome.as_ref(), $done);
     }};

@@ -1,56 +1,23 @@
-//! Adapters on the command line: `eth0,lan=prod,mac-pool=macs,vlan=10,mtu=9000,qos=gold`.
+//! Values of options that have parts, as `eth0,lan=prod,mac-pool=macs,vlan=10,mtu=9000,qos=gold`.
 
 use std::collections::BTreeMap;
 
 use twinrail_proto::domain::ResourceKind;
-use twinrail_proto::grpc::convert::vnic_like;
 use twinrail_proto::grpc::v1;
 
 use super::failure::Failure;
 use super::text::{full, full_or_nothing, short};
 
-/// The words of one adapter: its name, then `key=value`.
+/// The words of one adapter, disk or mask: its name, then `key=value`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Words {
-    name: String,
+    pub name: String,
     values: BTreeMap<String, String>,
 }
 
-/// The vNIC of a template or profile, as given on the command line.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct VnicWords(Words);
-
-/// The vHBA of a template or profile, as given on the command line.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct VhbaWords(Words);
-
-const VNIC_KEYS: &[&str] = &["lan", "mac-pool", "mac", "vlan", "trunk", "mtu", "qos"];
-const VHBA_KEYS: &[&str] = &["san", "wwn-pool", "wwpn", "wwnn", "qos", "luns", "boot-lun"];
-
-/// For clap.
-pub fn vnic_words(text: &str) -> Result<VnicWords, String> {
-    let words = parse(text, VNIC_KEYS)?;
-    words.number("vlan")?;
-    words.mtu()?;
-    words.numbers("trunk")?;
-    Ok(VnicWords(words))
-}
-
-/// For clap.
-pub fn vhba_words(text: &str) -> Result<VhbaWords, String> {
-    let words = parse(text, VHBA_KEYS)?;
-    words.numbers("luns")?;
-    words.number("boot-lun")?;
-    Ok(VhbaWords(words))
-}
-
-/// Parses an MTU for clap. 0 is refused: omit the option to get the default.
-pub fn mtu(text: &str) -> Result<u32, String> {
-    match text.parse() {
-        Ok(0) => Err("an MTU of 0; 1280 to 9000 octets are allowed, and without one a new vNIC gets 1500".to_owned()),
-        Ok(octets) => Ok(octets),
-        Err(_) => Err(format!("mtu={text} is not a number")),
-    }
+/// Converts every value of a repeated flag. A value that cannot be converted is a usage error.
+pub fn each<W, T>(given: &[W], convert: fn(&W) -> Result<T, String>) -> Result<Vec<T>, Failure> {
+    given.iter().map(convert).collect::<Result<_, _>>().map_err(Failure::Usage)
 }
 
 /// What a flag that may be repeated gave, by name: a name that is given twice would lose the first.
@@ -102,39 +69,40 @@ pub fn range(text: &str) -> Result<(String, String), String> {
     }
 }
 
-fn parse(text: &str, keys: &[&str]) -> Result<Words, String> {
-    let mut parts = text.split(',').map(str::trim);
-    let name = parts.next().filter(|name| !name.is_empty() && !name.contains('='));
-    let name = name.ok_or_else(|| format!("starts with the adapter's name, then has {}", keys.join("=…, ") + "=…"))?;
-    let mut values = BTreeMap::new();
-    for part in parts {
-        let (key, value) = part.split_once('=').ok_or_else(|| format!("{part:?} is not KEY=VALUE"))?;
-        if !keys.contains(&key) {
-            return Err(format!("{key:?} is not a key here; there are {}", keys.join(", ")));
-        }
-        if values.insert(key.to_owned(), value.to_owned()).is_some() {
-            return Err(format!("{key} is there twice"));
-        }
-    }
-    Ok(Words { name: name.to_owned(), values })
-}
-
 impl Words {
-    fn get(&self, key: &str) -> Option<&str> {
+    /// The words of an adapter.
+    pub fn parse(text: &str, keys: &[&str]) -> Result<Self, String> {
+        let mut parts = text.split(',').map(str::trim);
+        let name = parts.next().filter(|name| !name.is_empty() && !name.contains('='));
+        let name = name.ok_or_else(|| format!("starts with the adapter's name, then has {}=…", keys.join("=…, ")))?;
+        Self::new(name, parts, keys)
+    }
+
+    pub fn new<'a>(name: &str, parts: impl Iterator<Item = &'a str>, keys: &[&str]) -> Result<Self, String> {
+        let mut values = BTreeMap::new();
+        for part in parts {
+            let (key, value) = part.split_once('=').ok_or_else(|| format!("{part:?} is not KEY=VALUE"))?;
+            if !keys.contains(&key) {
+                return Err(format!("{key:?} is not a key here; there are {}", keys.join(", ")));
+            }
+            if values.insert(key.to_owned(), value.to_owned()).is_some() {
+                return Err(format!("{key} is there twice"));
+            }
+        }
+        Ok(Self { name: name.to_owned(), values })
+    }
+
+    pub fn get(&self, key: &str) -> Option<&str> {
         self.values.get(key).map(String::as_str)
     }
 
-    fn number(&self, key: &str) -> Result<Option<u32>, String> {
+    pub fn number(&self, key: &str) -> Result<Option<u32>, String> {
         let parse = |text: &str| text.parse().map_err(|_| format!("{key}={text} is not a number"));
         self.get(key).map(parse).transpose()
     }
 
-    fn mtu(&self) -> Result<Option<u32>, String> {
-        self.get("mtu").map(mtu).transpose()
-    }
-
     /// `trunk=10+20`, as the comma is taken.
-    fn numbers(&self, key: &str) -> Result<Option<Vec<u32>>, String> {
+    pub fn numbers(&self, key: &str) -> Result<Option<Vec<u32>>, String> {
         let parse = |text: &str| {
             let numbers = text.split('+').map(|it| it.parse().map_err(|_| format!("{key}: {it:?} is not a number")));
             numbers.collect()
@@ -142,8 +110,9 @@ impl Words {
         self.get(key).map(parse).transpose()
     }
 
-    fn qos(&self) -> String {
-        full_or_nothing(ResourceKind::QosPolicy, self.get("qos"))
+    /// The resource name of what `key` refers to; empty if it is not given.
+    pub fn reference(&self, key: &str, kind: ResourceKind) -> String {
+        full_or_nothing(kind, self.get(key))
     }
 }
 
@@ -183,112 +152,9 @@ pub fn wwn_source(
     }
 }
 
-impl VnicWords {
-    fn settings(&self) -> Result<v1::VnicTemplate, String> {
-        let Self(words) = self;
-        Ok(v1::VnicTemplate {
-            lan: full_or_nothing(ResourceKind::Lan, words.get("lan")),
-            vlan: vlan(words.number("vlan")?, words.numbers("trunk")?)?,
-            mtu: words.mtu()?,
-            qos_policy: words.qos(),
-            mac_pool: String::new(),
-        })
-    }
-
-    pub fn template(&self) -> Result<(String, v1::VnicTemplate), String> {
-        let Self(words) = self;
-        if words.get("mac").is_some() {
-            return Err(format!("{}: a template gives no MAC of its own; name a mac-pool", words.name));
-        }
-        let mac_pool = full_or_nothing(ResourceKind::Pool, words.get("mac-pool"));
-        Ok((words.name.clone(), v1::VnicTemplate { mac_pool, ..self.settings()? }))
-    }
-
-    pub fn vnic(&self) -> Result<(String, v1::Vnic), String> {
-        let Self(words) = self;
-        let source = mac_source(words.get("mac"), words.get("mac-pool"))?;
-        Ok((words.name.clone(), vnic_like(self.settings()?, source)))
-    }
-}
-
-impl VhbaWords {
-    pub fn template(&self) -> Result<(String, v1::VhbaTemplate), String> {
-        let Self(words) = self;
-        if words.get("wwpn").or(words.get("wwnn")).is_some() {
-            return Err(format!("{}: a template gives no world-wide names of its own; name a wwn-pool", words.name));
-        }
-        let vhba = v1::VhbaTemplate {
-            san: full_or_nothing(ResourceKind::San, words.get("san")),
-            qos_policy: words.qos(),
-            wwn_pool: full_or_nothing(ResourceKind::Pool, words.get("wwn-pool")),
-            lun_mask: words.numbers("luns")?.unwrap_or_default(),
-            boot_lun: words.number("boot-lun")?,
-        };
-        Ok((words.name.clone(), vhba))
-    }
-
-    pub fn vhba(&self) -> Result<(String, v1::Vhba), String> {
-        let Self(words) = self;
-        let vhba = v1::Vhba {
-            wwn_source: wwn_source(words.get("wwpn"), words.get("wwnn"), words.get("wwn-pool"))?,
-            san: full_or_nothing(ResourceKind::San, words.get("san")),
-            qos_policy: words.qos(),
-            lun_mask: words.numbers("luns")?.unwrap_or_default(),
-            boot_lun: words.number("boot-lun")?,
-            ..Default::default()
-        };
-        Ok((words.name.clone(), vhba))
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_vnic_in_words() {
-        let words = vnic_words("eth0,lan=prod,mac-pool=macs,vlan=10,mtu=9000,qos=gold").unwrap();
-        let (name, vnic) = words.template().unwrap();
-        let expected = v1::VnicTemplate {
-            lan: "lans/prod".into(),
-            vlan: Some(v1::Vlan { mode: Some(v1::vlan::Mode::Access(10)) }),
-            mtu: Some(9000),
-            qos_policy: "qosPolicies/gold".into(),
-            mac_pool: "pools/macs".into(),
-        };
-        assert_eq!((name.as_str(), vnic), ("eth0", expected));
-        let (_, vnic) = vnic_words("eth0,lan=prod,mac=02:00:00:00:00:01,trunk=10+20").unwrap().vnic().unwrap();
-        assert_eq!(vnic.mac_source, Some(v1::vnic::MacSource::FixedMac("02:00:00:00:00:01".into())));
-        let trunk = v1::vlan::Trunk { vlans: vec![10, 20] };
-        assert_eq!(vnic.vlan, Some(v1::Vlan { mode: Some(v1::vlan::Mode::Trunk(trunk)) }));
-    }
-
-    #[test]
-    fn a_vhba_in_words() {
-        let (name, vhba) = vhba_words("hba0,san=array,wwn-pool=wwns").unwrap().template().unwrap();
-        assert_eq!((name.as_str(), vhba.san.as_str(), vhba.wwn_pool.as_str()), ("hba0", "sans/array", "pools/wwns"));
-        assert!(vhba_words("hba0,san=array,wwpn=5001438000000001").unwrap().vhba().is_err(), "both names or none");
-    }
-
-    #[test]
-    fn wrong_words_are_named() {
-        for (text, part) in [
-            ("", "adapter's name"),
-            ("lan=prod", "adapter's name"),
-            ("eth0,lan", "KEY=VALUE"),
-            ("eth0,vlna=10", "\"vlna\""),
-            ("eth0,lan=a,lan=b", "lan is there twice"),
-            ("eth0,mtu=big", "mtu=big"),
-            ("eth0,mtu=0", "an MTU of 0"),
-            ("eth0,trunk=10+x", "\"x\""),
-        ] {
-            let said = vnic_words(text).unwrap_err();
-            assert!(said.contains(part), "{text}: {said}");
-        }
-        assert!(vnic_words("eth0,mac=02:00:00:00:00:01").unwrap().template().unwrap_err().contains("mac-pool"));
-        assert!(vnic_words("eth0,vlan=1,trunk=2+3").unwrap().template().unwrap_err().contains("not both"));
-        assert!(vnic_words("eth0,mac=x,mac-pool=y").unwrap().vnic().unwrap_err().contains("not both"));
-    }
 
     #[test]
     fn a_name_is_given_once_and_not_taken_away_at_once() {

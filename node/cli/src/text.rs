@@ -39,6 +39,11 @@ pub fn yes(it: bool) -> String {
     if it { "yes" } else { "no" }.to_owned()
 }
 
+/// `10,20`
+pub fn numbers(numbers: &[u32]) -> String {
+    numbers.iter().map(u32::to_string).collect::<Vec<_>>().join(",")
+}
+
 /// 0 means no limit.
 pub fn or_none(number: u32) -> String {
     if number == 0 { NOTHING.to_owned() } else { number.to_string() }

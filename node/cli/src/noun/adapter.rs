@@ -1,7 +1,6 @@
-//! `vnic` and `vhba`: single adapters, named PROFILE/ADAPTER.
+//! The verbs that `vnic` and `vhba` share. An adapter is named PROFILE/ADAPTER.
 
 use std::collections::BTreeSet;
-use std::time::SystemTime;
 
 use clap::{Args, Subcommand};
 use tonic::Code;
@@ -10,11 +9,12 @@ use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
 use super::settle::follow;
+use super::verbs::{Content, Create};
+use super::vhba::VhbaContent;
+use super::vnic::VnicContent;
 use crate::failure::Failure;
-use crate::output::{Readable, home};
 use crate::session::{Session, act, change, list_all, send};
-use crate::spec::{mac_source, mtu, vlan, wwn_source};
-use crate::text::{NOTHING, full, full_or_nothing, or_nothing, short, word};
+use crate::text::{NOTHING, full, word};
 use crate::{Consent, Precondition};
 
 /// The verbs of both kinds; `C` is what an adapter is made of.
@@ -32,29 +32,9 @@ pub enum AdapterCommand<C: Args> {
         name: String,
     },
     /// Adds one to a profile.
-    Create {
-        #[arg(value_name = "PROFILE/ADAPTER")]
-        name: String,
-        #[command(flatten)]
-        content: C,
-        #[command(flatten)]
-        precondition: Precondition,
-        /// Come back when it is on the server and carried.
-        #[arg(long)]
-        wait: bool,
-    },
+    Create(Edit<C>),
     /// Changes what is named.
-    Update {
-        #[arg(value_name = "PROFILE/ADAPTER")]
-        name: String,
-        #[command(flatten)]
-        content: C,
-        #[command(flatten)]
-        precondition: Precondition,
-        /// Come back when it is on the server and carried.
-        #[arg(long)]
-        wait: bool,
-    },
+    Update(Edit<C>),
     /// Deletes one; its identity is quarantined. At a terminal it asks first if the profile is on a server.
     Delete {
         #[arg(value_name = "PROFILE/ADAPTER")]
@@ -87,125 +67,22 @@ pub enum AdapterCommand<C: Args> {
     },
 }
 
-pub type VnicCommand = AdapterCommand<VnicContent>;
-
-#[derive(Args, Clone, Debug)]
-pub struct VnicContent {
-    /// The LAN that it is on.
+/// The arguments of `create` and `update`.
+#[derive(Args, Debug)]
+pub struct Edit<C: Args> {
+    #[arg(value_name = "PROFILE/ADAPTER")]
+    name: String,
+    #[command(flatten)]
+    content: C,
+    #[command(flatten)]
+    precondition: Precondition,
+    /// Come back when it is on the server and carried.
     #[arg(long)]
-    lan: Option<String>,
-    /// Draw its MAC from this pool.
-    #[arg(long, conflicts_with = "mac")]
-    mac_pool: Option<String>,
-    /// Give it this MAC.
-    #[arg(long)]
-    mac: Option<String>,
-    /// Untagged at the server, with this VLAN on the LAN.
-    #[arg(long, conflicts_with_all = ["trunk", "native"])]
-    vlan: Option<u32>,
-    /// Tagged at both, with one of these VLANs: 10,20.
-    #[arg(long, value_delimiter = ',', conflicts_with = "native")]
-    trunk: Option<Vec<u32>>,
-    /// Untagged at both.
-    #[arg(long)]
-    native: bool,
-    /// In octets, 1280 to 9000 [default of a new one: 1500]
-    #[arg(long, value_parser = mtu)]
-    mtu: Option<u32>,
-    /// The QoS policy; an empty one takes it away.
-    #[arg(long)]
-    qos: Option<String>,
+    wait: bool,
 }
 
 /// Directors change a profile too: its adapters get homes. An update that comes in between is made again so many times.
 const ATTEMPTS: u32 = 5;
-
-/// What a kind of adapter can be made of.
-pub trait Content {
-    type Message;
-    fn write_into(self, message: &mut Self::Message) -> Result<(), Failure>;
-}
-
-impl Content for VnicContent {
-    type Message = v1::Vnic;
-
-    fn write_into(self, vnic: &mut v1::Vnic) -> Result<(), Failure> {
-        let Self { lan, mac_pool, mac, vlan: access, trunk, native, mtu, qos } = self;
-        if let Some(source) = mac_source(mac.as_deref(), mac_pool.as_deref()).map_err(Failure::Usage)? {
-            vnic.mac_source = Some(source);
-        }
-        if let Some(vlan) = vlan(access, trunk).map_err(Failure::Usage)? {
-            vnic.vlan = Some(vlan);
-        }
-        if native {
-            vnic.vlan = None;
-        }
-        if let Some(lan) = lan {
-            vnic.lan = full(ResourceKind::Lan, &lan);
-        }
-        if let Some(qos) = qos {
-            vnic.qos_policy = full_or_nothing(ResourceKind::QosPolicy, Some(qos.as_str()).filter(|it| !it.is_empty()));
-        }
-        vnic.mtu = mtu.or(vnic.mtu);
-        Ok(())
-    }
-}
-
-#[derive(Args, Clone, Debug)]
-pub struct VhbaContent {
-    /// The SAN that it is on.
-    #[arg(long)]
-    san: Option<String>,
-    /// Draw its world-wide names from this pool.
-    #[arg(long, conflicts_with_all = ["wwpn", "wwnn"])]
-    wwn_pool: Option<String>,
-    /// Give it this port name.
-    #[arg(long, requires = "wwnn")]
-    wwpn: Option<String>,
-    /// Give it this node name.
-    #[arg(long, requires = "wwpn")]
-    wwnn: Option<String>,
-    /// The QoS policy; an empty one takes it away.
-    #[arg(long)]
-    qos: Option<String>,
-    /// The LUNs that the server gets, of those that the SAN shows: 0,1,7.
-    #[arg(long, value_name = "LUN,…", value_delimiter = ',', conflicts_with = "all_luns")]
-    luns: Option<Vec<u32>>,
-    /// The server gets all LUNs that the SAN shows [default of a new one]
-    #[arg(long)]
-    all_luns: bool,
-    /// A note for whoever boots the server: the LUN to boot from. Twinrail itself boots nothing.
-    #[arg(long, value_name = "LUN", conflicts_with = "no_boot_lun")]
-    boot_lun: Option<u32>,
-    /// None to boot from.
-    #[arg(long)]
-    no_boot_lun: bool,
-}
-
-impl Content for VhbaContent {
-    type Message = v1::Vhba;
-
-    fn write_into(self, vhba: &mut v1::Vhba) -> Result<(), Failure> {
-        let Self { san, wwn_pool, wwpn, wwnn, qos, luns, all_luns, boot_lun, no_boot_lun } = self;
-        let source = wwn_source(wwpn.as_deref(), wwnn.as_deref(), wwn_pool.as_deref()).map_err(Failure::Usage)?;
-        if source.is_some() {
-            vhba.wwn_source = source;
-        }
-        if let Some(san) = san {
-            vhba.san = full(ResourceKind::San, &san);
-        }
-        if let Some(qos) = qos {
-            vhba.qos_policy = full_or_nothing(ResourceKind::QosPolicy, Some(qos.as_str()).filter(|it| !it.is_empty()));
-        }
-        if let Some(luns) = luns.or(all_luns.then(Vec::new)) {
-            vhba.lun_mask = luns;
-        }
-        if boot_lun.is_some() || no_boot_lun {
-            vhba.boot_lun = boot_lun;
-        }
-        Ok(())
-    }
-}
 
 /// `web-1/eth0`, or the whole resource name, into the profile's resource name and the adapter's own name.
 pub fn split(name: &str, collection: &str) -> Result<(String, String), Failure> {
@@ -242,17 +119,15 @@ macro_rules! adapter_command {
                         let request = v1::$GetRequest { name: resource(&name)?, stale_ok: session.stale_ok() };
                         session.print_one(&client.$get(session.ask(request)).await?.into_inner());
                     }
-                    Self::Create { name, content, precondition, wait } => {
+                    Self::Create(Edit { name, content, precondition, wait }) => {
                         let (parent, own) = split(&name, collection)?;
-                        let mut it = <$Content as Content>::Message::default();
-                        content.write_into(&mut it)?;
-                        let ($one, etag) = (Some(it), precondition.etag());
+                        let ($one, etag) = (Some(content.build(session).await?), precondition.etag());
                         let mut response =
                             send!(session, $many.$create($CreateRequest { parent, $id: own, $one, etag }));
                         response.$one = Self::followed(session, &name, response.$one, wait).await?;
                         session.print_changed(&response, response.$one.as_ref(), response.outcome.as_ref(), "created");
                     }
-                    Self::Update { name, content, precondition, wait } => {
+                    Self::Update(Edit { name, content, precondition, wait }) => {
                         let (wanted, mut attempts) = (precondition.etag(), 0..ATTEMPTS);
                         let mut response = loop {
                             let request = v1::$GetRequest { name: resource(&name)?, stale_ok: false };
@@ -326,23 +201,6 @@ adapter_command!(
     move_vhba_home MoveVhbaHomeRequest, rename_vhba RenameVhbaRequest
 );
 
-/// `native`, `10`, `trunk 10,20`.
-pub fn vlan_text(vlan: Option<&v1::Vlan>) -> String {
-    match vlan.and_then(|it| it.mode.as_ref()) {
-        None | Some(v1::vlan::Mode::Native(_)) => "native".to_owned(),
-        Some(v1::vlan::Mode::Access(vlan)) => vlan.to_string(),
-        Some(v1::vlan::Mode::Trunk(trunk)) => {
-            let vlans: Vec<String> = trunk.vlans.iter().map(u32::to_string).collect();
-            format!("trunk {}", vlans.join(","))
-        }
-    }
-}
-
-/// A director that answers always says it.
-pub fn mtu_text(mtu: Option<u32>) -> String {
-    mtu.map_or_else(|| NOTHING.to_owned(), |octets| octets.to_string())
-}
-
 pub fn epoch(home: Option<&v1::Home>) -> String {
     home.map_or_else(|| NOTHING.to_owned(), |home| home.epoch.to_string())
 }
@@ -353,49 +211,4 @@ pub fn device(device: Option<&v1::Device>) -> String {
     let state = word(known.state().as_str_name(), "DEVICE_STATE_");
     let state = if known.name.is_empty() { state } else { format!("{state} as {}", known.name) };
     if known.problem.is_empty() { state } else { format!("{state}: {}", known.problem) }
-}
-
-/// A row without the name.
-pub fn vnic_cells(vnic: &v1::Vnic) -> Vec<String> {
-    vec![
-        or_nothing(&vnic.mac),
-        short(&vnic.lan),
-        vlan_text(vnic.vlan.as_ref()),
-        mtu_text(vnic.mtu),
-        short(&vnic.qos_policy),
-        home(vnic.home.as_ref()),
-        epoch(vnic.home.as_ref()),
-        device(vnic.device.as_ref()),
-    ]
-}
-
-impl Readable for v1::Vnic {
-    const HEADINGS: &'static [&'static str] = &["NAME", "MAC", "LAN", "VLAN", "MTU", "QOS", "HOME", "EPOCH", "DEVICE"];
-
-    fn row(&self, _now: SystemTime) -> Vec<String> {
-        let mut row = vec![short(&self.name)];
-        row.extend(vnic_cells(self));
-        row
-    }
-
-    fn facts(&self, _now: SystemTime) -> Vec<(&'static str, String)> {
-        let from = match &self.mac_source {
-            Some(v1::vnic::MacSource::MacPool(pool)) => format!("pool {}", short(pool)),
-            Some(v1::vnic::MacSource::FixedMac(_)) => "fixed".to_owned(),
-            None => NOTHING.to_owned(),
-        };
-        vec![
-            ("name", short(&self.name)),
-            ("adapter id", self.adapter_id.to_string()),
-            ("MAC", format!("{} ({from})", or_nothing(&self.mac))),
-            ("LAN", short(&self.lan)),
-            ("VLAN", vlan_text(self.vlan.as_ref())),
-            ("MTU", mtu_text(self.mtu)),
-            ("QoS", short(&self.qos_policy)),
-            ("home", home(self.home.as_ref())),
-            ("epoch", epoch(self.home.as_ref())),
-            ("device", device(self.device.as_ref())),
-            ("etag", or_nothing(&self.etag)),
-        ]
-    }
 }

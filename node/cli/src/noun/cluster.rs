@@ -327,10 +327,6 @@ impl Readable for v1::Path {
         let state = up(self.up).to_owned();
         vec![short(&self.director), self.peer.clone(), rail(self), state, unchanged, millis(self.round_trip.as_ref())]
     }
-
-    fn facts(&self, now: SystemTime) -> Vec<(&'static str, String)> {
-        Self::HEADINGS.iter().copied().zip(self.row(now)).collect()
-    }
 }
 
 impl Readable for v1::AuditEntry {
@@ -339,9 +335,5 @@ impl Readable for v1::AuditEntry {
     fn row(&self, _now: SystemTime) -> Vec<String> {
         let (revision, time) = (self.revision.to_string(), time(self.time.as_ref()));
         vec![revision, time, self.actor.clone(), self.summary.clone(), self.outcome.clone()]
-    }
-
-    fn facts(&self, now: SystemTime) -> Vec<(&'static str, String)> {
-        Self::HEADINGS.iter().copied().zip(self.row(now)).collect()
     }
 }

@@ -4,54 +4,22 @@ use std::time::SystemTime;
 
 use clap::{Args, Subcommand, ValueEnum};
 use twinrail_proto::domain::ResourceKind;
-use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
 use super::cluster::uplink_table;
 use super::drain::{before, until_empty, would_stay};
 use super::stamp_facts;
+use super::verbs::{Change, Content, Create, Noun, Spelling, Verb, present};
 use crate::failure::Failure;
 use crate::output::{Readable, render, say};
-use crate::session::{Session, act, change, list_all, send};
+use crate::session::{Session, act, change, send};
 use crate::text::{age, full, full_or_nothing, or_nothing, short, word};
 use crate::{Format, Precondition};
 
 #[derive(Subcommand, Debug)]
 pub enum DirectorCommand {
-    /// Lists all.
-    List,
-    /// Shows one.
-    Show { name: String },
-    /// Makes a new director known, before it is started with `join = true`. It votes when it has caught up.
-    Add {
-        name: String,
-        /// Its number, as in its configuration; never given again.
-        #[arg(long)]
-        id: u64,
-        #[command(flatten)]
-        content: Content,
-    },
-    /// Changes what is named.
-    Update {
-        name: String,
-        #[command(flatten)]
-        content: Content,
-        #[command(flatten)]
-        precondition: Precondition,
-    },
-    /// Gives one that carries nothing another name. Its process starts anew by itself.
-    Rename {
-        name: String,
-        new_name: String,
-        #[command(flatten)]
-        precondition: Precondition,
-    },
-    /// Removes one that carries nothing from the cluster.
-    Remove {
-        name: String,
-        #[command(flatten)]
-        precondition: Precondition,
-    },
+    #[command(flatten)]
+    Standard(Verb<v1::Director>),
     /// Moves everything away from one, the leadership too, and gives it nothing until resume. Waits until it is empty.
     Drain {
         name: String,
@@ -71,8 +39,49 @@ pub enum DirectorCommand {
     TransferLeadership { name: Option<String> },
 }
 
+impl Noun for v1::Director {
+    type Create = NewDirector;
+    type Update = Change<DirectorContent>;
+    const CREATE: Spelling = Spelling { verb: "add", done: "added" };
+    const DELETE: Spelling = Spelling { verb: "remove", done: "removed" };
+    const ABOUT_CREATE: &str =
+        "Makes a new director known, before it is started with `join = true`. It votes when it has caught up";
+    const ABOUT_RENAME: &str = "Gives one that carries nothing another name. Its process starts anew by itself";
+    const ABOUT_DELETE: &str = "Removes one that carries nothing from the cluster";
+
+    /// The state of its LAN ports is not part of the replicated director; programs find it in `cluster show`.
+    async fn after_show(&self, session: &Session) -> Result<(), Failure> {
+        if session.format() == Format::Table {
+            let request = session.ask(v1::GetClusterRequest::default());
+            let cluster = session.cluster().get_cluster(request).await?.into_inner();
+            let status = cluster.directors.iter().find(|it| it.director == self.name);
+            if let Some(uplinks) = status.and_then(uplink_table) {
+                say(format_args!("\nuplinks\n{}", render(&uplinks)));
+            }
+        }
+        Ok(())
+    }
+}
+
 #[derive(Args, Debug)]
-pub struct Content {
+pub struct NewDirector {
+    /// Its number, as in its configuration; never given again.
+    #[arg(long)]
+    id: u64,
+    #[command(flatten)]
+    content: DirectorContent,
+}
+
+impl Create<v1::Director> for NewDirector {
+    async fn build(self, _session: &Session) -> Result<v1::Director, Failure> {
+        let mut director = v1::Director { id: self.id, role: v1::DirectorRole::Active.into(), ..Default::default() };
+        self.content.write_into(&mut director)?;
+        Ok(director)
+    }
+}
+
+#[derive(Args, Debug)]
+pub struct DirectorContent {
     /// What it is for [default of a new director: active]
     #[arg(long)]
     role: Option<Role>,
@@ -97,57 +106,30 @@ enum Role {
     Witness,
 }
 
-impl From<Role> for v1::DirectorRole {
-    fn from(role: Role) -> Self {
-        match role {
-            Role::Active => Self::Active,
-            Role::Spare => Self::Spare,
-            Role::Witness => Self::Witness,
-        }
-    }
-}
+impl Content for DirectorContent {
+    type Message = v1::Director;
 
-impl Content {
-    fn write_into(self, director: &mut v1::Director) {
+    fn write_into(self, director: &mut v1::Director) -> Result<(), Failure> {
         let Self { role, rail_a, rail_b, api } = self;
         if let Some(role) = role {
-            director.set_role(role.into());
+            director.set_role(match role {
+                Role::Active => v1::DirectorRole::Active,
+                Role::Spare => v1::DirectorRole::Spare,
+                Role::Witness => v1::DirectorRole::Witness,
+            });
         }
         let rails = director.rails.get_or_insert_default();
         rails.a = rail_a.unwrap_or_else(|| std::mem::take(&mut rails.a));
         rails.b = rail_b.unwrap_or_else(|| std::mem::take(&mut rails.b));
         director.api_address = api.unwrap_or_else(|| std::mem::take(&mut director.api_address));
+        Ok(())
     }
 }
 
 impl DirectorCommand {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
-            Self::List => {
-                let stale_ok = session.stale_ok();
-                let all = list_all!(session, directors.list_directors(ListDirectorsRequest { stale_ok }), directors);
-                session.print_list(&all);
-            }
-            Self::Show { name } => {
-                let director = get(session, &name, session.stale_ok()).await?;
-                session.print_one(&director);
-                print_uplinks(session, &director.name).await?;
-            }
-            Self::Add { name, id, content } => add(session, name, id, content).await?,
-            Self::Update { name, content, precondition } => update(session, &name, content, precondition).await?,
-            Self::Rename { name, new_name: new_id, precondition } => {
-                let (name, etag) = (full(ResourceKind::Director, &name), precondition.etag());
-                change!(
-                    session,
-                    directors.rename_director(RenameDirectorRequest { name, new_id, etag }),
-                    director,
-                    "renamed"
-                );
-            }
-            Self::Remove { name, precondition } => {
-                let (name, etag) = (full(ResourceKind::Director, &name), precondition.etag());
-                act!(session, directors.delete_director(DeleteDirectorRequest { name, etag }), "removed");
-            }
+            Self::Standard(verb) => verb.run(session).await?,
             Self::Drain { name, no_wait, precondition } => drain(session, &name, no_wait, precondition).await?,
             Self::Resume { name, precondition } => {
                 let (name, etag) = (full(ResourceKind::Director, &name), precondition.etag());
@@ -166,47 +148,6 @@ impl DirectorCommand {
     }
 }
 
-/// The state of its LAN ports is not part of the replicated director; programs find it in `cluster show`.
-async fn print_uplinks(session: &Session, director: &str) -> Result<(), Failure> {
-    if session.format() == Format::Table {
-        let cluster = session.cluster().get_cluster(session.ask(v1::GetClusterRequest::default())).await?.into_inner();
-        let status = cluster.directors.iter().find(|it| it.director == director);
-        if let Some(uplinks) = status.and_then(uplink_table) {
-            say(format_args!("\nuplinks\n{}", render(&uplinks)));
-        }
-    }
-    Ok(())
-}
-
-async fn get(session: &Session, name: &str, stale_ok: bool) -> Result<v1::Director, Failure> {
-    let request = v1::GetDirectorRequest { name: full(ResourceKind::Director, name), stale_ok };
-    Ok(session.directors().get_director(session.ask(request)).await?.into_inner())
-}
-
-async fn add(session: &Session, name: String, id: u64, content: Content) -> Result<(), Failure> {
-    let mut director = v1::Director { id, role: v1::DirectorRole::Active.into(), ..Default::default() };
-    content.write_into(&mut director);
-    let director = Some(director);
-    change!(
-        session,
-        directors.create_director(CreateDirectorRequest { director_id: name, director }),
-        director,
-        "added"
-    );
-    Ok(())
-}
-
-async fn update(session: &Session, name: &str, content: Content, precondition: Precondition) -> Result<(), Failure> {
-    let present = get(session, name, false).await?;
-    let mut director = present.clone();
-    content.write_into(&mut director);
-    let update_mask = Some(changes(&present, &director));
-    director.etag = precondition.or(director.etag);
-    let director = Some(director);
-    change!(session, directors.update_director(UpdateDirectorRequest { director, update_mask }), director, "updated");
-    Ok(())
-}
-
 async fn drain(session: &Session, name: &str, no_wait: bool, precondition: Precondition) -> Result<(), Failure> {
     let director = full(ResourceKind::Director, name);
     let before = before(session, &director).await?;
@@ -217,7 +158,7 @@ async fn drain(session: &Session, name: &str, no_wait: bool, precondition: Preco
         would_stay(&director, &before.homes, effects).iter().for_each(|stays| eprintln!("{stays}"));
     } else if !no_wait {
         until_empty(session, &director, before).await?;
-        response.director = Some(get(session, name, false).await?);
+        response.director = Some(present(session, name).await?);
     }
     session.print_changed(&response, response.director.as_ref(), response.outcome.as_ref(), "drained");
     Ok(())

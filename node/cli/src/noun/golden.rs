@@ -23,6 +23,7 @@ fn home(director: &str, successors: &[&str]) -> Option<v1::Home> {
 }
 
 #[test]
+#[allow(clippy::needless_update, reason = "a new setting needs no line here")]
 fn a_profile() {
     let vnic = v1::Vnic {
         name: "profiles/web-1/vnics/eth0".into(),
@@ -40,6 +41,7 @@ fn a_profile() {
             problem: "the name is taken".into(),
             ..Default::default()
         }),
+        ..Default::default()
     };
     let vhba = v1::Vhba {
         name: "profiles/web-1/vhbas/hba0".into(),

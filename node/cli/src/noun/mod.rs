@@ -18,21 +18,19 @@ pub mod settle;
 mod template;
 mod verbs;
 mod vhba;
+mod vnic;
 
-pub use adapter::VnicCommand;
 pub use cluster::ClusterCommand;
 pub use director::DirectorCommand;
 pub use event::EventCommand;
 pub use failover::FailoverCommand;
-pub use network::LanCommand;
-pub use pool::PoolCommand;
 pub use profile::ProfileCommand;
-pub use qos::QosCommand;
 pub use san::{SanCommand, mask};
 pub use server::ServerCommand;
 pub(crate) use settle::follow_all;
-pub use template::TemplateCommand;
+pub use verbs::Verb;
 pub use vhba::VhbaCommand;
+pub use vnic::VnicCommand;
 
 use std::time::SystemTime;
 

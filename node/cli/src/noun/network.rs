@@ -1,73 +1,56 @@
 //! `lan` and `san`: the same verbs for both.
 
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::time::SystemTime;
 
-use clap::{Args, Subcommand};
+use clap::Args;
 use comfy_table::Table;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
 
-use super::adapter::Content;
+use super::san::SanSettings;
 use super::settle::follow_all;
 use super::stamp_facts;
-use super::verbs::{self, Resource};
+use super::verbs::{self, Content, Create, Noun, Resource, Update};
 use crate::Precondition;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
-use crate::session::{Session, list_all};
+use crate::session::Session;
 use crate::spec::{by_name, not_both, pair, take_away};
 use crate::text::{age, full, short, uplinks_text};
 
-/// `S`: what it has beside its uplinks.
-#[derive(Subcommand, Debug)]
-pub enum NetworkCommand<S: Args> {
-    /// Lists all.
-    List,
-    /// Shows one.
-    Show { name: String },
-    /// Creates one.
-    Create {
-        name: String,
-        #[command(flatten)]
-        uplinks: Uplinks,
-        #[command(flatten)]
-        settings: S,
-    },
-    /// Changes what is named; the rest stays.
-    Update {
-        name: String,
-        #[command(flatten)]
-        uplinks: Uplinks,
-        /// Takes away a director's uplink; may be repeated.
-        #[arg(long, value_name = "DIRECTOR")]
-        remove_uplink: Vec<String>,
-        #[command(flatten)]
-        settings: S,
-        #[command(flatten)]
-        precondition: Precondition,
-        /// Come back when it is in force for all profiles on servers.
-        #[arg(long)]
-        wait: bool,
-    },
-    /// Gives one another name. What refers to it follows.
-    Rename {
-        name: String,
-        new_name: String,
-        #[command(flatten)]
-        precondition: Precondition,
-    },
-    /// Deletes one that nothing refers to.
-    Delete {
-        name: String,
-        #[command(flatten)]
-        precondition: Precondition,
-    },
+impl<N: Network> Noun for N {
+    type Create = NewNetwork<N>;
+    type Update = NetworkChange<N>;
+    const ABOUT_UPDATE: &str = "Changes what is named; the rest stays";
 }
 
-pub type LanCommand = NetworkCommand<LanSettings>;
+#[derive(Args, Debug)]
+pub struct NewNetwork<N: Network> {
+    #[command(flatten)]
+    uplinks: Uplinks,
+    #[command(flatten)]
+    settings: N::Settings,
+}
 
-/// Nothing.
+#[derive(Args, Debug)]
+pub struct NetworkChange<N: Network> {
+    #[command(flatten)]
+    uplinks: Uplinks,
+    /// Takes away a director's uplink; may be repeated.
+    #[arg(long, value_name = "DIRECTOR")]
+    remove_uplink: Vec<String>,
+    #[command(flatten)]
+    settings: N::Settings,
+    #[command(flatten)]
+    precondition: Precondition,
+    /// Come back when it is in force for all profiles on servers.
+    #[arg(long)]
+    wait: bool,
+}
+
+/// A LAN has only its uplinks.
 #[derive(Args, Debug)]
 pub struct LanSettings {}
 
@@ -101,7 +84,7 @@ impl Uplinks {
     async fn add_to(self, session: &Session, uplinks: &mut BTreeMap<String, String>) -> Result<(), Failure> {
         let own = self.own()?;
         if let Some(port) = self.port {
-            let directors = list_all!(session, directors.list_directors(ListDirectorsRequest {}), directors);
+            let directors = v1::Director::all(session, false).await?;
             let carriers = directors.into_iter().filter(|it| it.role() != v1::DirectorRole::Witness);
             uplinks.extend(carriers.map(|it| (it.name, port.clone())));
         }
@@ -111,14 +94,18 @@ impl Uplinks {
 }
 
 /// What is reached by a port of each director.
-pub trait Network: Resource {
+pub trait Network: Resource + Debug {
+    /// The options for what it has beside its uplinks.
+    type Settings: Args + Debug + Content<Message = Self>;
     fn ports(&self) -> BTreeMap<String, String>;
     fn set_ports(&mut self, ports: BTreeMap<String, String>);
 }
 
 macro_rules! network {
-    ($Message:ident of $Uplink:ident) => {
+    ($Message:ident of $Uplink:ident with $Settings:ident) => {
         impl Network for v1::$Message {
+            type Settings = $Settings;
+
             fn ports(&self) -> BTreeMap<String, String> {
                 self.uplinks.iter().map(|it| (it.director.clone(), it.port.clone())).collect()
             }
@@ -130,40 +117,33 @@ macro_rules! network {
     };
 }
 
-network!(Lan of LanUplink);
-network!(San of SanUplink);
+network!(Lan of LanUplink with LanSettings);
+network!(San of SanUplink with SanSettings);
 
-impl<N: Network, S: Args + Content<Message = N>> NetworkCommand<S> {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        match self {
-            Self::List => verbs::list::<N>(session).await,
-            Self::Show { name } => verbs::show::<N>(session, &name).await,
-            Self::Create { name, uplinks, settings } => {
-                let (mut it, mut ports) = (N::default(), BTreeMap::new());
-                uplinks.add_to(session, &mut ports).await?;
-                it.set_ports(ports);
-                settings.write_into(&mut it)?;
-                it.create(session, name).await
-            }
-            Self::Update { name, uplinks, remove_uplink, settings, precondition, wait } => {
-                let removed: Vec<String> =
-                    remove_uplink.iter().map(|name| full(ResourceKind::Director, name)).collect();
-                not_both("uplink", &uplinks.own()?, &removed)?;
-                let present: N = verbs::present(session, &name).await?;
-                let (mut it, mut ports) = (present.clone(), present.ports());
-                uplinks.add_to(session, &mut ports).await?;
-                take_away("uplink", &mut ports, &removed)?;
-                it.set_ports(ports);
-                settings.write_into(&mut it)?;
-                verbs::update(session, &present, it, precondition).await?;
-                let network = full(N::KIND, &name);
-                follow_all(session, wait, |it| uses(it, &network)).await
-            }
-            Self::Rename { name, new_name, precondition } => {
-                verbs::rename::<N>(session, &name, new_name, precondition).await
-            }
-            Self::Delete { name, precondition } => verbs::delete::<N>(session, &name, precondition).await,
-        }
+impl<N: Network> Create<N> for NewNetwork<N> {
+    async fn build(self, session: &Session) -> Result<N, Failure> {
+        let (mut it, mut ports) = (N::default(), BTreeMap::new());
+        self.uplinks.add_to(session, &mut ports).await?;
+        it.set_ports(ports);
+        self.settings.write_into(&mut it)?;
+        Ok(it)
+    }
+}
+
+impl<N: Network> Update for NetworkChange<N> {
+    async fn run(self, session: &Session, name: &str) -> Result<(), Failure> {
+        let Self { uplinks, remove_uplink, settings, precondition, wait } = self;
+        let removed: Vec<String> = remove_uplink.iter().map(|name| full(ResourceKind::Director, name)).collect();
+        not_both("uplink", &uplinks.own()?, &removed)?;
+        let present: N = verbs::present(session, name).await?;
+        let (mut it, mut ports) = (present.clone(), present.ports());
+        uplinks.add_to(session, &mut ports).await?;
+        take_away("uplink", &mut ports, &removed)?;
+        it.set_ports(ports);
+        settings.write_into(&mut it)?;
+        verbs::update(session, &present, it, precondition).await?;
+        let network = full(N::KIND, name);
+        follow_all(session, wait, |it| uses(it, &network)).await
     }
 }
 

@@ -2,57 +2,27 @@
 
 use std::time::{Duration, SystemTime};
 
-use clap::{Args, Subcommand};
+use clap::Args;
 use comfy_table::Table;
 use twinrail_proto::grpc::v1;
 use v1::pool::Ranges;
 
 use super::stamp_facts;
-use super::verbs::{self, Resource};
-use crate::Precondition;
+use super::verbs::{Change, Content, Noun};
 use crate::failure::Failure;
 use crate::output::{Readable, table};
-use crate::session::Session;
 use crate::spec::range;
 use crate::text::{NOTHING, age, rough, short, span};
 
-#[derive(Subcommand, Debug)]
-pub enum PoolCommand {
-    /// Lists all.
-    List,
-    /// Shows one.
-    Show { name: String },
-    /// Creates one of ranges of MACs or of world-wide names.
-    Create {
-        name: String,
-        #[command(flatten)]
-        content: Content,
-    },
-    /// Changes what is named; ranges given replace all its ranges.
-    Update {
-        name: String,
-        #[command(flatten)]
-        content: Content,
-        #[command(flatten)]
-        precondition: Precondition,
-    },
-    /// Gives one another name. What refers to it follows.
-    Rename {
-        name: String,
-        new_name: String,
-        #[command(flatten)]
-        precondition: Precondition,
-    },
-    /// Deletes one that nothing refers to.
-    Delete {
-        name: String,
-        #[command(flatten)]
-        precondition: Precondition,
-    },
+impl Noun for v1::Pool {
+    type Create = PoolContent;
+    type Update = Change<PoolContent>;
+    const ABOUT_CREATE: &str = "Creates one of ranges of MACs or of world-wide names";
+    const ABOUT_UPDATE: &str = "Changes what is named; ranges given replace all its ranges";
 }
 
 #[derive(Args, Debug)]
-pub struct Content {
+pub struct PoolContent {
     /// Both ends belong to it; may be repeated.
     #[arg(long, value_name = "FIRST-LAST", value_parser = range, conflicts_with = "wwn_range")]
     mac_range: Vec<(String, String)>,
@@ -64,7 +34,9 @@ pub struct Content {
     quarantine: Option<Duration>,
 }
 
-impl Content {
+impl Content for PoolContent {
+    type Message = v1::Pool;
+
     fn write_into(self, pool: &mut v1::Pool) -> Result<(), Failure> {
         let Self { mac_range, wwn_range, quarantine } = self;
         if !mac_range.is_empty() {
@@ -80,30 +52,6 @@ impl Content {
             pool.quarantine = Some(quarantine.try_into().map_err(too_long)?);
         }
         Ok(())
-    }
-}
-
-impl PoolCommand {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        match self {
-            Self::List => verbs::list::<v1::Pool>(session).await,
-            Self::Show { name } => verbs::show::<v1::Pool>(session, &name).await,
-            Self::Create { name, content } => {
-                let mut it = v1::Pool::default();
-                content.write_into(&mut it)?;
-                it.create(session, name).await
-            }
-            Self::Update { name, content, precondition } => {
-                let present: v1::Pool = verbs::present(session, &name).await?;
-                let mut it = present.clone();
-                content.write_into(&mut it)?;
-                verbs::update(session, &present, it, precondition).await
-            }
-            Self::Rename { name, new_name, precondition } => {
-                verbs::rename::<v1::Pool>(session, &name, new_name, precondition).await
-            }
-            Self::Delete { name, precondition } => verbs::delete::<v1::Pool>(session, &name, precondition).await,
-        }
     }
 }
 

@@ -7,15 +7,15 @@ use comfy_table::Table;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
 
-use super::adapter::vnic_cells;
 use super::settle::{Goal, binding, get, settle};
 use super::stamp_facts;
-use super::vhba::vhba_cells;
+use super::vhba::{VhbaWords, vhba_row};
+use super::vnic::{VnicWords, vnic_row};
 use crate::Precondition;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::{Session, act, change, list_all, send};
-use crate::spec::{VhbaWords, VnicWords, by_name, vhba_words, vnic_words};
+use crate::spec::{by_name, each};
 use crate::text::{age, full, full_or_nothing, short};
 
 #[derive(Subcommand, Debug)]
@@ -78,11 +78,10 @@ pub enum ProfileCommand {
 
 #[derive(Args, Debug)]
 pub struct Adapters {
-    /// One beside those of the template: NAME,lan=…,mac-pool=… (or mac=…) and if wanted vlan=… or trunk=1+2, mtu=…, qos=….
-    #[arg(long, value_parser = vnic_words)]
+    #[arg(long, help = VnicWords::HELP_IN_PROFILE)]
     vnic: Vec<VnicWords>,
     /// One beside those of the template: NAME,san=…,wwn-pool=… (or wwpn=…,wwnn=…) and if wanted qos=….
-    #[arg(long, value_parser = vhba_words)]
+    #[arg(long)]
     vhba: Vec<VhbaWords>,
 }
 
@@ -130,8 +129,7 @@ impl ProfileCommand {
 }
 
 async fn create(session: &Session, name: String, template: Option<&str>, adapters: &Adapters) -> Result<(), Failure> {
-    let vnics: Vec<_> = adapters.vnic.iter().map(VnicWords::vnic).collect::<Result<_, _>>().map_err(Failure::Usage)?;
-    let vhbas: Vec<_> = adapters.vhba.iter().map(VhbaWords::vhba).collect::<Result<_, _>>().map_err(Failure::Usage)?;
+    let (vnics, vhbas) = (each(&adapters.vnic, VnicWords::vnic)?, each(&adapters.vhba, VhbaWords::vhba)?);
     let (vnics, vhbas) = (by_name("--vnic", vnics)?, by_name("--vhba", vhbas)?);
     let template = full_or_nothing(ResourceKind::Template, template);
     let request = v1::CreateProfileRequest {
@@ -201,12 +199,8 @@ impl Readable for v1::Profile {
     }
 
     fn parts(&self, _now: SystemTime) -> Vec<(&'static str, Table)> {
-        let own = |name: &String, mut cells: Vec<String>| {
-            cells.insert(0, name.clone());
-            cells
-        };
-        let vnics = self.vnics.iter().map(|(name, vnic)| own(name, vnic_cells(vnic)));
-        let vhbas = self.vhbas.iter().map(|(name, vhba)| own(name, vhba_cells(vhba)));
+        let vnics = self.vnics.iter().map(|(name, vnic)| vnic_row(name.clone(), vnic));
+        let vhbas = self.vhbas.iter().map(|(name, vhba)| vhba_row(name.clone(), vhba));
         let mut parts = Vec::new();
         if !self.vnics.is_empty() {
             parts.push(("vNICs", table(v1::Vnic::HEADINGS, vnics)));

@@ -9,20 +9,19 @@ use twinrail_proto::domain::Wwn;
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::list_targets_response::Target;
 
-use super::adapter::Content;
-use super::network::NetworkCommand;
 use super::stamp_facts;
+use super::verbs::{Content, Verb};
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::Session;
-use crate::spec::{by_name, not_both, take_away};
+use crate::spec::{Words, by_name, not_both, take_away};
 use crate::text::{NOTHING, age, octets, or_nothing, parse_octets, short, uplinks_text, yes};
 
 #[derive(Subcommand, Debug)]
 #[expect(clippy::large_enum_variant, reason = "there is one of them in a run")]
 pub enum SanCommand {
     #[command(flatten)]
-    Network(NetworkCommand<SanSettings>),
+    Standard(Verb<v1::San>),
     /// Lists the targets that a portal of an iSCSI array shows, as `--port` and `--uplink` take them. The director asks, by its own network.
     Discover {
         /// 192.0.2.7, or 192.0.2.7:3260.
@@ -43,7 +42,7 @@ pub enum SanCommand {
 impl SanCommand {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
-            Self::Network(command) => command.run(session).await,
+            Self::Standard(command) => command.run(session).await,
             Self::Discover { portal, initiator, chap_user, chap_secret_file } => {
                 let chap = match chap_user.zip(chap_secret_file) {
                     Some((user, file)) => Some(v1::Chap { user, secret: first_line(&file)? }),
@@ -66,10 +65,6 @@ impl Readable for Target {
 
     fn row(&self, _now: SystemTime) -> Vec<String> {
         vec![self.name.clone(), self.ports.join(" ")]
-    }
-
-    fn facts(&self, _now: SystemTime) -> Vec<(&'static str, String)> {
-        vec![("target", self.name.clone()), ("ports", self.ports.join(" "))]
     }
 }
 
@@ -169,45 +164,33 @@ fn first_line(file: &PathBuf) -> Result<String, Failure> {
     Ok(text.lines().next().unwrap_or_default().to_owned())
 }
 
-/// `NAME,key=value,…` into the name and the values of these keys, in their order; None: not there.
-fn words<const N: usize>(text: &str, keys: [&str; N]) -> Result<(String, [Option<String>; N]), String> {
+/// `NAME,key=value,…`. Unlike in the words of an adapter, blanks count and the name may be anything.
+fn words(text: &str, keys: &[&str]) -> Result<Words, String> {
     let mut parts = text.split(',');
-    let name = parts.next().unwrap_or_default().to_owned();
-    let mut values = [const { None }; N];
-    for part in parts {
-        let (key, value) = part.split_once('=').ok_or_else(|| format!("{part:?} is not KEY=VALUE"))?;
-        let place = keys.iter().position(|it| *it == key);
-        let place = place.ok_or_else(|| format!("{key:?} is not a key here; there are {}", keys.join(", ")))?;
-        if values[place].replace(value.to_owned()).is_some() {
-            return Err(format!("{key} is there twice"));
-        }
-    }
-    Ok((name, values))
-}
-
-fn number(key: &str, text: Option<String>) -> Result<u32, String> {
-    let text = text.ok_or_else(|| format!("{key}= is missing"))?;
-    text.parse().map_err(|_| format!("{key}={text} is not a number"))
+    Words::new(parts.next().unwrap_or_default(), parts, keys)
 }
 
 /// For clap.
 fn disk(text: &str) -> Result<(String, v1::SanDisk), String> {
-    let (name, [size, block]) = words(text, ["size", "block"])?;
-    let octets = parse_octets(&size.ok_or("size= is missing, as size=10GiB")?)?;
-    let block_length = block.map_or(Ok(0), |it| number("block", Some(it)))?;
-    Ok((name, v1::SanDisk { octets, block_length }))
+    let words = words(text, &["size", "block"])?;
+    let octets = parse_octets(words.get("size").ok_or("size= is missing, as size=10GiB")?)?;
+    let block_length = words.number("block")?.unwrap_or(0);
+    Ok((words.name, v1::SanDisk { octets, block_length }))
 }
 
 /// For clap.
 pub fn mask(text: &str) -> Result<v1::LunMask, String> {
-    let (wwpn, [lun, disk]) = words(text, ["lun", "disk"])?;
-    Ok(v1::LunMask { wwpn, lun: number("lun", lun)?, disk: disk.ok_or("disk= is missing")? })
+    let words = words(text, &["lun", "disk"])?;
+    let lun = words.number("lun")?.ok_or("lun= is missing")?;
+    let disk = words.get("disk").ok_or("disk= is missing")?.to_owned();
+    Ok(v1::LunMask { wwpn: words.name, lun, disk })
 }
 
 /// For clap.
 fn hidden(text: &str) -> Result<(String, u32), String> {
-    let (wwpn, [lun]) = words(text, ["lun"])?;
-    Ok((wwpn, number("lun", lun)?))
+    let words = words(text, &["lun"])?;
+    let lun = words.number("lun")?.ok_or("lun= is missing")?;
+    Ok((words.name, lun))
 }
 
 fn fence(san: &v1::San) -> &'static str {

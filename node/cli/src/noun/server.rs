@@ -2,14 +2,14 @@
 
 use std::time::{Duration, SystemTime};
 
-use clap::{Args, Subcommand};
+use clap::Args;
 use tokio::time::{Instant, sleep};
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
 use super::stamp_facts;
-use super::verbs::{self, Resource};
+use super::verbs::{self, Content, Noun, Update, Verb};
 use crate::Precondition;
 use crate::failure::Failure;
 use crate::output::Readable;
@@ -20,46 +20,46 @@ use crate::text::{NOTHING, age, full, or_nothing, short, yes};
 const ATTACHES_WITHIN: Duration = Duration::from_secs(2);
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
-#[derive(Subcommand, Debug)]
-pub enum ServerCommand {
-    /// Lists all.
-    List,
-    /// Shows one.
-    Show { name: String },
-    /// Makes one known before its agent attaches.
-    Create {
-        name: String,
-        #[command(flatten)]
-        content: Content,
-    },
-    /// Changes what is named.
-    Update {
-        name: String,
-        #[command(flatten)]
-        content: Content,
-        /// Lets another machine attach under this name. The one that has it is refused from then on.
-        #[arg(long)]
-        forget_machine: bool,
-        #[command(flatten)]
-        precondition: Precondition,
-    },
-    /// Gives one another name. Its machine may keep the old one in its configuration.
-    Rename {
-        name: String,
-        new_name: String,
-        #[command(flatten)]
-        precondition: Precondition,
-    },
-    /// Forgets one to which no profile is bound.
-    Delete {
-        name: String,
-        #[command(flatten)]
-        precondition: Precondition,
-    },
+pub type ServerCommand = Verb<v1::Server>;
+
+impl Noun for v1::Server {
+    type Create = ServerContent;
+    type Update = ServerChange;
+    const ABOUT_CREATE: &str = "Makes one known before its agent attaches";
+    const ABOUT_RENAME: &str = "Gives one another name. Its machine may keep the old one in its configuration";
+    const ABOUT_DELETE: &str = "Forgets one to which no profile is bound";
+
+    async fn after_rename(session: &Session, new_name: &str) -> Result<(), Failure> {
+        if !session.dry_run() {
+            attached_again(session, new_name).await?.problems.iter().for_each(|it| eprintln!("{it}"));
+        }
+        Ok(())
+    }
+
+    async fn run_delete(session: &Session, name: String, etag: String) -> Result<(), Failure> {
+        let runs = !session.dry_run() && answers(session, &name).await?;
+        let response = send!(session, servers.delete_server(DeleteServerRequest { name, etag }));
+        if runs {
+            eprintln!("its agent runs, and makes it known again when it attaches next: stop it");
+        }
+        session.print_done(&response, response.outcome.as_ref(), "deleted");
+        Ok(())
+    }
 }
 
 #[derive(Args, Debug)]
-pub struct Content {
+pub struct ServerChange {
+    #[command(flatten)]
+    content: ServerContent,
+    /// Lets another machine attach under this name. The one that has it is refused from then on.
+    #[arg(long)]
+    forget_machine: bool,
+    #[command(flatten)]
+    precondition: Precondition,
+}
+
+#[derive(Args, Debug, Default, PartialEq)]
+pub struct ServerContent {
     /// A hot spare stands in for another server and gets no profile by deploy.
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     spare: Option<bool>,
@@ -68,76 +68,49 @@ pub struct Content {
     max_adapters: Option<u32>,
 }
 
-impl Content {
-    fn is_empty(&self) -> bool {
-        self.spare.is_none() && self.max_adapters.is_none()
-    }
+impl Content for ServerContent {
+    type Message = v1::Server;
 
-    fn write_into(self, server: &mut v1::Server) {
+    fn write_into(self, server: &mut v1::Server) -> Result<(), Failure> {
         let Self { spare, max_adapters } = self;
         server.spare = spare.unwrap_or(server.spare);
         server.max_adapters = max_adapters.unwrap_or(server.max_adapters);
-    }
-}
-
-impl ServerCommand {
-    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        match self {
-            Self::List => verbs::list::<v1::Server>(session).await?,
-            Self::Show { name } => verbs::show::<v1::Server>(session, &name).await?,
-            Self::Create { name, content } => {
-                let mut server = v1::Server::default();
-                content.write_into(&mut server);
-                server.create(session, name).await?;
-            }
-            Self::Update { name, content, forget_machine: true, precondition } => {
-                let mut etag = precondition.etag();
-                if !content.is_empty() {
-                    // A change of its own, with an id of its own: the one that was given is that of the whole command.
-                    let request_id = format!("{}/content", session.request_id());
-                    let response = update(session, &name, content, etag, request_id).await?;
-                    etag = response.server.filter(|_| !session.dry_run()).map(|it| it.etag).unwrap_or_default();
-                }
-                let name = full(ResourceKind::Server, &name);
-                change!(session, servers.forget_machine(ForgetMachineRequest { name, etag }), server, "updated");
-            }
-            Self::Update { name, content, forget_machine: false, precondition } => {
-                let request_id = session.request_id().to_owned();
-                let response = update(session, &name, content, precondition.etag(), request_id).await?;
-                session.print_changed(&response, response.server.as_ref(), response.outcome.as_ref(), "updated");
-            }
-            Self::Rename { name, new_name, precondition } => {
-                verbs::rename::<v1::Server>(session, &name, new_name.clone(), precondition).await?;
-                if !session.dry_run() {
-                    let renamed = attached_again(session, &new_name).await?;
-                    renamed.problems.iter().for_each(|it| eprintln!("{it}"));
-                }
-            }
-            Self::Delete { name, precondition } => {
-                let (name, etag) = (full(ResourceKind::Server, &name), precondition.etag());
-                let runs = !session.dry_run() && answers(session, &name).await?;
-                let response = send!(session, servers.delete_server(DeleteServerRequest { name, etag }));
-                if runs {
-                    eprintln!("its agent runs, and makes it known again when it attaches next: stop it");
-                }
-                session.print_done(&response, response.outcome.as_ref(), "deleted");
-            }
-        }
         Ok(())
     }
 }
 
-/// `etag`: empty, that of what is there.
+impl Update for ServerChange {
+    async fn run(self, session: &Session, name: &str) -> Result<(), Failure> {
+        let Self { content, forget_machine, precondition } = self;
+        let mut etag = precondition.etag();
+        if !forget_machine {
+            let response = update(session, name, content, etag, session.request_id().to_owned()).await?;
+            session.print_changed(&response, response.server.as_ref(), response.outcome.as_ref(), "updated");
+            return Ok(());
+        }
+        if content != ServerContent::default() {
+            // A change of its own, with an id of its own: the one that was given is that of the whole command.
+            let request_id = format!("{}/content", session.request_id());
+            let response = update(session, name, content, etag, request_id).await?;
+            etag = response.server.filter(|_| !session.dry_run()).map(|it| it.etag).unwrap_or_default();
+        }
+        let name = full(ResourceKind::Server, name);
+        change!(session, servers.forget_machine(ForgetMachineRequest { name, etag }), server, "updated");
+        Ok(())
+    }
+}
+
+/// An empty `etag` stands for the one that is read.
 async fn update(
     session: &Session,
     name: &str,
-    content: Content,
+    content: ServerContent,
     etag: String,
     request_id: String,
 ) -> Result<v1::UpdateServerResponse, Failure> {
     let present: v1::Server = verbs::present(session, name).await?;
     let mut server = present.clone();
-    content.write_into(&mut server);
+    content.write_into(&mut server)?;
     let update_mask = Some(changes(&present, &server));
     if !etag.is_empty() {
         server.etag = etag;

@@ -1,5 +1,10 @@
-//! The verbs that most kinds of resources have: list, show, create, update, rename, delete. What is special stands with its noun.
+//! The verbs that most nouns have: list, show, create, update, rename, delete. A noun gives its options and its help texts by
+//! implementing [`Noun`].
+#![expect(async_fn_in_trait, reason = "no other crate implements or calls these traits")]
 
+use std::fmt::Debug;
+
+use clap::{Args, Subcommand};
 use prost_types::FieldMask;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::update::changes;
@@ -11,8 +16,137 @@ use crate::output::Readable;
 use crate::session::{Session, act, change, list_all};
 use crate::text::full;
 
+#[derive(Subcommand, Debug)]
+pub enum Verb<N: Noun> {
+    /// Lists all.
+    List,
+    /// Shows one.
+    Show { name: String },
+    #[command(name = N::CREATE.verb, about = N::ABOUT_CREATE)]
+    Create {
+        name: String,
+        #[command(flatten)]
+        options: N::Create,
+    },
+    #[command(about = N::ABOUT_UPDATE)]
+    Update {
+        name: String,
+        #[command(flatten)]
+        options: N::Update,
+    },
+    #[command(about = N::ABOUT_RENAME)]
+    Rename {
+        name: String,
+        new_name: String,
+        #[command(flatten)]
+        precondition: Precondition,
+    },
+    #[command(name = N::DELETE.verb, about = N::ABOUT_DELETE)]
+    Delete {
+        name: String,
+        #[command(flatten)]
+        precondition: Precondition,
+    },
+}
+
+impl<N: Noun> Verb<N> {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        match self {
+            Self::List => {
+                session.print_list(&N::all(session, session.stale_ok()).await?);
+                Ok(())
+            }
+            Self::Show { name } => {
+                let it = N::get(session, full(N::KIND, &name), session.stale_ok()).await?;
+                session.print_one(&it);
+                it.after_show(session).await
+            }
+            Self::Create { name, options } => options.build(session).await?.create(session, name).await,
+            Self::Update { name, options } => options.run(session, &name).await,
+            Self::Rename { name, new_name, precondition } => {
+                N::rename(session, full(N::KIND, &name), new_name.clone(), precondition.etag()).await?;
+                N::after_rename(session, &new_name).await
+            }
+            Self::Delete { name, precondition } => {
+                N::run_delete(session, full(N::KIND, &name), precondition.etag()).await
+            }
+        }
+    }
+}
+
+/// The name of a verb, and the word that reports its success.
+pub struct Spelling {
+    pub verb: &'static str,
+    pub done: &'static str,
+}
+
+/// What the verbs of one noun differ in.
+pub trait Noun: Resource {
+    type Create: Args + Debug + Create<Self>;
+    type Update: Args + Debug + Update;
+    const CREATE: Spelling = Spelling { verb: "create", done: "created" };
+    const DELETE: Spelling = Spelling { verb: "delete", done: "deleted" };
+    const ABOUT_CREATE: &str = "Creates one";
+    const ABOUT_UPDATE: &str = "Changes what is named";
+    const ABOUT_RENAME: &str = "Gives one another name. What refers to it follows";
+    const ABOUT_DELETE: &str = "Deletes one that nothing refers to";
+
+    async fn after_show(&self, _session: &Session) -> Result<(), Failure> {
+        Ok(())
+    }
+
+    async fn after_rename(_session: &Session, _new_name: &str) -> Result<(), Failure> {
+        Ok(())
+    }
+
+    async fn run_delete(session: &Session, name: String, etag: String) -> Result<(), Failure> {
+        Self::delete(session, name, etag).await
+    }
+}
+
+/// The options of `create`.
+pub trait Create<R> {
+    async fn build(self, session: &Session) -> Result<R, Failure>;
+}
+
+/// The options of `update`.
+pub trait Update {
+    async fn run(self, session: &Session, name: &str) -> Result<(), Failure>;
+}
+
+/// Options that set fields of a message and leave the other fields alone.
+pub trait Content {
+    type Message: Default;
+    fn write_into(self, message: &mut Self::Message) -> Result<(), Failure>;
+}
+
+impl<C: Content> Create<C::Message> for C {
+    async fn build(self, _session: &Session) -> Result<C::Message, Failure> {
+        let mut message = C::Message::default();
+        self.write_into(&mut message)?;
+        Ok(message)
+    }
+}
+
+/// The options of an `update` that only sets fields.
+#[derive(Args, Debug)]
+pub struct Change<C: Args> {
+    #[command(flatten)]
+    content: C,
+    #[command(flatten)]
+    precondition: Precondition,
+}
+
+impl<C: Args + Content<Message: Resource>> Update for Change<C> {
+    async fn run(self, session: &Session, name: &str) -> Result<(), Failure> {
+        let present: C::Message = present(session, name).await?;
+        let mut wanted = present.clone();
+        self.content.write_into(&mut wanted)?;
+        update(session, &present, wanted, self.precondition).await
+    }
+}
+
 /// A kind of resource, with its calls. Those that change something print what came of it.
-#[expect(async_fn_in_trait, reason = "nobody else implements or calls it")]
 pub trait Resource: Readable + Clone + Default {
     const KIND: ResourceKind;
     fn etag(&mut self) -> &mut String;
@@ -46,7 +180,7 @@ macro_rules! resources {
             }
 
             async fn create(self, session: &Session, id: String) -> Result<(), Failure> {
-                change!(session, $many.$create($CreateRequest { $id: id, $one: Some(self) }), $one, "created");
+                change!(session, $many.$create($CreateRequest { $id: id, $one: Some(self) }), $one, Self::CREATE.done);
                 Ok(())
             }
 
@@ -62,7 +196,7 @@ macro_rules! resources {
             }
 
             async fn delete(session: &Session, name: String, etag: String) -> Result<(), Failure> {
-                act!(session, $many.$delete($DeleteRequest { name, etag }), "deleted");
+                act!(session, $many.$delete($DeleteRequest { name, etag }), Self::DELETE.done);
                 Ok(())
             }
         }
@@ -70,6 +204,9 @@ macro_rules! resources {
 }
 
 resources! {
+    Director director director_id directors: list_directors ListDirectorsRequest, get_director GetDirectorRequest,
+        create_director CreateDirectorRequest, update_director UpdateDirectorRequest,
+        rename_director RenameDirectorRequest, delete_director DeleteDirectorRequest;
     Server server server_id servers: list_servers ListServersRequest, get_server GetServerRequest,
         create_server CreateServerRequest, update_server UpdateServerRequest, rename_server RenameServerRequest,
         delete_server DeleteServerRequest;
@@ -88,17 +225,7 @@ resources! {
         rename_template RenameTemplateRequest, delete_template DeleteTemplateRequest;
 }
 
-pub async fn list<R: Resource>(session: &Session) -> Result<(), Failure> {
-    session.print_list(&R::all(session, session.stale_ok()).await?);
-    Ok(())
-}
-
-pub async fn show<R: Resource>(session: &Session, name: &str) -> Result<(), Failure> {
-    session.print_one(&R::get(session, full(R::KIND, name), session.stale_ok()).await?);
-    Ok(())
-}
-
-/// As a quorum has it.
+/// The resource as a quorum has it.
 pub async fn present<R: Resource>(session: &Session, name: &str) -> Result<R, Failure> {
     R::get(session, full(R::KIND, name), false).await
 }
@@ -114,17 +241,4 @@ pub async fn update<R: Resource>(
     let read = std::mem::take(wanted.etag());
     *wanted.etag() = precondition.or(read);
     wanted.update(session, mask).await
-}
-
-pub async fn rename<R: Resource>(
-    session: &Session,
-    name: &str,
-    new_id: String,
-    precondition: Precondition,
-) -> Result<(), Failure> {
-    R::rename(session, full(R::KIND, name), new_id, precondition.etag()).await
-}
-
-pub async fn delete<R: Resource>(session: &Session, name: &str, precondition: Precondition) -> Result<(), Failure> {
-    R::delete(session, full(R::KIND, name), precondition.etag()).await
 }

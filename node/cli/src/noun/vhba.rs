@@ -1,16 +1,21 @@
-//! The verbs that only `vhba` has, and the display of a vHBA.
+//! The verbs that only `vhba` has, and the settings of a vHBA as options, as words and on display.
 
+use std::str::FromStr;
 use std::time::{Duration, SystemTime};
 
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 use comfy_table::Table;
+use twinrail_proto::domain::ResourceKind;
+use twinrail_proto::grpc::convert::vhba_like;
 use twinrail_proto::grpc::v1;
 
-use super::adapter::{AdapterCommand, VhbaContent, device, epoch, split};
+use super::adapter::{AdapterCommand, device, epoch, split};
+use super::verbs::Content;
 use crate::failure::Failure;
 use crate::output::{Readable, home, table};
 use crate::session::Session;
-use crate::text::{NOTHING, octets, or_nothing, rough, short, yes};
+use crate::spec::{Words, wwn_source};
+use crate::text::{NOTHING, full, full_or_nothing, numbers, octets, or_nothing, rough, short, yes};
 
 #[derive(Subcommand, Debug)]
 pub enum VhbaCommand {
@@ -38,18 +43,107 @@ impl VhbaCommand {
     }
 }
 
-/// A row without the name.
-pub fn vhba_cells(vhba: &v1::Vhba) -> Vec<String> {
-    let (san, qos) = (short(&vhba.san), short(&vhba.qos_policy));
-    let home_cells = [home(vhba.home.as_ref()), epoch(vhba.home.as_ref()), device(vhba.device.as_ref())];
-    let mut cells = vec![or_nothing(&vhba.wwpn), or_nothing(&vhba.wwnn), san, qos];
-    cells.extend(home_cells);
-    cells
+#[derive(Args, Clone, Debug)]
+pub struct VhbaContent {
+    /// The SAN that it is on.
+    #[arg(long)]
+    san: Option<String>,
+    /// Draw its world-wide names from this pool.
+    #[arg(long, conflicts_with_all = ["wwpn", "wwnn"])]
+    wwn_pool: Option<String>,
+    /// Give it this port name.
+    #[arg(long, requires = "wwnn")]
+    wwpn: Option<String>,
+    /// Give it this node name.
+    #[arg(long, requires = "wwpn")]
+    wwnn: Option<String>,
+    /// The QoS policy; an empty one takes it away.
+    #[arg(long)]
+    qos: Option<String>,
+    /// The LUNs that the server gets, of those that the SAN shows: 0,1,7.
+    #[arg(long, value_name = "LUN,…", value_delimiter = ',', conflicts_with = "all_luns")]
+    luns: Option<Vec<u32>>,
+    /// The server gets all LUNs that the SAN shows [default of a new one]
+    #[arg(long)]
+    all_luns: bool,
+    /// A note for whoever boots the server: the LUN to boot from. Twinrail itself boots nothing.
+    #[arg(long, value_name = "LUN", conflicts_with = "no_boot_lun")]
+    boot_lun: Option<u32>,
+    /// None to boot from.
+    #[arg(long)]
+    no_boot_lun: bool,
 }
 
-fn numbers(numbers: &[u32]) -> String {
-    let text: Vec<String> = numbers.iter().map(u32::to_string).collect();
-    text.join(",")
+impl Content for VhbaContent {
+    type Message = v1::Vhba;
+
+    fn write_into(self, vhba: &mut v1::Vhba) -> Result<(), Failure> {
+        let Self { san, wwn_pool, wwpn, wwnn, qos, luns, all_luns, boot_lun, no_boot_lun } = self;
+        let source = wwn_source(wwpn.as_deref(), wwnn.as_deref(), wwn_pool.as_deref()).map_err(Failure::Usage)?;
+        if source.is_some() {
+            vhba.wwn_source = source;
+        }
+        if let Some(san) = san {
+            vhba.san = full(ResourceKind::San, &san);
+        }
+        if let Some(qos) = qos {
+            vhba.qos_policy = full_or_nothing(ResourceKind::QosPolicy, Some(qos.as_str()).filter(|it| !it.is_empty()));
+        }
+        if let Some(luns) = luns.or(all_luns.then(Vec::new)) {
+            vhba.lun_mask = luns;
+        }
+        if boot_lun.is_some() || no_boot_lun {
+            vhba.boot_lun = boot_lun;
+        }
+        Ok(())
+    }
+}
+
+/// The vHBA of a template or profile, as `--vhba` gives it.
+#[derive(Clone, Debug)]
+pub struct VhbaWords(Words);
+
+impl FromStr for VhbaWords {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let words = Self(Words::parse(text, &["san", "wwn-pool", "wwpn", "wwnn", "qos", "luns", "boot-lun"])?);
+        words.settings()?;
+        Ok(words)
+    }
+}
+
+impl VhbaWords {
+    fn settings(&self) -> Result<v1::VhbaTemplate, String> {
+        let Self(words) = self;
+        Ok(v1::VhbaTemplate {
+            san: words.reference("san", ResourceKind::San),
+            qos_policy: words.reference("qos", ResourceKind::QosPolicy),
+            wwn_pool: words.reference("wwn-pool", ResourceKind::Pool),
+            lun_mask: words.numbers("luns")?.unwrap_or_default(),
+            boot_lun: words.number("boot-lun")?,
+        })
+    }
+
+    pub fn template(&self) -> Result<(String, v1::VhbaTemplate), String> {
+        let Self(words) = self;
+        if words.get("wwpn").or(words.get("wwnn")).is_some() {
+            return Err(format!("{}: a template gives no world-wide names of its own; name a wwn-pool", words.name));
+        }
+        Ok((words.name.clone(), self.settings()?))
+    }
+
+    pub fn vhba(&self) -> Result<(String, v1::Vhba), String> {
+        let Self(words) = self;
+        let source = wwn_source(words.get("wwpn"), words.get("wwnn"), words.get("wwn-pool"))?;
+        Ok((words.name.clone(), vhba_like(self.settings()?, source)))
+    }
+}
+
+pub fn vhba_row(name: String, vhba: &v1::Vhba) -> Vec<String> {
+    let (wwpn, wwnn, at) = (or_nothing(&vhba.wwpn), or_nothing(&vhba.wwnn), vhba.home.as_ref());
+    let (san, qos) = (short(&vhba.san), short(&vhba.qos_policy));
+    vec![name, wwpn, wwnn, san, qos, home(at), epoch(at), device(vhba.device.as_ref())]
 }
 
 fn mask(vhba: &v1::Vhba) -> String {
@@ -65,9 +159,7 @@ impl Readable for v1::Vhba {
     const HEADINGS: &'static [&'static str] = &["NAME", "WWPN", "WWNN", "SAN", "QOS", "HOME", "EPOCH", "DEVICE"];
 
     fn row(&self, _now: SystemTime) -> Vec<String> {
-        let mut row = vec![short(&self.name)];
-        row.extend(vhba_cells(self));
-        row
+        vhba_row(short(&self.name), self)
     }
 
     fn facts(&self, _now: SystemTime) -> Vec<(&'static str, String)> {
@@ -160,6 +252,16 @@ fn path_facts(path: &v1::VhbaPath) -> Vec<(&'static str, String)> {
 mod tests {
     use super::*;
     use crate::output::describe;
+
+    #[test]
+    fn a_vhba_in_words() {
+        let (name, vhba) = VhbaWords::from_str("hba0,san=array,wwn-pool=wwns").unwrap().template().unwrap();
+        assert_eq!((name.as_str(), vhba.san.as_str(), vhba.wwn_pool.as_str()), ("hba0", "sans/array", "pools/wwns"));
+        assert!(
+            VhbaWords::from_str("hba0,san=array,wwpn=5001438000000001").unwrap().vhba().is_err(),
+            "both names or none"
+        );
+    }
 
     #[test]
     fn a_vhba_with_all_that_is_known_of_it() {

@@ -1,0 +1,229 @@
+//! The settings of a vNIC as options (`--mtu 9000`), as words (`--vnic eth0,mtu=9000`) and on display.
+
+use std::str::FromStr;
+use std::time::SystemTime;
+
+use clap::Args;
+use twinrail_proto::domain::ResourceKind;
+use twinrail_proto::grpc::convert::vnic_like;
+use twinrail_proto::grpc::v1;
+
+use super::adapter::{AdapterCommand, device, epoch};
+use super::verbs::Content;
+use crate::failure::Failure;
+use crate::output::{Readable, home};
+use crate::spec::{Words, mac_source, vlan};
+use crate::text::{NOTHING, full, full_or_nothing, numbers, or_nothing, short};
+
+pub type VnicCommand = AdapterCommand<VnicContent>;
+
+#[derive(Args, Clone, Debug)]
+pub struct VnicContent {
+    /// The LAN that it is on.
+    #[arg(long)]
+    lan: Option<String>,
+    /// Draw its MAC from this pool.
+    #[arg(long, conflicts_with = "mac")]
+    mac_pool: Option<String>,
+    /// Give it this MAC.
+    #[arg(long)]
+    mac: Option<String>,
+    /// Untagged at the server, with this VLAN on the LAN.
+    #[arg(long, conflicts_with_all = ["trunk", "native"])]
+    vlan: Option<u32>,
+    /// Tagged at both, with one of these VLANs: 10,20.
+    #[arg(long, value_delimiter = ',', conflicts_with = "native")]
+    trunk: Option<Vec<u32>>,
+    /// Untagged at both.
+    #[arg(long)]
+    native: bool,
+    /// In octets, 1280 to 9000 [default of a new one: 1500]
+    #[arg(long, value_parser = mtu)]
+    mtu: Option<u32>,
+    /// The QoS policy; an empty one takes it away.
+    #[arg(long)]
+    qos: Option<String>,
+}
+
+impl Content for VnicContent {
+    type Message = v1::Vnic;
+
+    fn write_into(self, vnic: &mut v1::Vnic) -> Result<(), Failure> {
+        let Self { lan, mac_pool, mac, vlan: access, trunk, native, mtu, qos } = self;
+        if let Some(source) = mac_source(mac.as_deref(), mac_pool.as_deref()).map_err(Failure::Usage)? {
+            vnic.mac_source = Some(source);
+        }
+        if let Some(vlan) = vlan(access, trunk).map_err(Failure::Usage)? {
+            vnic.vlan = Some(vlan);
+        }
+        if native {
+            vnic.vlan = None;
+        }
+        if let Some(lan) = lan {
+            vnic.lan = full(ResourceKind::Lan, &lan);
+        }
+        if let Some(qos) = qos {
+            vnic.qos_policy = full_or_nothing(ResourceKind::QosPolicy, Some(qos.as_str()).filter(|it| !it.is_empty()));
+        }
+        vnic.mtu = mtu.or(vnic.mtu);
+        Ok(())
+    }
+}
+
+/// Parses an MTU for clap. 0 is refused: omit the option to get the default.
+fn mtu(text: &str) -> Result<u32, String> {
+    match text.parse() {
+        Ok(0) => Err("an MTU of 0; 1280 to 9000 octets are allowed, and without one a new vNIC gets 1500".to_owned()),
+        Ok(octets) => Ok(octets),
+        Err(_) => Err(format!("mtu={text} is not a number")),
+    }
+}
+
+/// The vNIC of a template or profile, as `--vnic` gives it.
+#[derive(Clone, Debug)]
+pub struct VnicWords(Words);
+
+impl FromStr for VnicWords {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let words = Words::parse(text, &["lan", "mac-pool", "mac", "vlan", "trunk", "mtu", "qos"])?;
+        words.number("vlan")?;
+        words.get("mtu").map(mtu).transpose()?;
+        words.numbers("trunk")?;
+        Ok(Self(words))
+    }
+}
+
+impl VnicWords {
+    pub const HELP_IN_TEMPLATE: &str =
+        "NAME,lan=…,mac-pool=… and if wanted vlan=… or trunk=1+2, mtu=…, qos=…; may be repeated";
+    pub const HELP_IN_PROFILE: &str = "One beside those of the template: NAME,lan=…,mac-pool=… (or mac=…) and if wanted vlan=… or trunk=1+2, mtu=…, qos=…";
+
+    fn settings(&self) -> Result<v1::VnicTemplate, String> {
+        let Self(words) = self;
+        Ok(v1::VnicTemplate {
+            lan: words.reference("lan", ResourceKind::Lan),
+            vlan: vlan(words.number("vlan")?, words.numbers("trunk")?)?,
+            mtu: words.get("mtu").map(mtu).transpose()?,
+            qos_policy: words.reference("qos", ResourceKind::QosPolicy),
+            mac_pool: words.reference("mac-pool", ResourceKind::Pool),
+        })
+    }
+
+    pub fn template(&self) -> Result<(String, v1::VnicTemplate), String> {
+        let Self(words) = self;
+        if words.get("mac").is_some() {
+            return Err(format!("{}: a template gives no MAC of its own; name a mac-pool", words.name));
+        }
+        Ok((words.name.clone(), self.settings()?))
+    }
+
+    pub fn vnic(&self) -> Result<(String, v1::Vnic), String> {
+        let Self(words) = self;
+        let source = mac_source(words.get("mac"), words.get("mac-pool"))?;
+        Ok((words.name.clone(), vnic_like(self.settings()?, source)))
+    }
+}
+
+/// `native`, `10`, `trunk 10,20`.
+pub fn vlan_text(vlan: Option<&v1::Vlan>) -> String {
+    match vlan.and_then(|it| it.mode.as_ref()) {
+        None | Some(v1::vlan::Mode::Native(_)) => "native".to_owned(),
+        Some(v1::vlan::Mode::Access(vlan)) => vlan.to_string(),
+        Some(v1::vlan::Mode::Trunk(trunk)) => format!("trunk {}", numbers(&trunk.vlans)),
+    }
+}
+
+/// A director that answers always says it.
+pub fn mtu_text(mtu: Option<u32>) -> String {
+    mtu.map_or_else(|| NOTHING.to_owned(), |octets| octets.to_string())
+}
+
+pub fn vnic_row(name: String, vnic: &v1::Vnic) -> Vec<String> {
+    vec![
+        name,
+        or_nothing(&vnic.mac),
+        short(&vnic.lan),
+        vlan_text(vnic.vlan.as_ref()),
+        mtu_text(vnic.mtu),
+        short(&vnic.qos_policy),
+        home(vnic.home.as_ref()),
+        epoch(vnic.home.as_ref()),
+        device(vnic.device.as_ref()),
+    ]
+}
+
+impl Readable for v1::Vnic {
+    const HEADINGS: &'static [&'static str] = &["NAME", "MAC", "LAN", "VLAN", "MTU", "QOS", "HOME", "EPOCH", "DEVICE"];
+
+    fn row(&self, _now: SystemTime) -> Vec<String> {
+        vnic_row(short(&self.name), self)
+    }
+
+    fn facts(&self, _now: SystemTime) -> Vec<(&'static str, String)> {
+        let from = match &self.mac_source {
+            Some(v1::vnic::MacSource::MacPool(pool)) => format!("pool {}", short(pool)),
+            Some(v1::vnic::MacSource::FixedMac(_)) => "fixed".to_owned(),
+            None => NOTHING.to_owned(),
+        };
+        vec![
+            ("name", short(&self.name)),
+            ("adapter id", self.adapter_id.to_string()),
+            ("MAC", format!("{} ({from})", or_nothing(&self.mac))),
+            ("LAN", short(&self.lan)),
+            ("VLAN", vlan_text(self.vlan.as_ref())),
+            ("MTU", mtu_text(self.mtu)),
+            ("QoS", short(&self.qos_policy)),
+            ("home", home(self.home.as_ref())),
+            ("epoch", epoch(self.home.as_ref())),
+            ("device", device(self.device.as_ref())),
+            ("etag", or_nothing(&self.etag)),
+        ]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_vnic_in_words() {
+        let words = VnicWords::from_str("eth0,lan=prod,mac-pool=macs,vlan=10,mtu=9000,qos=gold").unwrap();
+        let (name, vnic) = words.template().unwrap();
+        let expected = v1::VnicTemplate {
+            lan: "lans/prod".into(),
+            vlan: Some(v1::Vlan { mode: Some(v1::vlan::Mode::Access(10)) }),
+            mtu: Some(9000),
+            qos_policy: "qosPolicies/gold".into(),
+            mac_pool: "pools/macs".into(),
+        };
+        assert_eq!((name.as_str(), vnic), ("eth0", expected));
+        let (_, vnic) = VnicWords::from_str("eth0,lan=prod,mac=02:00:00:00:00:01,trunk=10+20").unwrap().vnic().unwrap();
+        assert_eq!(vnic.mac_source, Some(v1::vnic::MacSource::FixedMac("02:00:00:00:00:01".into())));
+        let trunk = v1::vlan::Trunk { vlans: vec![10, 20] };
+        assert_eq!(vnic.vlan, Some(v1::Vlan { mode: Some(v1::vlan::Mode::Trunk(trunk)) }));
+    }
+
+    #[test]
+    fn wrong_words_are_named() {
+        for (text, part) in [
+            ("", "adapter's name"),
+            ("lan=prod", "adapter's name"),
+            ("eth0,lan", "KEY=VALUE"),
+            ("eth0,vlna=10", "\"vlna\""),
+            ("eth0,lan=a,lan=b", "lan is there twice"),
+            ("eth0,mtu=big", "mtu=big"),
+            ("eth0,mtu=0", "an MTU of 0"),
+            ("eth0,trunk=10+x", "\"x\""),
+        ] {
+            let said = VnicWords::from_str(text).unwrap_err();
+            assert!(said.contains(part), "{text}: {said}");
+        }
+        assert!(
+            VnicWords::from_str("eth0,mac=02:00:00:00:00:01").unwrap().template().unwrap_err().contains("mac-pool")
+        );
+        assert!(VnicWords::from_str("eth0,vlan=1,trunk=2+3").unwrap().template().unwrap_err().contains("not both"));
+        assert!(VnicWords::from_str("eth0,mac=x,mac-pool=y").unwrap().vnic().unwrap_err().contains("not both"));
+    }
+}
