@@ -53,7 +53,9 @@ impl Cli {
     pub fn must_fail(&self, line: &str, words: &str) -> Result<String> {
         let Err(error) = self.run(line) else { bail!("`{line}` was accepted") };
         let said = format!("{error:#}");
-        ensure!(said.contains(words), "the error does not say {words:?}: {said}");
+        // The error quotes the command line, whose words prove nothing.
+        let answer = said.split_once("` failed ").map_or("", |it| it.1);
+        ensure!(answer.contains(words), "the error does not say {words:?}: {said}");
         Ok(said)
     }
 

@@ -114,23 +114,21 @@ fn a_leader_that_is_deposed_in_the_middle_of_a_call_is_no_error() -> Result<()> 
     in_lab(Layout::default(), |lab| {
         lab.start_cluster()?;
         let stop = AtomicBool::new(false);
-        let terms = Mutex::new(BTreeSet::new());
         let names = lab.layout.director_names();
         let write = |writer: usize| write_without_rest(lab, &names[writer % names.len()], writer, &stop);
         let write = &write;
-        let answers = std::thread::scope(|scope| {
+        let (leaders, answers) = std::thread::scope(|scope| {
             let writing: Vec<_> = (0..WRITERS).map(|writer| scope.spawn(move || write(writer))).collect();
-            let paused = pause_leaders(lab, &terms);
+            let paused = pause_leaders(lab);
             stop.store(true, Ordering::Relaxed);
             let answers: Result<Vec<_>> =
                 writing.into_iter().map(|it| it.join().map_err(|_| anyhow::anyhow!("a writer panicked"))?).collect();
-            paused.and(answers)
+            anyhow::Ok((paused?.len(), answers?))
         })?;
         let (made, refused): (Vec<_>, Vec<_>) = answers.into_iter().flatten().partition(|it| it.is_none());
-        let terms = terms.into_inner()?.len();
-        println!("{} changes over {terms} leaders' pauses", made.len());
+        println!("{} changes over the pauses of {leaders} leaders", made.len());
         ensure!(refused.is_empty(), "{} of {} failed: {:?}", refused.len(), made.len() + refused.len(), refused[0]);
-        ensure!(terms > 1 && made.len() > 50, "{terms} leaders, {} changes: too few to say anything", made.len());
+        ensure!(leaders > 1 && made.len() > 50, "{leaders} leaders, {} changes: too few to say anything", made.len());
         Ok(())
     })
 }
@@ -149,16 +147,18 @@ fn write_without_rest(lab: &Lab, director: &str, writer: usize, stop: &AtomicBoo
     })
 }
 
-fn pause_leaders(lab: &Lab, leaders: &Mutex<BTreeSet<(usize, String)>>) -> Result<()> {
-    for round in 0..PAUSES {
+/// Returns the directors that led.
+fn pause_leaders(lab: &Lab) -> Result<BTreeSet<String>> {
+    let mut leaders = BTreeSet::new();
+    for _ in 0..PAUSES {
         let leader = lab.any_cli()?.leader()?;
         lab.pause(&leader)?;
         std::thread::sleep(PAUSE);
         lab.resume(&leader)?;
         std::thread::sleep(BETWEEN_PAUSES);
-        leaders.lock().map_err(|_| anyhow::anyhow!("poisoned"))?.insert((round, leader));
+        leaders.insert(leader);
     }
-    Ok(())
+    Ok(leaders)
 }
 
 #[test]
