@@ -135,7 +135,7 @@ impl Check for DirectorConfig {
         check_rails(self.rail, &self.verbs)?;
         check_directors(self.directors.iter().map(|it| (&it.name, Some(it.id), it.rail_a, it.rail_b)))?;
         let Some(own) = self.own() else {
-            return Err(Problem::new("name", format!("{} is none of the listed directors", self.name)));
+            return Err(Problem::new("name", format!("{} is not one of the listed directors", self.name)));
         };
         if own.rails() != self.rails.addresses() {
             return Err(Problem::new("rails", format!("differ from those listed for {}", self.name)));

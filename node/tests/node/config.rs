@@ -84,7 +84,7 @@ fn a_director_that_says_hello_rarely_is_not_taken_for_stopped() {
 fn mistakes_are_named() {
     for (from, to, expected) in [
         ("data_dir", "datadir", "unknown field `datadir`"),
-        ("name = \"d1\"  ", "name = \"d9\"  ", "name: d9 is none of the listed directors"),
+        ("name = \"d1\"  ", "name = \"d9\"  ", "name: d9 is not one of the listed directors"),
         ("id = 2", "id = 1", "directors.id: 1 (d2) is zero or used by another director too"),
         ("name = \"d2\"", "name = \"d1\"", "directors.name: d1 is listed twice"),
         ("rail_b = \"10.72.1.2\"", "rail_b = \"10.72.1.1\"", "directors.rail_b: 10.72.1.1 (d2) is listed twice"),

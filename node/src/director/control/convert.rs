@@ -12,8 +12,8 @@ use twinrail_proto::domain::{
     AdapterId, Name, PhaseTime, Rail, ResourceKey, ResourceKind, Revision, UnixMillis, UplinkState,
 };
 use twinrail_proto::grpc::internal::v1::{
-    self as wire, AdapterPhases, AdapterTime, CarriageReport, CutOffServer, DirectorUplinks, PathReport,
-    RenewLeaseRequest, RenewLeaseResponse, StoredChange, UplinkTrouble, path_report,
+    self as wire, AdapterPhases, AdapterTime, CutOffServer, DirectorUplinks, MoveReport, PathReport, RenewLeaseRequest,
+    RenewLeaseResponse, StoredChange, UplinkTrouble, path_report,
 };
 use twinrail_raft_store::state::Operation;
 
@@ -84,8 +84,8 @@ pub fn read_grant(response: RenewLeaseResponse) -> LeaseGrant {
 }
 
 /// The operation that adds a director's report to the receipt of its failover.
-pub fn complete_receipt(director: &Name, report: CarriageReport) -> Option<Operation> {
-    let CarriageReport { failover, carrying, announced, phases, committed } = report;
+pub fn complete_receipt(director: &Name, report: MoveReport) -> Option<Operation> {
+    let MoveReport { failover, carrying, announced, phases, committed } = report;
     let times = |times: Vec<AdapterTime>| times.into_iter().map(|it| (AdapterId(it.adapter), it.at)).collect();
     let fence = |it: AdapterPhases| (AdapterId(it.adapter), it.phases.into_iter().map(read_phase).collect());
     Some(Operation::CompleteReceipt {
@@ -98,11 +98,11 @@ pub fn complete_receipt(director: &Name, report: CarriageReport) -> Option<Opera
     })
 }
 
-fn write_report(Report { failover, carrying, announced, phases, committed }: &Report) -> CarriageReport {
+fn write_report(Report { failover, carrying, announced, phases, committed }: &Report) -> MoveReport {
     let time = |&(AdapterId(adapter), at): &(AdapterId, UnixMillis)| AdapterTime { adapter, at };
     let phase = |it: &PhaseTime| wire::PhaseTime { phase: it.phase.clone(), ms: it.ms };
     let fences = phases.iter().map(|(id, it)| AdapterPhases { adapter: id.0, phases: it.iter().map(phase).collect() });
-    CarriageReport {
+    MoveReport {
         failover: failover.to_string(),
         carrying: carrying.iter().map(time).collect(),
         announced: announced.iter().map(time).collect(),

@@ -20,7 +20,7 @@ const SECOND: Nanos = 1_000_000_000;
 
 /// What is still alive after a reset is answered by then. An abort at once would hit commands that the array is just ending, and tgt forgets
 /// to answer the LUN RESET by which it does.
-const DOUBTED_WITHIN: Nanos = 5 * SECOND;
+const SUSPECT_WITHIN: Nanos = 5 * SECOND;
 
 /// Aborts under way at one time: arrays take few commands outside their window.
 const MOST_ABORTS: usize = 8;
@@ -51,7 +51,7 @@ impl Target {
     pub(super) fn doubt_older(&mut self, than: Tag, lun: Lun, now: Nanos) {
         let is_command = |it: &Flight| matches!(it.owner, Owner::Command(_) | Owner::Nobody) && it.due < Nanos::MAX;
         for (_, flight) in self.tags.range_mut(..than).filter(|(_, it)| it.lun == lun && is_command(it)) {
-            flight.due = flight.due.min(now + DOUBTED_WITHIN);
+            flight.due = flight.due.min(now + SUSPECT_WITHIN);
             self.none_due_before = self.none_due_before.min(flight.due);
         }
     }
@@ -112,7 +112,7 @@ impl Target {
             let reason = format!("ABORT TASK was answered with {answer}");
             return self.session_ended(SessionEnd::Unavailable(reason));
         }
-        flight.due = now + DOUBTED_WITHIN;
+        flight.due = now + SUSPECT_WITHIN;
         self.none_due_before = self.none_due_before.min(flight.due);
     }
 }
