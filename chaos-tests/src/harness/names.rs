@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use anyhow::{Result, bail};
 
-/// More slips than this are another word.
+/// More slips than this, or than half of its letters, make another word.
 const NEAR: usize = 3;
 
 /// An enum that [`named!`](crate::named) has made.
@@ -23,7 +23,9 @@ pub fn find<T: Copy>(noun: &str, name: &str, all: &[T], name_of: impl Fn(T) -> &
     let distance = |it: &T| strsim::levenshtein(name, name_of(*it));
     match all.iter().copied().min_by_key(distance) {
         Some(it) if distance(&it) == 0 => Ok(it),
-        Some(it) if distance(&it) <= NEAR => bail!("there is no {noun} '{name}'; did you mean '{}'?", name_of(it)),
+        Some(it) if distance(&it) <= NEAR.min(name.len() / 2) => {
+            bail!("there is no {noun} '{name}'; did you mean '{}'?", name_of(it))
+        }
         _ => {
             let names: Vec<&str> = all.iter().copied().map(name_of).collect();
             bail!("there is no {noun} '{name}'; there are: {}", names.join(", "))

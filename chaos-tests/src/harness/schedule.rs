@@ -5,6 +5,8 @@
 //!   4000 cut d1 d2 A for 900         rail A between them, both ways
 //! ```
 //!
+//! A fault without `for` ends at once.
+//!
 //! The nemesis has no virtual clock and names roles, not machines: its lines are [steps](crate::nemesis::schedule).
 
 use std::fmt;

@@ -136,6 +136,7 @@ mod tests {
             ("10 cut d1 d2 C for 5", "'C' is not a rail"),
             ("10 slow-array -1 for 5", "'-1' is not a number from 0 on"),
             ("10 kill d1 for", "this is not like '3000 kill d1 for 500'"),
+            ("10 cut d1 for 9", "'cut' takes 3 arguments, not 1"),
             ("10 kill d1 d2 for 9", "'kill' takes 1 argument, not 2"),
         ] {
             let error = format!("{:#}", parse_schedule::<Kind>(text).unwrap_err());
