@@ -196,7 +196,7 @@ async fn dispatch(session: &Session, request: Request) -> Result<(), Failure> {
         Request::Client(Client::Qos(command)) => command.run(session).await,
         Request::Client(Client::Template(command)) => command.run(session).await,
         Request::Client(Client::Profile(command)) => command.run(session).await,
-        Request::Client(Client::Vnic(command)) => command.run(session).await,
+        Request::Client(Client::Vnic(command)) => noun::run_vnic(command, session).await,
         Request::Client(Client::Vhba(command)) => command.run(session).await,
         Request::Client(Client::Cluster(command)) => command.run(session).await,
         Request::Client(Client::Failover(command)) => command.run(session).await,

@@ -10,8 +10,6 @@ use twinrail_proto::grpc::v1;
 
 use super::settle::follow;
 use super::verbs::{Content, Create};
-use super::vhba::VhbaContent;
-use super::vnic::VnicContent;
 use crate::failure::Failure;
 use crate::session::{Session, act, change, list_all, send};
 use crate::text::{NOTHING, full, word};
@@ -99,104 +97,94 @@ pub fn split(name: &str, collection: &str) -> Result<(String, String), Failure> 
 
 macro_rules! adapter_command {
     (
-        $Content:ident, $one:ident, $id:ident, $many:ident: $list:ident $ListRequest:ident, $get:ident $GetRequest:ident,
+        $run:ident, $Message:ident, $one:ident, $id:ident, $many:ident: $list:ident $ListRequest:ident, $get:ident $GetRequest:ident,
         $create:ident $CreateRequest:ident, $update:ident $UpdateRequest:ident, $delete:ident $DeleteRequest:ident,
         $move:ident $MoveRequest:ident, $rename:ident $RenameRequest:ident
     ) => {
-        impl AdapterCommand<$Content> {
-            pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-                let mut client = session.$many();
-                let collection = stringify!($many);
-                let resource =
-                    |name: &str| split(name, collection).map(|(parent, own)| format!("{parent}/{collection}/{own}"));
-                match self {
-                    Self::List { profile } => {
-                        let parent = full(ResourceKind::Profile, profile.as_deref().unwrap_or("-"));
-                        let stale_ok = session.stale_ok();
-                        session.print_list(&list_all!(session, $many.$list($ListRequest { parent, stale_ok }), $many));
-                    }
-                    Self::Show { name } => {
-                        let request = v1::$GetRequest { name: resource(&name)?, stale_ok: session.stale_ok() };
-                        session.print_one(&client.$get(session.ask(request)).await?.into_inner());
-                    }
-                    Self::Create(Edit { name, content, precondition, wait }) => {
-                        let (parent, own) = split(&name, collection)?;
-                        let ($one, etag) = (Some(content.build(session).await?), precondition.etag());
-                        let mut response =
-                            send!(session, $many.$create($CreateRequest { parent, $id: own, $one, etag }));
-                        response.$one = Self::followed(session, &name, response.$one, wait).await?;
-                        session.print_changed(&response, response.$one.as_ref(), response.outcome.as_ref(), "created");
-                    }
-                    Self::Update(Edit { name, content, precondition, wait }) => {
-                        let (wanted, mut attempts) = (precondition.etag(), 0..ATTEMPTS);
-                        let mut response = loop {
-                            let request = v1::$GetRequest { name: resource(&name)?, stale_ok: false };
-                            let present = client.$get(session.ask(request)).await?.into_inner();
-                            let mut it = present.clone();
-                            content.clone().write_into(&mut it)?;
-                            let update_mask = Some(changes(&present, &it));
-                            it.etag = if wanted.is_empty() { it.etag } else { wanted.clone() };
-                            let (request_id, validate_only) = (session.request_id().to_owned(), session.dry_run());
-                            let request = v1::$UpdateRequest { $one: Some(it), update_mask, request_id, validate_only };
-                            match client.$update(session.ask(request)).await {
-                                Err(status)
-                                    if status.code() == Code::Aborted
-                                        && wanted.is_empty()
-                                        && attempts.next().is_some() => {}
-                                answer => break answer?.into_inner(),
-                            }
-                        };
-                        response.$one = Self::followed(session, &name, response.$one, wait).await?;
-                        session.print_changed(&response, response.$one.as_ref(), response.outcome.as_ref(), "updated");
-                    }
-                    Self::Delete { name, consent, precondition } => {
-                        let (name, etag) = (resource(&name)?, precondition.etag());
-                        consent.obtain(session, BTreeSet::from([name.clone()])).await?;
-                        act!(session, $many.$delete($DeleteRequest { name, etag }), "deleted");
-                    }
-                    Self::Rename { name, new_name: new_id, precondition } => {
-                        let (name, etag) = (resource(&name)?, precondition.etag());
-                        change!(session, $many.$rename($RenameRequest { name, new_id, etag }), $one, "renamed");
-                    }
-                    Self::Move { name, to, precondition, wait } => {
-                        let (adapter, director) = (resource(&name)?, full(ResourceKind::Director, &to));
-                        let etag = precondition.etag();
-                        let mut response = send!(session, $many.$move($MoveRequest { name: adapter, director, etag }));
-                        response.$one = Self::followed(session, &name, response.$one, wait).await?;
-                        session.print_changed(&response, response.$one.as_ref(), response.outcome.as_ref(), "moved");
-                    }
-                }
-                Ok(())
-            }
-
-            /// The adapter when its change is in force, or as far as that is; where it is on no server, as it was `made`.
-            async fn followed(
-                session: &Session,
-                name: &str,
-                made: Option<<$Content as Content>::Message>,
-                wait: bool,
-            ) -> Result<Option<<$Content as Content>::Message>, Failure> {
-                let collection = stringify!($many);
-                let (parent, own) = split(name, collection)?;
-                let name = format!("{parent}/{collection}/{own}");
+        pub(crate) async fn $run<C>(command: AdapterCommand<C>, session: &Session) -> Result<(), Failure>
+        where
+            C: Args + Clone + Content<Message = v1::$Message>,
+        {
+            let mut client = session.$many();
+            let collection = stringify!($many);
+            let resource =
+                |name: &str| split(name, collection).map(|(parent, own)| format!("{parent}/{collection}/{own}"));
+            // The adapter when its change is in force, or as far as that is; where it is on no server, as it was `made`.
+            let followed = async |name: &str, made: Option<v1::$Message>, wait| {
+                let (parent, name) = (split(name, collection)?.0, resource(name)?);
                 if !follow(session, &parent, &name, wait).await? {
-                    return Ok(made);
+                    return Ok::<_, Failure>(made);
                 }
-                let request = v1::$GetRequest { name, stale_ok: false };
-                let now = session.$many().$get(session.ask(request)).await;
+                let now = session.$many().$get(session.ask(v1::$GetRequest { name, stale_ok: false })).await;
                 Ok(now.ok().map(tonic::Response::into_inner).or(made))
+            };
+            match command {
+                AdapterCommand::List { profile } => {
+                    let parent = full(ResourceKind::Profile, profile.as_deref().unwrap_or("-"));
+                    let stale_ok = session.stale_ok();
+                    session.print_list(&list_all!(session, $many.$list($ListRequest { parent, stale_ok }), $many));
+                }
+                AdapterCommand::Show { name } => {
+                    let request = v1::$GetRequest { name: resource(&name)?, stale_ok: session.stale_ok() };
+                    session.print_one(&client.$get(session.ask(request)).await?.into_inner());
+                }
+                AdapterCommand::Create(Edit { name, content, precondition, wait }) => {
+                    let (parent, own) = split(&name, collection)?;
+                    let ($one, etag) = (Some(content.build(session).await?), precondition.etag());
+                    let mut response = send!(session, $many.$create($CreateRequest { parent, $id: own, $one, etag }));
+                    response.$one = followed(&name, response.$one, wait).await?;
+                    session.print_changed(&response, response.$one.as_ref(), response.outcome.as_ref(), "created");
+                }
+                AdapterCommand::Update(Edit { name, content, precondition, wait }) => {
+                    let (wanted, mut attempts) = (precondition.etag(), 0..ATTEMPTS);
+                    let mut response = loop {
+                        let request = v1::$GetRequest { name: resource(&name)?, stale_ok: false };
+                        let present = client.$get(session.ask(request)).await?.into_inner();
+                        let mut it = present.clone();
+                        content.clone().write_into(&mut it)?;
+                        let update_mask = Some(changes(&present, &it));
+                        it.etag = if wanted.is_empty() { it.etag } else { wanted.clone() };
+                        let (request_id, validate_only) = (session.request_id().to_owned(), session.dry_run());
+                        let request = v1::$UpdateRequest { $one: Some(it), update_mask, request_id, validate_only };
+                        match client.$update(session.ask(request)).await {
+                            Err(status)
+                                if status.code() == Code::Aborted && wanted.is_empty() && attempts.next().is_some() => {
+                            }
+                            answer => break answer?.into_inner(),
+                        }
+                    };
+                    response.$one = followed(&name, response.$one, wait).await?;
+                    session.print_changed(&response, response.$one.as_ref(), response.outcome.as_ref(), "updated");
+                }
+                AdapterCommand::Delete { name, consent, precondition } => {
+                    let (name, etag) = (resource(&name)?, precondition.etag());
+                    consent.obtain(session, BTreeSet::from([name.clone()])).await?;
+                    act!(session, $many.$delete($DeleteRequest { name, etag }), "deleted");
+                }
+                AdapterCommand::Rename { name, new_name: new_id, precondition } => {
+                    let (name, etag) = (resource(&name)?, precondition.etag());
+                    change!(session, $many.$rename($RenameRequest { name, new_id, etag }), $one, "renamed");
+                }
+                AdapterCommand::Move { name, to, precondition, wait } => {
+                    let (adapter, director) = (resource(&name)?, full(ResourceKind::Director, &to));
+                    let etag = precondition.etag();
+                    let mut response = send!(session, $many.$move($MoveRequest { name: adapter, director, etag }));
+                    response.$one = followed(&name, response.$one, wait).await?;
+                    session.print_changed(&response, response.$one.as_ref(), response.outcome.as_ref(), "moved");
+                }
             }
+            Ok(())
         }
     };
 }
 
 adapter_command!(
-    VnicContent, vnic, vnic_id, vnics: list_vnics ListVnicsRequest, get_vnic GetVnicRequest,
+    run_vnic, Vnic, vnic, vnic_id, vnics: list_vnics ListVnicsRequest, get_vnic GetVnicRequest,
     create_vnic CreateVnicRequest, update_vnic UpdateVnicRequest, delete_vnic DeleteVnicRequest,
     move_vnic_home MoveVnicHomeRequest, rename_vnic RenameVnicRequest
 );
 adapter_command!(
-    VhbaContent, vhba, vhba_id, vhbas: list_vhbas ListVhbasRequest, get_vhba GetVhbaRequest,
+    run_vhba, Vhba, vhba, vhba_id, vhbas: list_vhbas ListVhbasRequest, get_vhba GetVhbaRequest,
     create_vhba CreateVhbaRequest, update_vhba UpdateVhbaRequest, delete_vhba DeleteVhbaRequest,
     move_vhba_home MoveVhbaHomeRequest, rename_vhba RenameVhbaRequest
 );

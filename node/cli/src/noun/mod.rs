@@ -20,6 +20,7 @@ mod verbs;
 mod vhba;
 mod vnic;
 
+pub(crate) use adapter::run_vnic;
 pub use cluster::ClusterCommand;
 pub use director::DirectorCommand;
 pub use event::EventCommand;

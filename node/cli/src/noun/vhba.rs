@@ -9,7 +9,7 @@ use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::convert::vhba_like;
 use twinrail_proto::grpc::v1;
 
-use super::adapter::{AdapterCommand, device, epoch, split};
+use super::adapter::{AdapterCommand, device, epoch, run_vhba, split};
 use super::verbs::Content;
 use crate::failure::Failure;
 use crate::output::{Readable, home, table};
@@ -31,7 +31,7 @@ pub enum VhbaCommand {
 impl VhbaCommand {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
-            Self::Adapter(command) => command.run(session).await,
+            Self::Adapter(command) => run_vhba(command, session).await,
             Self::Rescan { name } => {
                 let (parent, own) = split(&name, "vhbas")?;
                 let request = v1::RescanVhbaRequest { name: format!("{parent}/vhbas/{own}") };

@@ -1,7 +1,8 @@
 //! The settings of a vNIC: how they are checked, and how they are shown.
 //!
-//! A new field of [`VnicSettings`] needs a change in this file alone, and the compiler asks for it. A field that names
-//! another resource also belongs in `delete`, `rename` and the invariant `references`.
+//! The compiler asks for a new field of [`VnicSettings`] here. Older directors would drop it, so commands that set it
+//! need a new `Vocabulary`. A field that names another resource also belongs in `delete`, `rename` and the invariant
+//! `references`.
 
 use twinrail_proto::domain::{Lan, VnicSettings};
 
