@@ -17,6 +17,9 @@ use twinrail_proto::domain::{Name, UplinkState};
 use crate::Moment;
 use crate::lease::renew_every;
 
+/// How often a director looks at its ports, with one system call each. This is most of the gap that a dead port makes.
+pub const LOOK_EVERY: Duration = Duration::from_millis(50);
+
 /// A port that was bad counts as up when it has been up for so long. Longer than a switch takes to negotiate a link or to
 /// let a port forward (rapid spanning tree: below a second on an edge port), and than the bounces of a bad plug.
 pub const UP_AFTER: Duration = Duration::from_secs(3);

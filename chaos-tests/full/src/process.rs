@@ -52,6 +52,7 @@ impl Simulator for Worlds {
     const SEEDS: u64 = 200;
     /// Each takes seconds.
     const SHRINK_RUNS: usize = 40;
+    const SHRINKS_GIVEN: bool = false;
 
     fn summary(all: &[Figures]) -> String {
         let sum = |of: fn(&Figures) -> u64| all.iter().map(of).sum::<u64>();

@@ -94,7 +94,8 @@ impl<S: Simulator> Arguments<S> {
                 ensure!(again == outcome, "seed {seed} is not the same world twice: {outcome:?} and {again:?}");
             }
             if outcome.finding.is_some() {
-                let shorten = findings.fetch_add(1, Ordering::Relaxed) < SHORTENED && options.schedule.is_none();
+                let shorten = findings.fetch_add(1, Ordering::Relaxed) < SHORTENED
+                    && (S::SHRINKS_GIVEN || options.schedule.is_none());
                 tell(simulator, &options, &outcome, shorten)?;
             }
             all.lock().expect("nobody panics with it").push((outcome.simulated, outcome.figures));

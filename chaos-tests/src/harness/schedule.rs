@@ -106,7 +106,7 @@ fn parse_fault<K: FaultKind>(text: &str) -> Result<Fault<K>> {
 fn argument(takes: Takes, word: &str, most: u8) -> Result<Argument> {
     let machine = |letter| word.strip_prefix(letter)?.parse().ok().filter(|it| (1..=most).contains(it));
     let (director, server) = (machine('d').map(Argument::Director), machine('s').map(Argument::Server));
-    let number = word.parse::<i32>().ok().map(i64::from);
+    let number = word.parse::<i64>().ok();
     let (argument, wanted) = match takes {
         Takes::Director => (director, format!("a director (d1 to d{most})")),
         Takes::Server => (server, format!("a server (s1 to s{most})")),

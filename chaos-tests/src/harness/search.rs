@@ -1,4 +1,4 @@
-//! What a simulator must do, and what the harness does with it: it shortens findings and looks for deliberate bugs.
+//! The trait of a simulator. With it the harness shortens findings and looks for deliberate bugs.
 
 use std::fmt::Debug;
 use std::sync::Mutex;
@@ -72,6 +72,8 @@ pub trait Simulator: Sync {
     const SEEDS: u64;
     /// Worlds that are spent on shortening one finding.
     const SHRINK_RUNS: usize;
+    /// Whether a schedule that was given is shortened too.
+    const SHRINKS_GIVEN: bool;
 
     fn run(&self, options: &Options<Self::Bug>) -> Result<Outcome<Self::Figures>>;
 

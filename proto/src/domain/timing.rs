@@ -23,11 +23,14 @@ pub struct Timing {
 
 impl Default for Timing {
     fn default() -> Self {
-        Self { hello_interval_ms: 10, missed_hellos: 3, director_lost_after_ms: 80, lease_ms: 1500 }
+        Self::DEFAULT
     }
 }
 
 impl Timing {
+    pub const DEFAULT: Self =
+        Self { hello_interval_ms: 10, missed_hellos: 3, director_lost_after_ms: 80, lease_ms: 1500 };
+
     pub fn hello_interval(&self) -> Duration {
         Duration::from_millis(self.hello_interval_ms)
     }

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use twinrail_proto::domain::Rail;
+use twinrail_proto::domain::{Rail, Timing};
 
 use super::message::Message;
 use super::queue::{MICRO, MILLI, Nanos};
@@ -16,10 +16,11 @@ pub const MAX_NODES: usize = 16;
 const FIRST_SERVER: usize = 5;
 const FIRST_CLIENT: usize = 10;
 
-/// After so much silence a path is down: three missed hellos.
-const DOWN_AFTER: Nanos = 35 * MILLI;
+const HELLO: Nanos = Timing::DEFAULT.hello_interval_ms * MILLI;
+/// After so much silence a path is down: the missed hellos, and on average half an interval until the next look.
+const DOWN_AFTER: Nanos = HELLO * Timing::DEFAULT.missed_hellos as u64 + HELLO / 2;
 /// After so long it is up: a hello each way.
-const UP_AFTER: Nanos = 15 * MILLI;
+const UP_AFTER: Nanos = HELLO * 3 / 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]
 pub enum Node {

@@ -57,6 +57,7 @@ impl Simulator for Sim {
     const COMMAND: &str = "cargo run --release -p twinrail-sim --bin sim";
     const SEEDS: u64 = 1000;
     const SHRINK_RUNS: usize = 120;
+    const SHRINKS_GIVEN: bool = true;
 
     fn run(&self, options: &Options) -> anyhow::Result<Outcome> {
         SEED.set(options.seed);

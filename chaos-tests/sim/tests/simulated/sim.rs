@@ -116,6 +116,13 @@ fn what_is_wrong_with_the_input_is_said() {
     }
 }
 
+/// The seed decides how many machines there are.
+#[test]
+fn a_fault_of_a_machine_that_this_world_lacks_does_nothing() {
+    let faults = "3000 kill d5 for 500; 3100 pause d5 for 100; 3200 power s5 for 100; 3300 no-array d5 for 100; 3400 split d5 s5 for 9";
+    said(&["--seed", "1", "--faults", faults]);
+}
+
 #[test]
 fn a_schedule_from_a_file_is_what_happens() {
     let folder = tempfile::tempdir().unwrap();

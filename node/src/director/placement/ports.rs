@@ -1,15 +1,11 @@
 //! The watch over this director's ports on LANs, and the log of all its ports.
 
-use std::time::Duration;
-
 use twinrail_control::{Event, PortChange, Seen};
+use twinrail_failover::uplinks::LOOK_EVERY;
 use twinrail_proto::domain::{Name, ResourceKind, UplinkState};
 
 use super::portals;
 use crate::director::core::{Core, SharedCore};
-
-/// How often a director looks at its ports, with one system call each. This is most of the gap that a dead port makes.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 pub(crate) async fn watch_ports(core: SharedCore) {
     let mut every = tokio::time::interval(LOOK_EVERY);

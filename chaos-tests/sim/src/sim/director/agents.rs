@@ -84,7 +84,7 @@ impl Director {
             devices.extend(profile.vhbas.values().map(|it| (it.id, Device::Vhba { wwpn: it.wwpn.to_u64() })));
             profiles.push(self.assigned(profile, state.profiles()[&profile.name].modified, ctx));
         }
-        let revision = state.revision();
+        let revision = state.told_revision();
         Assigned { assignment: Assignment { from: self.name.clone(), founded: 0, revision, profiles }, devices }
     }
 

@@ -108,7 +108,7 @@ impl Director {
         };
         let (at, actor) = (self.clock.wall(ctx.now), format!("client {client}"));
         let intent = number << 8 | u64::from(client);
-        let command = Command { request_id: Some(request), at, actor, intent, rules: 0, operation };
+        let command = Command { request_id: Some(request), at, actor, intent, rules: Command::NEWEST_RULES, operation };
         if let Some(index) = self.propose(command, ctx) {
             let term = self.raft.term();
             self.calls.proposed.insert(index, Proposed { term, client, call: number });

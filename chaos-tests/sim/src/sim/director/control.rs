@@ -14,7 +14,7 @@ use crate::sim::network::Node;
 use crate::sim::observation::Observation;
 
 /// The ticks between two looks at the ports.
-const LOOK_EVERY: u64 = 5;
+const LOOK_EVERY: u64 = twinrail_failover::uplinks::LOOK_EVERY.as_nanos() as u64 / super::TICK;
 
 #[derive(Debug)]
 pub(super) struct Driver {

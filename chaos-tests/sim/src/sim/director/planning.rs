@@ -23,7 +23,7 @@ impl Director {
                 homes: self.driver.core.world(self.now(ctx)).homes_on(&self.state, profile, server),
                 if_match: *if_match,
             }),
-            Intent::Apply(operation) => Some(operation.clone()),
+            Intent::Apply(operation) => Some(self.state.with_former(operation.clone())),
             Intent::Rebalance => Some(self.with_view(ctx, |state, view| {
                 self.change(state, placement::rebalance(view).moves, FailoverCause::Rebalance, ctx)
             })),
@@ -49,6 +49,13 @@ impl Director {
     /// A command that this director makes by itself.
     pub(super) fn own_command(&self, operation: Operation, ctx: &Context) -> Command {
         let actor = format!("director {}", self.name);
-        Command { request_id: None, at: self.clock.wall(ctx.now), actor, intent: 0, rules: 0, operation }
+        Command {
+            request_id: None,
+            at: self.clock.wall(ctx.now),
+            actor,
+            intent: 0,
+            rules: Command::NEWEST_RULES,
+            operation,
+        }
     }
 }

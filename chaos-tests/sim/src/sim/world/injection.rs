@@ -221,10 +221,9 @@ impl World {
         let now = self.ctx.now;
         let calm = self.calm;
         let Node::Director(it) = node else { return };
-        let stopped_for = now - self.paused_at[usize::from(it)];
         let Some(director) = self.directors.get_mut(usize::from(it)) else { return };
         if director.paused_until.is_some_and(|until| now >= until || calm) {
-            director.resume(&mut self.ctx, stopped_for);
+            director.resume(&mut self.ctx, now - self.paused_at[usize::from(it)]);
         }
     }
 }

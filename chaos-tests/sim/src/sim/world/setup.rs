@@ -23,7 +23,14 @@ pub fn durable(params: &Params, names: &Names) -> Durable {
     let mut index = 0;
     for operation in operations(params, names) {
         index += 1;
-        let command = Command { request_id: None, at: 1, actor: "setup".to_owned(), intent: 0, rules: 0, operation };
+        let command = Command {
+            request_id: None,
+            at: 1,
+            actor: "setup".to_owned(),
+            intent: 0,
+            rules: Command::NEWEST_RULES,
+            operation,
+        };
         state.apply(Revision(index), &command).unwrap_or_else(|rejection| panic!("{command:?}: {rejection}"));
     }
     let mut log = Log::default();
