@@ -30,9 +30,9 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Runs this machine as a director (--config), or speaks of the cluster's directors.
+    /// Runs this machine as a director (--config), or manages the cluster's directors.
     Director(DirectorArguments),
-    /// Runs the agent of this server (--config), or speaks of the cluster's servers.
+    /// Runs the agent of this server (--config), or manages the cluster's servers.
     Server(ServerArguments),
     #[command(flatten)]
     Client(cli::Client),

@@ -134,7 +134,7 @@ fn cut_the_leader_off(lab: &Lab, round: usize) -> Result<()> {
 }
 
 #[test]
-fn a_leader_whose_heir_does_not_take_over_leads_on() -> Result<()> {
+fn a_leader_whose_successor_does_not_take_over_leads_on() -> Result<()> {
     // So that the successor is asked before anybody notices that it hangs.
     let slow: toml::Table =
         "timing = { hello_interval_ms = 250, missed_hellos = 10, director_lost_after_ms = 2500, lease_ms = 25000 }"

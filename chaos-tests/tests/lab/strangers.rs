@@ -49,7 +49,7 @@ fn a_director_of_another_cluster_is_refused() -> Result<()> {
 fn refused(address: Option<u8>, edit: impl FnOnce(&mut toml::Table), words: &[&str]) -> Result<()> {
     with_traffic(Layout::default().calm(), &["s1", "s2"], |scenario| {
         let cli = scenario.lab.cli("d1")?;
-        let before = standing(&cli)?;
+        let before = overview(&cli)?;
         scenario.lab.kill(KNOWN)?;
         let file = configuration(&scenario.lab, address, edit)?;
         scenario.lab.start_as(KNOWN, "director", &file)?;
@@ -59,7 +59,7 @@ fn refused(address: Option<u8>, edit: impl FnOnce(&mut toml::Table), words: &[&s
             Ok(words.iter().all(|word| log.contains(word)))
         })?;
         std::thread::sleep(LATER);
-        ensure!(standing(&cli)? == before, "the stranger changed something: {before:?} became {:?}", standing(&cli)?);
+        ensure!(overview(&cli)? == before, "the stranger changed something: {before:?} became {:?}", overview(&cli)?);
         ensure!(scenario.lab.is_running(VICTIM)?, "the director whose id was claimed has ended");
         scenario.check_traffic()
     })
@@ -99,7 +99,7 @@ fn rails(lab: &Lab, address: Option<u8>) -> Result<[String; 2]> {
 }
 
 /// What a disturbance would change: the term and the leader, who is alive, and every home with its epoch.
-fn standing(cli: &Cli) -> Result<(Value, Value, Vec<bool>, Value)> {
+fn overview(cli: &Cli) -> Result<(Value, Value, Vec<bool>, Value)> {
     let cluster = cli.json("cluster show")?;
     let alive = cli.cluster()?;
     let alive = ["d1", "d2", "d3"].map(|name| alive.is_alive(name)).to_vec();

@@ -45,7 +45,7 @@ pub fn not_both<T>(flag: &str, given: &BTreeMap<String, T>, removed: &[String]) 
 /// Takes away what `--remove-…` names; a name that is not there is a mistake.
 pub fn take_away<T>(flag: &str, present: &mut BTreeMap<String, T>, removed: &[String]) -> Result<(), Failure> {
     match removed.iter().find(|name| present.remove(*name).is_none()) {
-        Some(name) => Err(Failure::Usage(format!("--remove-{flag} {}: there is none of that name", short(name)))),
+        Some(name) => Err(Failure::Usage(format!("--remove-{flag} {}: there is nothing with that name", short(name)))),
         None => Ok(()),
     }
 }
@@ -168,7 +168,7 @@ mod tests {
         let mut present = once;
         assert!(take_away("vnic", &mut present, &["eth1".to_owned()]).is_ok());
         let none = take_away("vnic", &mut present, &["eth9".to_owned()]);
-        assert!(matches!(none, Err(Failure::Usage(said)) if said.contains("eth9: there is none of that name")));
+        assert!(matches!(none, Err(Failure::Usage(said)) if said.contains("eth9: there is nothing with that name")));
         assert_eq!(present.len(), 1);
     }
 

@@ -66,7 +66,7 @@ pub struct Address {
     if_match: Option<Revision>,
 }
 
-macro_rules! adapted {
+macro_rules! adapter_resource {
     (
         $type:ident on $network:ident: $noun:literal, $list:literal, $field:literal, $id:literal, $table:ident, $Spec:ident,
         $write:ident, $read:ident, $create:ident, $update:ident, $delete:ident
@@ -120,8 +120,8 @@ macro_rules! adapted {
     };
 }
 
-adapted!(Vnic on lan: "vNIC", "vnics", "vnic", "vnic_id", vnics, VnicSpec, write_vnic, read_vnic, CreateVnic, UpdateVnic, DeleteVnic);
-adapted!(Vhba on san: "vHBA", "vhbas", "vhba", "vhba_id", vhbas, VhbaSpec, write_vhba, read_vhba, CreateVhba, UpdateVhba, DeleteVhba);
+adapter_resource!(Vnic on lan: "vNIC", "vnics", "vnic", "vnic_id", vnics, VnicSpec, write_vnic, read_vnic, CreateVnic, UpdateVnic, DeleteVnic);
+adapter_resource!(Vhba on san: "vHBA", "vhbas", "vhba", "vhba_id", vhbas, VhbaSpec, write_vhba, read_vhba, CreateVhba, UpdateVhba, DeleteVhba);
 
 /// Orders adapters by profile, then by name.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, derive_more::Display)]

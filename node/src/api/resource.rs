@@ -82,7 +82,7 @@ readable! {
     FailoverReceipt, Failover, failovers, write_failover;
 }
 
-macro_rules! written {
+macro_rules! writable {
     ($($type:ident, $spec:ident, $field:literal, $id:literal, $read:ident, $create:ident, $update:ident { $as:ident };)*) => {$(
         impl WritableResource for $type {
             const FIELD: &'static str = $field;
@@ -108,7 +108,7 @@ macro_rules! written {
     )*};
 }
 
-written! {
+writable! {
     Director, Director, "director", "director_id", read_director, CreateDirector, UpdateDirector { director };
     Server, Server, "server", "server_id", read_server, CreateServer, UpdateServer { server };
     Lan, Lan, "lan", "lan_id", read_lan, CreateLan, UpdateLan { lan };

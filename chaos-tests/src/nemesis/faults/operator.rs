@@ -1,4 +1,4 @@
-//! What an operator does on an ordinary day, while clients go on.
+//! The acts of an operator on an ordinary day, while clients go on.
 
 use super::{Fault, Interruption, Struck};
 use crate::lab::storage::VHBA;

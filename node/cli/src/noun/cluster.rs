@@ -285,7 +285,8 @@ impl Readable for v1::Cluster {
         }));
         let still = self.directors.iter().filter(|it| it.stands_still && it.vote_problem.is_empty());
         facts.extend(still.map(|it| {
-            let why = "is heard, and has none: do TCP connections pass between it and the leader, in both directions?";
+            let why =
+                "is heard, but has no lease: do TCP connections pass between it and the leader, in both directions?";
             ("LEASE", format!("{} {why}", short(&it.director)))
         }));
         let own = self.directors.iter().find(|it| it.director == self.answered_by);
@@ -293,7 +294,7 @@ impl Readable for v1::Cluster {
             let director = short(&self.answered_by);
             facts.push((
                 "LEASE",
-                format!("{director} has none and carries nothing; if that lasts, no majority answers it"),
+                format!("{director} has no lease and carries nothing; if that lasts, no majority answers it"),
             ));
         }
         if !self.state_hash.is_empty() {

@@ -69,7 +69,7 @@ pub struct VhbaContent {
     /// A note for whoever boots the server: the LUN to boot from. Twinrail itself boots nothing.
     #[arg(long, value_name = "LUN", conflicts_with = "no_boot_lun")]
     boot_lun: Option<u32>,
-    /// None to boot from.
+    /// Take the boot LUN away.
     #[arg(long)]
     no_boot_lun: bool,
 }

@@ -34,7 +34,7 @@ impl Core {
             self.read_index().await?;
         }
         if let Intent::TransferLeadership { to, done: None } = &request.intent
-            && !self.recalls(request)
+            && !self.was_answered(request)
         {
             return self.transfer_leadership(to.as_ref(), request.validate_only).await;
         }
@@ -66,14 +66,14 @@ impl Core {
     }
 
     fn operation(&self, request: &LeaderRequest) -> Result<Operation, CallError> {
-        if self.recalls(request) {
+        if self.was_answered(request) {
             return Ok(Operation::RepeatAnswer);
         }
         self.plan_intent(&request.intent)
     }
 
     /// Whether it was answered before, so that it is not to be done again.
-    fn recalls(&self, request: &LeaderRequest) -> bool {
+    fn was_answered(&self, request: &LeaderRequest) -> bool {
         !request.validate_only && self.state.read().answered(&request.request_id).is_some()
     }
 

@@ -58,11 +58,11 @@ impl TryFrom<SanSpec> for San {
             match port {
                 SanPort::Iscsi(port) => ports.insert(director, port),
                 SanPort::File { .. } if directors > 1 => {
-                    let why = "a SAN of files is not shared: one director reaches it, and nobody else; its vHBAs do not survive that director";
+                    let why = "a SAN of files is not shared: only one director reaches it, and its vHBAs do not survive that director";
                     return Err(wrong("uplinks", why));
                 }
                 SanPort::File { .. } if login != IscsiLogin::default() => {
-                    let why = "CHAP, digests and names of initiators are of iSCSI; a SAN of files has none";
+                    let why = "a SAN of files cannot have CHAP, digests or names of initiators: they are for iSCSI";
                     return Err(wrong("chap", why));
                 }
                 SanPort::File { folder } => {
@@ -75,7 +75,7 @@ impl TryFrom<SanSpec> for San {
         } else if files == SanFiles::default() {
             SanKind::Iscsi { ports, login }
         } else {
-            return Err(wrong("disks", "disks and masks are of SANs of files; an array has its own"));
+            return Err(wrong("disks", "only a SAN of files can have disks and masks; an array has its own"));
         };
         Ok(Self { name, fence, kind })
     }
@@ -142,7 +142,7 @@ impl SanSpec {
                 return Err(wrong(field, SanError::ManyLuns(luns.len())));
             }
             if let Some((lun, disk)) = luns.iter().find(|(_, disk)| !self.disks.contains_key(*disk)) {
-                return Err(wrong(field, format!("LUN {lun} is disk '{disk}', which there is not; name it in disks")));
+                return Err(wrong(field, format!("LUN {lun} is disk '{disk}', which does not exist; add it to disks")));
             }
         }
         Ok(())

@@ -23,7 +23,7 @@ pub enum SocketError {
     Served(PathBuf),
     #[error("{0:?} is there already, and is not a socket")]
     NoSocket(PathBuf),
-    #[error("the folder of {0:?} is locked by somebody else")]
+    #[error("the folder of {0:?} is locked by another process")]
     Locked(PathBuf),
     #[error("cannot {operation} {path:?}")]
     Io { operation: &'static str, path: PathBuf, source: io::Error },

@@ -17,7 +17,7 @@ pub struct TargetAddress {
 
 impl TargetAddress {
     pub fn parse(key: &str, value: &str) -> Result<Self, TextError> {
-        Self::read(value).ok_or_else(|| bad(key, value, "address"))
+        Self::read(value).ok_or_else(|| bad(key, value, "an address"))
     }
 
     fn read(value: &str) -> Option<Self> {

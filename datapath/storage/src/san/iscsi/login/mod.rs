@@ -278,7 +278,8 @@ impl Login {
             other => return Err(LoginError::Algorithm(other.into())),
         }
         let identifier = text.number("CHAP_I")?.ok_or(LoginError::Missing("CHAP_I"))?;
-        let identifier = u8::try_from(identifier).map_err(|_| text::bad("CHAP_I", &identifier.to_string(), "octet"))?;
+        let identifier =
+            u8::try_from(identifier).map_err(|_| text::bad("CHAP_I", &identifier.to_string(), "an octet"))?;
         let challenge = text.get("CHAP_C").ok_or(LoginError::Missing("CHAP_C"))?;
         let challenge = chap::parse_binary("CHAP_C", challenge)?;
         let mut answer = Text::default();

@@ -101,7 +101,7 @@ impl DigestOffer {
         match value {
             "CRC32C" if self != Self::Never => Ok(true),
             "None" if self != Self::Require => Ok(false),
-            _ => Err(bad(key, value, "digest that was offered")),
+            _ => Err(bad(key, value, "a digest that was offered")),
         }
     }
 }
@@ -173,7 +173,7 @@ impl Negotiation {
                 return Err(TextError::Twice(key.into()));
             }
             match value {
-                "Reject" => return Err(bad(key, value, "answer that lets a session be")),
+                "Reject" => return Err(bad(key, value, "an answer that allows a session")),
                 "NotUnderstood" | "Irrelevant" => {}
                 _ if self.judge(text, key, value)? => {}
                 _ => answers.add(key, "NotUnderstood"),
@@ -215,10 +215,10 @@ impl Negotiation {
         ];
         let mut required = required.into_iter();
         if let Some((key, ..)) = required.find(|(_, offer, got)| *offer == DigestOffer::Require && !got) {
-            return Err(bad(key, "None", "digest that was offered"));
+            return Err(bad(key, "None", "a digest that was offered"));
         }
         if !self.discovery && agreed.first_burst > agreed.max_burst {
-            return Err(bad("FirstBurstLength", &agreed.first_burst.to_string(), "length within MaxBurstLength"));
+            return Err(bad("FirstBurstLength", &agreed.first_burst.to_string(), "a length within MaxBurstLength"));
         }
         Ok(agreed.clone())
     }
@@ -226,14 +226,14 @@ impl Negotiation {
 
 fn within(text: &Text, key: &str, least: u32, most: u32) -> Result<u32, TextError> {
     let number = text.number(key)?.filter(|it| (least..=most).contains(it));
-    number.ok_or_else(|| bad(key, text.get(key).unwrap_or_default(), "number within what was offered"))
+    number.ok_or_else(|| bad(key, text.get(key).unwrap_or_default(), "a number within what was offered"))
 }
 
 /// A key for which one side's `decisive` decides; else the answer stands.
 fn either(text: &Text, key: &str, offered: bool, decisive: bool) -> Result<bool, TextError> {
     let answer = text.yes(key)?.unwrap_or(decisive);
     if offered == decisive && answer != decisive {
-        return Err(bad(key, text.get(key).unwrap_or_default(), "answer to what was offered"));
+        return Err(bad(key, text.get(key).unwrap_or_default(), "an answer to what was offered"));
     }
     Ok(answer)
 }

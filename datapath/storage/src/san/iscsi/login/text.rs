@@ -16,7 +16,7 @@ pub enum TextError {
     Twice(String),
     #[error("more than {MOST_KEYS} keys")]
     TooMany,
-    #[error("{key}: {value:?} is no {what}")]
+    #[error("{key}: {value:?} is not {what}")]
     Value { key: String, value: String, what: &'static str },
 }
 
@@ -61,7 +61,7 @@ impl Text {
 
     /// A number of a key, if the key is there.
     pub fn number(&self, key: &str) -> Result<Option<u32>, TextError> {
-        let number = |value: &str| parse_number(value).ok_or_else(|| bad(key, value, "number"));
+        let number = |value: &str| parse_number(value).ok_or_else(|| bad(key, value, "a number"));
         self.get(key).map(number).transpose()
     }
 

@@ -42,7 +42,7 @@ pub enum Stage {
 /// What of a PDU cannot be so.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PduError {
-    #[error("the opcode {0:#04x} is none that this side may send")]
+    #[error("this side may not send the opcode {0:#04x}")]
     Opcode(u8),
     #[error("{pdu}: {field} is {value:#x}; {must}")]
     Field { pdu: &'static str, field: &'static str, value: u32, must: &'static str },
