@@ -258,11 +258,26 @@ fn imports(of: &[String], text: &str, modules: &BTreeMap<Vec<String>, String>) -
             }
         }
         while !modules.contains_key(&place) {
-            place.pop()?;
+            let item = place.pop()?;
+            if let Some(origin) = modules.get(&place).and_then(|text| reexported_from(text, &item)) {
+                place.extend(origin.split("::").filter(|it| *it != "self").map(str::to_owned));
+                if modules.contains_key(&place) {
+                    place.push(item);
+                }
+            }
         }
         (place != of).then_some(place)
     });
     found.collect()
+}
+
+/// The path from which a module takes an item that it re-exports.
+fn reexported_from<'a>(text: &'a str, item: &str) -> Option<&'a str> {
+    let statements = text.split("\npub").filter_map(|it| it.split_once(';')?.0.split_once(" use "));
+    statements.filter(|(visibility, _)| !visibility.contains(char::is_whitespace)).find_map(|(_, statement)| {
+        let (path, items) = statement.split_once("::{").or_else(|| statement.rsplit_once("::"))?;
+        items.split([',', '}']).any(|it| it.trim() == item).then_some(path)
+    })
 }
 
 /// A line of code (not of comment) that opens unsafe code.

@@ -3,17 +3,10 @@
 use std::collections::BTreeMap;
 
 use twinrail_failover::Moment;
-use twinrail_proto::domain::{AdapterId, Epoch, Name, PhaseTime, Rail, ResourceKind, Revision, UnixMillis};
+use twinrail_proto::domain::{AdapterId, Epoch, Name, Rail, ResourceKind, Revision};
 use twinrail_raft_store::state;
 
-use crate::{AgentEvent, LeaseGrant, LeaseRequest, Losses, Renewal, Seen};
-
-/// The time on both clocks of a director. Decisions use the monotonic one; records use the wall clock.
-#[derive(Clone, Copy, Debug)]
-pub struct Now {
-    pub moment: Moment,
-    pub wall: UnixMillis,
-}
+use crate::{Admitted, AgentEvent, LeaseGrant, LeaseRequest, Losses, Renewal, Seen};
 
 #[derive(Debug)]
 pub enum Event<'a> {
@@ -103,13 +96,4 @@ pub struct Path {
 pub enum Peer {
     Director(Name),
     Server(Name),
-}
-
-/// A vHBA whose fence is over.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Admitted {
-    pub epoch: Epoch,
-    pub since: UnixMillis,
-    /// The duration of each phase of the fence.
-    pub phases: Vec<PhaseTime>,
 }

@@ -5,10 +5,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{AdapterId, Epoch, FailoverReceipt, Name, PhaseTime, UnixMillis};
 
-use crate::Admitted;
-
 /// The most receipts whose times wait for the leader. Beyond that the oldest are forgotten, and stay incomplete.
 const MAX_REPORTS: usize = 64;
+
+/// A vHBA whose fence is over.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Admitted {
+    pub epoch: Epoch,
+    pub since: UnixMillis,
+    /// The duration of each phase of the fence.
+    pub phases: Vec<PhaseTime>,
+}
 
 /// New times of one failover.
 #[derive(Clone, Debug, PartialEq, Eq)]

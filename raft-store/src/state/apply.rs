@@ -8,19 +8,10 @@ use twinrail_proto::domain::{MacAddress, Profile, Revision, UnixMillis, Wwn};
 use super::draft::{Changes, Draft};
 use super::identity::{Identity, Ledger};
 use super::index::indexed_alike;
-use super::outcome::{Applied, Outcome};
+use super::outcome::{Applied, Audience, Outcome};
 use super::record::{ClusterTiming, Versioned};
 use super::stored_resource::{StoredResource, for_each_kind};
 use super::{Command, Former, Operation, Rejection, State, operations};
-
-/// Who learns of a command's outcome.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Audience {
-    /// Somebody waits for the answer: it has the effects in words.
-    People,
-    /// Nobody does: the effects, which cost more than the change itself, are left out.
-    Nobody,
-}
 
 impl State {
     /// Applies one command, the log entry of this revision. A rejection changes nothing.

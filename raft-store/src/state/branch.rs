@@ -9,11 +9,10 @@
 //! to another branch by taking its whole state, and only if that loses no change made by people
 //! ([`State::would_lose`]).
 
-use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Revision, UnixMillis};
 
 use super::limits::MAX_AUDIT_ENTRIES;
-use super::{AuditEntry, State};
+use super::{AuditEntry, Branch, State};
 
 /// No cluster changed so often, or had so many elections, after the last change that is known.
 pub const AHEAD: u64 = 1_000_000;
@@ -21,14 +20,6 @@ pub const AHEAD: u64 = 1_000_000;
 pub(super) const UNKNOWN_ADAPTERS: u32 = 100_000;
 /// Nor so many for long: one in so many microseconds.
 const ADAPTER_EVERY: u64 = 250_000;
-
-/// Where a cluster went off.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Branch {
-    pub id: u64,
-    /// The last revision that it has of the cluster before.
-    pub from: Revision,
-}
 
 impl State {
     /// Every one since the cluster was founded, the oldest first.

@@ -7,7 +7,7 @@ use twinrail_proto::domain::{
     ResourceKind, Revision, SanPort, SanSpec, Server, Template, Timing, UnixMillis, VnicSettings, Wwn, WwnSource,
 };
 
-use super::Former;
+use super::{Former, RequestId};
 
 /// One change of the replicated state, as the Raft log carries it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,10 +36,6 @@ pub struct Command {
 fn is_first(rules: &u8) -> bool {
     *rules == 0
 }
-
-/// A client's id of one request: 1 to 128 printable ASCII characters (a UUID is what clients should send, AIP-155).
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct RequestId(pub String);
 
 /// A vNIC as a client asks for it. The MAC is drawn when the command is applied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

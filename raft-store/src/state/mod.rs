@@ -44,12 +44,10 @@ use twinrail_proto::domain::{
     Server, Template, Timing, UnixMillis, Wwn,
 };
 
-pub use apply::Audience;
-pub use branch::Branch;
-pub use command::{Command, Operation, ProfileSpec, RequestId, VhbaSpec, VnicSpec, Vocabulary};
+pub use command::{Command, Operation, ProfileSpec, VhbaSpec, VnicSpec, Vocabulary};
 pub use invariants::Violation;
-pub use outcome::{Applied, Change, Effect, Event, Outcome};
-pub use record::{AuditEntry, Former, Versioned};
+pub use outcome::{Applied, Audience, Change, Effect, Event, Outcome};
+pub use record::{AuditEntry, Branch, Former, RequestId, Versioned};
 pub use rejection::{Rejection, RejectionKind, Unfitness};
 
 use index::Index;

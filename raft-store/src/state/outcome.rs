@@ -38,6 +38,15 @@ impl Change {
     }
 }
 
+/// Who learns of a command's outcome.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Audience {
+    /// Somebody waits for the answer: it has the effects in words.
+    People,
+    /// Nobody does: the effects, which cost more than the change itself, are left out.
+    Nobody,
+}
+
 /// One resource changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {

@@ -8,8 +8,19 @@ use twinrail_proto::domain::{
     Revision, San, Server, Template, Timing, UnixMillis, Wwn,
 };
 
-use super::branch::Branch;
-use super::{Change, RequestId};
+use super::Change;
+
+/// The point at which a recovered or restored cluster left the one before.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Branch {
+    pub id: u64,
+    /// The last revision that it has of the cluster before.
+    pub from: Revision,
+}
+
+/// A client's id of one request: 1 to 128 printable ASCII characters (a UUID is what clients should send, AIP-155).
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct RequestId(pub String);
 
 fn is_zero(number: &u64) -> bool {
     *number == 0

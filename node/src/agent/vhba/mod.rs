@@ -11,6 +11,8 @@
 //!   gone. Only then is a release acknowledged.
 //! * When the agent stops, exports go and the memory of them stays.
 
+mod assigned;
+mod common;
 mod exports;
 mod files;
 mod keeper;
@@ -22,33 +24,24 @@ mod report;
 #[cfg(test)]
 mod tests;
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::sync::Notify;
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses};
 use twinrail_proto::grpc::internal::v1::device_report;
+use twinrail_proto::rail::Incarnation;
 use twinrail_proto::rail::command::COMMAND_PORT;
-use twinrail_proto::rail::{ClusterTag, Incarnation};
 use twinrail_storage::commands::initiator::{Home, InitiatorConfig, Timeouts};
-use twinrail_storage::commands::rdma::DataPorts;
 use twinrail_storage::commands::tcp::AgentAddresses;
 use twinrail_storage::disks::{Vhba, VhbaConfig};
 
 use crate::config::VhbaSettings;
+pub use assigned::Assigned;
+pub use common::Common;
 use keeper::Keeper;
 use memory::Remembered;
 pub use memory::{LunMemory, LunMemoryError};
-
-/// What a vHBA is called, and what it shows.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Assigned {
-    pub profile: Name,
-    pub name: Name,
-    /// The LUNs that are served; empty: all that the SAN shows.
-    pub mask: BTreeSet<u16>,
-}
 
 /// Where its commands go.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -56,18 +49,6 @@ pub struct Way {
     pub home: Option<Home>,
     /// Whether each path to the home is up.
     pub up: [bool; 2],
-}
-
-/// What all vHBAs of this server share.
-pub struct Common {
-    pub cluster: ClusterTag,
-    pub server: Name,
-    pub machine_id: String,
-    pub rails: RailAddresses,
-    /// By which command data go on rails over verbs.
-    pub data: DataPorts,
-    pub settings: VhbaSettings,
-    pub memory: LunMemory,
 }
 
 /// All vHBAs that this server has.
@@ -197,18 +178,6 @@ impl Vhbas {
         let keeper =
             Keeper::start(adapter, assigned.clone(), &self.common, Arc::clone(&vhba), bell, Arc::clone(&self.news))?;
         Ok((vhba, keeper))
-    }
-}
-
-impl Assigned {
-    /// Under the same path.
-    fn same_place(&self, other: &Self) -> bool {
-        (&self.profile, &self.name) == (&other.profile, &other.name)
-    }
-
-    /// The folder of its exports.
-    fn folder(&self, run_dir: &std::path::Path) -> PathBuf {
-        run_dir.join(self.profile.as_str()).join(self.name.as_str())
     }
 }
 

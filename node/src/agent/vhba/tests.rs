@@ -5,6 +5,7 @@ mod directors;
 #[path = "../../../../datapath/storage/tests/storage/streams/session.rs"]
 mod session;
 
+use std::collections::BTreeSet;
 use std::io::Read;
 use std::os::unix::fs::{FileExt, FileTypeExt};
 use std::path::{Path, PathBuf};
@@ -12,6 +13,8 @@ use std::process::{Child, Command, Stdio};
 
 use tempfile::TempDir;
 use twinrail_proto::grpc::internal::v1::Lun;
+use twinrail_proto::rail::ClusterTag;
+use twinrail_storage::commands::rdma::DataPorts;
 use twinrail_storage::san::file::FileSan;
 
 use super::*;

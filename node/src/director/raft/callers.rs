@@ -4,20 +4,12 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use twinrail_control::best_leader;
-use twinrail_failover::{Health, Moment};
-use twinrail_proto::domain::{Director, DirectorRole};
-
-use super::peers::Vote;
-use crate::clock;
-use crate::director::core::Core;
+use twinrail_failover::Moment;
 
 /// Each director calls every other one once a second.
 const MISSED_AFTER: Duration = Duration::from_secs(4);
 /// A machine that hung hears of what waited meanwhile when it looks again.
 const CERTAIN_AFTER: Duration = Duration::from_secs(3);
-/// While a successor is asked nothing can be changed. So one that did not take over is left alone for a while.
-const ASKED_AGAIN_AFTER: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Default)]
 pub struct Callers(Mutex<Seen>);
@@ -36,37 +28,12 @@ impl Callers {
     }
 
     /// To be asked every second. `answering`: how many others this director can call. One alone may be unable to call anybody.
-    fn are_missed(&self, answering: usize, now: Moment) -> bool {
+    pub fn are_missed(&self, answering: usize, now: Moment) -> bool {
         let mut seen = self.0.lock();
         let missed = answering > 1 && seen.last.is_none_or(|it| now.since(it) >= MISSED_AFTER);
         let hung = seen.looked.replace(now).is_some_and(|it| now.since(it) >= CERTAIN_AFTER);
         seen.missed_since = missed.then(|| seen.missed_since.filter(|_| !hung).unwrap_or(now));
         seen.missed_since.is_some_and(|it| now.since(it) >= CERTAIN_AFTER)
-    }
-}
-
-impl Core {
-    pub(super) async fn step_aside_if_nobody_calls(&self) {
-        let answering = self.peers.heard(&self.voter_ids(), clock::now());
-        if !self.peers.callers.are_missed(answering, clock::now()) || !self.leads() {
-            return;
-        }
-        // With a witness as the leader this director would carry nothing, and there is nobody else who could.
-        let fit = |it: &Director| {
-            it.role != DirectorRole::Witness
-                && self.control.health(&it.name) == Health::Alive
-                && self.vote_of(&it.name, it.id.0) == Vote::Counts
-                && self.peers.calls_majority(it.id.0)
-        };
-        let successor = best_leader(&self.state.read(), &self.own, fit).map(|it| it.name.clone());
-        let Some(successor) = successor else { return };
-        tracing::warn!(
-            %successor,
-            "this director leads, and no other one can call it: does a firewall keep connections from it? Another one is to lead"
-        );
-        if !self.hand_over(&successor).await {
-            self.peers.callers.note(clock::now() + ASKED_AGAIN_AFTER);
-        }
     }
 }
 

@@ -4,22 +4,49 @@ use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver;
 use openraft::raft::{TransferLeaderRequest, VoteRequest};
+use twinrail_control::best_leader;
 use twinrail_failover::Health;
-use twinrail_proto::domain::{Name, ResourceKind};
+use twinrail_proto::domain::{Director, DirectorRole, Name, ResourceKind};
 use twinrail_raft_store::raft;
 use twinrail_raft_store::state::Applied;
 
 use super::peers::Vote;
+use crate::clock;
 use crate::director::calls::message::{CallError, NotLeader};
 use crate::director::core::Core;
 use crate::director::placement::planning::{NO_LEASE, unknown};
 
+/// While a successor is asked nothing can be changed. So one that did not take over is left alone for a while.
+const ASKED_AGAIN_AFTER: Duration = Duration::from_secs(60);
 /// How long a transfer may take before the leader tells the client that it did not come about.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the successor is given before it is asked again.
 const ASK_AGAIN: Duration = Duration::from_millis(50);
 
 impl Core {
+    pub(super) async fn step_aside_if_nobody_calls(&self) {
+        let answering = self.peers.heard(&self.voter_ids(), clock::now());
+        if !self.peers.callers.are_missed(answering, clock::now()) || !self.leads() {
+            return;
+        }
+        // With a witness as the leader this director would carry nothing, and there is nobody else who could.
+        let fit = |it: &Director| {
+            it.role != DirectorRole::Witness
+                && self.control.health(&it.name) == Health::Alive
+                && self.vote_of(&it.name, it.id.0) == Vote::Counts
+                && self.peers.calls_majority(it.id.0)
+        };
+        let successor = best_leader(&self.state.read(), &self.own, fit).map(|it| it.name.clone());
+        let Some(successor) = successor else { return };
+        tracing::warn!(
+            %successor,
+            "this director leads, and no other one can call it: does a firewall keep connections from it? Another one is to lead"
+        );
+        if !self.hand_over(&successor).await {
+            self.peers.callers.note(clock::now() + ASKED_AGAIN_AFTER);
+        }
+    }
+
     /// Who should lead if this director must not.
     pub fn best_leader(&self) -> Option<Name> {
         let state = self.state.read();

@@ -8,13 +8,12 @@ use twinrail_proto::domain::{
 
 use super::adapters::{adapter_path, seconds_until};
 use super::{Draft, Extras};
-use crate::state::apply::Audience;
 use crate::state::effects::effects_of;
 use crate::state::identity::Ledger;
 use crate::state::limits::{FIXED_QUARANTINE_SECONDS, MAX_QUARANTINED};
 use crate::state::record::Versioned;
 use crate::state::stored_resource::{Overlays, StoredResource, for_each_kind};
-use crate::state::{Change, Effect, Event, Former, Rejection};
+use crate::state::{Audience, Change, Effect, Event, Former, Rejection};
 
 /// A command's changes, worked out and checked.
 #[derive(Debug)]
@@ -81,7 +80,11 @@ impl Draft<'_> {
                 return false;
             }
             if audience == Audience::People {
-                effects.extend(effects_of(before.map(|before| &before.value), after.as_ref()));
+                effects.extend(effects_of(
+                    &T::key(name).to_string(),
+                    before.map(|before| &before.value),
+                    after.as_ref(),
+                ));
             }
             events.push(event(name, before, after.as_ref(), revision, now));
             true

@@ -8,7 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use twinrail_proto::domain::Name;
 
 use super::outcome::{Change, Effect};
-use super::stored_resource::StoredResource;
 
 /// Its name and its value.
 pub(super) type Field = (Cow<'static, str>, String);
@@ -32,12 +31,10 @@ pub(super) fn optional(name: &'static str, value: &Option<impl ToString>) -> Opt
     value.as_ref().map(|value| field(name, value.to_string()))
 }
 
-/// Compares two versions of one resource; None: not there.
-pub(super) fn effects_of<T: StoredResource>(before: Option<&T>, after: Option<&T>) -> Vec<Effect> {
-    let Some(name) = before.or(after).map(StoredResource::name) else { return Vec::new() };
-    let resource = T::key(name).to_string();
-    let mut effects = compare(&resource, before, after);
-    effects.extend(T::compare_adapters(&resource, before, after));
+/// Compares two versions of one resource, of which one may be missing.
+pub(super) fn effects_of<T: Described>(resource: &str, before: Option<&T>, after: Option<&T>) -> Vec<Effect> {
+    let mut effects = compare(resource, before, after);
+    effects.extend(T::compare_adapters(resource, before, after));
     effects
 }
 
@@ -102,13 +99,13 @@ mod tests {
             effect(Change::Updated, Some("uplinks[d4]"), None, Some("lan0")),
             effect(Change::Updated, Some("uplinks[d3]"), Some("lan0"), None),
         ];
-        assert_eq!(effects_of(Some(&before), Some(&after)), expected);
+        assert_eq!(effects_of("lans/prod", Some(&before), Some(&after)), expected);
     }
 
     #[test]
     fn what_has_no_fields_is_still_told() {
-        assert_eq!(effects_of(None, Some(&lan(&[]))), [effect(Change::Created, None, None, None)]);
-        assert_eq!(effects_of(Some(&lan(&[])), None), [effect(Change::Deleted, None, None, None)]);
-        assert_eq!(effects_of(Some(&lan(&[])), Some(&lan(&[]))), []);
+        assert_eq!(effects_of("lans/prod", None, Some(&lan(&[]))), [effect(Change::Created, None, None, None)]);
+        assert_eq!(effects_of("lans/prod", Some(&lan(&[])), None), [effect(Change::Deleted, None, None, None)]);
+        assert_eq!(effects_of("lans/prod", Some(&lan(&[])), Some(&lan(&[]))), []);
     }
 }

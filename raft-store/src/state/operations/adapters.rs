@@ -1,4 +1,4 @@
-//! What the operations on vNICs and on vHBAs share.
+//! The parts of operations that vNICs and vHBAs share.
 
 use twinrail_proto::domain::{
     AdapterId, AdapterKind, MacSource, Name, Profile, Revision, Template, TemplateMode, VhbaTemplate, VnicTemplate,

@@ -6,11 +6,10 @@ use twinrail_proto::domain::{
     Director, MAX_ADAPTERS_PER_PROFILE, Name, QosPolicy, RailAddresses, ResourceKey, San, Server,
 };
 
-use super::vnic_settings;
 use crate::state::draft::Draft;
 use crate::state::limits::{MAX_MACHINE_TEXT, MAX_VNIC_NAME, RESERVED_DEVICE_NAMES};
 use crate::state::stored_resource::StoredResource;
-use crate::state::{Rejection, VhbaSpec, VnicSpec};
+use crate::state::{Rejection, VhbaSpec};
 
 pub(super) fn invalid(field: &str, problem: impl ToString) -> Rejection {
     Rejection::Invalid { field: field.to_owned(), problem: problem.to_string() }
@@ -79,11 +78,6 @@ fn is_broadcast(address: IpAddr) -> bool {
 }
 
 /// Everything of a vNIC but its MAC.
-pub(super) fn check_vnic(draft: &Draft<'_>, field: &str, name: &Name, spec: &VnicSpec) -> Result<(), Rejection> {
-    check_device_name(&format!("{field}.name"), name)?;
-    vnic_settings::check(draft, field, &spec.settings)
-}
-
 /// Of a vNIC.
 pub(super) fn check_device_name(field: &str, name: &Name) -> Result<(), Rejection> {
     let length = name.as_str().len();

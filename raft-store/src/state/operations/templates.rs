@@ -5,8 +5,9 @@ use twinrail_proto::domain::{
 };
 
 use super::adapters::{field, vhba_spec, vnic_spec};
-use super::checks::{check_adapter_count, check_vhba, check_vnic};
+use super::checks::{check_adapter_count, check_vhba};
 use super::homes::reset;
+use super::vnic_settings::check_vnic;
 use super::{vhbas, vnics};
 use crate::state::Rejection;
 use crate::state::draft::{Draft, adapter_path};

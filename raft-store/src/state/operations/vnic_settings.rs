@@ -4,16 +4,17 @@
 //! need a new `Vocabulary`. A field that names another resource also belongs in `delete`, `rename` and the invariant
 //! `references`.
 
-use twinrail_proto::domain::{Lan, VnicSettings};
+use twinrail_proto::domain::{Lan, Name, VnicSettings};
 
-use super::checks::{check_qos, invalid};
-use crate::state::Rejection;
+use super::checks::{check_device_name, check_qos, invalid};
 use crate::state::draft::Draft;
 use crate::state::effects::{Described, Field, field, optional};
+use crate::state::{Rejection, VnicSpec};
 
 /// `path` is where the request describes the vNIC.
-pub(super) fn check(draft: &Draft<'_>, path: &str, settings: &VnicSettings) -> Result<(), Rejection> {
-    let VnicSettings { lan, vlan, mtu: _, qos } = settings;
+pub(super) fn check_vnic(draft: &Draft<'_>, path: &str, name: &Name, spec: &VnicSpec) -> Result<(), Rejection> {
+    check_device_name(&format!("{path}.name"), name)?;
+    let VnicSettings { lan, vlan, mtu: _, qos } = &spec.settings;
     draft.refer::<Lan>(lan, || format!("{path}.lan"))?;
     vlan.check().map_err(|error| invalid(&format!("{path}.vlan"), error))?;
     check_qos(draft, path, qos.as_ref())

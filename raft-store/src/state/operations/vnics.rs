@@ -3,9 +3,9 @@
 use twinrail_proto::domain::{AdapterKind, MacAddress, MacSource, Name, Profile, Revision, Vnic, VnicTemplate};
 
 use super::adapters::{check_changeable, field, vnic_spec};
-use super::checks::check_vnic;
 use super::homes::reset;
 use super::pools::{check_of_pool, pool_holding};
+use super::vnic_settings::check_vnic;
 use crate::state::draft::{Draft, Taker, adapter_path};
 use crate::state::{Rejection, VnicSpec};
 

@@ -8,7 +8,6 @@ use twinrail_proto::grpc::convert::reference;
 use twinrail_proto::grpc::v1;
 
 use super::{Pool, Vhba, Vnic, each, is_default, own_or_none, read};
-use crate::cluster_file::adapters::Adapter;
 use crate::failure::Failure;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -38,8 +37,8 @@ impl Template {
             TemplateMode::Initial => v1::TemplateMode::Initial,
             TemplateMode::Updating => v1::TemplateMode::Updating,
         };
-        let vnics = messages(&self.vnic, Vnic::template)?;
-        let vhbas = messages(&self.vhba, Vhba::template)?;
+        let vnics = messages("vnic", &self.vnic, Vnic::template)?;
+        let vhbas = messages("vhba", &self.vhba, Vhba::template)?;
         Ok(v1::Template { mode: mode.into(), vnics, vhbas, ..Default::default() })
     }
 
@@ -68,8 +67,8 @@ pub struct Profile {
 impl Profile {
     pub fn message(&self) -> Result<v1::Profile, String> {
         let template = reference(ResourceKind::Template, self.template.as_ref());
-        let vnics = messages(self.vnic.iter().flatten(), Vnic::message)?;
-        let vhbas = messages(self.vhba.iter().flatten(), Vhba::message)?;
+        let vnics = messages("vnic", self.vnic.iter().flatten(), Vnic::message)?;
+        let vhbas = messages("vhba", self.vhba.iter().flatten(), Vhba::message)?;
         Ok(v1::Profile { template, vnics, vhbas, ..Default::default() })
     }
 
@@ -83,11 +82,12 @@ impl Profile {
 }
 
 /// The messages of these adapters by name. An error names the adapter.
-fn messages<'a, A: Adapter, M>(
+fn messages<'a, A: 'a, M>(
+    noun: &str,
     adapters: impl IntoIterator<Item = (&'a Name, &'a A)>,
     message: fn(&A) -> Result<M, String>,
 ) -> Result<BTreeMap<String, M>, String> {
-    let place = |name: &Name, problem| format!("{}.{name}: {problem}", A::NOUN);
+    let place = |name: &Name, problem| format!("{noun}.{name}: {problem}");
     adapters
         .into_iter()
         .map(|(name, it)| Ok((name.to_string(), message(it).map_err(|why| place(name, why))?)))

@@ -1,0 +1,25 @@
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use twinrail_proto::domain::Name;
+
+/// What a vHBA is called, and what it shows.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Assigned {
+    pub profile: Name,
+    pub name: Name,
+    /// The LUNs that are served; empty: all that the SAN shows.
+    pub mask: BTreeSet<u16>,
+}
+
+impl Assigned {
+    /// Under the same path.
+    pub(super) fn same_place(&self, other: &Self) -> bool {
+        (&self.profile, &self.name) == (&other.profile, &other.name)
+    }
+
+    /// The folder of its exports.
+    pub(super) fn folder(&self, run_dir: &Path) -> PathBuf {
+        run_dir.join(self.profile.as_str()).join(self.name.as_str())
+    }
+}
