@@ -367,9 +367,10 @@ fn a_recovered_director_that_was_set_back_gets_the_clusters_state() -> Result<()
     })
 }
 
-/// One was set back and another one was off: the third one has all, and leads.
+/// One was set back and another one was off: the third one has all, and leads. It is in reach before the two are a majority, as
+/// the promise demands, and cannot stand for election until they have had time to elect each other.
 #[test]
-fn what_only_one_director_has_is_not_lost_when_all_start_at_once() -> Result<()> {
+fn what_only_one_director_has_is_not_lost_when_all_start_anew() -> Result<()> {
     watched(|scenario| {
         let lab = &mut scenario.lab;
         lab.kill("d3")?;
@@ -378,11 +379,17 @@ fn what_only_one_director_has_is_not_lost_when_all_start_at_once() -> Result<()>
         let cli = lab.cli("d1")?;
         all_vote(&cli)?;
         lab.kill("d2")?;
-        cli.run("lan create acknowledged --port lan0")?;
+        // With the second change the disk learns that the first is committed.
+        cli.run_all(["lan create acknowledged --port lan0", "lan create later --port lan0"])?;
         lab.kill("d3")?;
         set_back(lab, "d3", &copy)?;
         lab.kill("d1")?;
-        ["d3", "d2", "d1"].into_iter().try_for_each(|name| lab.start(name))?;
+        ["d2", "d3"].into_iter().try_for_each(|other| lab.drop_connections_to("d1", other))?;
+        lab.start("d1")?;
+        cli.wait_until("lan show acknowledged --stale", ELECTS_WITHIN, |_| true)?;
+        ["d3", "d2"].into_iter().try_for_each(|name| lab.start(name))?;
+        std::thread::sleep(setting::pace(2 * ANSWERS_LATE));
+        lab.admit_connections("d1")?;
         for name in NAMES {
             let cli = lab.cli(name)?;
             all_vote(&cli)?;
