@@ -23,12 +23,14 @@
 //! | [`lease`] | how long a director may carry, and when it has certainly stopped | 3 |
 //! | [`release`] | when a profile that leaves a server may start on another | 5 |
 //! | [`agent`] | which home a server's adapters follow | 2, 4, 5 |
+//! | [`ahead`] | by which director a server sends before a commit | 4 |
 //! | [`takeover`] | what a vHBA's new home does before its first command | 6 |
 //! | [`uplinks`] | which LAN ports of a director can be relied upon | 2 |
 //! | [`timing`] | by which of two timings a machine acts while the cluster's changes | 3 |
 //! | [`election`] | which survivor stands for election, and when | 4 (speed) |
 
 pub mod agent;
+pub mod ahead;
 pub mod detector;
 pub mod election;
 mod health;

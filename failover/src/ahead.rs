@@ -1,0 +1,76 @@
+//! The switch ahead of the commit (rule 4): by which director a server sends a vNIC's frames within one epoch.
+//!
+//! ```text
+//!              the home is silent, a successor is steady
+//!   at home ─────────────────────────────────────────────▶ at a successor ──┐ it is silent too:
+//!      ▲                                                      │   ▲         │ the first steady candidate
+//!      └──────── the home was heard for RETURN_AFTER, ────────┘   └─────────┘
+//!                or a commit has made a new epoch
+//! ```
+//!
+//! The *candidates* of an epoch are its home and the successors that the committed state lists. Each of them may carry
+//! the vNIC under its lease, for the bound server alone. The server is the only source of the vNIC's frames, so its
+//! choice needs no agreement and changes no epoch. A commit confirms the choice or overrules it. If no commit comes,
+//! the home was not lost, and the server returns to it.
+//!
+//! vHBAs never switch ahead: they need a commit and a fence (rule 6).
+
+use std::time::Duration;
+
+/// A candidate is chosen only when it was heard for so long without a break. After a pause of the server itself all
+/// candidates are silent, and the first one that speaks again is no better than the home.
+pub const STEADY: Duration = Duration::from_millis(10);
+
+/// A server returns to a home that it has heard for so long without a break. This limits how often the LAN's switch
+/// sees the MAC move between two working directors.
+pub const RETURN_AFTER: Duration = Duration::from_millis(500);
+
+/// The place of the home among the candidates. Each epoch begins with it.
+pub const HOME: usize = 0;
+
+/// The candidate to send by from now on. `heard_for` has the home first and then the successors in their committed
+/// order: for how long each one was heard without a break, or `None` if it is silent.
+pub fn choose(current: usize, heard_for: &[Option<Duration>]) -> usize {
+    let heard = |place: usize, at_least| heard_for.get(place).copied().flatten().is_some_and(|it| it >= at_least);
+    if heard(HOME, RETURN_AFTER) {
+        return HOME;
+    }
+    if heard(current, Duration::ZERO) {
+        return current;
+    }
+    let stay = if current < heard_for.len() { current } else { HOME };
+    (0..heard_for.len()).find(|&place| heard(place, STEADY)).unwrap_or(stay)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SILENT: Option<Duration> = None;
+    const JUST_BACK: Option<Duration> = Some(Duration::ZERO);
+    const BACK: Option<Duration> = Some(STEADY);
+    const LONG: Option<Duration> = Some(RETURN_AFTER);
+
+    #[test]
+    fn a_server_leaves_only_a_silent_director_and_only_for_a_steady_one() {
+        assert_eq!(choose(HOME, &[JUST_BACK, LONG, LONG]), HOME);
+        assert_eq!(choose(HOME, &[SILENT, LONG, LONG]), 1);
+        assert_eq!(choose(HOME, &[SILENT, JUST_BACK, BACK]), 2);
+        assert_eq!(choose(HOME, &[SILENT, JUST_BACK, SILENT]), HOME);
+        assert_eq!(choose(2, &[SILENT, LONG, JUST_BACK]), 2, "a better successor is no reason to move");
+        assert_eq!(choose(1, &[SILENT, SILENT, SILENT]), 1);
+        assert_eq!(choose(1, &[BACK, SILENT, LONG]), HOME);
+    }
+
+    #[test]
+    fn a_server_returns_to_a_home_that_was_heard_for_a_while() {
+        assert_eq!(choose(1, &[BACK, LONG]), 1);
+        assert_eq!(choose(1, &[LONG, LONG]), HOME);
+    }
+
+    #[test]
+    fn a_successor_that_is_not_listed_any_more_is_left() {
+        assert_eq!(choose(2, &[SILENT, LONG]), 1);
+        assert_eq!(choose(2, &[SILENT, SILENT]), HOME);
+    }
+}
