@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use super::candidate::Word;
 use super::failover::Failover;
 use super::rules::Rule;
 use super::state::{Answer, DIRECTORS, Id, Request, Session, State};
@@ -14,6 +15,7 @@ type Place = usize;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Action {
     ChangeHome(DirectorId),
+    ChangeSuccessor(DirectorId),
     /// Its server is to let go, for this one.
     Release(ServerId),
     /// The leader looks whether a release is over, and completes it.
@@ -22,6 +24,8 @@ pub enum Action {
     Acknowledge(ServerId),
 
     Apply(DirectorId),
+    /// It makes one table of several changes.
+    ApplyAll(DirectorId),
     /// A quorum round grants it a lease; the grant is on its way.
     Round(DirectorId),
     TakeGrant(DirectorId),
@@ -29,6 +33,9 @@ pub enum Action {
     Lapse(DirectorId),
     Kill(DirectorId),
     Restart(DirectorId),
+    /// Its process is killed and starts again, while its machine runs.
+    RestartProcess(DirectorId),
+    Announce(DirectorId),
 
     /// A director tells a server what it has.
     Assign {
@@ -37,11 +44,13 @@ pub enum Action {
     },
     /// The wait for the new home's message is over, or there is no path to the old home.
     Follow(ServerId),
-    SwitchAhead {
+    /// A server chooses another candidate.
+    Switch {
         server: ServerId,
         to: DirectorId,
     },
-    SwitchBack(ServerId),
+    /// A candidate admits a server's word.
+    Hear(Word),
     RestartAgent {
         server: ServerId,
         lost: bool,
@@ -93,6 +102,10 @@ impl Failover {
             let others = (0..DIRECTORS).filter(|it| *it != entry.home);
             actions.extend(others.map(Action::ChangeHome));
         }
+        if state.spent.list_changes < self.bounds.list_changes {
+            let others = (0..DIRECTORS).filter(|it| ![entry.home, entry.successor].contains(it));
+            actions.extend(others.map(Action::ChangeSuccessor));
+        }
         if entry.releasing_to.is_some() {
             actions.push(Action::LookAtRelease);
         } else if state.spent.moves < self.bounds.moves {
@@ -109,6 +122,12 @@ impl Failover {
         if it.applied < state.last() {
             actions.push(Action::Apply(director));
         }
+        if self.bounds.ahead && it.applied + 1 < state.last() {
+            actions.push(Action::ApplyAll(director));
+        }
+        if self.may_announce(state, director) {
+            actions.push(Action::Announce(director));
+        }
         // A renewal of a lease that lives, and answers nothing, changes nothing.
         let asks = it.vhba.as_ref().is_some_and(|it| it.question.is_some());
         let tells = state.newest().releasing_to.is_some() && it.applied == state.last();
@@ -120,12 +139,14 @@ impl Failover {
             actions.push(Action::TakeGrant(director));
         }
         // The lease of a director that carries nothing matters to releases alone.
-        let matters = state.shown(director).home == director || state.newest().releasing_to.is_some();
+        let carries = state.shown(director).home == director || self.has_entry(state, director);
+        let matters = carries || state.newest().releasing_to.is_some();
         if matters && (it.lease || it.grant.is_some()) && state.spent.lapses < self.bounds.lapses {
             actions.push(Action::Lapse(director));
         }
         if state.spent.kills < self.bounds.kills {
             actions.push(Action::Kill(director));
+            actions.extend(self.bounds.ahead.then_some(Action::RestartProcess(director)));
         }
         if self.bounds.vnic && state.downs.len() < usize::from(self.bounds.downs) {
             actions.push(Action::SendDown(director));
@@ -145,8 +166,8 @@ impl Failover {
             actions.push(Action::Acknowledge(server));
         }
         if self.bounds.ahead {
-            actions.extend((0..DIRECTORS).map(|to| Action::SwitchAhead { server, to }));
-            actions.extend(it.ahead.map(|_| Action::SwitchBack(server)));
+            actions.extend(self.switches(state, server).into_iter().map(|to| Action::Switch { server, to }));
+            actions.extend(self.words(state, server).into_iter().map(Action::Hear));
         }
         if state.spent.agent_restarts < self.bounds.agent_restarts {
             actions.push(Action::RestartAgent { server, lost: false });
@@ -191,6 +212,7 @@ pub fn tell(state: &State, action: Action) -> String {
         |session: Session| state.storage.connection(session).map_or("a dead home".to_owned(), |it| d(it.director));
     match action {
         Action::ChangeHome(to) => format!("commit: {} is the home", d(to)),
+        Action::ChangeSuccessor(to) => format!("commit: {} is the successor", d(to)),
         Action::Release(to) => format!("commit: {} is to let go, for {}", s(state.newest().server), s(to)),
         Action::LookAtRelease => "the leader looks whether the release is over".to_owned(),
         Action::Acknowledge(server) => format!("the leader hears that {} has let go", s(server)),
@@ -203,18 +225,24 @@ pub fn tell(state: &State, action: Action) -> String {
             }
             line
         }
+        Action::ApplyAll(director) => format!("{} applies all that is committed, in one table", d(director)),
         Action::Round(director) => format!("a quorum round grants {} a lease", d(director)),
         Action::TakeGrant(director) => format!("{} takes its grant", d(director)),
         Action::Lapse(director) => format!("the lease of {} runs out", d(director)),
         Action::Kill(director) => format!("{} loses its power", d(director)),
         Action::Restart(director) => format!("{} starts again", d(director)),
+        Action::RestartProcess(director) => format!("the process of {} is killed and starts again", d(director)),
+        Action::Announce(director) => format!("{} announces the vNIC", d(director)),
         Action::Assign { director, server } => {
             let it = state.shown(director);
             format!("{} tells {}: home {}, epoch {}, {}", d(director), s(server), d(it.home), it.epoch, s(it.server))
         }
         Action::Follow(server) => format!("{} waits no longer for the word of its new home", s(server)),
-        Action::SwitchAhead { server, to } => format!("{} switches to {}, ahead of the commit", s(server), d(to)),
-        Action::SwitchBack(server) => format!("{} switches back to the committed home", s(server)),
+        Action::Switch { server, to } => format!("{} chooses {}", s(server), d(to)),
+        Action::Hear(Word { server, director, epoch, chosen, late }) => {
+            let (late, not) = (if late { ", late" } else { "" }, if chosen { "" } else { "not " });
+            format!("{} hears from {}{late}: epoch {epoch}, {not}chosen", d(director), s(server))
+        }
         Action::RestartAgent { server, lost: false } => format!("the agent of {} starts again", s(server)),
         Action::RestartAgent { server, lost: true } => {
             format!("the agent of {} starts again, without what it saved last", s(server))

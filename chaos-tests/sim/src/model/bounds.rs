@@ -9,6 +9,8 @@ pub struct Bounds {
     /// A second one is where the profile moves to.
     pub servers: u8,
     pub home_changes: u8,
+    /// Another successor, without a new epoch.
+    pub list_changes: u8,
     pub moves: u8,
     /// Directors that die and come back.
     pub kills: u8,
@@ -19,7 +21,12 @@ pub struct Bounds {
     pub agent_restarts: u8,
     /// An agent that restarts may find on its disk what was there before its last change.
     pub lost_saves: bool,
+    /// Kernels carry the vNIC, and servers switch ahead of the commit.
     pub ahead: bool,
+    /// A server's words may be late or doubled. They may always be lost.
+    pub late_words: bool,
+    /// With the LAN's switch and the announcements. A home serves only when the switch has learned its port.
+    pub lan: bool,
     /// Frames under way at a time.
     pub ups: u8,
     pub downs: u8,
@@ -32,6 +39,7 @@ impl Bounds {
         vhba: false,
         servers: 1,
         home_changes: 0,
+        list_changes: 0,
         moves: 0,
         kills: 0,
         lapses: 0,
@@ -39,6 +47,8 @@ impl Bounds {
         agent_restarts: 0,
         lost_saves: false,
         ahead: false,
+        late_words: false,
+        lan: false,
         ups: 0,
         downs: 0,
         writes: 0,

@@ -17,7 +17,7 @@ use super::heal::Healed;
 use super::names;
 use super::properties::{Event, Property, Seen};
 use super::rules::Rule;
-use super::state::{Director, Entry, Grant, Id, Spent, State, Storage};
+use super::state::{DIRECTORS, Director, Entry, Grant, Id, Spent, State, Storage};
 
 /// The model within its bounds, with at most one rule switched off.
 #[derive(Clone, Debug)]
@@ -52,8 +52,16 @@ impl Failover {
 
     /// Nothing has happened yet: d1 is the home of what s1 has, and nobody knows it.
     pub(super) fn beginning(&self) -> State {
-        let entry = Entry { home: 0, epoch: 1, server: 0, releasing_to: None };
-        let director = Director { alive: true, applied: 0, lease: false, grant: None, vhba: None, ahead: None };
+        let entry = Entry { home: 0, successor: next(0), epoch: 1, server: 0, releasing_to: None };
+        let director = Director {
+            alive: true,
+            applied: 0,
+            lease: false,
+            grant: None,
+            vhba: None,
+            following: None,
+            announces: false,
+        };
         let mut state = State {
             record: vec![entry],
             releases: Arc::default(),
@@ -61,6 +69,7 @@ impl Failover {
             servers: (0..self.bounds.servers).map(|_| new_server()).collect(),
             ups: Vec::new(),
             downs: Vec::new(),
+            lan_port: 0,
             storage: Storage::default(),
             spent: Spent::default(),
             violated: None,
@@ -75,19 +84,23 @@ impl Failover {
         let mut changed = true;
         match action {
             Action::ChangeHome(to) => self.change_home(&mut state, to),
+            Action::ChangeSuccessor(to) => self.change_successor(&mut state, to),
             Action::Release(to) => self.release(&mut state, to),
             Action::LookAtRelease => changed = self.look_at_release(&mut state),
             Action::Acknowledge(server) => changed = acknowledge(&mut state, server),
-            Action::Apply(director) => self.apply(&mut state, director),
+            Action::Apply(director) => self.apply(&mut state, director, before.director(director).applied + 1),
+            Action::ApplyAll(director) => self.apply(&mut state, director, before.last()),
             Action::Round(director) => self.round(&mut state, director),
             Action::TakeGrant(director) => changed = self.take_grant(&mut state, director),
             Action::Lapse(director) => self.lapse(&mut state, director),
             Action::Kill(director) => self.kill(&mut state, director),
             Action::Restart(director) => self.restart(&mut state, director),
+            Action::RestartProcess(director) => self.restart_process(&mut state, director),
+            Action::Announce(director) => self.announce(&mut state, director),
             Action::Assign { director, server } => changed = self.assign(&mut state, director, server),
             Action::Follow(server) => self.follow(&mut state, server),
-            Action::SwitchAhead { server, to } => changed = self.switch_ahead(&mut state, server, to),
-            Action::SwitchBack(server) => changed = self.switch_back(&mut state, server),
+            Action::Switch { server, to } => self.switch(&mut state, server, to),
+            Action::Hear(word) => self.hear_word(&mut state, word),
             Action::RestartAgent { server, lost } => self.restart_agent(&mut state, server, lost),
             Action::Send(server) => changed = self.send(&mut state, server),
             Action::PassUp(frame) => self.pass_up(&mut state, frame),
@@ -112,7 +125,12 @@ impl Failover {
         let epoch = if self.without(Rule::Epoch) { entry.epoch } else { entry.epoch + 1 };
         state.spent.home_changes += 1;
         self.seen.note(Event::HomeChanged);
-        self.commit(state, Entry { home: to, epoch, ..entry });
+        self.commit(state, Entry { home: to, successor: next(to), epoch, ..entry });
+    }
+
+    fn change_successor(&self, state: &mut State, to: Id) {
+        state.spent.list_changes += 1;
+        self.commit(state, Entry { successor: to, ..state.newest() });
     }
 
     fn release(&self, state: &mut State, to: Id) {
@@ -168,7 +186,8 @@ impl Failover {
             from: names::server(entry.server).clone(),
             revision,
         });
-        let carriers: BTreeSet<Name> = (0..3).map(|it| names::director(it).clone()).collect();
+        let carriers = (0..DIRECTORS).filter(|it| *it == entry.home || !self.without(Rule::ReleaseAll));
+        let carriers: BTreeSet<Name> = carriers.map(|it| names::director(it).clone()).collect();
         Arc::make_mut(&mut state.releases).sync(releasing.into_iter().collect(), carriers, NOW);
         if entry.releasing_to.is_none() {
             state.releases = Arc::default();
@@ -176,15 +195,15 @@ impl Failover {
         self.check_homes(state);
     }
 
-    fn apply(&self, state: &mut State, director: Id) {
-        state.director_mut(director).applied += 1;
+    fn apply(&self, state: &mut State, director: Id, up_to: u8) {
+        let before = state.shown(director);
+        state.director_mut(director).applied = up_to;
+        self.take_table(state, director, before);
         self.enforce(state, director);
     }
 
     /// The tables of a director are put into force.
     pub(super) fn enforce(&self, state: &mut State, director: Id) {
-        let shown = state.shown(director);
-        state.director_mut(director).ahead.take_if(|(epoch, _)| *epoch <= shown.epoch);
         if self.bounds.vhba {
             self.follow_vhba_table(state, director);
         }
@@ -242,7 +261,8 @@ impl Failover {
     fn kill(&self, state: &mut State, director: Id) {
         state.spent.kills += 1;
         let it = state.director_mut(director);
-        (it.alive, it.lease, it.grant, it.vhba, it.ahead) = (false, false, None, None, None);
+        (it.alive, it.lease, it.grant, it.vhba) = (false, false, None, None);
+        (it.following, it.announces) = (None, false);
         for it in state.storage.connections.iter_mut().filter(|it| it.director == director) {
             it.cut = true;
             it.answers.clear();
@@ -254,8 +274,17 @@ impl Failover {
     fn restart(&self, state: &mut State, director: Id) {
         let it = state.director_mut(director);
         (it.alive, it.applied) = (true, 0);
+        state.director_mut(director).announces = self.bounds.lan && state.shown(director).home == director;
         self.seen.note(Event::DirectorRestarted);
         self.enforce(state, director);
+    }
+
+    /// The kernel has gone on without the process until now. The new process ends the lease that it finds there.
+    fn restart_process(&self, state: &mut State, director: Id) {
+        let lease = state.director(director).lease;
+        self.kill(state, director);
+        self.restart(state, director);
+        state.director_mut(director).lease = lease && self.without(Rule::StartEndsLease);
     }
 
     /// In the record, and in the tables of those that are alive.
@@ -263,14 +292,17 @@ impl Failover {
         let committed = state.record.iter().map(|it| (it.epoch, it.home, it.server));
         let shown = (0..3).filter(|it| state.director(*it).alive).map(|it| (it, state.shown(it)));
         let shown = shown.filter(|(id, it)| it.home == *id).map(|(id, it)| (it.epoch, id, it.server));
-        let ahead = (0..).zip(&state.directors);
-        let ahead = ahead.filter_map(|(id, it)| it.ahead.map(|(epoch, server)| (epoch, id, server)));
-        let all: BTreeSet<(u8, Id, Id)> = committed.chain(shown).chain(ahead).collect();
+        let all: BTreeSet<(u8, Id, Id)> = committed.chain(shown).collect();
         let epochs: BTreeSet<u8> = all.iter().map(|it| it.0).collect();
         if epochs.len() < all.len() {
             self.violate(state, Property::OneHome);
         }
     }
+}
+
+/// The successor that a new home gets. A commit may make the third director the home, and so overrule a server.
+fn next(home: Id) -> Id {
+    (home + 1) % DIRECTORS
 }
 
 fn acknowledge(state: &mut State, server: Id) -> bool {

@@ -93,7 +93,10 @@ impl Failover {
                 return self.after(state, Action::ChangeHome(living?));
             }
         }
-        actions.retain(|it| rank(*it).is_some());
+        actions.retain(|it| match *it {
+            Action::Switch { server, to } => Self::calm_choice(state, server) == Some(to),
+            other => rank(other).is_some(),
+        });
         actions.sort_by_key(|it| rank(*it));
         let mut next = actions.into_iter().filter_map(|action| self.after(state, action));
         next.find(|it| !passed.contains(&hash_of(it)))
@@ -113,8 +116,23 @@ impl Failover {
 
     fn frames_serve(&self, state: &State, server: Id) -> bool {
         let (entry, it) = (state.newest(), state.server(server));
-        it.route() == Some((entry.home, entry.epoch)) && it.agent.next_deadline().is_none()
+        let at_home = it.route() == Some((entry.home, entry.epoch)) && it.agent.next_deadline().is_none();
+        at_home && (!self.bounds.ahead || candidates_agree(state)) && (!self.bounds.lan || lan_agrees(state))
     }
+}
+
+/// An agent runs the choice, each candidate has its word for the newest epoch, and the home alone is chosen.
+fn candidates_agree(state: &State) -> bool {
+    let entry = state.newest();
+    let told = |id| state.director(id).following.map(|it| (it.epoch, it.chosen));
+    let standby = !state.director(entry.successor).alive || told(entry.successor) == Some((entry.epoch, false));
+    let has_agent = state.server(entry.server).choice.is_some_and(|it| !it.inherited);
+    has_agent && standby && told(entry.home) == Some((entry.epoch, true))
+}
+
+/// The vNIC need not send anything for this.
+fn lan_agrees(state: &State) -> bool {
+    state.lan_port == state.newest().home && state.directors.iter().all(|it| !it.announces)
 }
 
 fn disk_serves(state: &State, server: Id) -> bool {
@@ -137,10 +155,13 @@ fn rank(action: Action) -> Option<u8> {
         Action::Execute(_) | Action::FinishReset(_) => Some(6),
         Action::PassCommand(_) | Action::PassCompletion(_) => Some(7),
         Action::Assign { director, .. } => Some(8 + director.min(DIRECTORS)),
-        Action::Follow(_) | Action::SwitchBack(_) => Some(20),
+        Action::Follow(_) | Action::Switch { .. } => Some(20),
         Action::Acknowledge(_) | Action::LookAtRelease => Some(21),
         Action::Attach(_) => Some(22),
         Action::Retry(_) => Some(23),
+        Action::Hear(word) if !word.late => Some(24),
+        Action::PassUp(_) => Some(25),
+        Action::Announce(_) => Some(26),
         _ => None,
     }
 }

@@ -9,11 +9,11 @@
 //!                └ failover::release ◀── leases ─────┘            └──▶ the array ◀──────┘
 //! ```
 //!
-//! The deciding code is the product's: [`twinrail_failover::agent`] at each server, [`twinrail_failover::takeover`] at
-//! each home, [`twinrail_failover::release`] at the leader, [`twinrail_failover::lease`] in a separate model
-//! ([`lease`]). It is part of the states, so the model cannot drift from it. The code around it in `node` (which frame
-//! a table admits, when a grant counts, which command belongs to which session) is rewritten here in a few lines each;
-//! [`rules`] switches these parts off.
+//! The deciding code is the product's: [`twinrail_failover::agent`] and [`twinrail_failover::ahead`] at each server,
+//! [`twinrail_failover::takeover`] at each home, [`twinrail_failover::release`] at the leader,
+//! [`twinrail_failover::lease`] in a separate model ([`lease`]). It is part of the states, so the model cannot drift from
+//! it. The code around it in `node` and `datapath` (which frame a table admits, when a grant counts, which command belongs
+//! to which session) is rewritten here in a few lines each; [`rules`] switches these parts off.
 //!
 //! Simplifications, and what they cost:
 //! * **Consensus.** The record is one list; Raft makes a majority agree on it. Each director sees any prefix, and
@@ -29,15 +29,21 @@
 //! * **REPORT LUNS, TEST UNIT READY and attaching** take no time. Logins, LUN RESETs, writes and all answers do.
 //! * **Frames that a server gave to its former home before it switched**, or before it let go and said so, may pass late: the
 //!   product fences them by time alone. The events `frame-under-way` and `frame-under-way-move` count them.
-//! * **Announcements** on the LAN, and what its switch makes of them, are the simulator's part ([`crate::sim`]).
-//! * **Switching ahead of the commit** is in the design and not in the product yet. Here it is what the design says: the agent sends
-//!   to a listed successor under the next epoch, which that one admits when the commit has made it the home.
+//! * **Announcements** are one step, which every other director sees, and only where the bounds have a LAN. Their times
+//!   are the simulator's part ([`crate::sim`]).
+//! * **A process that is stopped or killed while its kernel goes on** is one that takes no step for a while, and perhaps
+//!   starts again then.
+//! * **Switching ahead of the commit** has one successor, and all machines do it or none. The simulator has more
+//!   successors, and mixed clusters.
 
 pub mod action;
 pub mod bounds;
+mod candidate;
 pub mod check;
+mod choice;
 pub mod failover;
 mod following;
+mod frames;
 pub mod heal;
 mod initiator;
 pub mod lease;

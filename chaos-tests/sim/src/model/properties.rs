@@ -9,15 +9,15 @@ use twinrail_chaos_tests::named;
 
 // Always.
 named! { Property "property" {
-    OneHome "one-home" "each epoch has one home and one server, in the record and in the directors' tables",
+    OneHome "one-home" "each epoch has one home and one server; only its candidates, or those of the epoch before or after, carry its frames, and only for that server",
     Epochs "epochs-grow" "the epochs of the record, and those that a server follows, never go back",
     Following "following" "a server sends to nobody but homes of the record and their listed successors",
-    LanOrder "lan-order" "no home passes a frame of an epoch that it, the frame's server, or the move to another server has left behind",
+    LanOrder "lan-order" "no director passes a frame of an epoch that it, the frame's server, or the move to another server has left behind",
     ServerOrder "server-order" "nothing of an older epoch reaches a server that follows a newer one, or is sent to one that has let go",
     SanAlone "san-alone" "the array never holds writes of two homes at once, and takes none of an older after one of a newer",
     Admission "admission" "a home admits commands only if none was committed after it when its login was answered",
     Blocks "acknowledged-writes" "what was acknowledged is on the block, or something newer",
-    Serves "serves-again" "whatever has happened, when faults end a home serves again: whether the dead come back, and a leaving server speaks, or not",
+    Serves "serves-again" "whatever has happened, when faults end the home itself serves again: whether the dead come back, and a leaving server speaks, or not",
     LeaseOver "lease-over" "a director does not carry when its lease has certainly ended for the leader",
 } }
 
@@ -37,6 +37,12 @@ named! { Event "event" {
     Ahead "ahead" "an agent switches ahead of the commit",
     AheadConfirmed "ahead-confirmed" "the commit confirms an agent that switched ahead",
     AheadOverruled "ahead-overruled" "the commit overrules an agent that switched ahead",
+    Returned "returned" "a server returns to its home without a commit",
+    PassedStandby "frame-passed-standby" "a frame passes to the LAN at a successor",
+    PassedEarly "frame-passed-early" "a frame passes at a candidate that has not applied its epoch yet",
+    PassedFormer "frame-passed-former" "a frame passes at a candidate that has applied a newer epoch, which the server has not told it",
+    SentWithoutAgent "sent-without-agent" "a kernel sends by the choice of a former agent",
+    Announced "announced" "a director announces the vNIC",
     MovedByAgent "moved-by-agent" "a release ends because the agent has acknowledged it",
     MovedByLease "moved-by-lease" "a release ends although its agent and a director are silent, because that one's lease has ended",
     GrantWaits "grant-waits" "a grant is newer than the tables of its director",

@@ -31,13 +31,16 @@ pub enum Kind {
 const FRAMES: Bounds = Bounds { vnic: true, ups: 1, downs: 1, lapses: u8::MAX, home_changes: 1, ..Bounds::NONE };
 const DISK: Bounds = Bounds { vhba: true, writes: 2, home_changes: 1, ..Bounds::NONE };
 const MOVE: Bounds = Bounds { vnic: true, servers: 2, moves: 1, ups: 1, downs: 0, lapses: 1, ..Bounds::NONE };
+const AHEAD: Bounds = Bounds { ahead: true, late_words: true, lapses: 0, ..FRAMES };
+const AHEAD_LAN: Bounds = Bounds { lan: true, downs: 0, ..AHEAD };
+const AHEAD_MOVE: Bounds = Bounds { ahead: true, late_words: true, lapses: 0, ..MOVE };
 const DISK_MOVE: Bounds = Bounds { vhba: true, servers: 2, moves: 1, writes: 1, ..Bounds::NONE };
 
 use Event::{
-    Admitted, AgentRestarted, Ahead, AheadConfirmed, AheadOverruled, Delivered, DirectorRestarted, GrantWaits,
-    HomeAlive, LateGrant, LateWrite, LeaseEnded, LoginOverLogin, MovedByAgent, MovedByLease, NoLease, OldAssignment,
-    OldCommand, OldLeader, OldLogin, Passed, PassedNext, Refused, Replayed, ResetKills, ServerRefused, UnderWay,
-    UnderWayMove,
+    Admitted, AgentRestarted, Ahead, AheadConfirmed, AheadOverruled, Announced, Delivered, DirectorRestarted,
+    GrantWaits, HomeAlive, LateGrant, LateWrite, LeaseEnded, LoginOverLogin, MovedByAgent, MovedByLease, NoLease,
+    OldAssignment, OldCommand, OldLeader, OldLogin, Passed, PassedEarly, PassedFormer, PassedNext, PassedStandby,
+    Refused, Replayed, ResetKills, Returned, SentWithoutAgent, ServerRefused, UnderWay, UnderWayMove,
 };
 
 const FRAME_EVENTS: &[Event] =
@@ -62,9 +65,9 @@ pub const ALL: &[Scope] = &[
     },
     Scope {
         name: "ahead",
-        what: "a vNIC, 1 change of its home, an agent that switches ahead of the commit",
-        kind: Kind::Failover(Bounds { ahead: true, ..FRAMES }),
-        events: &[Ahead, AheadConfirmed, AheadOverruled, PassedNext],
+        what: "a vNIC, 1 change of its home, a server that switches ahead of the commit, 1 frame each way under way",
+        kind: Kind::Failover(AHEAD),
+        events: &[Ahead, Returned, AheadConfirmed, AheadOverruled, PassedStandby, PassedEarly, PassedFormer, Delivered],
         small: true,
     },
     Scope {
@@ -89,10 +92,60 @@ pub const ALL: &[Scope] = &[
         small: true,
     },
     Scope {
+        name: "ahead-lan",
+        what: "as ahead, with announcements and the LAN's switch instead of frames from the LAN",
+        kind: Kind::Failover(AHEAD_LAN),
+        events: &[Ahead, Returned, AheadConfirmed, AheadOverruled, PassedStandby, Announced],
+        small: false,
+    },
+    Scope {
+        name: "ahead-list",
+        what: "as ahead without frames from the LAN, and another successor within an epoch",
+        kind: Kind::Failover(Bounds { list_changes: 1, downs: 0, ..AHEAD }),
+        events: &[Ahead, Returned, AheadConfirmed, AheadOverruled, PassedStandby, Refused],
+        small: false,
+    },
+    Scope {
+        name: "ahead-lapses",
+        what: "as ahead without frames from the LAN, and a lease that lapses",
+        kind: Kind::Failover(Bounds { lapses: 1, downs: 0, ..AHEAD }),
+        events: &[Ahead, Returned, PassedStandby, NoLease, GrantWaits],
+        small: false,
+    },
+    Scope {
+        name: "ahead-twice",
+        what: "as ahead without frames from the LAN, with 2 changes of the home",
+        kind: Kind::Failover(Bounds { home_changes: 2, downs: 0, ..AHEAD }),
+        events: &[AheadConfirmed, AheadOverruled, PassedEarly, PassedFormer, Refused],
+        small: false,
+    },
+    Scope {
+        name: "ahead-move-down",
+        what: "as ahead-move with a frame from the LAN instead of one to it, and an agent that starts again instead of a lapse",
+        kind: Kind::Failover(Bounds { ups: 0, downs: 1, agent_restarts: 1, ..AHEAD_MOVE }),
+        events: &[Ahead, MovedByAgent, AgentRestarted, Delivered, ServerRefused],
+        small: false,
+    },
+    Scope {
+        name: "ahead-move",
+        what: "as move, with servers that switch ahead of the commit",
+        kind: Kind::Failover(Bounds { lapses: 1, ..AHEAD_MOVE }),
+        events: &[Ahead, MovedByAgent, MovedByLease, PassedStandby, PassedNext, UnderWayMove, NoLease],
+        small: false,
+    },
+    Scope {
         name: "ahead-deaths",
-        what: "as ahead, and a director that dies and an agent that starts again",
-        kind: Kind::Failover(Bounds { ahead: true, kills: 1, agent_restarts: 1, ..FRAMES }),
-        events: &[Ahead, AheadConfirmed, AheadOverruled, AgentRestarted, DirectorRestarted, PassedNext],
+        what: "as ahead without frames from the LAN, and a director that dies and an agent that starts again",
+        kind: Kind::Failover(Bounds { kills: 1, agent_restarts: 1, downs: 0, ..AHEAD }),
+        events: &[
+            Ahead,
+            AheadConfirmed,
+            AheadOverruled,
+            AgentRestarted,
+            DirectorRestarted,
+            PassedNext,
+            SentWithoutAgent,
+        ],
         small: false,
     },
     Scope {
@@ -177,7 +230,9 @@ impl Proof {
         let failover = |bounds, property| Self { rule, kind: Kind::Failover(bounds), property };
         let lease =
             Self { rule, kind: Kind::Lease(LeaseBounds { ticks: 6, requests: 2 }), property: Property::LeaseOver };
-        let (frames, ahead) = (FRAMES, Bounds { ahead: true, ..FRAMES });
+        // No story needs a late word.
+        let (frames, ahead) = (FRAMES, Bounds { late_words: false, downs: 0, ..AHEAD });
+        let ahead_move = Bounds { late_words: false, ..AHEAD_MOVE };
         match rule {
             Rule::Epoch => failover(frames, Property::OneHome),
             Rule::ServerEpoch => failover(frames, Property::ServerOrder),
@@ -187,10 +242,12 @@ impl Proof {
             }
             Rule::Successors => failover(ahead, Property::Following),
             Rule::NoWayBack => failover(ahead, Property::LanOrder),
-            Rule::AheadRemembered => {
-                failover(Bounds { kills: 1, agent_restarts: 1, ups: 0, ..ahead }, Property::Epochs)
-            }
-            Rule::CommitFirst => failover(ahead, Property::OneHome),
+            Rule::AheadRemembered => failover(Bounds { agent_restarts: 1, ups: 0, ..ahead }, Property::Epochs),
+            Rule::CommitFirst | Rule::ReleaseAll => failover(ahead_move, Property::LanOrder),
+            Rule::FollowingEnds => failover(Bounds { ups: 0, downs: 1, ..ahead_move }, Property::OneHome),
+            Rule::ChoiceNumber => failover(Bounds { lan: true, home_changes: 0, ..ahead }, Property::Serves),
+            Rule::StandbyLease => failover(Bounds { lapses: 1, ..ahead_move }, Property::LanOrder),
+            Rule::StartEndsLease => failover(Bounds { kills: 1, ..ahead_move }, Property::LanOrder),
             Rule::Lease | Rule::CatchUp | Rule::ReleaseWait => failover(MOVE, Property::LanOrder),
             Rule::ReleaseEnds => failover(Bounds { kills: 1, ups: 0, ..MOVE }, Property::Serves),
             Rule::Reinstatement | Rule::Fence | Rule::ResetAnswer => failover(DISK, Property::Blocks),

@@ -33,6 +33,8 @@ pub struct State {
     pub ups: Vec<Up>,
     /// From the LAN towards servers.
     pub downs: Vec<Down>,
+    /// The director that the LAN's switch sends the vNIC's frames to.
+    pub lan_port: Id,
     pub storage: Storage,
     pub spent: Spent,
     pub violated: Option<Property>,
@@ -41,6 +43,7 @@ pub struct State {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Entry {
     pub home: Id,
+    pub successor: Id,
     pub epoch: Epoch,
     pub server: Id,
     /// Its server is to let go of it, for that one.
@@ -55,8 +58,18 @@ pub struct Director {
     pub lease: bool,
     pub grant: Option<Grant>,
     pub vhba: Option<VhbaHome>,
-    /// Carries ahead of the commit for this epoch, and for this server: only where a rule is off.
-    pub ahead: Option<(Epoch, Id)>,
+    pub following: Option<Following>,
+    /// It has announcements to make.
+    pub announces: bool,
+}
+
+/// The last word of the server that a candidate has admitted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Following {
+    pub epoch: Epoch,
+    pub chosen: bool,
+    /// The word had the number of the server's present choice. Kept only where it can lead to an announcement.
+    pub newest_number: bool,
 }
 
 /// Under way to its director.
@@ -88,9 +101,9 @@ pub struct Server {
     pub saved: Memory,
     /// What a crash at the wrong moment leaves on its disk instead.
     pub saved_before: Memory,
-    /// Switched ahead of the commit: to which director, from which epoch.
-    pub ahead: Option<(Id, Epoch)>,
-    /// The newest epoch under which it has sent or received.
+    /// Only where it may switch ahead of the commit.
+    pub choice: Option<Choice>,
+    /// The newest epoch under which it has sent, received or chosen.
     pub newest: Epoch,
     /// The revision of the profile in the acknowledgement of its release; it is said again and again.
     pub acknowledged: Option<u64>,
@@ -100,6 +113,19 @@ pub struct Server {
     pub attached: Option<Attached>,
     /// The write that has no answer yet.
     pub outstanding: Option<Value>,
+}
+
+/// What a server's kernel sends and takes frames by.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Choice {
+    pub epoch: Epoch,
+    /// The home, and the successor.
+    pub candidates: [Id; 2],
+    pub chosen: Id,
+    /// The one that was chosen before in this epoch. Its frames are taken for any time here.
+    pub before: Option<Id>,
+    /// A former agent has made it, and the present one has not accepted an assignment yet.
+    pub inherited: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -216,6 +242,7 @@ pub struct Completion {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Spent {
     pub home_changes: u8,
+    pub list_changes: u8,
     pub moves: u8,
     pub kills: u8,
     pub lapses: u8,

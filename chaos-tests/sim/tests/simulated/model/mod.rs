@@ -62,7 +62,14 @@ fn every_small_model_is_checked_here() {
 /// The checker finds by itself what the stories tell. Those that take a search of more than a second are left to `make model-rules`.
 #[test]
 fn the_checker_finds_what_a_rule_is_there_for() {
-    let long = [Rule::ConfirmationOrder, Rule::CatchUp, Rule::ResetAnswer, Rule::Lease];
+    let long = [
+        Rule::ConfirmationOrder,
+        Rule::CatchUp,
+        Rule::ResetAnswer,
+        Rule::Lease,
+        Rule::StandbyLease,
+        Rule::StartEndsLease,
+    ];
     for &rule in Rule::ALL.iter().filter(|it| !long.contains(it)) {
         let proof = Proof::of(rule);
         let found = proof.check().outcome.broken;
