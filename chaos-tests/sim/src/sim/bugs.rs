@@ -27,13 +27,25 @@ twinrail_chaos_tests::named! { Bug "bug" {
     MacReusedAtOnce "mac-reused-at-once" "a released MAC may be drawn again at once",
     HomeWithoutEpoch "home-without-epoch" "a change of home does not change the epoch that directors and agents see",
     WatchSkips "watch-skips" "a watch that goes on after an interruption skips one revision",
+    StandbyWithoutLease "standby-without-lease" "a standby carries whether its lease lives or not",
+    UnlistedSuccessor "unlisted-successor" "a server switches ahead of the commit to any director that it hears",
+    FollowingSurvivesMove "following-survives-move" "a home keeps the former server's word through a release and a change of server",
+    WordWithoutNumber "word-without-number" "a candidate that is chosen again announces only if it has heard that it was not",
+    NoReturn "no-return" "a server that switched ahead stays with the successor although no commit comes",
 } }
 
 impl harness::Bug for Bug {
     type Kind = Kind;
 
-    /// A server and its home must be cut off together for a release that did not wait for them to do harm.
     fn kinds(self) -> Vec<Kind> {
-        if self == Self::ReleaseAtOnce { vec![Kind::Split] } else { Vec::new() }
+        match self {
+            // A server and its home must be cut off together for a release that did not wait for them to do harm.
+            Self::ReleaseAtOnce => vec![Kind::Split],
+            // A storm makes servers switch, and no commit follows.
+            Self::NoReturn => vec![Kind::Storm],
+            // A home that does not run misses that it was left.
+            Self::WordWithoutNumber => vec![Kind::Pause],
+            _ => Vec::new(),
+        }
     }
 }

@@ -100,6 +100,8 @@ pub struct Context {
     pub judge: Judge,
     pub disks: Rng,
     pub storage: Rng,
+    /// Until when each director sends beacons.
+    pub beacons_until: [Nanos; 8],
     seed: u64,
 }
 
@@ -115,6 +117,7 @@ impl Context {
             judge,
             disks: Rng::new(seed, Stream::Disks),
             storage: Rng::new(seed, Stream::Storage),
+            beacons_until: [0; 8],
             seed,
         }
     }

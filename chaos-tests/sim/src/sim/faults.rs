@@ -60,6 +60,7 @@ pub fn draw(rng: &mut Rng, params: &Params, only: &[Kind]) -> Vec<Fault> {
         })
         .collect();
     brown_outs(&mut faults, params);
+    restarts_in_pauses(&mut faults, params);
     faults.sort_by_key(|it| it.at_ms);
     faults
 }
@@ -108,6 +109,21 @@ fn brown_outs(faults: &mut Vec<Fault>, params: &Params) {
             arguments: vec![Argument::Director(it)],
         }));
     }
+}
+
+/// A pause of so many ms makes servers switch ahead, and ends before the director counts as lost.
+const SHORT_PAUSE_MS: std::ops::Range<u64> = 35..70;
+
+/// An agent is killed just before a short pause ends: the next one begins at a home that has missed the switch.
+fn restarts_in_pauses(faults: &mut Vec<Fault>, params: &Params) {
+    let pauses = faults.iter().filter(|it| it.kind == Kind::Pause && SHORT_PAUSE_MS.contains(&it.for_ms));
+    let ends: Vec<u64> = pauses.map(|it| it.at_ms + it.for_ms).collect();
+    faults.extend(ends.into_iter().map(|end| Fault {
+        at_ms: end - 5,
+        for_ms: 20,
+        kind: Kind::Kill,
+        arguments: vec![Argument::Server(1 + (end % u64::from(params.servers)) as u8)],
+    }));
 }
 
 #[cfg(test)]

@@ -32,7 +32,12 @@ impl Judge {
     }
 
     pub fn observe(&mut self, at: Nanos, observation: &Observation<'_>) {
-        if self.lines && !matches!(observation, Observation::LeaseEnded { .. } | Observation::Acted { .. }) {
+        if self.lines
+            && !matches!(
+                observation,
+                Observation::LeaseEnded { .. } | Observation::Acted { .. } | Observation::HeardChosen { .. }
+            )
+        {
             let said = match observation {
                 Observation::Committed { index, applied, .. } => {
                     let keys = applied.iter().flat_map(|it| &it.events).map(|it| it.key.to_string());

@@ -31,6 +31,10 @@ impl Lan {
         }
     }
 
+    pub fn port_of(&self, mac: u64) -> Option<u8> {
+        self.learned.get(&mac).copied()
+    }
+
     /// Where the MAC was learned, or everywhere.
     pub fn host_sends(&mut self, mac: u64, kind: FrameKind, ctx: &mut Context) {
         let frame = Frame { adapter: AdapterId(0), epoch: Epoch(0), mac, kind, sent: ctx.now };

@@ -43,7 +43,20 @@ pub enum Message {
         adapter: AdapterId,
         epoch: Epoch,
     },
+    Word(Word),
     Disk(DiskMessage),
+}
+
+/// What a server says to each candidate instead of [`Message::Ready`], where it switches ahead of the commit.
+#[derive(Clone, Copy, Debug)]
+pub struct Word {
+    pub adapter: AdapterId,
+    pub epoch: Epoch,
+    pub chosen: bool,
+    /// Differs for each choice, also after a restart of the agent.
+    pub number: u64,
+    /// For the invariants.
+    pub sent: u64,
 }
 
 /// One call, the same in every attempt.

@@ -126,7 +126,7 @@ impl Network {
         Rail::ALL.into_iter().any(|rail| self.perceives(at, peer, rail, now).0)
     }
 
-    fn reaches(&self, from: Node, to: Node) -> bool {
+    pub fn reaches(&self, from: Node, to: Node) -> bool {
         let cuts = &self.cuts[from.slot()][to.slot()];
         cuts.contains(&0)
     }

@@ -67,7 +67,8 @@ pub enum Observation<'a> {
     Acted {
         director: u8,
     },
-    /// A frame left a director for the LAN. `server`: None for an announcement.
+    /// A frame left a director for the LAN. `server`: None for an announcement, whose `sent` is earlier by the time
+    /// that the server's last word was under way.
     ToLan {
         director: u8,
         adapter: AdapterId,
@@ -75,6 +76,24 @@ pub enum Observation<'a> {
         mac: u64,
         server: Option<u8>,
         sent: Nanos,
+    },
+    /// A candidate sent a frame from the LAN to a server, by that server's last word.
+    ToServer {
+        server: u8,
+        adapter: AdapterId,
+        epoch: Epoch,
+    },
+    /// A server chose another candidate within an epoch.
+    Chose {
+        server: u8,
+        adapter: AdapterId,
+        epoch: Epoch,
+        director: u8,
+    },
+    /// A director admitted the word that it is chosen. Its port on the LAN works, and it has no announcement to make.
+    HeardChosen {
+        director: u8,
+        adapter: AdapterId,
     },
     /// A frame went into a server's device.
     ToDevice {

@@ -1,7 +1,8 @@
 //! A world's size and storage behaviour, drawn from the seed before the run.
 
+use super::network::Node;
 use super::queue::{MILLI, Nanos, SECOND};
-use super::rng::Rng;
+use super::rng::{Rng, Stream};
 
 /// How long faults may come.
 pub const SAFETY: Nanos = 14 * SECOND;
@@ -28,6 +29,8 @@ pub struct Params {
     /// The array answers a login only when the former session's writes have ended.
     pub login_waits: bool,
     pub quarantine_seconds: u64,
+    /// One bit for each machine whose kernel carries its vNICs.
+    pub kernels: u64,
 }
 
 impl Params {
@@ -43,6 +46,28 @@ impl Params {
             slow_writes: rng.between(5, 40),
             login_waits: rng.permille(200),
             quarantine_seconds: if mac_rests { QUARANTINE_SECONDS } else { 0 },
+            kernels: 0,
         }
+    }
+
+    /// Kernels carry on all machines in the worlds of odd seeds. Of the even ones, they carry on most machines in every
+    /// other one, and on none in the rest.
+    pub fn with_kernels(self, seed: u64) -> Self {
+        let mut rng = Rng::new(seed, Stream::Kernels);
+        let kernels = match seed % 4 {
+            0 => rng.next() | rng.next(),
+            2 => 0,
+            _ => u64::MAX,
+        };
+        Self { kernels, ..self }
+    }
+
+    pub fn has_kernel(&self, node: Node) -> bool {
+        self.kernels >> node.slot() & 1 == 1
+    }
+
+    /// Whether the switch ahead of the commit applies between these two.
+    pub fn switches_ahead(&self, server: u8, director: u8) -> bool {
+        self.has_kernel(Node::Server(server)) && self.has_kernel(Node::Director(director))
     }
 }

@@ -16,6 +16,7 @@ pub enum Stream {
     Clients = 6,
     Elections = 7,
     Servers = 8,
+    Kernels = 9,
 }
 
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use twinrail_chaos_tests::harness::{self, Simulator, spread, write_schedule};
-use twinrail_proto::domain::{AdapterId, AdminState, BindingPhase, Name, Profile};
+use twinrail_proto::domain::{AdapterId, AdminState, BindingPhase, Name, Profile, Vnic};
 
 use super::bugs::Bug;
 use super::faults::{self, Fault};
@@ -14,6 +14,7 @@ use super::network::Node;
 use super::params::{FAILOVER_WITHIN, HEAL_WITHIN, Params, SAFETY, WARM_UP};
 use super::queue::{MILLI, Nanos, SECOND};
 use super::rng::{Rng, Stream};
+use super::server::Server;
 use super::world::World;
 
 /// How often a world is asked whether it serves.
@@ -158,6 +159,9 @@ fn serves_profile(world: &World, profile: &Profile, since: Nanos) -> Result<(), 
         ));
     }
     let server = world.ctx.names.server(&binding.server).map(|it| &world.servers[usize::from(it)]);
+    if let Some(vnic) = profile.vnics.values().find(|it| !server.is_some_and(|server| is_at_home(world, server, it))) {
+        return Err(format!("vNIC {} of {name} on {} is not at its home: {:?}", vnic.id, binding.server, vnic.home));
+    }
     let acknowledged = |id: AdapterId| server.and_then(|it| it.acknowledged.get(&id)).copied().unwrap_or_default();
     if let Some(vhba) = profile.vhbas.values().find(|it| acknowledged(it.id) <= since) {
         return Err(format!(
@@ -166,6 +170,12 @@ fn serves_profile(world: &World, profile: &Profile, since: Nanos) -> Result<(), 
         ));
     }
     Ok(())
+}
+
+/// Its server sends by the home, and so does the LAN's switch.
+fn is_at_home(world: &World, server: &Server, vnic: &Vnic) -> bool {
+    let Some(home) = vnic.home.director.as_ref().and_then(|it| world.ctx.names.director(it)) else { return false };
+    server.sends_by(vnic.id) == Some((home, vnic.home.epoch)) && world.lan.port_of(vnic.mac.to_u64()) == Some(home)
 }
 
 /// A home loses its power in the calm. Returns how long its vNICs did not answer.

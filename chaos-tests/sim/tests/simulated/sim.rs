@@ -14,14 +14,14 @@ const WORLDS: u64 = 30;
 const MOST_SEEDS: u64 = 150;
 /// Where those showed last that take many: the search begins there.
 const LATE: [(Bug, u64); 8] = [
-    (Bug::NewIdEachTry, 24),
-    (Bug::AgentIgnoresEpoch, 19),
+    (Bug::NoStallGuard, 44),
     (Bug::AckBeforeFlush, 18),
     (Bug::ReadWithoutQuorum, 15),
     (Bug::AnnounceUnheard, 14),
-    (Bug::NoStallGuard, 11),
-    (Bug::ReleaseAtOnce, 9),
-    (Bug::AnnounceOnce, 5),
+    (Bug::ReleaseAtOnce, 11),
+    (Bug::WordWithoutNumber, 9),
+    (Bug::AnnounceOnce, 6),
+    (Bug::NoReturn, 5),
 ];
 
 #[test]
@@ -72,7 +72,10 @@ fn a_finding_is_made_again_by_a_shorter_schedule() -> Result<()> {
 }
 
 /// What was found once: the flaw that brings it back, and the seed and the faults that show it.
-const FOUND: [(Bug, u64, &str); 1] = [(Bug::AnnounceUnheard, 14, "3531 split d3 s3 for 527")];
+const FOUND: [(Bug, u64, &str); 2] = [
+    (Bug::AnnounceUnheard, 14, "3531 split d3 s3 for 527"),
+    (Bug::WordWithoutNumber, 1, "4000 pause d1 for 40; 4032 kill s2 for 20"),
+];
 
 #[test]
 fn what_was_found_does_not_come_back() {

@@ -8,6 +8,7 @@ use twinrail_proto::domain::{AdapterId, Epoch, TrafficState as Bound};
 
 use super::Director;
 use super::announce::Announcer;
+use super::candidate::Following;
 use crate::sim::bugs::Bug;
 use crate::sim::context::Context;
 use crate::sim::message::{Frame, Message};
@@ -31,7 +32,7 @@ pub(super) struct Ready {
     pub heard: Moment,
 }
 
-/// A vNIC whose home is here.
+/// A vNIC whose home is here, or for which this director stands by.
 #[derive(Debug)]
 pub(super) struct Row {
     pub epoch: Epoch,
@@ -39,6 +40,10 @@ pub(super) struct Row {
     pub server: u8,
     /// False: its server must let go; frames towards it wait.
     pub carry: bool,
+    pub home: bool,
+    /// Its server switches ahead of the commit, and kernels pass its frames. It then has `following` instead of `ready`.
+    pub ahead: bool,
+    pub following: Option<Following>,
     pub ready: Option<Ready>,
     held: VecDeque<Frame>,
 }
@@ -56,18 +61,19 @@ impl Director {
         for (adapter, mut row) in wanted {
             let before = former.remove(&adapter);
             let news = before.as_ref().is_none_or(|it| (it.epoch, it.server) != (row.epoch, row.server));
-            if row.carry && (news || before.as_ref().is_some_and(|it| !it.carry)) {
+            if row.home && row.carry && (news || before.as_ref().is_some_and(|it| !it.carry)) {
                 let (director, epoch, server) = (self.me, row.epoch, row.server);
                 ctx.observe(&Observation::TableCarries { director, adapter, epoch, server });
             }
             if let Some(before) = before {
+                row.following = row.kept_following(&before, ctx);
                 row.ready = before.ready;
                 row.held = before.held;
             }
             self.frames.rows.insert(adapter, row);
         }
         self.frames.announcer.adopt(&self.frames.rows, ctx.has(Bug::AnnounceOnce));
-        self.frames.rows.iter().filter(|(_, it)| it.carry).map(|(id, it)| (*id, it.epoch)).collect()
+        self.frames.rows.iter().filter(|(_, it)| it.home && it.carry).map(|(id, it)| (*id, it.epoch)).collect()
     }
 
     fn wanted_rows(&self, ctx: &Context) -> Vec<(AdapterId, Row)> {
@@ -79,25 +85,25 @@ impl Director {
                 Bound::Idle => continue,
             };
             let Some(server) = ctx.names.server(server) else { continue };
-            for vnic in profile.vnics.values().filter(|it| it.home.director.as_ref() == Some(&self.name)) {
-                let epoch = seen_epoch(vnic.home.epoch, ctx);
-                let (mac, ready, held) = (vnic.mac.to_u64(), None, VecDeque::new());
-                rows.push((vnic.id, Row { epoch, mac, server, carry, ready, held }));
+            let ahead = ctx.params.switches_ahead(server, self.me);
+            for vnic in profile.vnics.values() {
+                let home = vnic.home.director.as_ref() == Some(&self.name);
+                if home || (ahead && carry && vnic.home.successors.contains(&self.name)) {
+                    let (epoch, mac) = (seen_epoch(vnic.home.epoch, ctx), vnic.mac.to_u64());
+                    let (following, ready, held) = Default::default();
+                    rows.push((vnic.id, Row { epoch, mac, server, carry, home, ahead, following, ready, held }));
+                }
             }
         }
         rows
     }
 
     /// From a server, towards the LAN.
-    pub(super) fn on_frame(&mut self, server: u8, frame: Frame, ctx: &mut Context) {
-        if !self.may_carry(ctx) {
-            return;
-        }
+    pub fn on_frame(&mut self, server: u8, frame: Frame, ctx: &mut Context) {
         let Some(row) = self.frames.rows.get(&frame.adapter) else { return };
         let any_source = ctx.has(Bug::NoIsolation);
-        let admitted = row.epoch == frame.epoch && row.carry;
         let own = row.server == server && row.mac == frame.mac;
-        if !admitted || !(own || any_source) || !self.has_lan {
+        if !(row.admits(frame.epoch) && (own || any_source) && self.passes(row, ctx)) {
             return;
         }
         ctx.observe(&Observation::Acted { director: self.me });
@@ -108,17 +114,21 @@ impl Director {
 
     /// From the LAN, towards a server.
     pub fn on_lan(&mut self, frame: Frame, ctx: &mut Context) {
-        if !self.may_carry(ctx) || !self.has_lan {
+        let Some((&adapter, row)) = self.frames.rows.iter().find(|(_, it)| it.mac == frame.mac) else { return };
+        if !self.passes(row, ctx) {
             return;
         }
-        let Some((&adapter, row)) = self.frames.rows.iter_mut().find(|(_, it)| it.mac == frame.mac) else {
-            return;
-        };
-        if row.carry && row.ready.is_some_and(|it| it.epoch == row.epoch) {
-            let frame = Frame { adapter, epoch: row.epoch, ..frame };
-            let server = Node::Server(row.server);
-            return ctx.send_frame(Node::Director(self.me), server, Message::Frame(frame));
+        let ready = row.ready.filter(|it| row.carry && it.epoch == row.epoch);
+        if let Some(epoch) = row.following.map(|it| it.epoch).or(ready.map(|it| it.epoch)) {
+            if row.following.is_some() {
+                ctx.observe(&Observation::Acted { director: self.me });
+                ctx.observe(&Observation::ToServer { server: row.server, adapter, epoch });
+            }
+            let frame = Frame { adapter, epoch, ..frame };
+            return ctx.send_frame(Node::Director(self.me), Node::Server(row.server), Message::Frame(frame));
         }
+        let holds = row.home && self.runs && self.paused_until.is_none();
+        let Some(row) = self.frames.rows.get_mut(&adapter).filter(|_| holds) else { return };
         row.held.push_back(frame);
         if row.held.len() > HELD {
             row.held.pop_front();
@@ -136,13 +146,18 @@ impl Director {
             return;
         }
         row.ready = Some(Ready { epoch, heard });
+        self.send_held(adapter, epoch, ctx);
+        // An announcement that waits for the server goes out now: the datapath looks every millisecond, and this director's tick is rarer.
+        self.announce(ctx);
+    }
+
+    pub(super) fn send_held(&mut self, adapter: AdapterId, epoch: Epoch, ctx: &mut Context) {
+        let Some(row) = self.frames.rows.get_mut(&adapter) else { return };
         for frame in std::mem::take(&mut row.held) {
             if ctx.now < frame.sent + LONGEST_HOLD {
                 let frame = Frame { adapter, epoch, ..frame };
-                ctx.send_frame(Node::Director(self.me), Node::Server(server), Message::Frame(frame));
+                ctx.send_frame(Node::Director(self.me), Node::Server(row.server), Message::Frame(frame));
             }
         }
-        // An announcement that waits for the server goes out now: the datapath looks every millisecond, and this director's tick is rarer.
-        self.announce(ctx);
     }
 }

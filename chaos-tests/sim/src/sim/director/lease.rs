@@ -103,6 +103,7 @@ impl Director {
         self.lease.own.extend(Grant { asked_at: asked_at.as_nanos(), until: until.as_nanos() });
         let until = self.clock.true_time(Moment::from_nanos(self.lease.own.until()));
         ctx.observe(&Observation::LeaseHeld { director: self.me, until });
+        self.update_beacons(ctx);
         self.vhbas_granted(asked_at, ctx);
     }
 }

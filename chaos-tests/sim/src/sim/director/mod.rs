@@ -6,11 +6,12 @@
 //! | `log`, `election` | applies what is committed, takes snapshots, stands for election |
 //! | `lease`, `agents` | carry the core's messages to other directors and to servers |
 //! | `calls`, `planning` | the API |
-//! | `frames`, `announce`, `vhbas` | the datapath |
+//! | `frames`, `candidate`, `announce`, `vhbas` | the datapath |
 
 mod agents;
 mod announce;
 mod calls;
+mod candidate;
 mod control;
 mod election;
 mod frames;
@@ -131,7 +132,13 @@ impl Director {
         ctx.network.set_running(self.node(), false, ctx.now);
         ctx.network.close_all(self.node());
         self.vhbas.die(self.me, self.life, ctx);
+        self.update_beacons(ctx);
         if power_lost { self.disk.after_power_loss(&mut ctx.disks) } else { self.disk.after_kill() }
+    }
+
+    /// The machine has lost its power, so its kernel passes nothing any more.
+    pub fn end_kernel(&mut self) {
+        self.frames = Frames::default();
     }
 
     pub fn node(&self) -> Node {
@@ -170,6 +177,7 @@ impl Director {
             self.lease.own.stall(self.now(ctx).as_nanos());
             self.driver.hurried = true;
         }
+        self.update_beacons(ctx);
     }
 
     pub fn on_message(&mut self, from: Node, message: Message, ctx: &mut Context) {
@@ -191,6 +199,7 @@ impl Director {
             (Node::Server(server), Message::Agent(event)) => self.on_agent(server, event, ctx),
             (Node::Server(server), Message::Frame(frame)) => self.on_frame(server, frame, ctx),
             (Node::Server(server), Message::Ready { adapter, epoch }) => self.on_ready(server, adapter, epoch, ctx),
+            (Node::Server(server), Message::Word(word)) => self.on_word(server, word, ctx),
             (Node::Server(server), Message::Disk(message)) => self.on_disk_message(server, message, ctx),
             (from, message) => unreachable!("{from:?} says {message:?} to a director"),
         }

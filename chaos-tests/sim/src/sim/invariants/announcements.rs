@@ -1,7 +1,7 @@
 //! No announcement of an older epoch reaches the LAN after the server's frames of a newer epoch.
 //!
 //! Tolerated and counted: announcements of a former home that cannot know yet that its server has switched, as after a
-//! cut of its rails. The new home announces for longer, so it wins the LAN back.
+//! cut of its rails or when the server's word was late. The new home announces for longer, so it wins the LAN back.
 
 use std::collections::BTreeMap;
 
@@ -24,7 +24,7 @@ pub struct Announcements {
 
 impl Invariant for Announcements {
     fn observe(&mut self, at: Nanos, observation: &Observation<'_>) -> Result<(), String> {
-        let &Observation::ToLan { director, adapter, epoch, server, .. } = observation else { return Ok(()) };
+        let &Observation::ToLan { director, adapter, epoch, server, sent, .. } = observation else { return Ok(()) };
         let newest = self.newest.entry(adapter).or_default();
         if server.is_some() {
             if epoch > newest.0 {
@@ -37,7 +37,7 @@ impl Invariant for Announcements {
             return Ok(());
         }
         self.tolerated += 1;
-        if at <= since + UNHEARD {
+        if sent <= since + UNHEARD {
             return Ok(());
         }
         let (director, late) = (director + 1, (at - since) / MILLI);

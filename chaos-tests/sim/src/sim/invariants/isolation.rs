@@ -48,7 +48,9 @@ impl Invariant for Isolation {
                 self.check(server, adapter, epoch, Some(mac))
             }
             Observation::ToDevice { server, adapter, epoch, mac } => self.check(server, adapter, epoch, Some(mac)),
-            Observation::Executed { adapter, epoch, server, .. } => self.check(server, adapter, epoch, None),
+            Observation::ToServer { server, adapter, epoch } | Observation::Executed { adapter, epoch, server, .. } => {
+                self.check(server, adapter, epoch, None)
+            }
             _ => Ok(()),
         }
     }

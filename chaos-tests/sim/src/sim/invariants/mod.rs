@@ -3,10 +3,12 @@
 mod acknowledged_blocks;
 mod acknowledged_calls;
 mod announcements;
+mod candidates;
 mod committed_log;
 mod convergence;
 mod epochs;
 mod isolation;
+mod lan_follows;
 mod lan_order;
 mod lease;
 mod linearizable;
@@ -42,11 +44,13 @@ pub trait Invariant {
 
 type Make = fn() -> Box<dyn Invariant>;
 
-pub const ALL: [(&str, Make); 16] = [
+pub const ALL: [(&str, Make); 18] = [
     ("unique-identity", boxed::<unique_identity::UniqueIdentity>),
     ("one-home", boxed::<one_home::OneHome>),
+    ("candidates", boxed::<candidates::Candidates>),
     ("epochs", boxed::<epochs::Epochs>),
     ("lan-order", boxed::<lan_order::LanOrder>),
+    ("lan-follows", boxed::<lan_follows::LanFollows>),
     ("server-order", boxed::<server_order::ServerOrder>),
     ("announcements", boxed::<announcements::Announcements>),
     ("san-order", boxed::<san_order::SanOrder>),

@@ -1,4 +1,5 @@
 //! For each adapter and epoch there is exactly one home, and one server: in the record, and in every director's table.
+//! The successors that carry beside the home are the matter of `candidates`.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,7 @@
 //! A simulated server. Its agent decides with the product's code, and the glue follows `node/src/agent`. Its vNICs send
 //! and respond; its vHBAs' initiators write and read.
 
+mod choice;
 mod initiator;
 mod traffic;
 
@@ -18,6 +19,7 @@ use super::network::Node;
 use super::observation::Observation;
 use super::queue::{MILLI, Nanos};
 use super::rng::{Rng, Stream};
+use choice::Beacons;
 use initiator::Initiator;
 use traffic::Vnic;
 
@@ -53,6 +55,9 @@ pub struct Server {
     devices: BTreeMap<AdapterId, Device>,
     /// What the datapath follows.
     table: BTreeMap<AdapterId, Route>,
+    /// The vNICs are those that a former agent has left in the kernel, until an agent accepts an assignment.
+    inherited: bool,
+    beacons: [Option<Beacons>; 8],
     attached: [Option<u64>; 8],
     up: [[bool; 2]; 8],
     released: BTreeMap<Name, Revision>,
@@ -75,6 +80,8 @@ impl Server {
             agent: Agent::new(Memory::default()),
             devices: BTreeMap::new(),
             table: BTreeMap::new(),
+            inherited: true,
+            beacons: [None; 8],
             attached: [None; 8],
             up: Default::default(),
             released: BTreeMap::new(),
@@ -88,7 +95,7 @@ impl Server {
 
     pub fn start(&mut self, kept: AgentMemory, ctx: &mut Context) {
         let (me, life, clock, values) = (self.me, self.life + 1, self.clock.clone(), self.values);
-        *self = Self::new(me, clock, ctx);
+        *self = Self { vnics: std::mem::take(&mut self.vnics), ..Self::new(me, clock, ctx) };
         (self.life, self.runs, self.values) = (life, true, values);
         self.rng = ctx.rng_of(Stream::Servers, Node::Server(me), life);
         let epochs = kept.0.epochs.iter().map(|(&adapter, &epoch)| (adapter, epoch)).collect();
@@ -103,10 +110,16 @@ impl Server {
         self.runs = false;
         ctx.network.set_running(self.node(), false, ctx.now);
         ctx.network.close_all(self.node());
+        self.leave_vnics(ctx);
         for (adapter, initiator) in std::mem::take(&mut self.initiators) {
             initiator.give_up(adapter, ctx);
         }
         if power_lost { self.disk.after_power_loss(&mut ctx.disks) } else { self.disk.after_kill() }
+    }
+
+    /// The machine has lost its power, so its kernel passes nothing any more.
+    pub fn end_kernel(&mut self) {
+        self.vnics.clear();
     }
 
     pub fn node(&self) -> Node {
@@ -115,6 +128,10 @@ impl Server {
 
     pub fn tick(&mut self, ctx: &mut Context) {
         ctx.queue.push(ctx.now + TICK, Event::Tick { node: self.node(), life: self.life });
+        if !self.runs {
+            return self.speak(ctx);
+        }
+        self.hear_beacons(ctx);
         self.look_at_paths(ctx);
         self.stay_attached(ctx);
         let now = self.clock.moment(ctx.now);
@@ -155,6 +172,9 @@ impl Server {
         let assignment = &assigned.assignment;
         if assignment.revision >= self.agent.memory().revision {
             self.devices = assigned.devices.iter().copied().collect();
+            if std::mem::take(&mut self.inherited) {
+                self.vnics.clear();
+            }
         }
         let effects = self.agent.on_assignment(assignment, self.clock.moment(ctx.now));
         self.act(effects, ctx);

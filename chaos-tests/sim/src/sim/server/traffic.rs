@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use twinrail_failover::agent::Route;
-use twinrail_proto::domain::AdapterId;
+use twinrail_proto::domain::{AdapterId, Epoch};
 
 use super::Server;
+use super::choice::Choice;
 use crate::sim::bugs::Bug;
 use crate::sim::context::Context;
-use crate::sim::message::{Device, Frame, FrameKind, Message};
+use crate::sim::message::{Device, Frame, FrameKind, Message, Word};
 use crate::sim::network::Node;
 use crate::sim::observation::Observation;
 use crate::sim::queue::{MILLI, Nanos, SECOND};
@@ -23,36 +24,70 @@ const LIES: u64 = 20;
 #[derive(Debug)]
 pub(super) struct Vnic {
     mac: u64,
+    /// None: it has no home.
+    choice: Option<Choice>,
+    /// Its next home has not spoken yet.
+    waits: bool,
     speak_at: Nanos,
     ready_at: Nanos,
-    known: Option<(Route, bool)>,
+    /// The epoch, the chosen candidate, and whether the home is reached.
+    known: Option<(Epoch, u8, bool)>,
     insist_until: Nanos,
 }
 
 impl Server {
+    /// The director that a vNIC's frames go to, and their epoch.
+    pub fn sends_by(&self, adapter: AdapterId) -> Option<(u8, Epoch)> {
+        self.vnics.get(&adapter)?.choice.as_ref().map(|it| (it.chosen, it.epoch))
+    }
+
     pub(super) fn follow_vnics(&mut self, ctx: &Context) {
+        if self.inherited {
+            return;
+        }
         let mut before = std::mem::take(&mut self.vnics);
-        for &adapter in self.table.keys() {
+        for (&adapter, route) in &self.table {
             let Some(&Device::Vnic { mac }) = self.devices.get(&adapter) else { continue };
             let speak_at = ctx.now + 7 * MILLI;
-            let fresh = Vnic { mac, speak_at, ready_at: 0, known: None, insist_until: 0 };
-            let vnic = before.remove(&adapter).unwrap_or(fresh);
-            self.vnics.insert(adapter, Vnic { mac, ..vnic });
+            let fresh = Vnic { mac, choice: None, waits: false, speak_at, ready_at: 0, known: None, insist_until: 0 };
+            let waits = self.agent.waiting().any(|it| it == adapter);
+            let mut vnic = Vnic { mac, waits, ..before.remove(&adapter).unwrap_or(fresh) };
+            // While it waits, the agent has the successors of the next epoch beside the home of this one.
+            if !waits {
+                vnic.follow(route.epoch, self.candidates(adapter, route, ctx), ctx.now);
+            }
+            self.vnics.insert(adapter, vnic);
         }
     }
 
+    fn candidates(&self, adapter: AdapterId, route: &Route, ctx: &Context) -> Option<Vec<u8>> {
+        let home = ctx.names.director(route.home.as_ref()?)?;
+        let listed =
+            if ctx.has(Bug::UnlistedSuccessor) { &ctx.names.directors } else { self.agent.successors(adapter) };
+        let successors = listed.iter().filter_map(|it| ctx.names.director(it));
+        let successors = successors.filter(|it| *it != home && ctx.params.switches_ahead(self.me, *it));
+        Some(std::iter::once(home).chain(successors).collect())
+    }
+
+    /// The agent is gone. Its kernel goes on where the chosen director's kernel carries too.
+    pub(super) fn leave_vnics(&mut self, ctx: &Context) {
+        let goes_on = |it: &Choice| ctx.params.switches_ahead(self.me, it.chosen);
+        self.vnics.retain(|_, it| it.choice.as_ref().is_some_and(goes_on));
+        self.inherited = true;
+    }
+
     pub(super) fn speak(&mut self, ctx: &mut Context) {
-        let waiting: Vec<AdapterId> = self.agent.waiting().collect();
         let mut vnics = std::mem::take(&mut self.vnics);
         for (&adapter, vnic) in &mut vnics {
-            let Some(route) = self.table.get(&adapter).cloned() else { continue };
-            let Some(home) = route.home.as_ref().and_then(|it| ctx.names.director(it)) else { continue };
-            self.say_ready(adapter, vnic, &route, home, ctx);
+            if !self.inherited {
+                self.choose(adapter, vnic, ctx);
+                self.say_ready(adapter, vnic, ctx);
+            }
+            let Some(choice) = &vnic.choice else { continue };
             // Some adapters are silent until they are spoken to: only announcements tell the LAN where they are.
-            let talks = adapter.0 % 4 != 1 && ctx.now >= vnic.speak_at && !waiting.contains(&adapter);
-            if talks {
+            if adapter.0 % 4 != 1 && ctx.now >= vnic.speak_at && !vnic.waits {
                 vnic.speak_at = ctx.now + SPEAK_EVERY;
-                self.send(adapter, vnic.mac, &route, home, FrameKind::Ping, ctx);
+                self.send(adapter, vnic.mac, choice, FrameKind::Ping, ctx);
             }
         }
         self.vnics = vnics;
@@ -61,52 +96,78 @@ impl Server {
         }
     }
 
-    fn say_ready(&self, adapter: AdapterId, vnic: &mut Vnic, route: &Route, home: u8, ctx: &mut Context) {
-        let reachable = self.reaches(home);
-        let now = Some((route.clone(), reachable));
-        if vnic.known != now {
-            vnic.known = now;
-            vnic.insist_until = ctx.now + INSIST;
-        }
-        if reachable && (ctx.now < vnic.insist_until || ctx.now >= vnic.ready_at) {
-            vnic.ready_at = ctx.now + SELDOM;
-            let message = Message::Ready { adapter, epoch: route.epoch };
-            ctx.send_frame(self.node(), Node::Director(home), message);
+    fn choose(&self, adapter: AdapterId, vnic: &mut Vnic, ctx: &mut Context) {
+        let Some(choice) = vnic.choice.as_mut().filter(|_| ctx.params.has_kernel(self.node())) else { return };
+        let before = choice.chosen;
+        choice.choose(&self.heard_for(choice, ctx), ctx.now);
+        if choice.chosen != before {
+            ctx.observe(&Observation::Chose { server: self.me, adapter, epoch: choice.epoch, director: choice.chosen });
         }
     }
 
-    fn send(&self, adapter: AdapterId, mac: u64, route: &Route, home: u8, kind: FrameKind, ctx: &mut Context) {
-        let frame = Frame { adapter, epoch: route.epoch, mac, kind, sent: ctx.now };
-        ctx.send_frame(self.node(), Node::Director(home), Message::Frame(frame));
+    fn say_ready(&self, adapter: AdapterId, vnic: &mut Vnic, ctx: &mut Context) {
+        let Some(choice) = &vnic.choice else { return };
+        let (epoch, reachable) = (choice.epoch, self.reaches(choice.home()));
+        let now = (epoch, choice.chosen, reachable);
+        if vnic.known.replace(now) != Some(now) {
+            vnic.insist_until = ctx.now + INSIST;
+        }
+        if ctx.now >= vnic.insist_until && ctx.now < vnic.ready_at && choice.chosen == choice.home() {
+            return;
+        }
+        vnic.ready_at = ctx.now + SELDOM;
+        for &director in &choice.candidates {
+            if ctx.params.switches_ahead(self.me, director) {
+                let (chosen, number) = (director == choice.chosen, choice.since);
+                let word = Word { adapter, epoch, chosen, number, sent: ctx.now };
+                ctx.send(self.node(), Node::Director(director), Message::Word(word));
+            } else if reachable {
+                ctx.send_frame(self.node(), Node::Director(director), Message::Ready { adapter, epoch });
+            }
+        }
+    }
+
+    fn send(&self, adapter: AdapterId, mac: u64, choice: &Choice, kind: FrameKind, ctx: &mut Context) {
+        let frame = Frame { adapter, epoch: choice.epoch, mac, kind, sent: ctx.now };
+        ctx.send_frame(self.node(), Node::Director(choice.chosen), Message::Frame(frame));
     }
 
     /// Sends as an adapter that is not its own, or as its own with another's address.
     fn lie(&mut self, ctx: &mut Context) {
         let own: BTreeMap<AdapterId, u64> = self.vnics.iter().map(|(&id, it)| (id, it.mac)).collect();
-        let Some((&adapter, _)) = own.iter().next() else { return };
-        let route = self.table[&adapter].clone();
-        let Some(home) = route.home.as_ref().and_then(|it| ctx.names.director(it)) else { return };
+        let Some((&adapter, Vnic { choice: Some(choice), .. })) = self.vnics.first_key_value() else { return };
         let stranger = self.rng.permille(500).then(|| AdapterId(self.rng.between(1, 12) as u32));
         let adapter = stranger.filter(|it| !own.contains_key(it)).unwrap_or(adapter);
         let mac = 0x0200_0000_0000 + self.rng.between(1, 12);
         if own.get(&adapter) != Some(&mac) {
-            self.send(adapter, mac, &route, home, FrameKind::Ping, ctx);
+            self.send(adapter, mac, choice, FrameKind::Ping, ctx);
         }
     }
 
     /// From a director, for a device here.
-    pub(super) fn on_frame(&mut self, director: u8, frame: Frame, ctx: &mut Context) {
+    pub fn on_frame(&mut self, director: u8, frame: Frame, ctx: &mut Context) {
         let Frame { adapter, epoch, mac, kind, .. } = frame;
-        let Some(route) = self.table.get(&adapter) else { return };
-        let home = route.home.as_ref().and_then(|it| ctx.names.director(it));
-        let admitted = route.epoch == epoch && home == Some(director);
-        if !(admitted || ctx.has(Bug::AgentIgnoresEpoch)) {
+        let Some(vnic @ Vnic { choice: Some(choice), .. }) = self.vnics.get(&adapter) else { return };
+        if !(choice.takes(director, epoch, ctx.now) || ctx.has(Bug::AgentIgnoresEpoch)) {
             return;
         }
         ctx.observe(&Observation::ToDevice { server: self.me, adapter, epoch, mac });
-        let (route, own) = (route.clone(), self.vnics.get(&adapter).map(|it| it.mac));
-        if let (FrameKind::Ping, Some(home), Some(own)) = (kind, home, own) {
-            self.send(adapter, own, &route, home, FrameKind::Pong, ctx);
+        if kind == FrameKind::Ping && !(vnic.waits && ctx.params.switches_ahead(self.me, choice.chosen)) {
+            self.send(adapter, vnic.mac, choice, FrameKind::Pong, ctx);
+        }
+    }
+}
+
+impl Vnic {
+    /// Each new route begins at home. A new list of successors leaves the choice as it is.
+    fn follow(&mut self, epoch: Epoch, candidates: Option<Vec<u8>>, now: Nanos) {
+        match (&mut self.choice, candidates) {
+            (Some(choice), Some(candidates)) if choice.epoch == epoch => {
+                if choice.candidates != candidates {
+                    (choice.candidates, self.known) = (candidates, None);
+                }
+            }
+            (choice, candidates) => *choice = candidates.map(|it| Choice::at_home(epoch, it, now)),
         }
     }
 }

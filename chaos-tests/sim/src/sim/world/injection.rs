@@ -176,6 +176,9 @@ impl World {
 
     /// The process, or its machine, stops, if it runs.
     pub fn stop(&mut self, node: Node, power_lost: bool) {
+        if power_lost {
+            self.end_kernel(node);
+        }
         let remains = match node {
             Node::Director(it) => {
                 let Some(director) = self.directors.get_mut(usize::from(it)).filter(|it| it.runs) else { return };
@@ -189,6 +192,15 @@ impl World {
         };
         self.ctx.judge.note(self.ctx.now, &format!("{node} stops"));
         self.remains.push((node, remains));
+    }
+
+    fn end_kernel(&mut self, node: Node) {
+        self.with_director(node, super::Director::end_kernel);
+        if let Node::Server(it) = node
+            && let Some(server) = self.servers.get_mut(usize::from(it))
+        {
+            server.end_kernel();
+        }
     }
 
     /// It starts from what was left, if it does not run.
@@ -212,6 +224,7 @@ impl World {
             self.paused_at[usize::from(it)] = now;
         }
         director.paused_until = Some(until.max(director.paused_until.unwrap_or_default()));
+        director.update_beacons(&mut self.ctx);
         self.ctx.network.set_running(node, false, now);
         self.ctx.queue.push(until, Event::Resumes { node });
     }

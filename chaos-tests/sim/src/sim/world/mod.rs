@@ -53,7 +53,7 @@ pub struct World {
 impl World {
     pub fn new(seed: u64, bug: Option<Bug>, schedule: Vec<Fault>, judge: Judge) -> Self {
         let mut rng = Rng::new(seed, Stream::World);
-        let params = Params::draw(&mut rng, bug != Some(Bug::MacReusedAtOnce));
+        let params = Params::draw(&mut rng, bug != Some(Bug::MacReusedAtOnce)).with_kernels(seed);
         let name = |letter: char, number: u8| format!("{letter}{}", number + 1).parse().expect("a name");
         let names = Names {
             directors: (0..params.directors).map(|it| name('d', it)).collect(),
@@ -131,12 +131,11 @@ impl World {
             Event::AtSwitch { port, adapter, mac, frame } => {
                 self.ctx.judge.fold([now, 1, mac << 8 | u64::from(port)]);
                 self.lan.on_frame(port, adapter, mac, frame, &mut self.ctx);
+                if frame.is_none() {
+                    self.spread_announcement(port, mac);
+                }
             }
-            Event::FromLan { port, frame } => match self.awake(Node::Director(port)) {
-                Awake::Yes => self.directors[usize::from(port)].on_lan(frame, &mut self.ctx),
-                // What its socket had queued is stale when it goes on.
-                Awake::NotBefore(_) | Awake::No => {}
-            },
+            Event::FromLan { port, frame } => self.directors[usize::from(port)].on_lan(frame, &mut self.ctx),
             Event::HostSpeaks => self.host_speaks(),
             Event::AtArray { connection, request } => {
                 self.ctx.judge.fold([now, 2, connection.number]);
@@ -160,9 +159,17 @@ impl World {
         }
     }
 
+    /// Only a process that runs sees it.
+    fn spread_announcement(&mut self, port: u8, mac: u64) {
+        let awake = self.directors.iter_mut().filter(|it| it.me != port && it.runs && it.paused_until.is_none());
+        awake.for_each(|it| it.on_announcement(mac));
+    }
+
     fn tick(&mut self, node: Node, life: u32) {
         match self.awake(node) {
             Awake::Yes => {}
+            // Its programs go on sending through its kernel.
+            Awake::No if matches!(node, Node::Server(_)) => {}
             Awake::NotBefore(at) => return self.ctx.queue.push(at, Event::Tick { node, life }),
             Awake::No => return,
         }
@@ -187,9 +194,12 @@ impl World {
         if session.is_some_and(|it| it != self.ctx.network.session(from, to)) {
             return;
         }
-        let stale = matches!(message, Message::Frame(_) | Message::Ready { .. });
+        let stale = matches!(message, Message::Frame(_) | Message::Ready { .. } | Message::Word(_));
         match self.awake(to) {
             Awake::Yes => {}
+            // Kernels pass frames without their processes.
+            _ if matches!(message, Message::Frame(_))
+                && [from, to].iter().all(|it| self.ctx.params.has_kernel(*it)) => {}
             // A frame that waited in a socket is not worth having: the datapath drops it after a stall.
             Awake::NotBefore(_) if stale && !self.ctx.has(Bug::NoStallGuard) => return,
             Awake::NotBefore(at) => {
