@@ -34,6 +34,8 @@ pub struct Home {
     epoch: u64,
     pub leased: bool,
     session: Option<u64>,
+    /// The epoch in which the session began. A director's target has one session and one epoch for all its life.
+    session_epoch: u64,
     attached: bool,
     /// Questions that wait for a quorum, and those that a quorum has answered, with what it had committed.
     pub questions: Vec<u64>,
@@ -78,6 +80,7 @@ impl Home {
             epoch: 0,
             leased: true,
             session: None,
+            session_epoch: 0,
             attached: false,
             questions: Vec::new(),
             grants: VecDeque::new(),
@@ -143,15 +146,17 @@ impl Home {
     pub fn on_answer(&mut self, login: u64, answer: Answer, reach: &mut Reach) {
         match answer {
             Answer::Heard(heard) => self.hear(login, heard, reach),
-            Answer::Written(order) if self.session == Some(login) => self.end(order, true),
-            Answer::NotThere(order) if self.session == Some(login) => match self.unanswered.get(&order).copied() {
+            _ if self.session != Some(login) => {}
+            Answer::Written(order) if self.session_epoch != self.epoch => self.end_in_former_epoch(order, true),
+            Answer::NotThere(order) if self.session_epoch != self.epoch => self.end_in_former_epoch(order, false),
+            Answer::Written(order) => self.end(order, true),
+            Answer::NotThere(order) => match self.unanswered.get(&order).copied() {
                 Some(command) if command.idempotent => {
                     self.forget(order);
                     self.waiting.insert(order, command);
                 }
                 _ => self.end(order, false),
             },
-            Answer::Written(_) | Answer::NotThere(_) => {}
         }
         self.settle(reach);
     }
@@ -216,6 +221,7 @@ impl Home {
             Effect::LogIn { login, .. } => {
                 self.disconnect();
                 self.session = Some(login.0);
+                self.session_epoch = self.epoch;
                 self.send(Request::LogIn, reach);
             }
             Effect::Confirm { number } if self.sabotage == Sabotage::NoConfirmation => {
@@ -302,6 +308,12 @@ impl Home {
     fn end(&mut self, order: u64, written: bool) {
         self.forget(order);
         self.outbox.push_back((self.epoch, order, written));
+    }
+
+    /// The session is logging out. Its answers bear its own epoch, and change nothing of what the new epoch replays.
+    fn end_in_former_epoch(&mut self, order: u64, written: bool) {
+        self.in_flight.remove(&order);
+        self.outbox.push_back((self.session_epoch, order, written));
     }
 
     fn forget(&mut self, order: u64) {

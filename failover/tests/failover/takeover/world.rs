@@ -230,3 +230,29 @@ impl World {
         does(&mut self.homes[home], &mut Reach { array: &mut self.array, once: &mut self.once, now });
     }
 }
+
+/// A home that took this answer for one of the new epoch would replay a write that the initiator has left behind.
+#[test]
+fn an_answer_in_the_session_of_the_former_epoch_ends_no_command_of_the_new_one() {
+    let finish = |world: &mut World| {
+        while let Some(action) = world.actions().into_iter().find(|it| !matches!(it, Action::Issue(_))) {
+            world.act(action);
+        }
+    };
+    let mut world = World::new(Login::Waits, FencedBy::LunReset, Sabotage::None);
+    let session = (0, 1);
+    finish(&mut world);
+
+    // A write is executed, and its answer is on the way when the same director gets the next epoch.
+    for action in [Action::Issue(1), Action::ToHome(0), Action::Arrive(session), Action::Execute(0)] {
+        world.act(action);
+    }
+    world.committed.push(0);
+    for action in [Action::Apply(0), Action::Follow, Action::ToHome(0), Action::Deliver(session), Action::ToAgent(0)] {
+        world.act(action);
+    }
+    assert_eq!((world.agent.unanswered.len(), world.agent.answered), (1, 0), "only the replay answers it");
+
+    finish(&mut world);
+    assert_eq!((world.agent.unanswered.len(), world.agent.answered), (0, 1));
+}
