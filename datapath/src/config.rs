@@ -1,4 +1,5 @@
 use std::path::PathBuf;
+use std::time::Duration;
 
 use twinrail_proto::domain::RailAddresses;
 use twinrail_proto::rail::UDP_RAIL_PORT;
@@ -6,6 +7,26 @@ use twinrail_proto::rail::UDP_RAIL_PORT;
 use crate::rail::RailKind;
 use crate::rail::chaos::Faults;
 use crate::tempo::Tempo;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Role {
+    Director,
+    Server,
+}
+
+/// What is to carry this machine's frames.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CarrierChoice {
+    /// The kernel where it can, and otherwise the engine in user space.
+    Auto,
+    /// The datapath does not start where the kernel cannot.
+    Kernel,
+    User,
+}
+
+/// The decision by which director a vNIC sends: the place of the present one among the home and its successors, and for
+/// how long each of these was heard, give the place of the next one.
+pub type Choose = fn(usize, &[Option<Duration>]) -> usize;
 
 /// What both kinds of datapath need to know.
 #[derive(Clone, Debug)]
@@ -17,6 +38,7 @@ pub struct RailsConfig {
     pub port: u16,
     /// What carries rail A and rail B.
     pub kinds: [RailKind; 2],
+    pub carrier: CarrierChoice,
     pub tempo: Tempo,
     /// Faults to inject, for tests of a real process.
     pub faults: Option<Faults>,
@@ -29,6 +51,7 @@ impl RailsConfig {
             addresses,
             port: UDP_RAIL_PORT,
             kinds: Default::default(),
+            carrier: CarrierChoice::User,
             tempo: Tempo::default(),
             faults: None,
         }
@@ -45,5 +68,6 @@ pub struct DirectorConfig {
 #[derive(Clone, Debug)]
 pub struct ServerConfig {
     pub rails: RailsConfig,
+    pub choose: Choose,
     pub recorder: Option<PathBuf>,
 }

@@ -36,6 +36,26 @@ pub struct Traffic {
     pub octets: u64,
 }
 
+impl Counters {
+    /// Adds what the kernel's programs counted: the machine's drops and fragments, and all of each adapter.
+    pub(crate) fn add_kernel(&mut self, machine: (AdapterCounters, u64), adapters: Vec<(AdapterId, AdapterCounters)>) {
+        add_drops(&mut self.drops, machine.0.drops);
+        self.messages_fragmented += machine.1;
+        for (id, more) in adapters {
+            let adapter = self.adapters.entry(id).or_default();
+            for (sum, more) in [(&mut adapter.from_server, more.from_server), (&mut adapter.to_server, more.to_server)]
+            {
+                (sum.frames, sum.octets) = (sum.frames + more.frames, sum.octets + more.octets);
+            }
+            add_drops(&mut adapter.drops, more.drops);
+        }
+    }
+}
+
+fn add_drops(sums: &mut BTreeMap<Cause, u64>, more: BTreeMap<Cause, u64>) {
+    more.into_iter().for_each(|(cause, count)| *sums.entry(cause).or_default() += count);
+}
+
 /// A number that one thread or more add to.
 #[derive(Debug, Default)]
 pub(crate) struct Tally(AtomicU64);
@@ -107,6 +127,15 @@ impl DropTally {
 }
 
 impl AdapterTally {
+    /// Keeps what was counted in a cell that is given up.
+    pub fn add_all(&self, counters: AdapterCounters) {
+        for (sum, more) in [(&self.from_server, counters.from_server), (&self.to_server, counters.to_server)] {
+            sum.frames.add(more.frames);
+            sum.octets.add(more.octets);
+        }
+        counters.drops.into_iter().for_each(|(cause, count)| self.drops.add(cause, count));
+    }
+
     fn get(&self) -> AdapterCounters {
         AdapterCounters {
             from_server: self.from_server.get(),

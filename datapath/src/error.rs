@@ -2,7 +2,9 @@ use std::io;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
-use twinrail_proto::domain::{AdapterId, Epoch, Name, Rail};
+use twinrail_proto::domain::{AdapterId, Name, Rail};
+
+use crate::config::Role;
 
 /// Why a datapath did not start.
 #[derive(Debug, thiserror::Error)]
@@ -19,6 +21,42 @@ pub enum StartError {
     Recorder { path: PathBuf, source: io::Error },
     #[error("{path:?} is not a flight recorder of this version")]
     ForeignRecorder { path: PathBuf },
+    #[error("`carrier` is \"kernel\", but the kernel cannot carry: {0}")]
+    Kernel(#[from] KernelError),
+}
+
+/// Why the kernel does not carry a machine's frames.
+#[derive(Debug, thiserror::Error)]
+pub enum KernelError {
+    #[error("`carrier` is \"user\"")]
+    Configured,
+    #[error("a rail uses RDMA")]
+    Verbs,
+    #[error("a rail is on the loopback device")]
+    Loopback,
+    #[error("the process is in a time namespace")]
+    TimeNamespace,
+    #[error("{} is running on this machine", if *.0 == Role::Server { "an agent" } else { "a director" })]
+    Claimed(Role),
+    #[error("cannot set up the VXLAN device {name}: {source}")]
+    Tunnel { name: &'static str, source: io::Error },
+    #[error("the kernel refuses the programs, which need Linux 6.1, CAP_BPF, CAP_PERFMON and CAP_NET_ADMIN: {0}")]
+    Refused(String),
+    #[error("the programs lack {0:?}")]
+    Missing(&'static str),
+    #[error("the kernel's table {0:?} is full")]
+    Full(&'static str),
+    #[error("cannot remove a device: {0}")]
+    Remove(io::Error),
+}
+
+impl KernelError {
+    /// With the deepest cause alone: the verifier's log has thousands of lines.
+    pub(crate) fn refused(error: impl std::error::Error) -> Self {
+        tracing::debug!(%error, "the kernel refuses");
+        let causes = std::iter::successors(error.source(), |it| it.source());
+        Self::Refused(causes.last().map_or_else(|| error.to_string(), ToString::to_string))
+    }
 }
 
 impl StartError {
@@ -61,8 +99,6 @@ pub enum Problem {
     SameMac { first: AdapterId, second: AdapterId },
     #[error("adapter {adapter} is in the table twice; the first entry counts")]
     SameAdapter { adapter: AdapterId },
-    #[error("the flight recorder is full; adapter {adapter}, epoch {epoch} is not recorded")]
-    RecorderFull { adapter: AdapterId, epoch: Epoch },
     #[error("the datapath threads did not take the table over within {0:?}")]
     NotAdopted(std::time::Duration),
 }

@@ -65,6 +65,8 @@ pub enum Event {
         /// It says so; one of an older release does not.
         director: bool,
     },
+    /// A vNIC of this server has another director or another carrier now.
+    Steered,
     /// Somebody removed the adapter's device: publish the table again to have it made anew.
     DeviceFailed {
         adapter: AdapterId,

@@ -94,6 +94,10 @@ impl<T> Adopted<T> {
         Arc::clone(&self.table)
     }
 
+    pub fn wake_all(&self) {
+        self.exchange.wake();
+    }
+
     /// Takes a newer table over, if there is one, and shows it to `adopt`. Returns whether there was one.
     pub fn refresh(&mut self, adopt: impl FnOnce(&T)) -> bool {
         let generation = self.exchange.generation.load(Ordering::Acquire);

@@ -9,6 +9,7 @@
 //!
 //! * [`DirectorDatapath`] and [`ServerDatapath`] run on threads; [`SteppedDirector`] and [`SteppedServer`] are the same engines
 //!   for a simulation.
+//! * Where it can, the kernel carries in their place, by their tables: see `kernel`.
 //! * Decisions are separate from I/O: [`liveness`], `lease`, `director::switch`, `director::hold` and [`Pace`] use no
 //!   socket and no clock.
 //! * Every drop has a [`Cause`], and is counted.
@@ -33,6 +34,7 @@ mod fast_map;
 mod flow;
 mod frame;
 pub mod head;
+mod kernel;
 mod lease;
 pub mod liveness;
 mod outbox;
@@ -50,21 +52,22 @@ mod way;
 
 pub use cause::Cause;
 pub use clock::Clock;
-pub use config::{DirectorConfig, RailsConfig, ServerConfig};
+pub use config::{CarrierChoice, Choose, DirectorConfig, RailsConfig, Role, ServerConfig};
 pub use counters::{AdapterCounters, Counters, Traffic};
 pub use director::{
     Carry, DirectorAdapter, DirectorDatapath, DirectorTable, LONGEST_HOLD, LanPort, Pace, SteppedDirector,
 };
 pub use edge::kernel::port_state;
-pub use error::{EdgeError, Problem, PublishReport, StartError};
+pub use error::{EdgeError, KernelError, Problem, PublishReport, StartError};
 pub use event::{Event, Events};
+pub use kernel::{Carrier, remove_remnants};
 pub use lease::{Grant, Lease, Pause, StallGuard};
 pub use liveness::DownCause;
 pub use peer::{Machine, PathState, Peer};
 pub use priority::Priority;
 pub use rail::Nanos;
-pub use recorder::{FlightRecord, RECORDS, Recorded, read_flight_records};
-pub use server::{ServerAdapter, ServerDatapath, ServerTable, SteppedServer};
+pub use recorder::{FlightRecord, RECORDS, Recorded, keep_flight_records, read_flight_records};
+pub use server::{Carried, ServerAdapter, ServerDatapath, ServerTable, SteppedServer};
 pub use tempo::Tempo;
 pub use twinrail_datapath_sys::monotonic_ns;
 pub use waiter::{Bell, Waiter};

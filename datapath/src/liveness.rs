@@ -174,7 +174,19 @@ mod tests {
 
     fn hello(hears: Option<u64>, going: bool) -> Hello {
         let hears = hears.map(incarnation);
-        Hello { sequence: 0, interval_us: 0, hears, going, director: false, sent: 5, echo: 0, held_us: 0, receives: 0 }
+        let tunnel = Default::default();
+        Hello {
+            sequence: 0,
+            interval_us: 0,
+            hears,
+            going,
+            director: false,
+            tunnel,
+            sent: 5,
+            echo: 0,
+            held_us: 0,
+            receives: 0,
+        }
     }
 
     fn in_state(state: State) -> Liveness {

@@ -7,14 +7,15 @@ use twinrail_proto::rail::{ClusterTag, Header, Incarnation, Kind};
 
 use crate::arena::Arena;
 use crate::clock::Clock;
-use crate::config::RailsConfig;
+use crate::config::{CarrierChoice, RailsConfig, Role};
 use crate::counters::MachineTally;
 use crate::error::StartError;
 use crate::event::Events;
+use crate::kernel::{Carrier, KernelCarrier};
 use crate::outbox::Outbox;
 use crate::rail::{RailEnds, Rails};
 use crate::rail_side::RailSide;
-use crate::recorder::Recorder;
+use crate::recorder::{Pen, Recorded, Recorder};
 use crate::tempo::SharedTempo;
 
 pub(crate) struct Parts {
@@ -26,29 +27,26 @@ pub(crate) struct Parts {
     pub shared: Shared,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Role {
-    Director,
-    Server,
-}
-
 /// What both threads of a machine and its control plane use.
 pub(crate) struct Shared {
     /// The start of each message of this machine; the kind is set for each.
     pub header: Header,
     pub clock: Clock,
     pub recorder: Option<Arc<Recorder>>,
+    /// Err: why the kernel does not carry.
+    pub kernel: Result<Arc<KernelCarrier>, String>,
     pub events: Arc<Events>,
     pub tally: Arc<MachineTally>,
     pub tempo: Arc<SharedTempo>,
 }
 
 impl Parts {
-    /// Opens the rails and the flight recorder.
+    /// Opens the rails and the flight recorder, and starts the kernel carrier.
     pub fn open(role: Role, config: &RailsConfig, recorder: Option<&Path>, events: Events) -> Result<Self, StartError> {
         let mut shared = Shared::new(config, Clock::Monotonic, events);
         let rails = Rails::open(config, shared.header)?;
         shared.recorder = recorder.map(Recorder::open).transpose()?.map(Arc::new);
+        shared.kernel = start_kernel(role, config, shared.recorder.as_deref())?;
         Ok(Self::new(role, rails, shared))
     }
 
@@ -64,13 +62,45 @@ impl Parts {
     }
 }
 
+fn start_kernel(
+    role: Role,
+    config: &RailsConfig,
+    recorder: Option<&Recorder>,
+) -> Result<Result<Arc<KernelCarrier>, String>, StartError> {
+    if let Some(recorder) = recorder.filter(|_| role == Role::Director || config.carrier == CarrierChoice::User) {
+        recorder.keep_kernel_flights(None);
+    }
+    match KernelCarrier::start(role, config, recorder.is_some()) {
+        Ok(carrier) => {
+            recorder.zip(carrier.flights).inspect(|(recorder, map)| recorder.watch_kernel_flights(*map));
+            tracing::info!("the kernel carries frames");
+            Ok(Ok(Arc::new(carrier)))
+        }
+        Err(error) if config.carrier == CarrierChoice::Kernel => Err(error.into()),
+        Err(reason) => {
+            tracing::info!(%reason, "frames are carried in user space");
+            Ok(Err(reason.to_string()))
+        }
+    }
+}
+
 impl Shared {
+    /// None: nothing is recorded.
+    pub fn pen(&self, what: Recorded) -> Option<Pen> {
+        self.recorder.clone().map(|it| Pen::new(it, what))
+    }
+
+    pub fn carrier(&self) -> Carrier {
+        self.kernel.as_ref().map_or_else(|reason| Carrier::UserSpace(reason.clone()), |it| it.carrier())
+    }
+
     fn new(config: &RailsConfig, clock: Clock, events: Events) -> Self {
         let incarnation = Incarnation::from_random(rand::random());
         Self {
             header: Header { kind: Kind::Hello, cluster: ClusterTag::of(&config.cluster), incarnation },
             clock,
             recorder: None,
+            kernel: Err("it is simulated".into()),
             events: Arc::new(events),
             tally: Arc::default(),
             tempo: Arc::new(SharedTempo::new(config.tempo)),

@@ -3,14 +3,18 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering};
 
 use twinrail_proto::domain::{Name, Rail, RailAddresses};
 
 use crate::Cause;
 use crate::error::Problem;
 use crate::fast_map::FastMap;
+use crate::kernel::{Cell, Cells};
 use crate::rail::Nanos;
+
+/// What VXLAN puts between UDP and a frame.
+pub(crate) const TUNNEL_HEADER: u32 = 8;
 
 /// A machine that hellos are exchanged with.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -39,6 +43,17 @@ pub struct PathState {
     pub round_trip_ns: Option<Nanos>,
 }
 
+/// The tunnel on one path, as the peer's last hello tells.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum TunnelState {
+    Absent,
+    /// The sender's kernel would make packets that the other end's device drops.
+    OtherMtu,
+    /// The peer gets no beacons of ours.
+    Deaf,
+    Hears,
+}
+
 /// One path, written by the thread that hears it.
 #[derive(Debug, Default)]
 pub(crate) struct PathCell {
@@ -49,6 +64,7 @@ pub(crate) struct PathCell {
     round_trip: AtomicU64,
     /// The largest datagram that both ends take whole.
     limit: AtomicU32,
+    tunnel: AtomicU8,
 }
 
 #[derive(Debug)]
@@ -57,6 +73,8 @@ pub(crate) struct PeerEntry {
     pub addresses: RailAddresses,
     /// A server that is called otherwise from now on has them too.
     pub paths: Arc<[PathCell; 2]>,
+    /// Where the kernel notes its beacons; None: the kernel does not carry, or has no cell left.
+    pub cell: Option<Cell>,
 }
 
 /// The peers of one table. Those that stay keep their paths.
@@ -95,6 +113,15 @@ impl PathCell {
 
     pub fn set_limit(&self, limit: u32) {
         self.limit.store(limit, Ordering::Relaxed);
+    }
+
+    pub fn tunnel(&self) -> TunnelState {
+        use TunnelState::{Absent, Deaf, Hears, OtherMtu};
+        [Absent, OtherMtu, Deaf, Hears][usize::from(self.tunnel.load(Ordering::Relaxed))]
+    }
+
+    pub fn set_tunnel(&self, state: TunnelState) {
+        self.tunnel.store(state as u8, Ordering::Relaxed);
     }
 
     pub fn set_up(&self, up: bool, now: Nanos) {
@@ -142,15 +169,20 @@ impl PeerTable {
     pub fn build(
         machines: impl Iterator<Item = (Machine, RailAddresses)>,
         previous: &Self,
+        cells: Option<&Arc<Cells>>,
         problems: &mut Vec<Problem>,
     ) -> Self {
         let mut table = Self::default();
         for (machine, addresses) in machines {
-            let kept = previous.find(&machine).filter(|it| it.addresses == addresses).cloned();
-            let entry = kept.unwrap_or_else(|| {
-                let paths = previous.paths_of_renamed(&machine, addresses).unwrap_or_default();
-                Arc::new(PeerEntry { machine, addresses, paths })
-            });
+            let known = previous.find(&machine).filter(|it| it.addresses == addresses);
+            let entry = match known.or_else(|| previous.renamed(&machine, addresses)) {
+                Some(it) if it.machine == machine && it.cell.is_some() == cells.is_some() => Arc::clone(it),
+                known => {
+                    let paths = known.map(|it| Arc::clone(&it.paths)).unwrap_or_default();
+                    let cell = known.and_then(|it| it.cell.clone()).or_else(|| cells?.take());
+                    Arc::new(PeerEntry { machine, addresses, paths, cell })
+                }
+            };
             table.add(entry, problems);
         }
         table
@@ -187,6 +219,14 @@ impl PeerTable {
         &self.entries
     }
 
+    pub fn cells(&self) -> impl Iterator<Item = (&Cell, RailAddresses)> {
+        self.entries.iter().filter_map(|it| Some((it.cell.as_ref()?, it.addresses)))
+    }
+
+    pub fn have_cells(&self) -> bool {
+        self.entries.iter().all(|it| it.cell.is_some())
+    }
+
     pub fn states(&self) -> Vec<PathState> {
         self.entries.iter().flat_map(|it| it.states()).collect()
     }
@@ -196,9 +236,9 @@ impl PeerTable {
     }
 
     /// Servers can have other names: what was at these addresses is what is there now.
-    fn paths_of_renamed(&self, machine: &Machine, addresses: RailAddresses) -> Option<Arc<[PathCell; 2]>> {
+    fn renamed(&self, machine: &Machine, addresses: RailAddresses) -> Option<&Arc<PeerEntry>> {
         let known = self.entry(self.at(Rail::A, addresses.a)?);
         let servers = matches!((machine, &known.machine), (Machine::Server(_), Machine::Server(_)));
-        (servers && known.addresses == addresses).then(|| Arc::clone(&known.paths))
+        (servers && known.addresses == addresses).then_some(known)
     }
 }

@@ -4,20 +4,28 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use twinrail_proto::domain::Rail;
-use twinrail_proto::rail::{Header, Hello, Incarnation, Kind};
+use twinrail_proto::rail::{Header, Hello, Incarnation, Kind, Tunnel};
 
 use crate::arena::Arena;
+use crate::config::Role;
 use crate::event::{Event, Events};
 use crate::head::Head;
+use crate::kernel::{Cell, KernelCarrier, LATELY};
 use crate::liveness::{Change, Liveness};
 use crate::outbox::Outbox;
-use crate::parts::{Role, Shared};
-use crate::peer::{PathCell, PeerEntry, PeerTable};
+use crate::parts::Shared;
+use crate::peer::{PathCell, PeerEntry, PeerTable, TUNNEL_HEADER, TunnelState};
 use crate::rail::{Nanos, Outgoing};
 use crate::tempo::SharedTempo;
 
 /// Hellos are never fragmented: they fit every datagram.
 const HELLO_LIMIT: u32 = 1232;
+
+/// Datagrams of this size hold the longest frame of any vNIC in the tunnel: an MTU of 9000, its header and a tag.
+const HOLDS_ANY_FRAME: u32 = 9018 + TUNNEL_HEADER;
+
+/// How often the rails' MTUs are looked at where the kernel carries: an operator who sees fragments raises them.
+const MTU_EVERY: Nanos = 1_000_000_000;
 
 pub(crate) struct Prober {
     header: Header,
@@ -27,6 +35,10 @@ pub(crate) struct Prober {
     peers: Vec<Peer>,
     entries: Vec<Arc<PeerEntry>>,
     events: Arc<Events>,
+    /// With the machine's cell; None: the kernel does not carry.
+    kernel: Option<(Arc<KernelCarrier>, Cell)>,
+    /// When the rails' MTUs are looked at next, and what they were.
+    mtus: (Nanos, [Option<u32>; 2]),
 }
 
 struct Peer {
@@ -39,7 +51,18 @@ impl Prober {
     pub fn new(role: Role, shared: &Shared) -> Self {
         let header = Header { kind: Kind::Hello, ..shared.header };
         let (tempo, events) = (Arc::clone(&shared.tempo), Arc::clone(&shared.events));
-        Self { header, role, tempo, sequence: 0, peers: Vec::new(), entries: Vec::new(), events }
+        let kernel = shared.kernel.clone().ok().map(|it| (Arc::clone(&it), it.cells.machine()));
+        Self {
+            header,
+            role,
+            tempo,
+            sequence: 0,
+            peers: Vec::new(),
+            entries: Vec::new(),
+            events,
+            kernel,
+            mtus: Default::default(),
+        }
     }
 
     /// Takes the peers of a new table. Those that stay keep what is known of their paths.
@@ -80,8 +103,19 @@ impl Prober {
             outbox.sender(rail).refresh();
         }
         let cell = &self.entries[peer as usize].paths[rail.index()];
-        cell.set_limit(outbox.sender(rail).limit().min(hello.receives.max(HELLO_LIMIT)));
+        let own = outbox.sender(rail).limit();
+        cell.set_limit(own.min(hello.receives.max(HELLO_LIMIT)));
+        cell.set_tunnel(match hello.tunnel {
+            Tunnel::Absent => TunnelState::Absent,
+            _ if own != hello.receives && cell.limit() < HOLDS_ANY_FRAME => TunnelState::OtherMtu,
+            Tunnel::Deaf => TunnelState::Deaf,
+            Tunnel::Hears => TunnelState::Hears,
+        });
         self.apply(peer, rail, change, now);
+    }
+
+    pub fn process_of(&self, peer: u32) -> Option<Incarnation> {
+        self.peers[peer as usize].process
     }
 
     pub fn on_refused(&mut self, peer: u32, rail: Rail, now: Nanos) {
@@ -92,6 +126,7 @@ impl Prober {
     /// The interval is over: judges every path, and says hello on it. `judge`: everything that had come was seen.
     pub fn tick(&mut self, arena: &mut Arena, outbox: &mut Outbox, judge: bool, now: Nanos) {
         self.sequence += 1;
+        self.tell_mtus(outbox, now);
         for peer in 0..self.peers.len() as u32 {
             for rail in Rail::ALL {
                 if judge {
@@ -113,6 +148,26 @@ impl Prober {
         }
     }
 
+    fn tell_mtus(&mut self, outbox: &mut Outbox, now: Nanos) {
+        let Some((kernel, machine)) = &self.kernel else { return };
+        if now >= self.mtus.0 {
+            let mtus = Rail::ALL.map(|rail| kernel.rail_mtu(rail));
+            if std::mem::replace(&mut self.mtus, (now + MTU_EVERY, mtus)).1 != mtus {
+                Rail::ALL.into_iter().for_each(|rail| outbox.sender(rail).refresh());
+            }
+        }
+        Rail::ALL.into_iter().for_each(|rail| machine.set_room(rail, outbox.sender(rail).limit() - TUNNEL_HEADER));
+    }
+
+    fn tunnel(&self, peer: u32, rail: Rail, now: Nanos) -> Tunnel {
+        let cell = self.kernel.as_ref().filter(|it| !it.1.is_bypassed()).and(self.entries[peer as usize].cell.as_ref());
+        match cell.map(|it| it.heard_any(rail)) {
+            None => Tunnel::Absent,
+            Some(heard) if heard != 0 && now < heard + LATELY => Tunnel::Hears,
+            Some(_) => Tunnel::Deaf,
+        }
+    }
+
     fn new_path(&self) -> Liveness {
         Liveness::new(self.header.incarnation, self.tempo.patience(0))
     }
@@ -126,6 +181,7 @@ impl Prober {
             hears: liveness.hears(),
             going,
             director: self.role == Role::Director,
+            tunnel: self.tunnel(peer, rail, now),
             sent: now,
             echo,
             held_us,

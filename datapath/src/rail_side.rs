@@ -8,15 +8,16 @@ use std::sync::Arc;
 
 use twinrail_datapath_sys::{Epoll, Readiness};
 use twinrail_proto::domain::Rail;
-use twinrail_proto::rail::{HEADER_LENGTH, Header, Message, RecordHeader, next_record, parse};
+use twinrail_proto::rail::{HEADER_LENGTH, Header, Incarnation, Message, RecordHeader, next_record, parse};
 
 use crate::Cause;
 use crate::arena::{Arena, Piece};
+use crate::config::Role;
 use crate::counters::MachineTally;
 use crate::driver::{RAILS, watch};
 use crate::event::{Event, Events};
 use crate::outbox::Outbox;
-use crate::parts::{Role, Shared};
+use crate::parts::Shared;
 use crate::peer::PeerTable;
 use crate::prober::Prober;
 use crate::rail::{Incoming, Nanos, RailReceiver};
@@ -192,6 +193,11 @@ impl RailSide {
     pub fn farewell(&mut self, now: Nanos) {
         self.prober.say_goodbye(&mut self.arena, &mut self.outbox, now);
         self.flush(now);
+    }
+
+    /// Which process of a peer spoke last.
+    pub fn process_of(&self, peer: u32) -> Option<Incarnation> {
+        self.prober.process_of(peer)
     }
 
     pub fn has_more(&self) -> bool {

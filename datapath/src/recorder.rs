@@ -2,32 +2,37 @@
 //! file in shared memory, so it survives any signal that kills the process.
 //!
 //! ```text
-//!   word 0 magic   1 capacity   2 records in use   3.. 7 reserved
+//!   word 0 magic   1 capacity   2 records in use   3.. 7 the numbers of the kernel's maps
 //!   record: word 0 adapter | what << 32   1 epoch   2 first ns   3 last ns   4 frames   5.. 7 reserved
 //! ```
+//!
+//! The kernel's programs outlive the process, and record in a map of their own. The file names that map, readers add
+//! what it holds, and whoever removes the programs copies it into the file first.
 //!
 //! Times come from the monotonic clock, which all processes of a machine share. It is read just before the system call
 //! that sends: a process that is stopped within that call has already sent.
 
-use std::collections::BTreeMap;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use twinrail_datapath_sys::MappedFile;
+use twinrail_datapath_sys::MappedWords;
 use twinrail_proto::domain::{AdapterId, Epoch};
 
-use crate::error::{Problem, StartError};
+use crate::error::StartError;
+use crate::fast_map::FastMap;
+use crate::kernel::{KernelFlight, kernel_flights};
 use crate::rail::Nanos;
 
-/// Most (adapter, epoch, direction) triples of one file: 4 MiB. Later ones are not recorded, and reported once each when
-/// the table is published.
+/// Most records of one file: 4 MiB. Later ones are not recorded, and the log says so once.
 pub const RECORDS: usize = 65_536;
 
 const MAGIC: u64 = 0x7477_7261_696c_0001;
 const HEADER_WORDS: usize = 8;
 const RECORD_WORDS: usize = 8;
 const USED: usize = 2;
+const MAPS: Range<usize> = 3..8;
 
 /// What is recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -40,6 +45,7 @@ pub enum Recorded {
     ToDevice = 3,
 }
 
+/// One adapter, epoch and direction may have several: one of each process, and of the kernel's programs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FlightRecord {
     pub adapter: AdapterId,
@@ -50,44 +56,45 @@ pub struct FlightRecord {
     pub frames: u64,
 }
 
-/// Names a record of the file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct RecordSlot(u32);
-
 pub(crate) struct Recorder {
-    file: MappedFile,
+    file: MappedWords,
 }
 
-/// Which records there are. Only the control plane, which makes new ones, has it.
-pub(crate) struct RecorderIndex {
-    recorder: Option<Arc<Recorder>>,
-    slots: BTreeMap<Key, RecordSlot>,
+/// One thread's records of one direction.
+pub(crate) struct Pen {
+    recorder: Arc<Recorder>,
+    what: Recorded,
+    /// The place of each in the file; None: the file was full.
+    places: FastMap<(AdapterId, Epoch), Option<usize>>,
 }
 
-type Key = (AdapterId, Epoch, Recorded);
-
-/// Reads a file, also while it is written, and after its writer died. Records that never saw a frame are left out.
+/// Reads a file, also while it is written, and after its writer died.
 pub fn read_flight_records(path: &Path) -> Result<Vec<FlightRecord>, StartError> {
     let recorder = Recorder::open(path)?;
-    Ok(recorder.used().filter_map(|slot| recorder.read(slot)).filter(|it| it.frames > 0).collect())
+    let used = recorder.file.words()[USED].load(Ordering::Acquire).min(RECORDS as u64) as usize;
+    let in_file = (0..used).map(|place| recorder.read(place));
+    let maps = recorder.file.words()[MAPS].iter().filter_map(|it| kernel_flights(it.load(Ordering::Relaxed) as u32));
+    Ok(in_file.chain(maps.flatten()).filter_map(record).collect())
 }
 
-impl RecorderIndex {
-    pub fn new(recorder: Option<Arc<Recorder>>) -> Self {
-        let records = recorder.iter().flat_map(|it| it.used().filter_map(|slot| Some((it.read(slot)?, slot))));
-        let slots = records.map(|(it, slot)| ((it.adapter, it.epoch, it.what), slot)).collect();
-        Self { recorder, slots }
+/// Copies what the kernel's programs recorded into the file. Call it before they are removed.
+pub fn keep_flight_records(path: &Path) -> Result<(), StartError> {
+    Recorder::open(path).map(|it| it.keep_kernel_flights(None))
+}
+
+impl Pen {
+    pub fn new(recorder: Arc<Recorder>, what: Recorded) -> Self {
+        Self { recorder, what, places: FastMap::default() }
     }
 
-    /// Finds or makes a record. None: there is no recorder, or its file is full, which is added to `problems`.
-    pub fn slot(&mut self, key: Key, problems: &mut Vec<Problem>) -> Option<RecordSlot> {
-        let recorder = self.recorder.as_ref()?;
-        let slot = self.slots.get(&key).copied().or_else(|| recorder.add(key));
-        match slot {
-            Some(slot) => _ = self.slots.insert(key, slot),
-            None => problems.push(Problem::RecorderFull { adapter: key.0, epoch: key.1 }),
+    /// A frame is about to go out.
+    pub fn note(&mut self, adapter: AdapterId, epoch: Epoch, now: Nanos) {
+        let key = [u64::from(adapter.0) | (self.what as u64) << 32, epoch.0];
+        let place = self.places.entry((adapter, epoch)).or_insert_with(|| self.recorder.add((key, [now, now, 0])));
+        if let Some(words) = place.map(|it| self.recorder.words(it)) {
+            words[3].store(now, Ordering::Relaxed);
+            words[4].fetch_add(1, Ordering::Relaxed);
         }
-        slot
     }
 }
 
@@ -95,7 +102,7 @@ impl Recorder {
     /// Opens the file, or makes it. Records of earlier runs stay.
     pub fn open(path: &Path) -> Result<Self, StartError> {
         let failed = |source| StartError::Recorder { path: path.into(), source };
-        let file = MappedFile::open(path, HEADER_WORDS + RECORDS * RECORD_WORDS).map_err(failed)?;
+        let file = MappedWords::open(path, HEADER_WORDS + RECORDS * RECORD_WORDS).map_err(failed)?;
         let words = file.words();
         if words[0].load(Ordering::Relaxed) == 0 {
             words[1].store(RECORDS as u64, Ordering::Relaxed);
@@ -107,97 +114,87 @@ impl Recorder {
         Ok(Self { file })
     }
 
-    /// A new record; None: the file is full.
-    fn add(&self, (adapter, epoch, what): Key) -> Option<RecordSlot> {
-        let used = self.file.words()[USED].load(Ordering::Relaxed);
-        if used >= RECORDS as u64 {
-            return None;
+    /// Names the map of this process's programs, in the place of one that is gone.
+    pub fn watch_kernel_flights(&self, map: u32) {
+        let is_free = |it: &&AtomicU64| kernel_flights(it.load(Ordering::Relaxed) as u32).is_none();
+        match self.file.words()[MAPS].iter().find(is_free) {
+            Some(word) => word.store(map.into(), Ordering::Relaxed),
+            None => tracing::warn!("the flight recorder has no room for the frames that the kernel carries"),
         }
-        let slot = RecordSlot(used as u32);
-        let words = self.words(slot);
-        words[1].store(epoch.0, Ordering::Relaxed);
-        words[0].store(u64::from(adapter.0) | (what as u64) << 32, Ordering::Relaxed);
-        self.file.words()[USED].store(used + 1, Ordering::Release);
-        Some(slot)
     }
 
-    /// Frames are about to go out.
-    pub fn note(&self, slot: RecordSlot, now: Nanos) {
-        let words = self.words(slot);
-        if words[2].load(Ordering::Relaxed) == 0 {
-            words[2].store(now, Ordering::Relaxed);
+    /// Copies the maps into the file, and forgets them: all but this one.
+    pub fn keep_kernel_flights(&self, but: Option<u32>) {
+        for word in &self.file.words()[MAPS] {
+            let map = word.load(Ordering::Relaxed) as u32;
+            if Some(map) != but {
+                kernel_flights(map).into_iter().flatten().for_each(|it| _ = self.add(it));
+                word.store(0, Ordering::Relaxed);
+            }
         }
-        words[3].store(now, Ordering::Relaxed);
-        words[4].fetch_add(1, Ordering::Relaxed);
     }
 
-    fn used(&self) -> impl Iterator<Item = RecordSlot> + use<> {
-        let used = self.file.words()[USED].load(Ordering::Acquire).min(RECORDS as u64);
-        (0..used as u32).map(RecordSlot)
+    /// A new record; None: the file is full. Its first word comes last: until then readers pass it over.
+    fn add(&self, ([name, epoch], times_and_frames): KernelFlight) -> Option<usize> {
+        let place = self.file.words()[USED].fetch_add(1, Ordering::Relaxed) as usize;
+        if place == RECORDS {
+            tracing::warn!("the flight recorder is full; further epochs are not recorded");
+        }
+        let words = (place < RECORDS).then(|| self.words(place))?;
+        let rest = [epoch].into_iter().chain(times_and_frames);
+        words[1..].iter().zip(rest).for_each(|(word, value)| word.store(value, Ordering::Relaxed));
+        words[0].store(name, Ordering::Release);
+        Some(place)
     }
 
-    fn read(&self, slot: RecordSlot) -> Option<FlightRecord> {
-        let words = self.words(slot);
-        let word = |at: usize| words[at].load(Ordering::Relaxed);
-        let what = match word(0) >> 32 {
-            1 => Recorded::ToLan,
-            2 => Recorded::Announced,
-            3 => Recorded::ToDevice,
-            _ => return None,
-        };
-        let (adapter, epoch) = (AdapterId(word(0) as u32), Epoch(word(1)));
-        Some(FlightRecord { adapter, epoch, what, first_ns: word(2), last_ns: word(3), frames: word(4) })
+    fn read(&self, place: usize) -> KernelFlight {
+        let word = |at: usize| self.words(place)[at].load(Ordering::Acquire);
+        ([word(0), word(1)], [word(2), word(3), word(4)])
     }
 
-    fn words(&self, slot: RecordSlot) -> &[AtomicU64] {
-        let at = HEADER_WORDS + slot.0 as usize * RECORD_WORDS;
+    fn words(&self, place: usize) -> &[AtomicU64] {
+        let at = HEADER_WORDS + place * RECORD_WORDS;
         &self.file.words()[at..at + RECORD_WORDS]
     }
+}
+
+/// None: it has seen no frame.
+fn record(([name, epoch], [first_ns, last_ns, frames]): KernelFlight) -> Option<FlightRecord> {
+    let what =
+        [Recorded::ToLan, Recorded::Announced, Recorded::ToDevice].into_iter().find(|it| *it as u64 == name >> 32)?;
+    let (adapter, epoch) = (AdapterId(name as u32), Epoch(epoch));
+    (frames > 0).then_some(FlightRecord { adapter, epoch, what, first_ns, last_ns, frames })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn open(path: &Path) -> (Arc<Recorder>, RecorderIndex) {
-        let recorder = Arc::new(Recorder::open(path).unwrap());
-        (Arc::clone(&recorder), RecorderIndex::new(Some(recorder)))
+    fn pen(path: &Path) -> Pen {
+        Pen::new(Arc::new(Recorder::open(path).unwrap()), Recorded::ToLan)
     }
 
     #[test]
     fn records_outlive_the_one_who_wrote_them() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("flight");
-        let key = (AdapterId(7), Epoch(3), Recorded::ToLan);
-        {
-            let (recorder, mut index) = open(&path);
-            let slot = index.slot(key, &mut Vec::new()).unwrap();
-            index.slot((AdapterId(8), Epoch(1), Recorded::Announced), &mut Vec::new()).unwrap();
-            recorder.note(slot, 100);
-            recorder.note(slot, 200);
-        }
-        let (recorder, mut index) = open(&path);
-        let again = index.slot(key, &mut Vec::new()).unwrap();
-        recorder.note(again, 300);
-        let expected = FlightRecord {
-            adapter: AdapterId(7),
-            epoch: Epoch(3),
-            what: Recorded::ToLan,
-            first_ns: 100,
-            last_ns: 300,
-            frames: 3,
-        };
-        assert_eq!(read_flight_records(&path).unwrap(), vec![expected]);
+        let (adapter, epoch, what) = (AdapterId(7), Epoch(3), Recorded::ToLan);
+        let mut first = pen(&path);
+        first.note(adapter, epoch, 100);
+        first.note(adapter, epoch, 200);
+        drop(first);
+        pen(&path).note(adapter, epoch, 300);
+        let record = |first_ns, last_ns, frames| FlightRecord { adapter, epoch, what, first_ns, last_ns, frames };
+        assert_eq!(read_flight_records(&path).unwrap(), [record(100, 200, 2), record(300, 300, 1)]);
     }
 
     #[test]
     fn a_full_file_takes_no_more_and_a_foreign_one_is_refused() {
         let folder = tempfile::tempdir().unwrap();
-        let (_, mut index) = open(&folder.path().join("flight"));
-        for id in 0..RECORDS as u32 {
-            assert!(index.slot((AdapterId(id), Epoch(1), Recorded::ToLan), &mut Vec::new()).is_some());
-        }
-        assert!(index.slot((AdapterId(0), Epoch(2), Recorded::ToLan), &mut Vec::new()).is_none());
+        let path = folder.path().join("flight");
+        let mut pen = pen(&path);
+        (0..RECORDS as u32 + 2).for_each(|id| pen.note(AdapterId(id), Epoch(1), 100));
+        assert_eq!(read_flight_records(&path).unwrap().len(), RECORDS);
         let foreign = folder.path().join("foreign");
         std::fs::write(&foreign, b"something else").unwrap();
         assert!(matches!(read_flight_records(&foreign), Err(StartError::ForeignRecorder { .. })));

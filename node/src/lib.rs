@@ -5,6 +5,7 @@
 
 pub mod agent;
 pub mod api;
+mod carrier;
 pub mod clock;
 pub mod config;
 pub mod director;

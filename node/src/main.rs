@@ -11,7 +11,7 @@ use twinrail::config::{DirectorConfig, ServerConfig};
 use twinrail::director::Consent;
 use twinrail::{agent, config, director, telemetry};
 use twinrail_cli as cli;
-use twinrail_datapath::Priority;
+use twinrail_datapath::{KernelError, Priority, Role, remove_remnants};
 use twinrail_raft_store::store::disk::damage_behind_panic;
 
 /// Directors make many small objects a call, on several threads: a fifth of their time went into the system's allocator.
@@ -55,7 +55,15 @@ struct ServerArguments {
     #[arg(long, value_name = "FILE", required = true)]
     config: Option<PathBuf>,
     #[command(subcommand)]
-    command: Option<cli::ServerCommand>,
+    command: Option<ServerVerb>,
+}
+
+#[derive(Subcommand)]
+enum ServerVerb {
+    #[command(flatten)]
+    Client(cli::ServerCommand),
+    /// Removes the network cards and the kernel's programs that a stopped agent has left on this machine.
+    Leave,
 }
 
 fn main() -> ExitCode {
@@ -66,7 +74,8 @@ fn main() -> ExitCode {
         Command::Director(DirectorArguments { command: Some(command), .. }) => {
             run_client(options, cli::Request::Director(command))
         }
-        Command::Server(ServerArguments { command: Some(command), .. }) => {
+        Command::Server(ServerArguments { command: Some(ServerVerb::Leave), .. }) => exit_code(leave(&options)),
+        Command::Server(ServerArguments { command: Some(ServerVerb::Client(command)), .. }) => {
             run_client(options, cli::Request::Server(command))
         }
         Command::Client(cli::Client::Cluster(cli::ClusterCommand::Recover { config, yes })) => {
@@ -164,6 +173,21 @@ fn run_server(path: &Path) -> anyhow::Result<()> {
         }
         Ok(agent::run(config).await?)
     })
+}
+
+/// It asks no cluster: the server stays known there, with its profiles.
+fn leave(options: &cli::Options) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        !options.dry_run(),
+        "`server leave` has no dry run; `ip link` shows what it removes: the devices `twr_…`"
+    );
+    match remove_remnants(Role::Server) {
+        Ok(1) => println!("1 vNIC was removed from this machine"),
+        Ok(vnics) => println!("{vnics} vNICs were removed from this machine"),
+        Err(error @ KernelError::Claimed(_)) => anyhow::bail!("{error}; stop it first"),
+        Err(error) => return Err(error.into()),
+    }
+    Ok(())
 }
 
 /// sled panics at some damaged files. A director must not go on after a panic, and this one ends with what it means and the way back in place of

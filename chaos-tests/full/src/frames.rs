@@ -11,7 +11,9 @@ use tokio::sync::mpsc;
 use turmoil::net::UdpSocket;
 use twinrail::director::FramePath;
 use twinrail_datapath::liveness::{Change, Liveness};
-use twinrail_datapath::{Carry, Counters, DirectorTable, Event, Grant, Machine, PathState, PublishReport, Tempo};
+use twinrail_datapath::{
+    Carrier, Carry, Counters, DirectorTable, Event, Grant, Machine, PathState, PublishReport, Tempo,
+};
 use twinrail_proto::domain::{Name, Rail, UplinkState};
 use twinrail_proto::rail::{Hello, Incarnation};
 
@@ -130,6 +132,7 @@ impl Frames {
                 hears: path.liveness.hears(),
                 going: false,
                 director: true,
+                tunnel: Default::default(),
                 sent: now,
                 echo,
                 held_us,
@@ -226,6 +229,14 @@ impl FramePath for Frames {
 
     /// These say hello at their own pace, whatever the cluster's is.
     fn set_tempo(&self, _: Tempo) {}
+
+    fn carrier(&self) -> Carrier {
+        Carrier::UserSpace("it is simulated".into())
+    }
+
+    fn stands_by(&self) -> bool {
+        false
+    }
 
     fn carrying(&self) -> bool {
         now() < self.inner.lock().lease_until

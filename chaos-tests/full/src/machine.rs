@@ -234,6 +234,7 @@ impl Machine {
             rails: Rails { a: rails.a, b: rails.b },
             rail: Default::default(),
             verbs: Default::default(),
+            carrier: Default::default(),
             directors: directors.collect(),
             join,
             listen: Default::default(),

@@ -1,17 +1,18 @@
 //! The datapath of a director or a server with a hand-written table, for tests and measurements that need real
-//! processes in network namespaces. It grants itself its lease.
+//! processes in network namespaces. It grants itself its lease, and sends by the first director that it hears.
 //!
 //! ```text
-//!   static-machine director|server NAME A,B [--recorder FILE] [--missed-hellos N]
+//!   static-machine director|server NAME A,B [--recorder FILE] [--missed-hellos N] [--carrier kernel|user]
+//!                  [--lease-ms N] [--patient yes]
 //! ```
 //!
 //! It reads one command per line from standard input, answers each with one line, and exits when the input ends.
 //!
 //! ```text
 //!   peer director|server NAME A,B          lan NAME DEVICE
-//!   adapter ID EPOCH MAC LAN VLAN SERVER carry|hold          (director; VLAN: native, access-10, trunk-10-20)
-//!   adapter ID EPOCH MAC MTU DEVICE HOME|-                   (server)
-//!   remove ID          publish          lease on|off          paths          counters          events
+//!   adapter ID EPOCH MAC LAN VLAN SERVER carry|hold|standby  (director; VLAN: native, access-10, trunk-10-20)
+//!   adapter ID EPOCH MAC MTU DEVICE HOME[+SUCCESSOR…]|-      (server)
+//!   remove ID          publish          lease on|off          paths          counters          events          carried
 //! ```
 
 use std::collections::BTreeMap;
@@ -22,21 +23,25 @@ use std::time::Duration;
 
 use twinrail_datapath::edge::kernel::KernelDevices;
 use twinrail_datapath::{
-    Carry, Counters, DirectorAdapter, DirectorConfig, DirectorDatapath, DirectorTable, Event, Grant, LanPort,
-    PathState, Peer, RailsConfig, ServerAdapter, ServerConfig, ServerDatapath, ServerTable, monotonic_ns,
+    Carried, CarrierChoice, Carry, Counters, DirectorAdapter, DirectorConfig, DirectorDatapath, DirectorTable, Event,
+    Grant, LanPort, PathState, Peer, RailsConfig, ServerAdapter, ServerConfig, ServerDatapath, ServerTable,
+    monotonic_ns,
 };
 use twinrail_proto::domain::{AdapterId, Epoch, MacAddress, Mtu, Name, RailAddresses, VlanId, VlanMode};
 
 type Failure = Box<dyn std::error::Error>;
 
-const USAGE: &str = "usage: static-machine director|server NAME A,B [--recorder FILE] [--missed-hellos N]";
+/// With `--patient` no pause of a busy machine counts as a failure.
+const PATIENCE: Duration = Duration::from_secs(60);
+
+const USAGE: &str = "usage: static-machine director|server NAME A,B [OPTION VALUE]…";
 
 /// Events that nobody has asked for yet. A test machine has few of them.
 static EVENTS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 enum Machine {
     Director(Arc<DirectorDatapath>),
-    Server(ServerDatapath),
+    Server(Box<ServerDatapath>),
 }
 
 /// The table that the commands build up.
@@ -54,11 +59,17 @@ fn main() -> Result<(), Failure> {
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let [role, _, addresses, options @ ..] = &words[..] else { return Err(USAGE.into()) };
     let mut rails = RailsConfig::new("static", rail_addresses(addresses)?);
-    let mut recorder = None;
+    let (mut recorder, mut lease_time) = (None, Duration::from_millis(300));
     for option in options.chunks(2) {
         match option {
             ["--recorder", file] => recorder = Some(file.into()),
             ["--missed-hellos", number] => rails.tempo.missed_hellos = number.parse()?,
+            ["--lease-ms", number] => lease_time = Duration::from_millis(number.parse()?),
+            ["--patient", "yes"] => {
+                (rails.tempo.missed_hellos, rails.tempo.longest_pause, lease_time) = (6_000, PATIENCE, PATIENCE);
+            }
+            ["--carrier", "kernel"] => rails.carrier = CarrierChoice::Kernel,
+            ["--carrier", "user"] => rails.carrier = CarrierChoice::User,
             _ => return Err(USAGE.into()),
         }
     }
@@ -66,12 +77,14 @@ fn main() -> Result<(), Failure> {
     let machine = match *role {
         "director" => {
             let datapath = Arc::new(DirectorDatapath::start(DirectorConfig { rails, recorder }, Box::new(note_event))?);
-            grant_leases(Arc::downgrade(&datapath), Arc::clone(&lease));
+            grant_leases(Arc::downgrade(&datapath), Arc::clone(&lease), lease_time);
             Machine::Director(datapath)
         }
         "server" => {
-            let (config, devices) = (ServerConfig { rails, recorder }, Box::new(KernelDevices));
-            Machine::Server(ServerDatapath::start(config, devices, Box::new(note_event))?)
+            let choose =
+                |current, heard: &[Option<Duration>]| heard.iter().position(Option::is_some).unwrap_or(current);
+            let (config, devices) = (ServerConfig { rails, choose, recorder }, Box::new(KernelDevices));
+            Machine::Server(Box::new(ServerDatapath::start(config, devices, Box::new(note_event))?))
         }
         other => return Err(format!("no machine is a {other:?}").into()),
     };
@@ -90,12 +103,12 @@ fn note_event(event: Event) {
     EVENTS.lock().unwrap_or_else(PoisonError::into_inner).push(line);
 }
 
-fn grant_leases(datapath: std::sync::Weak<DirectorDatapath>, on: Arc<AtomicBool>) {
+fn grant_leases(datapath: std::sync::Weak<DirectorDatapath>, on: Arc<AtomicBool>, time: Duration) {
     std::thread::spawn(move || {
         while let Some(datapath) = datapath.upgrade() {
             let asked_at = monotonic_ns();
             if on.load(Ordering::Relaxed) {
-                datapath.extend_lease(Grant { asked_at, until: asked_at + 300_000_000 });
+                datapath.extend_lease(Grant { asked_at, until: asked_at + time.as_nanos() as u64 });
             }
             drop(datapath);
             std::thread::sleep(Duration::from_millis(20));
@@ -110,16 +123,21 @@ fn obey(machine: &Machine, table: &mut Table, lease: &AtomicBool, line: &str) ->
         ["peer", "server", name, rails] => table.servers.push(peer(name, rails)?),
         ["lan", lan, device] => table.lans.push(LanPort { lan: Name::new(lan)?, device: device.into() }),
         ["adapter", id, epoch, mac, lan, mode, server, state] => {
-            let state = if state == "hold" { Carry::Hold } else { Carry::Carry };
+            let state = match state {
+                "hold" => Carry::Hold,
+                "standby" => Carry::Standby,
+                _ => Carry::Carry,
+            };
             let (id, epoch, mac) = identity(id, epoch, mac)?;
             let (lan, vlan, server) = (Name::new(lan)?, vlan(mode)?, Name::new(server)?);
             table.carried.insert(id, DirectorAdapter { id, epoch, mac, lan, vlan, server, state });
         }
         ["adapter", id, epoch, mac, mtu, name, home] => {
             let (id, epoch, mac) = identity(id, epoch, mac)?;
-            let home = if home == "-" { None } else { Some(Name::new(home)?) };
+            let mut directors = home.split('+').filter(|it| *it != "-").map(Name::new);
+            let (home, successors) = (directors.next().transpose()?, directors.collect::<Result<_, _>>()?);
             let (mtu, name) = (Mtu::new(mtu.parse()?)?, Name::new(name)?);
-            table.used.insert(id, ServerAdapter { id, epoch, mac, mtu, name, home, paused: false });
+            table.used.insert(id, ServerAdapter { id, epoch, mac, mtu, name, home, successors, paused: false });
         }
         ["remove", id] => {
             let id = AdapterId(id.parse()?);
@@ -132,6 +150,7 @@ fn obey(machine: &Machine, table: &mut Table, lease: &AtomicBool, line: &str) ->
         ["events"] => {
             return Ok(std::mem::take(&mut *EVENTS.lock().unwrap_or_else(PoisonError::into_inner)).join("; "));
         }
+        ["carried"] => return carried(machine),
         ["counters"] => return Ok(counters(machine)),
         _ => return Err(format!("no such command: {line:?}").into()),
     }
@@ -145,9 +164,11 @@ fn publish(machine: &Machine, table: &Table) -> String {
             let adapters = table.carried.values().cloned().collect();
             datapath.publish(DirectorTable { directors, servers, lans: table.lans.clone(), adapters })
         }
-        Machine::Server(datapath) => {
-            datapath.publish(ServerTable { directors, adapters: table.used.values().cloned().collect() })
-        }
+        Machine::Server(datapath) => datapath.publish(ServerTable {
+            directors,
+            adapters: table.used.values().cloned().collect(),
+            assigned: true,
+        }),
     };
     let problems: Vec<String> = report.problems.iter().map(ToString::to_string).collect();
     if problems.is_empty() { "ok".into() } else { format!("problems {}", problems.join("; ")) }
@@ -164,6 +185,15 @@ fn paths(machine: &Machine) -> String {
     paths.iter().map(show).collect::<Vec<_>>().join(" ")
 }
 
+fn carried(machine: &Machine) -> Result<String, Failure> {
+    let Machine::Server(datapath) = machine else { return Err("only a server says that".into()) };
+    let show = |(id, it): (AdapterId, Carried)| {
+        let by = it.successor.map(|it| format!(" by {it}")).unwrap_or_default();
+        format!("{id}: {:?}{by}", it.carrier)
+    };
+    Ok(datapath.carried().into_iter().map(show).collect::<Vec<_>>().join("; "))
+}
+
 fn counters(machine: &Machine) -> String {
     let Counters { drops, adapters, messages_sent, messages_received, messages_fragmented } = match machine {
         Machine::Director(datapath) => datapath.counters(),
@@ -173,6 +203,8 @@ fn counters(machine: &Machine) -> String {
     words.extend(drops.iter().filter(|it| *it.1 > 0).map(|(cause, count)| format!("{}={count}", cause.name())));
     for (id, it) in adapters {
         words.push(format!("{id}:from={} {id}:to={}", it.from_server.frames, it.to_server.frames));
+        words.push(format!("{id}:from-octets={} {id}:to-octets={}", it.from_server.octets, it.to_server.octets));
+        words.extend(it.drops.iter().map(|(cause, count)| format!("{id}:{}={count}", cause.name())));
     }
     words.join(" ")
 }

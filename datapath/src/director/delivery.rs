@@ -1,5 +1,6 @@
 //! Delivery of a frame from a director to the adapter's server. Both threads use it.
 
+use twinrail_proto::domain::Epoch;
 use twinrail_proto::rail::RecordHeader;
 
 use super::forwarding::{Adapter, Forwarding};
@@ -34,21 +35,22 @@ impl Delivery<'_> {
     pub fn deliver(&mut self, index: u32, frame: Switched<'_>) {
         let adapter = self.table.adapter(index);
         let tag = adapter.membership.egress(frame.view, frame.vlan);
-        let open = adapter.carry && adapter.hold.is_open(adapter.epoch);
+        let open = adapter.carry && (adapter.following().is_some() || adapter.hold.is_open(adapter.epoch));
         if !open && self.waits(adapter, &frame, tag) {
             return;
         }
         let length = frame.view.body_length(tag.is_some());
-        let head = frame.view.head(Head::EMPTY.with(&record(adapter).encode(length)), tag);
+        let record = RecordHeader::of_frame(adapter.id, adapter.epoch_in_use());
+        let head = frame.view.head(Head::EMPTY.with(&record.encode(length)), tag);
         let sent = self.send(adapter, frame.flow, head, Some(frame.view.payload));
         self.count(adapter, sent, frame.view.frame_length(tag.is_some()));
     }
 
-    /// The server is ready for the adapter's epoch: what waited for it goes out, and from now on nothing waits.
-    pub fn open(&mut self, adapter: &Adapter) {
+    /// The server is ready for this epoch: what waited for it goes out, and from now on nothing waits.
+    pub fn open(&mut self, adapter: &Adapter, epoch: Epoch) {
         let mut expired = 0;
-        while let Some(frame) = adapter.hold.next_or_open(adapter.epoch, self.now, &mut expired) {
-            let sent = self.send_stored(adapter, &frame);
+        while let Some(frame) = adapter.hold.next_or_open(epoch, self.now, &mut expired) {
+            let sent = self.send_stored(adapter, epoch, &frame);
             self.count(adapter, sent, frame.len().saturating_sub(10));
         }
         self.tally.drops.add(Cause::HoldExpired, expired);
@@ -70,12 +72,12 @@ impl Delivery<'_> {
     }
 
     /// Sends offload header and frame as they were stored.
-    fn send_stored(&mut self, adapter: &Adapter, body: &[u8]) -> Result<(), Cause> {
+    fn send_stored(&mut self, adapter: &Adapter, epoch: Epoch, body: &[u8]) -> Result<(), Cause> {
         if self.arena.free_slots() == 0 {
             self.outbox.flush(self.arena, self.now);
         }
         let stored = self.arena.store(body).ok_or(Cause::NoBuffer)?;
-        let head = Head::EMPTY.with(&record(adapter).encode(body.len()));
+        let head = Head::EMPTY.with(&RecordHeader::of_frame(adapter.id, epoch).encode(body.len()));
         let flow = crate::flow::flow_hash(&body[10..]);
         let sent = self.send(adapter, flow, head, Some(stored));
         self.arena.release(stored.slot);
@@ -94,8 +96,4 @@ impl Delivery<'_> {
             Err(cause) => self.tally.dropped(Some(&adapter.tally), cause),
         }
     }
-}
-
-fn record(adapter: &Adapter) -> RecordHeader {
-    RecordHeader { adapter: adapter.id, epoch: adapter.epoch, ready: false }
 }

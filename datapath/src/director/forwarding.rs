@@ -5,13 +5,14 @@ use std::sync::Arc;
 use twinrail_proto::domain::{AdapterId, Epoch, MacAddress, Name, VlanId, VlanMode};
 use twinrail_proto::rail::{MacOctets, VlanTag};
 
+use super::following::Following;
 use super::hold::Hold;
 use crate::counters::AdapterTally;
 use crate::edge::Uplink;
 use crate::fast_map::FastMap;
 use crate::frame::FrameView;
+use crate::kernel::Cell;
 use crate::peer::PeerTable;
-use crate::recorder::RecordSlot;
 
 #[derive(Default)]
 pub(crate) struct Forwarding {
@@ -33,11 +34,12 @@ pub(crate) struct Adapter {
     pub peer: Option<u32>,
     /// False: frames towards it wait, frames from it are dropped.
     pub carry: bool,
+    /// This director is a successor, not the home.
+    pub standby: bool,
     pub hold: Arc<Hold>,
     pub tally: Arc<AdapterTally>,
-    /// Where the flight recorder notes frames to the LAN, and announcements.
-    pub to_lan: Option<RecordSlot>,
-    pub announced: Option<RecordSlot>,
+    /// None: the kernel does not carry.
+    pub cell: Option<Cell>,
 }
 
 /// A LAN, its port, and who is on it.
@@ -111,7 +113,28 @@ impl Forwarding {
     }
 }
 
+impl Adapter {
+    pub fn following(&self) -> Option<Following> {
+        self.cell.as_ref().and_then(Following::read)
+    }
+
+    /// The epoch of the frames to its server.
+    pub fn epoch_in_use(&self) -> Epoch {
+        self.following().map_or(self.epoch, |it| it.epoch)
+    }
+
+    /// Whether it is reached through this director now.
+    pub fn is_here(&self) -> bool {
+        self.following().map_or(!self.standby, |it| it.choice.chosen)
+    }
+}
+
 impl Port {
+    /// The kernel's number of the device.
+    pub fn index(&self) -> Option<u32> {
+        self.uplink.as_ref()?.index()
+    }
+
     pub fn new(lan: Name, device: String, uplink: Option<Arc<dyn Uplink>>, token: u64) -> Self {
         Self { lan, device, uplink, token, stations: FastMap::default(), members: FastMap::default() }
     }

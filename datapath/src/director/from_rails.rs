@@ -3,9 +3,12 @@
 use std::sync::Arc;
 
 use twinrail_datapath_sys::Readiness;
+use twinrail_proto::domain::Epoch;
 use twinrail_proto::rail::RecordHeader;
 
+use super::announce::Arrivals;
 use super::delivery::{Delivery, Switched};
+use super::following::Following;
 use super::forwarding::{Adapter, Forwarding};
 use super::lease_gate::LeaseGate;
 use super::switch::{self, Route};
@@ -14,6 +17,7 @@ use crate::Cause;
 use crate::arena::Piece;
 use crate::counters::MachineTally;
 use crate::driver::Engine;
+use crate::edge::UplinkFrame;
 use crate::event::{Event, Events};
 use crate::exchange::Adopted;
 use crate::flow::flow_hash;
@@ -30,6 +34,9 @@ pub(crate) struct FromRails {
     pub side: RailSide,
     uplinks: UplinkQueues,
     gate: LeaseGate,
+    arrivals: Arrivals,
+    /// The other thread has not been woken for them yet.
+    arrived: bool,
     tally: Arc<MachineTally>,
     events: Arc<Events>,
 }
@@ -63,6 +70,9 @@ impl Engine for FromRails {
         let table = self.adopted.table();
         self.uplinks.flush(&mut self.side.arena, &table, &mut self.gate);
         self.side.flush(now);
+        if std::mem::take(&mut self.arrived) {
+            self.adopted.wake_all();
+        }
         self.gate.finish(all_seen && !self.side.has_more());
     }
 
@@ -76,13 +86,30 @@ impl Engine for FromRails {
 }
 
 impl FromRails {
-    pub fn new(adopted: Adopted<Forwarding>, side: RailSide, lease: &Arc<Lease>, shared: &Shared) -> Self {
+    pub(super) fn new(
+        adopted: Adopted<Forwarding>,
+        side: RailSide,
+        lease: &Arc<Lease>,
+        arrivals: Arrivals,
+        shared: &Shared,
+    ) -> Self {
         let (uplinks, gate) = (UplinkQueues::new(Recorded::ToLan, shared), LeaseGate::new(lease, shared));
-        Self { adopted, side, uplinks, gate, tally: Arc::clone(&shared.tally), events: Arc::clone(&shared.events) }
+        Self {
+            adopted,
+            side,
+            uplinks,
+            gate,
+            arrivals,
+            arrived: false,
+            tally: Arc::clone(&shared.tally),
+            events: Arc::clone(&shared.events),
+        }
     }
 
     fn forward(&mut self, table: &Forwarding, peer: u32, header: &RecordHeader, body: Piece, now: Nanos) {
         match self.gate.closed() {
+            // The kernel's programs look at the lease themselves, and go on after a stall: they must follow the server.
+            Some(_) if header.choice.is_some() => {}
             Some(_) if header.ready => return,
             Some(cause) => return self.tally.dropped(None, cause),
             None => {}
@@ -93,26 +120,47 @@ impl FromRails {
             Err(_) if header.ready => return,
             Err((adapter, cause)) => return self.tally.dropped(adapter.map(|it| &*it.tally), cause),
         };
-        let news = !adapter.hold.is_open(adapter.epoch);
-        if header.ready || news {
-            adapter.hold.hear(now);
-        }
-        if news {
-            self.delivery(table, now).open(adapter);
-            (self.events)(Event::ServerReady { adapter: adapter.id, epoch: adapter.epoch });
-        }
         if header.ready {
-            return;
+            return self.follow(table, (peer, adapter), header, now);
         }
-        if let Err(cause) = self.switch(table, (index, adapter), body, now) {
+        if adapter.following().is_none() && !adapter.hold.is_open(adapter.epoch) {
+            self.open(table, adapter, adapter.epoch, now);
+        }
+        if let Err(cause) = self.switch(table, (index, adapter, header.epoch), body, now) {
             self.tally.dropped(Some(&adapter.tally), cause);
         }
+    }
+
+    /// The server says that it is ready, and perhaps that it has chosen another director.
+    fn follow(&mut self, table: &Forwarding, (peer, adapter): (u32, &Adapter), header: &RecordHeader, now: Nanos) {
+        let mut was_here = adapter.is_here();
+        match header.choice {
+            Some(choice) if !choice.chosen => adapter.hold.close(),
+            _ if adapter.hold.is_open(header.epoch) => adapter.hold.hear(now),
+            _ if self.gate.closed().is_some() => {}
+            _ => self.open(table, adapter, header.epoch, now),
+        }
+        if let Some(cell) = &adapter.cell {
+            Following::write(cell, header.choice.map(|choice| Following { epoch: header.epoch, choice }));
+            let word = self.side.process_of(peer).zip(header.choice);
+            was_here &= !word.is_some_and(|(agent, choice)| Following::is_another_choice(cell, agent, choice));
+        }
+        if !was_here && adapter.is_here() {
+            self.arrivals.add(adapter.id);
+            self.arrived = true;
+        }
+    }
+
+    fn open(&mut self, table: &Forwarding, adapter: &Adapter, epoch: Epoch, now: Nanos) {
+        adapter.hold.hear(now);
+        self.delivery(table, now).open(adapter, epoch);
+        (self.events)(Event::ServerReady { adapter: adapter.id, epoch });
     }
 
     fn switch(
         &mut self,
         table: &Forwarding,
-        (index, adapter): (u32, &Adapter),
+        (index, adapter, epoch): (u32, &Adapter, Epoch),
         body: Piece,
         now: Nanos,
     ) -> Result<(), Cause> {
@@ -120,7 +168,7 @@ impl FromRails {
         let vlan = switch::ingress(adapter, &view)?;
         let port = adapter.port.ok_or(Cause::NoUplink)?;
         adapter.tally.from_server.add(view.frame_length(view.ethernet.tag.is_some()));
-        let route = switch::route_from_adapter(table.port(port), &view, vlan);
+        let route = switch::route_from_adapter(table, table.port(port), &view, vlan);
         if route != Route::Uplink {
             let flow = flow_hash(&self.side.arena.piece(body)[10..]);
             let frame = Switched { view: &view, vlan, flow };
@@ -128,7 +176,8 @@ impl FromRails {
             match route {
                 Route::Adapter(target) => delivery.deliver(target, frame),
                 Route::Flood => {
-                    for &member in table.port(port).members(vlan).iter().filter(|&&it| it != index) {
+                    let members = table.port(port).members(vlan).iter();
+                    for &member in members.filter(|&&it| it != index && table.adapter(it).is_here()) {
                         delivery.deliver(member, frame);
                     }
                 }
@@ -137,7 +186,8 @@ impl FromRails {
         }
         if !matches!(route, Route::Adapter(_)) {
             let head = view.head(Head::EMPTY, (vlan != 0).then(|| view.tag_for(vlan)));
-            self.uplinks.push(&mut self.side.arena, port, index, head, Some(view.payload));
+            let frame = UplinkFrame { adapter: index, epoch, head, body: Some(view.payload) };
+            self.uplinks.push(&mut self.side.arena, port, frame);
         }
         Ok(())
     }

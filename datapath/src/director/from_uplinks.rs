@@ -4,9 +4,10 @@ use std::sync::Arc;
 
 use twinrail_datapath_sys::{Readiness, ReceiveQueue};
 
-use super::announce::{Announcer, Due, announcements, is_announcement};
+use super::announce::{Announcer, Due, Signature, announced_by, announcements};
 use super::delivery::{Delivery, Switched};
-use super::forwarding::Forwarding;
+use super::following::Following;
+use super::forwarding::{Adapter, Forwarding};
 use super::lease_gate::LeaseGate;
 use super::switch::{self, Route};
 use super::uplinks::UplinkQueues;
@@ -14,7 +15,7 @@ use crate::Cause;
 use crate::arena::{Arena, Lent, Piece};
 use crate::counters::MachineTally;
 use crate::driver::Engine;
-use crate::edge::{Arrival, ArrivalTag};
+use crate::edge::{Arrival, ArrivalTag, UplinkFrame};
 use crate::event::{Event, Events};
 use crate::exchange::Adopted;
 use crate::flow::flow_hash;
@@ -37,7 +38,8 @@ pub(crate) struct FromUplinks {
     arrivals: Vec<Arrival>,
     /// Announcements.
     uplinks: UplinkQueues,
-    announcer: Announcer,
+    pub(super) announcer: Announcer,
+    signature: Signature,
     due: Vec<Due>,
     gate: LeaseGate,
     carrying: bool,
@@ -125,6 +127,7 @@ impl FromUplinks {
             arrivals: Vec::with_capacity(RECEIVE_BATCH),
             uplinks: UplinkQueues::new(Recorded::Announced, shared),
             announcer: Announcer::default(),
+            signature: (shared.header.incarnation.get() as u32).to_be_bytes(),
             due: Vec::new(),
             gate: LeaseGate::new(lease, shared),
             carrying: false,
@@ -152,16 +155,26 @@ impl FromUplinks {
             ArrivalTag::Service => return Err(Cause::WrongVlan),
         };
         let vlan = view.vlan();
-        let route = switch::route_from_uplink(table.port(port), &view, vlan)?;
+        let announced = announced_by(self.arena.piece(view.payload));
+        if announced.is_some_and(|it| it != self.signature)
+            && let Some(station) = table.port(port).station(vlan, &view.ethernet.source)
+            && let Some(cell) = &table.adapter(station).cell
+        {
+            Following::unchoose(cell);
+        }
+        let route = switch::route_from_uplink(table, table.port(port), &view, vlan)?;
         let flow = flow_hash(&self.arena.piece(body)[10..]);
         let frame = Switched { view: &view, vlan, flow };
         let mut delivery =
             Delivery { table, arena: &mut self.arena, outbox: &mut self.outbox, tally: &self.tally, now };
         match route {
             Route::Adapter(target) => delivery.deliver(target, frame),
-            Route::Flood if is_announcement(delivery.arena.piece(view.payload)) => {}
+            Route::Flood if announced.is_some() => {}
             Route::Flood => {
-                for &member in table.port(port).members(vlan) {
+                // The kernel's program has served those that use the tunnel.
+                let is_left =
+                    |it: &Adapter| !it.standby && it.following().is_none() && it.mac.octets() != view.ethernet.source;
+                for &member in table.port(port).members(vlan).iter().filter(|&&it| is_left(table.adapter(it))) {
                     delivery.deliver(member, frame);
                 }
             }
@@ -183,8 +196,9 @@ impl FromUplinks {
                 (self.events)(Event::Carrying { adapter: adapter.id, epoch: adapter.epoch });
             }
             let Some(port) = adapter.port else { continue };
-            for head in announcements(adapter) {
-                self.uplinks.push(&mut self.arena, port, *index, head, None);
+            for head in announcements(adapter, self.signature) {
+                let frame = UplinkFrame { adapter: *index, epoch: adapter.epoch_in_use(), head, body: None };
+                self.uplinks.push(&mut self.arena, port, frame);
             }
         }
         self.uplinks.flush(&mut self.arena, table, &mut self.gate);

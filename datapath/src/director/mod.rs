@@ -11,17 +11,23 @@
 //! Guarantees:
 //! * A frame goes out only if its adapter is in the table, its sender is the bound server, and it has the adapter's
 //!   epoch, MAC and one of its VLANs. Other frames are dropped and counted by cause.
-//! * Nothing is carried without a live lease. A process that was stopped must request a new lease first.
+//! * Where the kernel carries, a successor carries for a server that has chosen it, and epochs change as `following`
+//!   says.
+//! * Nothing is carried without a live lease. A process that was stopped must request a new lease before it carries
+//!   again. The kernel's programs queue nothing, so they go on until the lease ends.
 //! * When [`DirectorDatapath::publish`] returns, no thread forwards by an older table.
 //! * Each new epoch of an adapter is announced on its LAN. The announcements start when there is a lease, and outlast
 //!   the lease of any former home.
 
 mod announce;
+mod beacons;
 mod delivery;
+mod following;
 mod forwarding;
 mod from_rails;
 mod from_uplinks;
 mod hold;
+mod kernel_tables;
 mod lease_gate;
 mod pace;
 mod publisher;
@@ -31,6 +37,7 @@ mod table;
 mod uplinks;
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use twinrail_datapath_sys::{Epoll, monotonic_ns};
 
@@ -39,7 +46,7 @@ pub use pace::Pace;
 pub use stepped::SteppedDirector;
 pub use table::{Carry, DirectorAdapter, DirectorTable, LanPort};
 
-use crate::config::DirectorConfig;
+use crate::config::{DirectorConfig, Role};
 use crate::counters::Counters;
 use crate::driver::{Threads, watch};
 use crate::edge::Ports;
@@ -47,19 +54,27 @@ use crate::edge::kernel::KernelPorts;
 use crate::error::{EdgeError, Problem, PublishReport, StartError};
 use crate::event::Events;
 use crate::exchange::{Adopted, Exchange};
+use crate::kernel::{BeaconSockets, Carrier, Cell};
 use crate::lease::{Grant, Lease};
-use crate::parts::{Parts, Role};
+use crate::parts::Parts;
 use crate::peer::PathState;
 use crate::tempo::Tempo;
+use beacons::Beacons;
 use forwarding::Forwarding;
 use from_rails::FromRails;
 use from_uplinks::FromUplinks;
+use kernel_tables::KernelTables;
 use publisher::Publisher;
 
-/// A running datapath. Dropping it says goodbye to the peers, and stops and joins the threads.
+/// The kernel goes on carrying for so long after the beacons have ended: the servers have left by then.
+const LAST_FRAMES: Duration = Duration::from_millis(30);
+
+/// A running datapath. Dropping it says goodbye to the peers, stops and joins the threads, and removes the kernel's programs.
 pub struct DirectorDatapath {
     /// First, so that the threads end before what they use goes.
     threads: Threads<Forwarding>,
+    /// With the machine's cell; None: the kernel does not carry.
+    beacons: Option<(Beacons, Cell)>,
     publisher: Publisher,
     lease: Arc<Lease>,
     edges: Arc<Epoll>,
@@ -78,13 +93,22 @@ impl DirectorDatapath {
     pub fn start(config: DirectorConfig, events: Events) -> Result<Self, StartError> {
         let parts = Parts::open(Role::Director, &config.rails, config.recorder.as_deref(), events)?;
         let tempo = Arc::clone(&parts.shared.tempo);
-        let Assembly { from_rails, from_uplinks, publisher, lease } = assemble(parts, Box::new(KernelPorts))?;
+        let carrier = parts.shared.kernel.clone().ok();
+        let kernel = carrier.clone().map(KernelTables::new).transpose()?;
+        let sockets = BeaconSockets::new(config.rails.addresses, parts.shared.header.cluster);
+        let beacons = kernel.as_ref().map(|it| {
+            let machine = it.carrier.cells.machine();
+            Beacons::start(sockets, machine.clone(), Arc::clone(&it.peers)).map(|beacons| (beacons, machine))
+        });
+        let beacons = beacons.transpose()?;
+        let Assembly { from_rails, from_uplinks, publisher, lease } =
+            assemble(parts, Box::new(KernelPorts(carrier)), kernel)?;
         let rails = from_rails.side.epoll().map_err(StartError::wait)?;
         let edges = Arc::new(Epoll::new().map_err(StartError::wait)?);
         let mut threads = Threads::new(Arc::clone(&publisher.exchange), tempo);
         threads.spawn("from-rails", rails, from_rails)?;
         threads.spawn("from-uplinks", Arc::clone(&edges), from_uplinks)?;
-        Ok(Self { threads, publisher, lease, edges })
+        Ok(Self { threads, beacons, publisher, lease, edges })
     }
 
     /// Puts a table in force: opens and closes ports, swaps, and waits until both threads use it (normally below 1 ms).
@@ -108,6 +132,9 @@ impl DirectorDatapath {
     /// that this director may carry what its table says.
     pub fn extend_lease(&self, grant: Grant) {
         self.lease.extend(grant);
+        if let Some((_, machine)) = &self.beacons {
+            machine.extend_lease(grant.until);
+        }
         self.publisher.exchange.wake();
     }
 
@@ -128,13 +155,40 @@ impl DirectorDatapath {
     pub fn counters(&self) -> Counters {
         self.publisher.counters()
     }
+
+    /// Whether it can stand by for the adapters of other homes.
+    pub fn stands_by(&self) -> bool {
+        self.beacons.is_some()
+    }
+
+    pub fn carrier(&self) -> Carrier {
+        self.publisher.shared.carrier()
+    }
 }
 
-fn assemble(Parts { side, arena, outbox, shared }: Parts, ports: Box<dyn Ports>) -> Result<Assembly, StartError> {
+impl Drop for DirectorDatapath {
+    fn drop(&mut self) {
+        let Ok(kernel) = &self.publisher.shared.kernel else { return };
+        self.beacons = None;
+        std::thread::sleep(LAST_FRAMES);
+        if let Some(recorder) = &self.publisher.shared.recorder {
+            recorder.keep_kernel_flights(None);
+        }
+        if let Err(error) = kernel.remove() {
+            tracing::warn!(%error, "the kernel's programs stay; they carry nothing after the lease");
+        }
+    }
+}
+
+fn assemble(
+    Parts { side, arena, outbox, shared }: Parts,
+    ports: Box<dyn Ports>,
+    kernel: Option<KernelTables>,
+) -> Result<Assembly, StartError> {
     let lease = Arc::<Lease>::default();
     let exchange = Exchange::new(Forwarding::default()).map_err(StartError::wait)?;
     let adopted = |lane| Adopted::new(Arc::clone(&exchange), lane);
-    let from_rails = FromRails::new(adopted(0), side, &lease, &shared);
     let from_uplinks = FromUplinks::new(adopted(1), arena, outbox, &lease, &shared);
-    Ok(Assembly { from_rails, from_uplinks, publisher: Publisher::new(exchange, ports, shared), lease })
+    let from_rails = FromRails::new(adopted(0), side, &lease, from_uplinks.announcer.arrivals.clone(), &shared);
+    Ok(Assembly { from_rails, from_uplinks, publisher: Publisher::new(exchange, ports, kernel, shared), lease })
 }

@@ -3,23 +3,25 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use twinrail_proto::domain::Name;
+use twinrail_proto::domain::{Epoch, Name};
 
+use super::following::Following;
 use super::forwarding::{Adapter, Forwarding, Membership, Port};
 use super::hold::{Hold, HoldBudget};
+use super::kernel_tables::KernelTables;
 use super::table::{Carry, DirectorAdapter, DirectorTable, LanPort};
-use crate::counters::{Counters, MachineTally};
+use crate::counters::Counters;
 use crate::driver::FIRST_EDGE;
 use crate::edge::{Ports, Uplink};
 use crate::error::Problem;
 use crate::exchange::Exchange;
+use crate::kernel::Cell;
 use crate::parts::Shared;
 use crate::peer::{Machine, PeerTable};
-use crate::recorder::{Recorded, RecorderIndex};
 
 pub(super) struct Publisher {
     pub exchange: Arc<Exchange<Forwarding>>,
-    tally: Arc<MachineTally>,
+    pub shared: Shared,
     /// One table at a time.
     builder: Mutex<Builder>,
 }
@@ -28,7 +30,7 @@ pub(super) struct Publisher {
 struct Builder {
     ports: Box<dyn Ports>,
     next_token: u64,
-    index: RecorderIndex,
+    kernel: Option<KernelTables>,
     budget: Arc<HoldBudget>,
 }
 
@@ -61,14 +63,25 @@ impl<'a> OpenPorts<'a> {
 }
 
 impl Publisher {
-    pub fn new(exchange: Arc<Exchange<Forwarding>>, ports: Box<dyn Ports>, shared: Shared) -> Self {
-        let index = RecorderIndex::new(shared.recorder);
-        let builder = Mutex::new(Builder { ports, next_token: FIRST_EDGE, index, budget: Arc::default() });
-        Self { exchange, tally: shared.tally, builder }
+    pub fn new(
+        exchange: Arc<Exchange<Forwarding>>,
+        ports: Box<dyn Ports>,
+        kernel: Option<KernelTables>,
+        shared: Shared,
+    ) -> Self {
+        let builder = Mutex::new(Builder { ports, next_token: FIRST_EDGE, kernel, budget: Arc::default() });
+        Self { exchange, shared, builder }
     }
 
     pub fn counters(&self) -> Counters {
-        self.tally.snapshot(self.exchange.current().adapters().iter().map(|it| (it.id, &it.tally)))
+        let table = self.exchange.current();
+        // Whoever reads the counters takes the adapters in them for those that this director carries.
+        let carried = || table.adapters().iter().filter(|it| !it.standby || it.is_here());
+        let mut counters = self.shared.tally.snapshot(carried().map(|it| (it.id, &it.tally)));
+        if let Ok(kernel) = &self.shared.kernel {
+            kernel.count(&mut counters, carried().map(|it| (it.id, &it.cell)));
+        }
+        counters
     }
 
     /// Puts the table in force and returns the ports that were opened for it.
@@ -78,7 +91,8 @@ impl Publisher {
         let DirectorTable { directors, servers, lans, adapters } = table;
         let directors = directors.into_iter().map(|it| (Machine::Director(it.name), it.rails));
         let servers = servers.into_iter().map(|it| (Machine::Server(it.name), it.rails));
-        let peers = PeerTable::build(directors.chain(servers), &former.peers, problems);
+        let cells = self.shared.kernel.as_ref().ok().map(|it| &it.cells);
+        let peers = PeerTable::build(directors.chain(servers), &former.peers, cells, problems);
         let mut new_ports = Vec::new();
         let mut open = OpenPorts::of(&former, &lans);
         let ports = lans.into_iter().map(|it| builder.port(&mut open, it, &mut new_ports, problems)).collect();
@@ -94,6 +108,9 @@ impl Publisher {
             if let Some(first) = forwarding.add(adapter) {
                 problems.push(Problem::SameMac { first, second: id });
             }
+        }
+        if let Some(kernel) = &mut builder.kernel {
+            kernel.write(&forwarding);
         }
         self.exchange.swap(forwarding);
         new_ports
@@ -131,10 +148,10 @@ impl Builder {
         Port::new(lan, device, uplink, token)
     }
 
-    fn adapter(
+    fn adapter<'t>(
         &mut self,
-        former: &Forwarding,
-        forwarding: &Forwarding,
+        former: &'t Forwarding,
+        forwarding: &'t Forwarding,
         adapter: DirectorAdapter,
         problems: &mut Vec<Problem>,
     ) -> Adapter {
@@ -153,7 +170,14 @@ impl Builder {
         if state == Carry::Hold || !hold.is_empty() {
             hold.close();
         }
-        let mut slot = |what| self.index.slot((id, epoch, what), problems);
+        let server_of = |table: &Forwarding, peer: Option<u32>| table.peers.entry(peer?).cell.as_ref().map(Cell::slot);
+        let device_of = |table: &'t Forwarding, port: Option<u32>| Some(&table.port(port?).device);
+        let carry = state != Carry::Hold;
+        let goes_on = |it: &Adapter| {
+            (it.carry, server_of(former, it.peer), device_of(former, it.port))
+                == (carry, server_of(forwarding, peer), device_of(forwarding, port))
+        };
+        let cell = self.cell(known, epoch, known.is_some_and(goes_on));
         Adapter {
             id,
             epoch,
@@ -161,11 +185,27 @@ impl Builder {
             port,
             membership: Membership::new(&vlan),
             peer,
-            carry: state == Carry::Carry,
+            carry,
+            standby: state == Carry::Standby,
             hold,
             tally: known.map(|it| Arc::clone(&it.tally)).unwrap_or_default(),
-            to_lan: slot(Recorded::ToLan),
-            announced: slot(Recorded::Announced),
+            cell,
         }
+    }
+
+    /// `goes_on`: the same server may send as before, to the same port. Otherwise nothing that it said counts, and a thread that still has
+    /// the former table writes to a cell that nobody reads.
+    fn cell(&self, known: Option<&Adapter>, epoch: Epoch, goes_on: bool) -> Option<Cell> {
+        match known.and_then(|it| Some((it, it.cell.as_ref()?))) {
+            Some((known, cell)) if goes_on && epoch >= known.epoch => {
+                if epoch > known.epoch {
+                    Following::forget_before(cell, epoch);
+                }
+                return Some(cell.clone());
+            }
+            Some((known, cell)) => known.tally.add_all(cell.counters()),
+            None => {}
+        }
+        self.kernel.as_ref()?.carrier.cells.take()
     }
 }

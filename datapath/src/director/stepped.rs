@@ -1,14 +1,14 @@
 use super::table::DirectorTable;
 use super::{Assembly, assemble};
 use crate::clock::Clock;
-use crate::config::RailsConfig;
+use crate::config::{RailsConfig, Role};
 use crate::counters::Counters;
 use crate::driver::Stepper;
 use crate::edge::memory::MemoryEdges;
 use crate::error::{PublishReport, StartError};
 use crate::event::Events;
 use crate::lease::Grant;
-use crate::parts::{Parts, Role};
+use crate::parts::Parts;
 use crate::peer::PathState;
 use crate::rail::RailEnds;
 
@@ -28,7 +28,7 @@ impl SteppedDirector {
         events: Events,
     ) -> Result<Self, StartError> {
         let parts = Parts::simulated(Role::Director, config, rails, clock.clone(), events);
-        let assembly = assemble(parts, Box::new(ports))?;
+        let assembly = assemble(parts, Box::new(ports), None)?;
         Ok(Self { assembly, stepper: Stepper::new(clock, config.tempo) })
     }
 

@@ -28,6 +28,14 @@ pub(crate) fn admit<'t>(
 ) -> Result<(u32, &'t Adapter), (Option<&'t Adapter>, Cause)> {
     let index = table.index_of(header.adapter).ok_or((None, Cause::UnknownAdapter))?;
     let adapter = table.adapter(index);
+    // Its server uses the tunnel, and says which epoch it follows.
+    let follows =
+        if header.ready { header.choice.is_some() && adapter.cell.is_some() } else { adapter.following().is_some() };
+    if !follows && (adapter.standby || header.choice.is_some_and(|it| !it.chosen)) {
+        return Err((None, Cause::UnknownAdapter));
+    }
+    let (oldest, newest) =
+        if follows { (adapter.epoch_in_use(), adapter.epoch.0 + 1) } else { (adapter.epoch, adapter.epoch.0) };
     let refused = |cause| Err((Some(adapter), cause));
     if adapter.peer != Some(peer) {
         return match table.peers.entry(peer).machine {
@@ -36,8 +44,8 @@ pub(crate) fn admit<'t>(
         };
     }
     match header.epoch {
-        epoch if epoch < adapter.epoch => refused(Cause::StaleEpoch),
-        epoch if epoch > adapter.epoch => refused(Cause::FutureEpoch),
+        epoch if epoch < oldest => refused(Cause::StaleEpoch),
+        epoch if epoch.0 > newest => refused(Cause::FutureEpoch),
         _ if !adapter.carry => refused(Cause::Released),
         _ => Ok((index, adapter)),
     }
@@ -57,22 +65,26 @@ pub(crate) fn ingress(adapter: &Adapter, view: &FrameView) -> Result<u16, Cause>
     adapter.membership.ingress(view.ethernet.tag).ok_or(Cause::WrongVlan)
 }
 
-pub(crate) fn route_from_adapter(port: &Port, view: &FrameView, vlan: u16) -> Route {
+pub(crate) fn route_from_adapter(table: &Forwarding, port: &Port, view: &FrameView, vlan: u16) -> Route {
     if is_group(&view.ethernet.destination) {
         return Route::Flood;
     }
-    port.station(vlan, &view.ethernet.destination).map_or(Route::Uplink, Route::Adapter)
+    let here = port.station(vlan, &view.ethernet.destination).filter(|&it| table.adapter(it).is_here());
+    here.map_or(Route::Uplink, Route::Adapter)
 }
 
-pub(crate) fn route_from_uplink(port: &Port, view: &FrameView, vlan: u16) -> Result<Route, Cause> {
+pub(crate) fn route_from_uplink(table: &Forwarding, port: &Port, view: &FrameView, vlan: u16) -> Result<Route, Cause> {
+    let station = |mac| port.station(vlan, mac).map(|it| (it, table.adapter(it)));
     if !is_group(&view.ethernet.destination) {
-        return port.station(vlan, &view.ethernet.destination).map(Route::Adapter).ok_or(Cause::UnknownUnicast);
+        let known = station(&view.ethernet.destination).filter(|(_, it)| !it.standby || it.following().is_some());
+        return known.map(|(index, _)| Route::Adapter(index)).ok_or(Cause::UnknownUnicast);
     }
     if view.ethernet.is_bridge_local() {
         return Err(Cause::BridgeLocal);
     }
-    // A flooded frame of an adapter that is carried here came back by a loop, or from its former home.
-    if port.station(vlan, &view.ethernet.source).is_some() {
+    // A flooded frame of an adapter that is carried here came back by a loop, or from its former home. Of those
+    // that use the tunnel, the kernel's program has dropped such frames: it hands over what their servers sent.
+    if station(&view.ethernet.source).is_some_and(|(_, it)| !it.standby && it.following().is_none()) {
         return Err(Cause::Looped);
     }
     Ok(Route::Flood)

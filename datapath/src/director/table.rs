@@ -9,7 +9,7 @@ pub struct DirectorTable {
     pub directors: Vec<Peer>,
     pub servers: Vec<Peer>,
     pub lans: Vec<LanPort>,
-    /// The adapters whose home is here, and no others.
+    /// The adapters whose home is here. Where the kernel carries, also those of which this director is a successor.
     pub adapters: Vec<DirectorAdapter>,
 }
 
@@ -26,6 +26,8 @@ pub enum Carry {
     Carry,
     /// The server must stop. Frames from it are dropped, frames towards it wait (bounded) for what comes.
     Hold,
+    /// Another director is the home. Frames go both ways if the server chooses this one.
+    Standby,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,16 +4,14 @@ use std::sync::Arc;
 
 use twinrail_datapath_sys::{BATCH, SendQueue};
 
-use super::forwarding::{Adapter, Forwarding};
+use super::forwarding::Forwarding;
 use super::lease_gate::LeaseGate;
 use crate::Cause;
-use crate::arena::{Arena, Piece};
+use crate::arena::Arena;
 use crate::counters::MachineTally;
 use crate::edge::UplinkFrame;
-use crate::head::Head;
 use crate::parts::Shared;
-use crate::rail::Nanos;
-use crate::recorder::{RecordSlot, Recorded, Recorder};
+use crate::recorder::{Pen, Recorded};
 
 /// When so many frames wait for a port they are sent: a system call takes no more, and what they hold is still in the
 /// processor's cache.
@@ -24,16 +22,14 @@ pub(super) struct UplinkQueues {
     queues: Vec<Vec<UplinkFrame>>,
     sender: SendQueue,
     failed: Vec<(u32, Cause)>,
-    recorder: Option<Arc<Recorder>>,
-    /// As what these frames are recorded.
-    recorded: Recorded,
+    pen: Option<Pen>,
     tally: Arc<MachineTally>,
 }
 
 impl UplinkQueues {
     pub fn new(recorded: Recorded, shared: &Shared) -> Self {
-        let (recorder, tally) = (shared.recorder.clone(), Arc::clone(&shared.tally));
-        Self { queues: Vec::new(), sender: SendQueue::default(), failed: Vec::new(), recorder, recorded, tally }
+        let (pen, tally) = (shared.pen(recorded), Arc::clone(&shared.tally));
+        Self { queues: Vec::new(), sender: SendQueue::default(), failed: Vec::new(), pen, tally }
     }
 
     pub fn adopt(&mut self, table: &Forwarding) {
@@ -42,11 +38,11 @@ impl UplinkQueues {
     }
 
     /// Queues a frame of the adapter for the LAN's port.
-    pub fn push(&mut self, arena: &mut Arena, port: u32, adapter: u32, head: Head, body: Option<Piece>) {
-        if let Some(body) = body {
+    pub fn push(&mut self, arena: &mut Arena, port: u32, frame: UplinkFrame) {
+        if let Some(body) = frame.body {
             arena.hold(body.slot);
         }
-        self.queues[port as usize].push(UplinkFrame { adapter, head, body });
+        self.queues[port as usize].push(frame);
     }
 
     /// Sends everything, unless the gate has closed meanwhile.
@@ -71,7 +67,9 @@ impl UplinkQueues {
         let queue = &self.queues[port];
         match (gate.check_again(), &table.ports()[port].uplink) {
             (Ok(now), Some(uplink)) => {
-                self.record(table, queue, now);
+                if let Some(pen) = &mut self.pen {
+                    queue.iter().for_each(|it| pen.note(table.adapter(it.adapter).id, it.epoch, now));
+                }
                 uplink.send(&mut self.sender, arena, queue, &mut self.failed);
             }
             (Ok(_), None) => self.failed.extend(queue.iter().map(|it| (it.adapter, Cause::NoUplink))),
@@ -82,23 +80,6 @@ impl UplinkQueues {
         }
         for body in self.queues[port].drain(..).filter_map(|it| it.body) {
             arena.release(body.slot);
-        }
-    }
-
-    fn record(&self, table: &Forwarding, queue: &[UplinkFrame], now: Nanos) {
-        let Some(recorder) = &self.recorder else { return };
-        for frame in queue {
-            if let Some(slot) = self.slot(table.adapter(frame.adapter)) {
-                recorder.note(slot, now);
-            }
-        }
-    }
-
-    fn slot(&self, adapter: &Adapter) -> Option<RecordSlot> {
-        match self.recorded {
-            Recorded::ToLan => adapter.to_lan,
-            Recorded::Announced => adapter.announced,
-            Recorded::ToDevice => None,
         }
     }
 }

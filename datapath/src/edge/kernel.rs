@@ -16,6 +16,7 @@ use super::{Arrival, ArrivalTag, Device, DeviceSpec, Devices, Ports, Uplink, Upl
 use crate::Cause;
 use crate::arena::{Arena, Lent};
 use crate::error::EdgeError;
+use crate::kernel::{FOR_USER_SPACE, KernelCarrier};
 
 /// The longest device name (IFNAMSIZ without the closing zero).
 const LONGEST_NAME: usize = 15;
@@ -30,8 +31,8 @@ const LARGEST_PACKET: u32 = 60_000;
 /// Tries of one send: the first may only report that the port had been down before.
 const SEND_TRIES: usize = 2;
 
-/// The LAN ports of this machine.
-pub struct KernelPorts;
+/// The LAN ports of this machine. Where the kernel carries, their sockets get only what its program hands over.
+pub(crate) struct KernelPorts(pub Option<Arc<KernelCarrier>>);
 
 /// TAP devices in the network namespace of the calling thread.
 pub struct KernelDevices;
@@ -49,8 +50,14 @@ struct KernelDevice {
 impl Ports for KernelPorts {
     fn open(&self, device: &str) -> Result<Arc<dyn Uplink>, EdgeError> {
         let failed = |source| EdgeError::OpenPort { device: device.into(), source };
-        let socket = PacketSocket::open(device).map_err(failed)?;
         let index = interface_index(device).map_err(failed)?;
+        let socket = match &self.0 {
+            Some(kernel) => {
+                kernel.attach_to_edge(index).and_then(|()| PacketSocket::open_for_mark(index, FOR_USER_SPACE))
+            }
+            None => PacketSocket::open(device),
+        };
+        let socket = socket.map_err(failed)?;
         Ok(Arc::new(KernelUplink { socket, index }))
     }
 }
@@ -107,6 +114,10 @@ impl Uplink for KernelUplink {
     fn is_current(&self, device: &str) -> bool {
         interface_index(device).map_or_else(|error| !is_missing(&error), |it| it == self.index)
     }
+
+    fn index(&self) -> Option<u32> {
+        Some(self.index as u32)
+    }
 }
 
 /// How this machine's LAN port is at this moment; never settling: that is a judgement over time. None: it cannot be told, for want of descriptors,
@@ -140,26 +151,30 @@ fn arrival_tag(tag: StrippedTag) -> ArrivalTag {
 impl Devices for KernelDevices {
     fn create(&self, spec: &DeviceSpec) -> Result<Arc<dyn Device>, EdgeError> {
         let name = &spec.name;
-        if name.len() > LONGEST_NAME {
-            return Err(EdgeError::LongName { name: name.clone(), length: name.len() });
-        }
-        if interface_index(name).is_ok() {
-            return Err(EdgeError::NameTaken { name: name.clone() });
-        }
+        check_name(name)?;
         let tap = Tap::create(name).map_err(|source| EdgeError::MakeDevice { name: name.clone(), source })?;
         self.change(spec)?;
         Ok(Arc::new(KernelDevice { tap, gone: AtomicBool::new(false) }))
     }
 
     fn change(&self, spec: &DeviceSpec) -> Result<(), EdgeError> {
-        let settings = LinkSettings {
-            mac: spec.mac.octets(),
-            mtu: u32::from(spec.mtu.get()),
-            queue: DEVICE_QUEUE,
-            largest_packet: LARGEST_PACKET,
-        };
-        configure_link(&spec.name, &settings).map_err(|source| EdgeError::Configure { name: spec.name.clone(), source })
+        configure(spec, LARGEST_PACKET)
     }
+}
+
+/// Whether a new device can have this name.
+pub(super) fn check_name(name: &str) -> Result<(), EdgeError> {
+    match name.len() {
+        length if length > LONGEST_NAME => Err(EdgeError::LongName { name: name.into(), length }),
+        _ if interface_index(name).is_ok() => Err(EdgeError::NameTaken { name: name.into() }),
+        _ => Ok(()),
+    }
+}
+
+pub(super) fn configure(spec: &DeviceSpec, largest_packet: u32) -> Result<(), EdgeError> {
+    let (mac, mtu) = (spec.mac.octets(), u32::from(spec.mtu.get()));
+    let settings = LinkSettings { mac, mtu, queue: DEVICE_QUEUE, largest_packet };
+    configure_link(&spec.name, &settings).map_err(|source| EdgeError::Configure { name: spec.name.clone(), source })
 }
 
 impl Device for KernelDevice {

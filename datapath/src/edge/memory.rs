@@ -48,7 +48,7 @@ impl MemoryEdge {
 impl Uplink for MemoryEdge {
     fn send(&self, _: &mut SendQueue, arena: &Arena, frames: &[UplinkFrame], failed: &mut Vec<(u32, Cause)>) {
         let mut queue = lock(&self.outwards);
-        for UplinkFrame { adapter, head, body } in frames {
+        for UplinkFrame { adapter, head, body, .. } in frames {
             match queue.len() < QUEUE {
                 true => queue.push_back([head.bytes(), body.map_or(&[], |it| arena.piece(it))].concat()),
                 false => failed.push((*adapter, Cause::UplinkFull)),

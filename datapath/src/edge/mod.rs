@@ -1,12 +1,13 @@
 //! The edges: where frames leave and enter the datapath. An [`Uplink`] is a director's port on a LAN, a [`Device`] an
-//! adapter's network device on a server. Twins: `kernel` (AF_PACKET, TAP) and `memory` (queues, for tests and simulation).
+//! adapter's network device on a server. Twins: `kernel` (AF_PACKET, TAP), `pair` (veth, where the kernel carries) and
+//! `memory` (queues, for tests and simulation).
 
 use std::io;
 use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 
 use twinrail_datapath_sys::{ReceiveQueue, SendQueue};
-use twinrail_proto::domain::{MacAddress, Mtu};
+use twinrail_proto::domain::{AdapterId, Epoch, MacAddress, Mtu};
 use twinrail_proto::rail::VlanTag;
 
 use crate::Cause;
@@ -16,12 +17,14 @@ use crate::head::Head;
 
 pub mod kernel;
 pub mod memory;
+pub(crate) mod pair;
 
 /// A frame for the LAN: offload header and frame, first the head, then the body.
 #[derive(Clone, Copy)]
 pub struct UplinkFrame {
     /// Whose it is: the adapter's place in the table of the moment.
     pub adapter: u32,
+    pub epoch: Epoch,
     pub head: Head,
     pub body: Option<Piece>,
 }
@@ -56,6 +59,10 @@ pub trait Uplink: Send + Sync {
     fn fd(&self) -> Option<BorrowedFd<'_>>;
     /// Whether it still is the device of this name: devices go away and come back as other ones.
     fn is_current(&self, device: &str) -> bool;
+    /// The kernel's number of the device.
+    fn index(&self) -> Option<u32> {
+        None
+    }
 }
 
 /// An adapter's network device on the server. One thread reads, another one writes.
@@ -66,11 +73,18 @@ pub trait Device: Send + Sync {
     fn fd(&self) -> Option<BorrowedFd<'_>>;
     /// Somebody else removed it.
     fn is_gone(&self) -> bool;
+    /// The number of the device at which the kernel's program takes its frames.
+    fn index(&self) -> Option<u32> {
+        None
+    }
+    /// It is to stay when this process ends, if it can.
+    fn keep(&self) {}
 }
 
 /// What a device is to be.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeviceSpec {
+    pub adapter: AdapterId,
     pub name: String,
     pub mac: MacAddress,
     pub mtu: Mtu,

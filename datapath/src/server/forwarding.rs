@@ -3,13 +3,14 @@ use std::sync::Arc;
 use twinrail_proto::domain::{AdapterId, Epoch};
 use twinrail_proto::rail::RecordHeader;
 
+use super::way::WayWord;
 use crate::Cause;
 use crate::counters::AdapterTally;
 use crate::driver::FIRST_EDGE;
 use crate::edge::{Device, DeviceSpec};
 use crate::fast_map::FastMap;
+use crate::kernel::{Cell, label};
 use crate::peer::{Machine, PeerTable};
-use crate::recorder::RecordSlot;
 
 /// The table as the threads use it: made by the control plane, never changed, swapped as a whole.
 #[derive(Default)]
@@ -25,16 +26,25 @@ pub(crate) struct Adapter {
     pub epoch: Epoch,
     /// The director that carries it.
     pub home: Option<u32>,
+    pub successors: Vec<u32>,
     pub paused: bool,
     pub spec: DeviceSpec,
     /// None: it could not be made.
     pub device: Option<Arc<dyn Device>>,
     pub tally: Arc<AdapterTally>,
-    pub record: Option<RecordSlot>,
+    /// None: the kernel does not carry.
+    pub cell: Option<Cell>,
+    /// No adapter with a lower number has its label in the tunnel.
+    pub has_label: bool,
 }
 
 impl Forwarding {
-    pub fn new(peers: PeerTable, adapters: Vec<Adapter>) -> Self {
+    pub fn new(peers: PeerTable, mut adapters: Vec<Adapter>) -> Self {
+        let mut lowest = FastMap::default();
+        for id in adapters.iter().map(|it| it.id) {
+            lowest.entry(label(id)).and_modify(|it| *it = id.min(*it)).or_insert(id);
+        }
+        adapters.iter_mut().for_each(|it| it.has_label = it.cell.is_some() && lowest[&label(it.id)] == it.id);
         let by_id = adapters.iter().zip(0..).map(|(it, index)| (it.id.0, index)).collect();
         Self { peers, adapters, by_id }
     }
@@ -63,13 +73,23 @@ impl Forwarding {
             _ if matches!(self.peers.entry(peer).machine, Machine::Server(_)) || header.ready => {
                 refused(Cause::WrongRole)
             }
-            _ if adapter.home != Some(peer) => refused(Cause::WrongHome),
-            _ => Ok(adapter),
+            epoch => match adapter.cell.as_ref().zip(self.peers.entry(peer).cell.as_ref()) {
+                Some((cell, from)) => {
+                    WayWord::read(cell).admit(epoch, from.slot()).map_or_else(refused, |()| Ok(adapter))
+                }
+                None if adapter.home == Some(peer) => Ok(adapter),
+                None => refused(Cause::WrongHome),
+            },
         }
     }
 }
 
 impl Adapter {
+    /// The home, and then its successors. An adapter without a home has none.
+    pub fn candidates(&self) -> impl Iterator<Item = u32> + '_ {
+        self.home.into_iter().flat_map(|home| std::iter::once(home).chain(self.successors.iter().copied()))
+    }
+
     /// By what its device's readiness is told from others'.
     pub fn token(&self) -> u64 {
         FIRST_EDGE + u64::from(self.id.0)

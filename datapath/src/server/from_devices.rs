@@ -1,13 +1,14 @@
-//! The server's thread that forwards frames from the devices to the homes of their adapters.
+//! The server's thread that forwards frames from the devices to the homes of their adapters. Where the kernel
+//! carries, it steers.
 
 use std::sync::Arc;
 
 use twinrail_datapath_sys::{Epoll, Readiness};
-use twinrail_proto::domain::AdapterId;
-use twinrail_proto::rail::{ETHERNET_HEADER_LENGTH, OFFLOAD_LENGTH, RecordHeader};
+use twinrail_proto::rail::{ETHERNET_HEADER_LENGTH, MAX_BODY, OFFLOAD_LENGTH, RecordHeader};
 
 use super::forwarding::{Adapter, Forwarding};
-use super::ready::Ready;
+use super::ready::{Ready, Word, Words};
+use super::steering::{Changes, Steering};
 use crate::Cause;
 use crate::arena::{Arena, Piece};
 use crate::counters::MachineTally;
@@ -30,6 +31,8 @@ pub(crate) struct FromDevices {
     arena: Arena,
     outbox: Outbox,
     ready: Ready,
+    /// None: the kernel does not carry.
+    steering: Option<Steering>,
     tally: Arc<MachineTally>,
     events: Arc<Events>,
     /// What the thread waits with; None: it is run by a simulation.
@@ -38,9 +41,23 @@ pub(crate) struct FromDevices {
 
 impl Engine for FromDevices {
     fn begin(&mut self, now: Nanos) {
-        if self.adopted.refresh(|table| self.outbox.adopt(&table.peers)) {
-            // At once, not only at the next tick: a home may have frames waiting.
+        let mut changes = Changes::default();
+        let adopted = self.adopted.refresh(|table| {
+            self.outbox.adopt(&table.peers);
+            if let Some(steering) = &mut self.steering {
+                steering.adopt(table);
+                changes = steering.look(table, now);
+            }
+        });
+        if let Some(steering) = self.steering.as_mut().filter(|it| it.deadline().is_some_and(|it| now >= it)) {
+            changes = steering.look(&self.adopted.table(), now);
+        }
+        // At once, not only at the next tick: a director may have frames waiting.
+        if adopted || changes.ways {
             self.say_ready(now);
+        }
+        if changes.courses {
+            (self.events)(Event::Steered);
         }
     }
 
@@ -87,20 +104,21 @@ impl Engine for FromDevices {
     }
 
     fn next_deadline(&self) -> Option<Nanos> {
-        self.ready.deadline()
+        self.ready.deadline().into_iter().chain(self.steering.as_ref().and_then(Steering::deadline)).min()
     }
 }
 
 impl FromDevices {
-    pub fn new(
+    pub(super) fn new(
         adopted: Adopted<Forwarding>,
         arena: Arena,
         outbox: Outbox,
         wait: Option<Arc<Epoll>>,
+        steering: Option<Steering>,
         shared: &Shared,
     ) -> Self {
         let (tally, events) = (Arc::clone(&shared.tally), Arc::clone(&shared.events));
-        Self { adopted, arena, outbox, ready: Ready::default(), tally, events, wait }
+        Self { adopted, arena, outbox, ready: Ready::default(), steering, tally, events, wait }
     }
 
     /// Somebody removed the device: it would be ready for ever, with nothing but its error.
@@ -118,10 +136,15 @@ impl FromDevices {
         if body.len() < OFFLOAD_LENGTH + ETHERNET_HEADER_LENGTH {
             return Err(Cause::CutShort);
         }
-        let home = adapter.home.ok_or(Cause::NotConnected)?;
+        // A veth makes larger super-frames if somebody tells it to.
+        if body.len() > MAX_BODY {
+            return Err(Cause::TooLarge);
+        }
+        let home = self.steering.as_ref().map_or(adapter.home, |it| it.director(table, adapter));
+        let home = home.ok_or(Cause::NotConnected)?;
         let flow = flow_hash(&self.arena.piece(body)[OFFLOAD_LENGTH..]);
         let rail = table.peers.entry(home).rail_for(flow)?;
-        let record = RecordHeader { adapter: adapter.id, epoch: adapter.epoch, ready: false };
+        let record = RecordHeader::of_frame(adapter.id, adapter.epoch);
         let head = Head::EMPTY.with(&record.encode(body.len()));
         self.outbox.push(&mut self.arena, &table.peers, (home, rail), head, Some(body))?;
         adapter.tally.from_server.add(body.len() - OFFLOAD_LENGTH);
@@ -138,19 +161,23 @@ impl FromDevices {
 
     fn say_ready(&mut self, now: Nanos) {
         let table = self.adopted.table();
-        let Self { ready, arena, outbox, tally, .. } = self;
-        ready.tick(&table, now, |id| {
-            if let Err(cause) = say_ready(&table, id, arena, outbox) {
+        let Self { ready, arena, outbox, tally, steering, .. } = self;
+        let words = |adapter: &Adapter| match &*steering {
+            Some(steering) => steering.words(&table, adapter),
+            None => Words::of(&table, adapter.home.into_iter().map(|director| Word { director, choice: None })),
+        };
+        ready.tick(&table, now, words, |adapter, word| {
+            if let Err(cause) = say(&table, adapter, word, arena, outbox) {
                 tally.dropped(None, cause);
             }
         });
     }
 }
 
-fn say_ready(table: &Forwarding, id: AdapterId, arena: &mut Arena, outbox: &mut Outbox) -> Result<(), Cause> {
-    let adapter = table.find(id).ok_or(Cause::UnknownAdapter)?;
-    let home = adapter.home.ok_or(Cause::NotConnected)?;
-    let rail = table.peers.entry(home).rail_for(id.0)?;
-    let record = RecordHeader { adapter: id, epoch: adapter.epoch, ready: true };
-    outbox.push(arena, &table.peers, (home, rail), Head::EMPTY.with(&record.encode(0)), None)
+fn say(table: &Forwarding, adapter: &Adapter, word: Word, arena: &mut Arena, outbox: &mut Outbox) -> Result<(), Cause> {
+    // Beacons tell of a cut rail before hellos do.
+    let flow = word.choice.filter(|it| it.rails != 3).map_or(adapter.id.0, |it| u32::from(it.rails >> 1));
+    let rail = table.peers.entry(word.director).rail_for(flow)?;
+    let record = RecordHeader::of_ready(adapter.id, adapter.epoch, word.choice);
+    outbox.push(arena, &table.peers, (word.director, rail), Head::EMPTY.with(&record.encode(0)), None)
 }

@@ -15,13 +15,13 @@ use crate::exchange::Adopted;
 use crate::parts::Shared;
 use crate::rail::Nanos;
 use crate::rail_side::RailSide;
-use crate::recorder::Recorder;
+use crate::recorder::{Pen, Recorded};
 
 pub(crate) struct FromRails {
     adopted: Adopted<Forwarding>,
     pub side: RailSide,
     tally: Arc<MachineTally>,
-    recorder: Option<Arc<Recorder>>,
+    pen: Option<Pen>,
     clock: Clock,
 }
 
@@ -58,25 +58,27 @@ impl Engine for FromRails {
 
 impl FromRails {
     pub fn new(adopted: Adopted<Forwarding>, side: RailSide, shared: &Shared) -> Self {
-        let (tally, recorder, clock) = (Arc::clone(&shared.tally), shared.recorder.clone(), shared.clock.clone());
-        Self { adopted, side, tally, recorder, clock }
+        let (tally, pen, clock) = (Arc::clone(&shared.tally), shared.pen(Recorded::ToDevice), shared.clock.clone());
+        Self { adopted, side, tally, pen, clock }
     }
 
     fn deliver(&mut self, table: &Forwarding, peer: u32, header: &RecordHeader, body: Piece) {
+        // The time comes before the check, so that no frame of an epoch is recorded after that epoch's end.
+        let now = self.pen.as_ref().map_or(0, |_| self.clock.now());
         let adapter = match table.admit(peer, header) {
             Ok(adapter) => adapter,
             Err((adapter, cause)) => return self.tally.dropped(adapter.map(|it| &*it.tally), cause),
         };
-        match self.write(adapter, body) {
+        match self.write(adapter, body, now) {
             Ok(()) => adapter.tally.to_server.add(body.len() - OFFLOAD_LENGTH),
             Err(cause) => self.tally.dropped(Some(&adapter.tally), cause),
         }
     }
 
-    fn write(&self, adapter: &Adapter, body: Piece) -> Result<(), Cause> {
+    fn write(&mut self, adapter: &Adapter, body: Piece, now: Nanos) -> Result<(), Cause> {
         let device = adapter.device.as_ref().ok_or(Cause::NotConnected)?;
-        if let Some((recorder, slot)) = self.recorder.as_ref().zip(adapter.record) {
-            recorder.note(slot, self.clock.now());
+        if let Some(pen) = &mut self.pen {
+            pen.note(adapter.id, adapter.epoch, now);
         }
         device.write(self.side.arena.piece(body)).map_err(|_| Cause::DeviceRefused)
     }

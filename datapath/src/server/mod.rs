@@ -9,45 +9,57 @@
 //! ```
 //!
 //! Guarantees:
-//! * A frame is delivered only when it comes from the adapter's home with the adapter's epoch. Older and newer epochs are
-//!   dropped and counted.
+//! * A frame is delivered only when it comes with the adapter's epoch from its home, or from the successor that
+//!   `steering` has chosen. Older and newer epochs are dropped and counted.
 //! * A device lives as long as its adapter is in the table: changes of home and epoch do not touch it.
 //! * When [`ServerDatapath::publish`] returns, no thread uses an older table, devices that left it are gone, and new ones
 //!   are there.
 //! * Both rails carry load; while one path to the home is down, everything goes by the other.
 
+mod carried;
 mod forwarding;
 mod from_devices;
 mod from_rails;
+mod hearing;
+mod kernel_tables;
 mod publisher;
 mod ready;
 mod reaper;
+mod steering;
 mod stepped;
 mod table;
+mod way;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use twinrail_datapath_sys::Epoll;
+use twinrail_datapath_sys::{Epoll, monotonic_ns};
+use twinrail_proto::domain::AdapterId;
 
+pub use carried::Carried;
 pub use stepped::SteppedServer;
 pub use table::{ServerAdapter, ServerTable};
 
-use crate::config::ServerConfig;
+use crate::config::{Role, ServerConfig};
 use crate::counters::Counters;
 use crate::driver::{Threads, watch};
 use crate::edge::Devices;
 use crate::error::{EdgeError, Problem, PublishReport, StartError};
 use crate::event::Events;
 use crate::exchange::{Adopted, Exchange};
-use crate::parts::{Parts, Role};
+use crate::kernel::BeaconSockets;
+use crate::parts::Parts;
 use crate::peer::PathState;
 use crate::tempo::Tempo;
 use forwarding::Forwarding;
 use from_devices::FromDevices;
 use from_rails::FromRails;
+use kernel_tables::KernelTables;
 use publisher::Publisher;
+use steering::Steering;
 
 /// A running datapath. Dropping it says goodbye to the directors, stops and joins the threads, and removes the devices.
+/// Where the kernel carries, the devices stay, and their frames go on.
 pub struct ServerDatapath {
     /// First, so that the threads end before what they use goes.
     threads: Threads<Forwarding>,
@@ -62,12 +74,19 @@ struct Assembly {
 }
 
 impl ServerDatapath {
-    /// Opens the rails and starts the threads, with an empty table. `events` is called by the threads.
+    /// Opens the rails and starts the threads, with an empty table. `events` is called by the threads. `devices` makes the
+    /// devices where the kernel does not carry.
     pub fn start(config: ServerConfig, devices: Box<dyn Devices>, events: Events) -> Result<Self, StartError> {
         let parts = Parts::open(Role::Server, &config.rails, config.recorder.as_deref(), events)?;
         let tempo = Arc::clone(&parts.shared.tempo);
         let edges = Arc::new(Epoll::new().map_err(StartError::wait)?);
-        let Assembly { from_rails, from_devices, publisher } = assemble(parts, devices, Some(Arc::clone(&edges)))?;
+        let kernel = parts.shared.kernel.clone().ok().map(KernelTables::new).transpose()?;
+        let sockets = BeaconSockets::new(config.rails.addresses, parts.shared.header.cluster);
+        let steering =
+            kernel.as_ref().map(|it| Steering::new(config.choose, sockets, it.pairs.has_inherited(), monotonic_ns()));
+        let devices = kernel.as_ref().map_or(devices, |it| Box::new(Arc::clone(&it.pairs)));
+        let Assembly { from_rails, from_devices, publisher } =
+            assemble(parts, devices, kernel.zip(steering), Some(Arc::clone(&edges)))?;
         let rails = from_rails.side.epoll().map_err(StartError::wait)?;
         let mut threads = Threads::new(Arc::clone(&publisher.exchange), tempo);
         threads.spawn("from-rails", rails, from_rails)?;
@@ -100,15 +119,38 @@ impl ServerDatapath {
     pub fn counters(&self) -> Counters {
         self.publisher.counters()
     }
+
+    /// What carries each adapter now.
+    pub fn carried(&self) -> BTreeMap<AdapterId, Carried> {
+        self.publisher.carried()
+    }
+}
+
+impl Drop for ServerDatapath {
+    fn drop(&mut self) {
+        self.publisher
+            .exchange
+            .current()
+            .adapters()
+            .iter()
+            .filter_map(|it| it.device.as_ref())
+            .for_each(|it| it.keep());
+    }
 }
 
 /// `wait`: what the thread of the devices waits with; None: a simulation runs the engines.
-fn assemble(parts: Parts, devices: Box<dyn Devices>, wait: Option<Arc<Epoll>>) -> Result<Assembly, StartError> {
+fn assemble(
+    parts: Parts,
+    devices: Box<dyn Devices>,
+    kernel: Option<(KernelTables, Steering)>,
+    wait: Option<Arc<Epoll>>,
+) -> Result<Assembly, StartError> {
+    let (kernel, steering) = kernel.unzip();
     let Parts { side, arena, outbox, shared } = parts;
     let threaded = wait.is_some();
     let exchange = Exchange::new(Forwarding::default()).map_err(StartError::wait)?;
     let adopted = |lane| Adopted::new(Arc::clone(&exchange), lane);
     let from_rails = FromRails::new(adopted(0), side, &shared);
-    let from_devices = FromDevices::new(adopted(1), arena, outbox, wait, &shared);
-    Ok(Assembly { from_rails, from_devices, publisher: Publisher::new(exchange, devices, shared, threaded) })
+    let from_devices = FromDevices::new(adopted(1), arena, outbox, wait, steering, &shared);
+    Ok(Assembly { from_rails, from_devices, publisher: Publisher::new(exchange, (devices, kernel), shared, threaded) })
 }

@@ -1,28 +1,30 @@
 //! The publisher, which creates and removes devices and installs the forwarding table, in the control plane's thread.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use twinrail_proto::domain::AdapterId;
+use twinrail_proto::domain::{AdapterId, Name};
 
+use super::carried::{Carried, carried};
 use super::forwarding::{Adapter, Forwarding};
+use super::kernel_tables::KernelTables;
 use super::reaper::Reaper;
 use super::table::{ServerAdapter, ServerTable};
-use crate::counters::{Counters, MachineTally};
+use crate::counters::Counters;
 use crate::edge::{Device, DeviceSpec, Devices};
 use crate::error::Problem;
 use crate::exchange::Exchange;
+use crate::kernel::Cells;
 use crate::parts::Shared;
 use crate::peer::{Machine, PeerTable};
-use crate::recorder::{Recorded, RecorderIndex};
 
 pub(super) struct Publisher {
     pub exchange: Arc<Exchange<Forwarding>>,
     devices: Box<dyn Devices>,
-    tally: Arc<MachineTally>,
+    shared: Shared,
     reaper: Reaper,
-    /// One table at a time.
-    index: Mutex<RecorderIndex>,
+    /// One table at a time. None: the kernel does not carry.
+    kernel: Mutex<Option<KernelTables>>,
     /// False for engines without threads, which take a table over at their next turn.
     threaded: bool,
 }
@@ -36,34 +38,51 @@ pub(super) struct NewDevice {
 }
 
 impl Publisher {
-    pub fn new(exchange: Arc<Exchange<Forwarding>>, devices: Box<dyn Devices>, shared: Shared, threaded: bool) -> Self {
-        let index = Mutex::new(RecorderIndex::new(shared.recorder));
-        Self { exchange, devices, tally: shared.tally, reaper: Reaper::default(), index, threaded }
+    pub fn new(
+        exchange: Arc<Exchange<Forwarding>>,
+        (devices, kernel): (Box<dyn Devices>, Option<KernelTables>),
+        shared: Shared,
+        threaded: bool,
+    ) -> Self {
+        Self { exchange, devices, shared, reaper: Reaper::default(), kernel: Mutex::new(kernel), threaded }
     }
 
     pub fn counters(&self) -> Counters {
-        self.tally.snapshot(self.exchange.current().adapters().iter().map(|it| (it.id, &it.tally)))
+        let table = self.exchange.current();
+        let mut counters = self.shared.tally.snapshot(table.adapters().iter().map(|it| (it.id, &it.tally)));
+        if let Ok(kernel) = &self.shared.kernel {
+            kernel.count(&mut counters, table.adapters().iter().map(|it| (it.id, &it.cell)));
+        }
+        counters
+    }
+
+    pub fn carried(&self) -> BTreeMap<AdapterId, Carried> {
+        let (table, machine) = (self.exchange.current(), self.shared.carrier());
+        table.adapters().iter().map(|it| (it.id, carried(&table, it, &machine))).collect()
     }
 
     /// Puts the table in force in two steps: first devices go, so that their names are free, then new ones are made.
     pub fn publish(&self, table: ServerTable, problems: &mut Vec<Problem>) -> Vec<NewDevice> {
-        let index = &mut *self.index.lock().unwrap_or_else(PoisonError::into_inner);
-        let ServerTable { directors, adapters } = table;
+        let kernel = &mut *self.kernel.lock().unwrap_or_else(PoisonError::into_inner);
+        let ServerTable { directors, adapters, assigned } = table;
         let former = self.exchange.current();
         let machines = directors.into_iter().map(|it| (Machine::Director(it.name), it.rails));
-        let peers = PeerTable::build(machines, &former.peers, problems);
+        let peers = PeerTable::build(machines, &former.peers, self.cells(), problems);
         let mut seen = BTreeSet::new();
         let mut entries = Vec::new();
         for adapter in adapters {
             match seen.insert(adapter.id) {
-                true => entries.push(self.entry(index, &former, &peers, adapter, problems)),
+                true => entries.push(self.entry(&former, &peers, adapter, problems)),
                 false => problems.push(Problem::SameAdapter { adapter: adapter.id }),
             }
         }
         let kept = |it: &&Adapter| it.device.is_some();
         if entries.iter().filter(kept).count() < former.adapters().iter().filter(kept).count() {
             drop(former);
-            self.remove(&entries, problems);
+            self.remove(&entries, kernel, problems);
+        }
+        if let Some(kernel) = kernel.as_ref().filter(|_| assigned) {
+            kernel.pairs.keep_only(entries.iter().map(|it| &it.spec));
         }
         let mut new_devices = Vec::new();
         if entries.iter().any(|it| it.device.is_none()) {
@@ -72,28 +91,36 @@ impl Publisher {
         for entry in entries.iter_mut().filter(|it| it.device.is_none()) {
             self.make(entry, &mut new_devices, problems);
         }
-        self.swap(Forwarding::new(peers, entries), problems);
+        self.swap(Forwarding::new(peers, entries), kernel, problems);
+        if let Some(kernel) = kernel.as_mut().filter(|_| assigned) {
+            kernel.take_over(self.shared.recorder.as_deref());
+        }
         new_devices
+    }
+
+    fn cells(&self) -> Option<&Arc<Cells>> {
+        self.shared.kernel.as_ref().ok().map(|it| &it.cells)
     }
 
     /// The adapter with the device that it has already, if it has.
     fn entry(
         &self,
-        index: &mut RecorderIndex,
         former: &Forwarding,
         peers: &PeerTable,
         adapter: ServerAdapter,
         problems: &mut Vec<Problem>,
     ) -> Adapter {
-        let ServerAdapter { id, epoch, mac, mtu, name, home, paused } = adapter;
+        let ServerAdapter { id, epoch, mac, mtu, name, home, successors, paused } = adapter;
+        let director = |name: &Name| peers.index_of(&Machine::Director(name.clone()));
+        let successors = successors.iter().filter(|it| Some(*it) != home.as_ref()).filter_map(director).collect();
         let home = home.and_then(|home| {
-            let known = peers.index_of(&Machine::Director(home.clone()));
+            let known = director(&home);
             if known.is_none() {
                 problems.push(Problem::UnknownPeer { adapter: id, machine: home });
             }
             known
         });
-        let mut spec = DeviceSpec { name: name.as_str().into(), mac, mtu };
+        let mut spec = DeviceSpec { adapter: id, name: name.as_str().into(), mac, mtu };
         let known = former.find(id);
         let device = known.filter(|it| it.spec.name == spec.name).and_then(|it| {
             let device = it.device.clone().filter(|device| !device.is_gone())?;
@@ -106,20 +133,20 @@ impl Publisher {
             }
             Some(device)
         });
-        let record = index.slot((id, epoch, Recorded::ToDevice), problems);
+        let cell = known.and_then(|it| it.cell.clone()).or_else(|| self.cells()?.take());
         let tally = known.map(|it| Arc::clone(&it.tally)).unwrap_or_default();
-        Adapter { id, epoch, home, paused, spec, device, tally, record }
+        Adapter { id, epoch, home, successors, paused, spec, device, tally, cell, has_label: false }
     }
 
     /// Puts a table in force without the devices that must go; the last use of them ends here, and with it they.
-    fn remove(&self, entries: &[Adapter], problems: &mut Vec<Problem>) {
+    fn remove(&self, entries: &[Adapter], kernel: &mut Option<KernelTables>, problems: &mut Vec<Problem>) {
         let former = self.exchange.current();
         let machines = former.peers.entries().iter().map(|it| (it.machine.clone(), it.addresses));
-        let peers = PeerTable::build(machines, &former.peers, problems);
+        let peers = PeerTable::build(machines, &former.peers, self.cells(), problems);
         let staying = |it: &&Adapter| entries.iter().any(|entry| entry.id == it.id && entry.device.is_some());
         let adapters = former.adapters().iter().filter(staying).cloned().collect();
         drop(former);
-        self.swap(Forwarding::new(peers, adapters), problems);
+        self.swap(Forwarding::new(peers, adapters), kernel, problems);
     }
 
     fn make(&self, entry: &mut Adapter, new_devices: &mut Vec<NewDevice>, problems: &mut Vec<Problem>) {
@@ -133,7 +160,10 @@ impl Publisher {
         }
     }
 
-    fn swap(&self, forwarding: Forwarding, problems: &mut Vec<Problem>) {
+    fn swap(&self, forwarding: Forwarding, kernel: &mut Option<KernelTables>, problems: &mut Vec<Problem>) {
+        if let Some(kernel) = kernel {
+            kernel.write(&forwarding);
+        }
         let former = self.exchange.current();
         self.exchange.swap(forwarding);
         if self.threaded {

@@ -1,13 +1,13 @@
 use super::table::ServerTable;
 use super::{Assembly, assemble};
 use crate::clock::Clock;
-use crate::config::RailsConfig;
+use crate::config::{RailsConfig, Role};
 use crate::counters::Counters;
 use crate::driver::Stepper;
 use crate::edge::memory::MemoryEdges;
 use crate::error::{PublishReport, StartError};
 use crate::event::Events;
-use crate::parts::{Parts, Role};
+use crate::parts::Parts;
 use crate::peer::PathState;
 use crate::rail::RailEnds;
 
@@ -27,7 +27,7 @@ impl SteppedServer {
         events: Events,
     ) -> Result<Self, StartError> {
         let parts = Parts::simulated(Role::Server, config, rails, clock.clone(), events);
-        let assembly = assemble(parts, Box::new(devices), None)?;
+        let assembly = assemble(parts, Box::new(devices), None, None)?;
         Ok(Self { assembly, stepper: Stepper::new(clock, config.tempo) })
     }
 

@@ -8,6 +8,8 @@ pub struct ServerTable {
     pub directors: Vec<Peer>,
     /// The vNICs bound to this server. Their devices are made and removed with their entries.
     pub adapters: Vec<ServerAdapter>,
+    /// False: no director has said yet what this server has. The devices that an earlier agent left go on meanwhile.
+    pub assigned: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -20,6 +22,8 @@ pub struct ServerAdapter {
     pub name: Name,
     /// The director that carries it; None: nobody does now, and its frames are dropped.
     pub home: Option<Name>,
+    /// The directors that the server may switch to ahead of a commit, best first.
+    pub successors: Vec<Name>,
     /// Its frames wait in the device's queue: its home has stopped, and the next one has not begun. For milliseconds only.
     pub paused: bool,
 }

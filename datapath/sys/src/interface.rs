@@ -29,6 +29,23 @@ pub fn interface_name(index: c_int) -> io::Result<String> {
     Ok(unsafe { CStr::from_ptr(found) }.to_string_lossy().into_owned())
 }
 
+/// The numbers and names of all devices of this network namespace.
+pub fn interfaces() -> io::Result<Vec<(c_int, String)>> {
+    // SAFETY: no pointers are passed.
+    let list = unsafe { libc::if_nameindex() };
+    if list.is_null() {
+        return Err(io::Error::last_os_error());
+    }
+    // SAFETY: the list ends with an entry of number 0, which is never passed, and lives until it is freed below.
+    let entries = (0..).map(|at| unsafe { list.add(at).read() }).take_while(|it| it.if_index != 0);
+    // SAFETY: the name of an entry is a string that ends with a zero octet.
+    let name = |it: libc::if_nameindex| unsafe { CStr::from_ptr(it.if_name) }.to_string_lossy().into_owned();
+    let all = entries.map(|it| (it.if_index as c_int, name(it))).collect();
+    // SAFETY: `list` came from if_nameindex and is given back once; the names are copies.
+    unsafe { libc::if_freenameindex(list) };
+    Ok(all)
+}
+
 /// Whether the device is set up, and whether what it is plugged into is up too.
 pub fn interface_flags(device: &str) -> io::Result<InterfaceFlags> {
     let request = ask_device(&CString::new(device)?, libc::SIOCGIFFLAGS)?;
@@ -46,7 +63,7 @@ pub struct InterfaceFlags {
 
 /// The MTU of the device that has this address; None: no device has it.
 pub fn mtu_of_address(address: IpAddr) -> io::Result<Option<u32>> {
-    with_address(address)?.as_deref().map(mtu_of_device).transpose()
+    device_of_address(address)?.as_deref().map(mtu_of_device).transpose()
 }
 
 /// The name of the device that has this address; None: no device has it.
@@ -94,8 +111,9 @@ fn address_of(entry: &libc::ifaddrs) -> Option<IpAddr> {
     }
 }
 
-fn mtu_of_device(name: &CStr) -> io::Result<u32> {
-    let request = ask_device(name, libc::SIOCGIFMTU)?;
+/// Unlike a search by address, it waits for no lock of the kernel.
+pub fn mtu_of_device(device: &str) -> io::Result<u32> {
+    let request = ask_device(&CString::new(device)?, libc::SIOCGIFMTU)?;
     // SAFETY: the call succeeded, so the kernel wrote the MTU there.
     Ok(unsafe { request.ifr_ifru.ifru_mtu } as u32)
 }

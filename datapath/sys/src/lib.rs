@@ -6,16 +6,18 @@
 //!   tap      a TAP device with offload headers      link     its address, MTU, queue and limits, by rtnetlink
 //!   packet   AF_PACKET on a LAN port                udp      the socket of a rail
 //!   batch    sendmmsg and recvmmsg                  thread   the priority of a thread
-//!   mapped   a file in shared memory                 hole     fallocate: give a file's storage back
+//!   mapped   a file or an eBPF map in shared memory hole     fallocate: give a file's storage back
 //!   tcp      begin and tune a TCP connection        poll     wait for a few descriptors, both ways
 //!   pages    memory in buffers that never move      verbs    RDMA (only with the feature `verbs`)
-//!   route    by which device packets leave
+//!   route    by which device packets leave          classifier  an eBPF program on a device's ingress
+//!   virtual_link  veth pairs and VXLAN devices      offloads  what a device leaves undone
 //! ```
 //!
 //! Guarantees: every wrapper owns its descriptor and closes it. Every public function is safe with any arguments.
 //! Errors are the kernel's own (`std::io::Error`); the caller adds the context.
 
 mod batch;
+mod classifier;
 mod clock;
 mod epoll;
 mod event;
@@ -23,6 +25,7 @@ mod hole;
 mod interface;
 mod link;
 mod mapped;
+mod offloads;
 mod packet;
 mod pages;
 mod poll;
@@ -35,26 +38,31 @@ mod timer;
 mod udp;
 #[cfg(feature = "verbs")]
 pub mod verbs;
+mod virtual_link;
 
 pub use batch::{BATCH, ReceiveQueue, Received, SendBatch, SendQueue, StrippedTag};
+pub use classifier::{attach_classifier, detach_classifier, has_classifier};
 pub use clock::{awake_ns, monotonic_ns};
 pub use epoll::{Epoll, Events, Readiness};
 pub use event::EventFd;
 pub use hole::punch_hole;
 pub use interface::{
-    InterfaceFlags, device_of_address, interface_flags, interface_index, interface_name, mtu_of_address,
+    InterfaceFlags, device_of_address, interface_flags, interface_index, interface_name, interfaces, mtu_of_address,
+    mtu_of_device,
 };
 pub use link::{LinkSettings, configure_link};
-pub use mapped::MappedFile;
+pub use mapped::MappedWords;
+pub use offloads::switch_offloads_off;
 pub use packet::PacketSocket;
 pub use pages::{Buffer, Pages};
 pub use poll::{Interest, Ready, wait_ready};
 pub use route::device_towards;
 pub use tap::Tap;
 pub use tcp::{begin_connection, discard_on_close, set_backlog, tune_tcp};
-pub use thread::set_nice;
+pub use thread::{set_nice, set_realtime};
 pub use timer::TimerFd;
 pub use udp::{Refusal, UdpSocket};
+pub use virtual_link::{LinkFacts, create_pair, create_tunnel, link_facts, remove_link, set_link_alias, set_link_up};
 
 /// Turns the result of a C function into the error it stands for.
 fn check(result: libc::c_int) -> std::io::Result<libc::c_int> {

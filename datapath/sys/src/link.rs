@@ -21,11 +21,12 @@ pub struct LinkSettings {
 
 /// `struct nlmsghdr`.
 pub(crate) const HEADER: usize = size_of::<libc::nlmsghdr>();
-const LINK: usize = size_of::<libc::ifinfomsg>();
+/// `struct ifinfomsg`.
+pub(crate) const LINK: usize = size_of::<libc::ifinfomsg>();
 
 /// Sets all of it and takes the device up. A kernel that does not know the limit for super-frames ignores it.
 pub fn configure_link(device: &str, settings: &LinkSettings) -> io::Result<()> {
-    acknowledged(&ask(&request(interface_index(device)?, settings))?)
+    change(request(interface_index(device)?, settings), RTM_NEWLINK, 0)
 }
 
 /// Sends an rtnetlink request, and returns the answer.
@@ -40,20 +41,26 @@ pub(crate) fn ask(message: &[u8]) -> io::Result<Vec<u8>> {
     Ok(answer[..length].to_vec())
 }
 
-fn request(index: i32, settings: &LinkSettings) -> Vec<u8> {
+/// The start of a request about a device, which is to be taken up or left as it is.
+pub(crate) fn about_link(index: i32, up: bool) -> Vec<u8> {
+    let flags = if up { IFF_UP as u32 } else { 0 };
     let mut message = vec![0; HEADER];
     // struct ifinfomsg: family, padding, type, index, flags, and which flags are meant.
     message.extend_from_slice(&[0; 4]);
     message.extend_from_slice(&index.to_ne_bytes());
-    message.extend_from_slice(&(IFF_UP as u32).to_ne_bytes());
-    message.extend_from_slice(&(IFF_UP as u32).to_ne_bytes());
+    message.extend_from_slice(&flags.to_ne_bytes());
+    message.extend_from_slice(&flags.to_ne_bytes());
     assert_eq!(message.len(), HEADER + LINK);
+    message
+}
+
+fn request(index: i32, settings: &LinkSettings) -> Vec<u8> {
+    let mut message = about_link(index, true);
     attribute(&mut message, IFLA_ADDRESS, &settings.mac);
     attribute(&mut message, IFLA_MTU, &settings.mtu.to_ne_bytes());
     attribute(&mut message, IFLA_TXQLEN, &settings.queue.to_ne_bytes());
     attribute(&mut message, IFLA_GSO_MAX_SIZE, &settings.largest_packet.to_ne_bytes());
     attribute(&mut message, IFLA_GSO_IPV4_MAX_SIZE, &settings.largest_packet.to_ne_bytes());
-    finish(&mut message, RTM_NEWLINK, NLM_F_REQUEST | NLM_F_ACK);
     message
 }
 
@@ -70,6 +77,24 @@ pub(crate) fn attribute(message: &mut Vec<u8>, kind: u16, value: &[u8]) {
     message.extend_from_slice(&kind.to_ne_bytes());
     message.extend_from_slice(value);
     message.resize(message.len().next_multiple_of(4), 0);
+}
+
+/// The value of the attribute of this kind, among those of an answer.
+pub(crate) fn find_attribute(mut attributes: &[u8], kind: u16) -> Option<&[u8]> {
+    while let [length_0, length_1, kind_0, kind_1, ..] = attributes {
+        let length = usize::from(u16::from_ne_bytes([*length_0, *length_1])).max(4);
+        if u16::from_ne_bytes([*kind_0, *kind_1]) == kind {
+            return attributes.get(4..length);
+        }
+        attributes = attributes.get(length.next_multiple_of(4)..)?;
+    }
+    None
+}
+
+/// Sends a request that changes something, and waits for its acknowledgement.
+pub(crate) fn change(mut message: Vec<u8>, kind: u16, flags: libc::c_int) -> io::Result<()> {
+    finish(&mut message, kind, NLM_F_REQUEST | NLM_F_ACK | flags);
+    acknowledged(&ask(&message)?)
 }
 
 /// An acknowledgement is an error message with the error 0.

@@ -1,42 +1,41 @@
 use std::fs::OpenOptions;
 use std::io;
-use std::os::fd::AsRawFd;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
 use std::path::Path;
 use std::ptr::{NonNull, null_mut};
 use std::sync::atomic::AtomicU64;
 
-/// A file in shared memory, seen as 64-bit words. What was stored stays in the file when the process is killed; only a
+/// A file or an eBPF array in shared memory, seen as 64-bit words. What was stored stays there when the process is killed; only a
 /// crash of the machine loses what the kernel had not written yet.
 #[derive(Debug)]
-pub struct MappedFile {
+pub struct MappedWords {
     words: NonNull<AtomicU64>,
     count: usize,
 }
 
 // SAFETY: the memory is only ever seen as atomic words, which any thread may use at any time.
-unsafe impl Send for MappedFile {}
+unsafe impl Send for MappedWords {}
 // SAFETY: as above.
-unsafe impl Sync for MappedFile {}
+unsafe impl Sync for MappedWords {}
 
-impl MappedFile {
+impl MappedWords {
     /// Opens the file, or makes it; afterwards it has at least `words` words, new ones zero.
     pub fn open(path: &Path, words: usize) -> io::Result<Self> {
-        assert!(words > 0, "a mapping of nothing");
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
         let length = (words * size_of::<u64>()) as u64;
         if file.metadata()?.len() < length {
             file.set_len(length)?;
         }
-        // SAFETY: a new mapping, placed by the kernel, of a file that is at least this long; the result is checked.
+        Self::of(file.as_fd(), words)
+    }
+
+    /// Maps so many words of what has at least as many. The kernel refuses more than an eBPF array has.
+    pub fn of(file: BorrowedFd<'_>, words: usize) -> io::Result<Self> {
+        assert!(words > 0, "a mapping of nothing");
+        let length = words * size_of::<u64>();
+        // SAFETY: a new mapping, placed by the kernel, of something that is at least this long; the result is checked.
         let pointer = unsafe {
-            libc::mmap(
-                null_mut(),
-                length as usize,
-                libc::PROT_READ | libc::PROT_WRITE,
-                libc::MAP_SHARED,
-                file.as_raw_fd(),
-                0,
-            )
+            libc::mmap(null_mut(), length, libc::PROT_READ | libc::PROT_WRITE, libc::MAP_SHARED, file.as_raw_fd(), 0)
         };
         if pointer == libc::MAP_FAILED {
             return Err(io::Error::last_os_error());
@@ -51,7 +50,7 @@ impl MappedFile {
     }
 }
 
-impl Drop for MappedFile {
+impl Drop for MappedWords {
     fn drop(&mut self) {
         // SAFETY: the mapping was made with this address and length, and no reference to it outlives `self`.
         unsafe { libc::munmap(self.words.as_ptr().cast(), self.count * size_of::<u64>()) };

@@ -3,7 +3,7 @@ use std::io;
 use std::mem::{size_of, zeroed};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 
-use crate::{check, interface_index, socket};
+use crate::{check, check_length, interface_index, socket};
 
 /// Buffers of an uplink's socket; see the rail's.
 const BUFFER: c_int = 16 << 20;
@@ -21,8 +21,32 @@ pub struct PacketSocket {
 impl PacketSocket {
     /// Opens it on the device and makes the device promiscuous for as long as the socket is open.
     pub fn open(device: &str) -> io::Result<Self> {
-        let index = interface_index(device)?;
+        Self::open_with(unbound()?, interface_index(device)?)
+    }
+
+    /// The same for the frames with this mark, and no others.
+    pub fn open_for_mark(index: c_int, mark: u32) -> io::Result<Self> {
+        let step = |code: u32, jt, jf, k| libc::sock_filter { code: code as u16, jt, jf, k };
+        let mut steps = [
+            step(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, 0, (libc::SKF_AD_OFF + libc::SKF_AD_MARK) as u32),
+            step(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, 0, 1, mark),
+            step(libc::BPF_RET | libc::BPF_K, 0, 0, u32::MAX),
+            step(libc::BPF_RET | libc::BPF_K, 0, 0, 0),
+        ];
         let fd = unbound()?;
+        // The kernel copies the steps during the call.
+        let filter = libc::sock_fprog { len: steps.len() as u16, filter: steps.as_mut_ptr() };
+        socket::set_option(&fd, libc::SOL_SOCKET, libc::SO_ATTACH_FILTER, filter)?;
+        Self::open_with(fd, index)
+    }
+
+    /// Sends an offload header and a frame.
+    pub fn send(&self, frame: &[u8]) -> io::Result<usize> {
+        // SAFETY: `frame` is readable for its whole length.
+        check_length(unsafe { libc::send(self.fd.as_raw_fd(), frame.as_ptr().cast(), frame.len(), 0) })
+    }
+
+    fn open_with(fd: OwnedFd, index: c_int) -> io::Result<Self> {
         let promiscuous = libc::packet_mreq {
             mr_ifindex: index,
             mr_type: libc::PACKET_MR_PROMISC as u16,

@@ -3,7 +3,7 @@ use std::net::IpAddr;
 
 use libc::{NLM_F_REQUEST, RTA_DST, RTA_OIF, RTA_SRC, RTM_GETROUTE, RTM_NEWROUTE};
 
-use crate::link::{HEADER, acknowledged, ask, attribute, finish};
+use crate::link::{HEADER, acknowledged, ask, attribute, find_attribute, finish};
 
 /// `struct rtmsg`.
 const ROUTE: usize = 12;
@@ -35,17 +35,9 @@ fn outgoing_device(answer: &[u8]) -> io::Result<i32> {
     if kind != Some(RTM_NEWROUTE) {
         acknowledged(answer)?;
     }
-    let mut rest = answer.get(HEADER + ROUTE..).unwrap_or_default();
-    while let [length_0, length_1, kind_0, kind_1, value @ ..] = rest {
-        let length = usize::from(u16::from_ne_bytes([*length_0, *length_1]));
-        if u16::from_ne_bytes([*kind_0, *kind_1]) == RTA_OIF
-            && let Some(&[a, b, c, d]) = value.first_chunk::<4>()
-        {
-            return Ok(i32::from_ne_bytes([a, b, c, d]));
-        }
-        rest = rest.get(length.max(4).next_multiple_of(4)..).unwrap_or_default();
-    }
-    Err(io::Error::new(io::ErrorKind::UnexpectedEof, "rtnetlink named no device"))
+    let device = find_attribute(answer.get(HEADER + ROUTE..).unwrap_or_default(), RTA_OIF);
+    let device = device.and_then(|it| it.first_chunk().copied()).map(i32::from_ne_bytes);
+    device.ok_or_else(|| io::Error::new(io::ErrorKind::UnexpectedEof, "rtnetlink named no device"))
 }
 
 #[cfg(test)]

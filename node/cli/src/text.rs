@@ -4,6 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use prost_types::Timestamp;
 use twinrail_proto::domain::ResourceKind;
+use twinrail_proto::grpc::v1;
 
 /// What stands where there is nothing.
 pub const NOTHING: &str = "-";
@@ -135,6 +136,14 @@ pub fn word(value: &str, prefix: &str) -> String {
 pub fn uplinks_text<'a>(uplinks: impl Iterator<Item = (&'a String, &'a String)>) -> String {
     let uplinks: Vec<String> = uplinks.map(|(director, port)| format!("{}={port}", short(director))).collect();
     if uplinks.is_empty() { NOTHING.to_owned() } else { uplinks.join(" ") }
+}
+
+pub fn carrier(it: &v1::Carrier) -> String {
+    match it.kind() {
+        v1::CarrierKind::Kernel => "kernel".to_owned(),
+        v1::CarrierKind::UserSpace => format!("user space ({})", it.reason),
+        v1::CarrierKind::Unspecified => NOTHING.to_owned(),
+    }
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@
 //! ```
 
 mod attach;
+mod carriers;
 mod convert;
 mod copy;
 mod followed;

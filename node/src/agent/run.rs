@@ -12,6 +12,7 @@ use twinrail_datapath::edge::Devices;
 use twinrail_datapath::edge::kernel::KernelDevices;
 use twinrail_datapath::{Event, Machine, Problem, PublishReport, ServerConfig as DatapathConfig, ServerDatapath};
 use twinrail_failover::agent::{Agent, Assignment, Effect, Refusal, Route};
+use twinrail_failover::ahead;
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses, Revision};
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::{
@@ -22,6 +23,7 @@ use twinrail_storage::commands::initiator::Home;
 use twinrail_storage::commands::rdma::DataPorts;
 
 use super::attach::{Attacher, stay_attached};
+use super::carriers::Carriers;
 use super::convert::{self, Device};
 use super::copy::CopyMark;
 use super::keeper::{Durable, Keeper};
@@ -30,7 +32,7 @@ use super::state_dir::{LINGERS, StateError, lock, machine_id};
 use super::table::server_table;
 use super::timing::AgentTiming;
 use super::vhba::{Assigned, Common, LunMemory, LunMemoryError, Vhbas, Way};
-use crate::config::{ServerConfig, rail_kinds, rails_config};
+use crate::config::{CarrierSetting, ServerConfig, rail_kinds, rails_config};
 use crate::link::{Identity, Links, PathTable, dial_tcp};
 use crate::problems::Problems;
 use crate::telemetry::error_text;
@@ -73,6 +75,7 @@ struct Runner {
     released: BTreeMap<Name, Revision>,
     /// What was said of every device last: what is wrong with it, or nothing.
     reported: BTreeMap<AdapterId, String>,
+    carriers: Carriers,
     problems: Problems,
     timing: AgentTiming,
     ways: Ways,
@@ -89,14 +92,14 @@ struct Runner {
     releasing: BTreeMap<Name, Revision>,
 }
 
-/// Runs until a signal asks to stop; then the devices go away.
+/// Runs until a signal asks to stop; then the devices go away, unless the kernel carries their frames.
 pub fn run(config: ServerConfig) -> LocalBoxFuture<'static, Result<(), AgentError>> {
-    run_on(config, Box::new(KernelDevices))
+    Box::pin(run_until_told(config, Box::new(KernelDevices)))
 }
 
 /// The same on other devices than the kernel's.
 pub fn run_on(config: ServerConfig, devices: Box<dyn Devices>) -> LocalBoxFuture<'static, Result<(), AgentError>> {
-    Box::pin(run_until_told(config, devices))
+    Box::pin(run_until_told(ServerConfig { carrier: CarrierSetting::User, ..config }, devices))
 }
 
 async fn run_until_told(config: ServerConfig, devices: Box<dyn Devices>) -> Result<(), AgentError> {
@@ -123,6 +126,7 @@ async fn run_until_told(config: ServerConfig, devices: Box<dyn Devices>) -> Resu
             event = events.recv() => match event.ok_or(AgentError::Closed)? {
                 Event::Stalled { for_ns } => tracing::warn!(stalled_ms = for_ns / 1_000_000, "the datapath was stopped for a while"),
                 Event::PathUp { .. } | Event::PathDown { .. } => runner.look_at_paths(),
+                Event::Steered => runner.look_at_carriers(),
                 Event::OtherCluster { from, rail } => {
                     tracing::warn!(%from, %rail, "a machine of another cluster speaks on our rail and is not heard: check `cluster` in its configuration");
                 }
@@ -135,11 +139,11 @@ async fn run_until_told(config: ServerConfig, devices: Box<dyn Devices>) -> Resu
             _ = refresh.tick() => {
                 runner.look_at_paths();
                 runner.timing.keep(&runner.datapath);
+                runner.look_at_carriers();
                 // What had the name of a device may be gone.
                 if runner.reported.values().any(|problem| !problem.is_empty()) {
                     runner.publish();
                 }
-                runner.say();
             }
             _ = look_at_ways.tick() => {
                 runner.rails = runner.ways.look(&runner.directors);
@@ -170,7 +174,8 @@ impl Runner {
         let (rails, kinds) = (config.rails.addresses(), rail_kinds(config.rail, &config.verbs));
         let data = DataPorts::open(rails, &kinds)?;
         let datapath_config = DatapathConfig {
-            rails: rails_config(&config.cluster, rails, kinds, &config.timing.values()),
+            rails: rails_config(&config.cluster, rails, kinds, config.carrier, &config.timing.values()),
+            choose: ahead::choose,
             recorder: config.trial.flight_recorder.clone(),
         };
         let events = Box::new(move |event| _ = news.try_send(event));
@@ -220,6 +225,7 @@ impl Runner {
             devices: BTreeMap::new(),
             released: BTreeMap::new(),
             reported: BTreeMap::new(),
+            carriers: Carriers::default(),
             problems: Problems::default(),
             timing: AgentTiming::new(config.timing),
             ways: Ways::new(rails),
@@ -242,17 +248,18 @@ impl Runner {
                 return;
             }
         };
-        let waiting: Vec<AdapterId> = self.agent.waiting().collect();
+        let (waiting, successors): (Vec<AdapterId>, _) = (self.agent.waiting().collect(), self.successors());
         let effects = self.agent.on_assignment(&heard.assignment, clock::now());
         self.attacher.bound_to.store(self.agent.memory().bound_to(), Ordering::Relaxed);
         self.attacher.remembers.store(self.agent.memory().founded, Ordering::Relaxed);
-        let mut changed = !self.agent.waiting().eq(waiting);
+        let mut changed = !self.agent.waiting().eq(waiting) || successors != self.successors();
         let refused =
             |it: &Effect| matches!(it, Effect::Refuse(Refusal::OldRevision { .. } | Refusal::OtherCluster { .. }));
         let Assignment { from, revision, .. } = &heard.assignment;
         self.attacher.followed.hear(self.agent.memory(), from, *revision, clock::now());
         if !effects.iter().any(refused) {
-            changed |= self.devices != heard.devices || self.directors != heard.directors;
+            changed |=
+                self.assigned_vhbas.is_none() || self.devices != heard.devices || self.directors != heard.directors;
             self.devices = heard.devices;
             *self.attacher.has.lock() = has;
             self.assigned_vhbas = Some(heard.vhbas);
@@ -270,6 +277,15 @@ impl Runner {
         }
         self.follow_vhbas();
         self.act(effects);
+    }
+
+    fn successors(&self) -> Vec<Vec<Name>> {
+        self.devices.keys().map(|&it| self.agent.successors(it).to_vec()).collect()
+    }
+
+    fn look_at_carriers(&mut self) {
+        self.carriers.update(self.datapath.carried());
+        self.say();
     }
 
     fn look_at_paths(&mut self) {
@@ -380,14 +396,14 @@ impl Runner {
 
     /// Gives the datapath the table that fits what is known now.
     fn publish(&mut self) {
-        let table = server_table(&self.agent, &self.directors, &self.devices);
+        let table = server_table(&self.agent, &self.directors, &self.devices, self.assigned_vhbas.is_some());
         let mut devices: BTreeMap<AdapterId, String> = table.adapters.iter().map(|it| (it.id, String::new())).collect();
         let report = self.datapath.publish(table);
         self.problems.tell(&report.problems, "the assignment");
         devices.extend(device_problems(report));
         if devices != self.reported {
             self.reported = devices;
-            self.say();
+            self.look_at_carriers();
         }
         self.attacher.links.set_peers(self.directors.iter().map(|(name, &rails)| (name.clone(), rails)));
         self.streams.retain(|name, _| self.directors.contains_key(name));
@@ -411,6 +427,7 @@ impl Runner {
         let devices = self.reported.iter().map(|(id, problem)| device_report::Device {
             adapter: id.0,
             problem: problem.clone(),
+            carrier: self.carriers.of(*id),
             ..Default::default()
         });
         let devices = devices.chain(self.vhbas.reports(&self.director_ids));

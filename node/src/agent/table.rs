@@ -8,10 +8,12 @@ use twinrail_proto::domain::{AdapterId, Name, RailAddresses};
 
 use super::convert::Device;
 
+/// `assigned`: a director has said what this server has.
 pub fn server_table(
     agent: &Agent,
     directors: &BTreeMap<Name, RailAddresses>,
     devices: &BTreeMap<AdapterId, Device>,
+    assigned: bool,
 ) -> ServerTable {
     let waiting: BTreeSet<AdapterId> = agent.waiting().collect();
     let adapters = agent.routes().filter_map(|(id, route)| {
@@ -23,9 +25,10 @@ pub fn server_table(
             mtu: device.mtu,
             name: device.name.clone(),
             home: route.home.clone(),
+            successors: agent.successors(id).to_vec(),
             paused: waiting.contains(&id),
         })
     });
     let directors = directors.iter().map(|(name, &rails)| Peer { name: name.clone(), rails });
-    ServerTable { directors: directors.collect(), adapters: adapters.collect() }
+    ServerTable { directors: directors.collect(), adapters: adapters.collect(), assigned }
 }

@@ -121,6 +121,7 @@ impl Api {
 
     fn device_on(&self, server: &Name, adapter: AdapterId, home: Option<&v1::Home>, network: &str) -> v1::Device {
         let device = write_device(self.cluster.device(server, adapter), server, self.cluster.own());
+        let device = v1::Device { carrier: self.cluster.carrier(server, adapter), ..device };
         let pending = |problem: &str| v1::Device {
             state: v1::DeviceState::Pending.into(),
             problem: problem.to_owned(),
@@ -197,7 +198,7 @@ fn write_device(state: DeviceState, server: &Name, own: &Name) -> v1::Device {
         DeviceState::Up => (v1::DeviceState::Up, String::new()),
         DeviceState::Failed(problem) => (v1::DeviceState::Failed, problem),
     };
-    v1::Device { state: state.into(), problem, name: String::new() }
+    v1::Device { state: state.into(), problem, ..Default::default() }
 }
 
 fn write_lun(lun: internal::Lun) -> v1::VhbaLun {

@@ -9,7 +9,8 @@ use twinrail_proto::domain::{Director, DirectorRole, Name, RailAddresses};
 
 use super::rail::check_rails;
 use super::{
-    Check, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, check_cluster, check_directors,
+    CarrierSetting, Check, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, check_cluster,
+    check_directors,
 };
 
 /// `twinrail director --config FILE`.
@@ -27,6 +28,8 @@ pub struct DirectorConfig {
     pub rail: RailChoice,
     #[serde(default)]
     pub verbs: Verbs,
+    #[serde(default)]
+    pub carrier: CarrierSetting,
     /// The directors that found the cluster, this one among them: the same list on all of them. A director that joins a
     /// running cluster lists those that are there, and itself.
     pub directors: Vec<InitialDirector>,

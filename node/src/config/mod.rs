@@ -15,7 +15,7 @@ use twinrail_datapath::{RailsConfig, Tempo};
 use twinrail_proto::domain::{MAX_DIRECTORS, Name, RailAddresses, Timing};
 
 pub use director::{DirectorConfig, InitialDirector, Listen};
-pub use rail::{Carrier, RailChoice, Verbs, VerbsRail, rail_kinds};
+pub use rail::{CarrierSetting, RailChoice, Transport, Verbs, VerbsRail, rail_kinds};
 pub use server::{KnownDirector, ServerConfig, SocketMode, VhbaSettings};
 
 /// The TCP port on which directors serve each other and the agents, on both rails.
@@ -138,8 +138,14 @@ pub struct Trial {
 }
 
 /// What the datapath of either kind of machine must know of its rails.
-pub fn rails_config(cluster: &str, addresses: RailAddresses, kinds: [RailKind; 2], timing: &Timing) -> RailsConfig {
-    RailsConfig { kinds, tempo: tempo(timing), ..RailsConfig::new(cluster, addresses) }
+pub fn rails_config(
+    cluster: &str,
+    addresses: RailAddresses,
+    kinds: [RailKind; 2],
+    carrier: CarrierSetting,
+    timing: &Timing,
+) -> RailsConfig {
+    RailsConfig { kinds, carrier: carrier.into(), tempo: tempo(timing), ..RailsConfig::new(cluster, addresses) }
 }
 
 /// How fast the datapath says hello and judges.

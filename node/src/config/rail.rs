@@ -1,20 +1,41 @@
 use serde::Deserialize;
+use twinrail_datapath::CarrierChoice;
 use twinrail_datapath::rail::RailKind;
 use twinrail_datapath::rail::verbs::VerbsConfig;
 
 use super::Problem;
 
-/// What carries frames: `rail = "verbs"` for both rails, or `rail = { a = "verbs", b = "udp" }`.
+/// `carrier`: whether the kernel or this process carries the frames of vNICs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum CarrierSetting {
+    #[default]
+    Auto,
+    Kernel,
+    User,
+}
+
+impl From<CarrierSetting> for CarrierChoice {
+    fn from(setting: CarrierSetting) -> Self {
+        match setting {
+            CarrierSetting::Auto => Self::Auto,
+            CarrierSetting::Kernel => Self::Kernel,
+            CarrierSetting::User => Self::User,
+        }
+    }
+}
+
+/// The kind of the rails: `rail = "verbs"` for both rails, or `rail = { a = "verbs", b = "udp" }`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(from = "WrittenRail")]
 pub struct RailChoice {
-    pub a: Carrier,
-    pub b: Carrier,
+    pub a: Transport,
+    pub b: Transport,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Carrier {
+pub enum Transport {
     /// The kernel's sockets.
     #[default]
     Udp,
@@ -25,15 +46,15 @@ pub enum Carrier {
 #[derive(Deserialize)]
 #[serde(untagged, expecting = "\"udp\", \"verbs\", or { a = …, b = … } with one of these for each rail")]
 enum WrittenRail {
-    Both(Carrier),
+    Both(Transport),
     Each(EachRail),
 }
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct EachRail {
-    a: Carrier,
-    b: Carrier,
+    a: Transport,
+    b: Transport,
 }
 
 impl From<WrittenRail> for RailChoice {
@@ -107,8 +128,8 @@ impl VerbsRail {
 /// What carries rail A and rail B.
 pub fn rail_kinds(choice: RailChoice, verbs: &Verbs) -> [RailKind; 2] {
     [(choice.a, &verbs.a), (choice.b, &verbs.b)].map(|(carrier, table)| match carrier {
-        Carrier::Udp => RailKind::Udp,
-        Carrier::Verbs => RailKind::Verbs(table.clone().unwrap_or_default().config()),
+        Transport::Udp => RailKind::Udp,
+        Transport::Verbs => RailKind::Verbs(table.clone().unwrap_or_default().config()),
     })
 }
 
@@ -117,8 +138,8 @@ pub(super) fn check_rails(choice: RailChoice, verbs: &Verbs) -> Result<(), Probl
     for (rail, carrier, table) in [("a", choice.a, &verbs.a), ("b", choice.b, &verbs.b)] {
         match (carrier, table) {
             (_, None) => {}
-            (Carrier::Verbs, Some(table)) => table.check(rail)?,
-            (Carrier::Udp, Some(_)) => {
+            (Transport::Verbs, Some(table)) => table.check(rail)?,
+            (Transport::Udp, Some(_)) => {
                 let problem = format!("rail {rail} is not carried by verbs: set `rail`");
                 return Err(Problem::new(format!("verbs.{rail}"), problem));
             }

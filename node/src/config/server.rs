@@ -6,7 +6,8 @@ use twinrail_proto::domain::{Name, RailAddresses};
 
 use super::rail::check_rails;
 use super::{
-    Check, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, check_cluster, check_directors,
+    CarrierSetting, Check, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, check_cluster,
+    check_directors,
 };
 
 /// `twinrail server --config FILE`.
@@ -24,6 +25,8 @@ pub struct ServerConfig {
     pub rail: RailChoice,
     #[serde(default)]
     pub verbs: Verbs,
+    #[serde(default)]
+    pub carrier: CarrierSetting,
     /// Directors to start with; the agent learns of the others from them.
     pub directors: Vec<KnownDirector>,
     #[serde(default)]

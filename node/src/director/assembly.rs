@@ -332,6 +332,7 @@ async fn take(core: &SharedCore, event: Event) -> bool {
         | Event::Restarted { .. }
         | Event::Carrying { .. }
         | Event::ServerReady { .. }
+        | Event::Steered
         | Event::DeviceFailed { .. } => {}
     }
     false

@@ -115,7 +115,7 @@ async fn look_at_ways(core: SharedCore) {
 
 fn datapath_config(config: &DirectorConfig) -> twinrail_datapath::DirectorConfig {
     let kinds = rail_kinds(config.rail, &config.verbs);
-    let rails = rails_config(&config.cluster, config.rails.addresses(), kinds, &config.timing.values());
+    let rails = rails_config(&config.cluster, config.rails.addresses(), kinds, config.carrier, &config.timing.values());
     twinrail_datapath::DirectorConfig { rails, recorder: config.trial.flight_recorder.clone() }
 }
 

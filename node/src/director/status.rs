@@ -5,6 +5,7 @@ use std::time::Duration;
 use twinrail_datapath::Machine;
 use twinrail_failover::{Health, Moment};
 use twinrail_proto::domain::{Name, Rail, ResourceKey, ResourceKind, Revision, Timing, UplinkState, join_portals};
+use twinrail_proto::grpc::v1::Carrier;
 use twinrail_raft_store::state::State;
 
 use super::core::Core;
@@ -55,6 +56,8 @@ pub struct DirectorStatus {
     pub stands_still: bool,
     /// Those on LANs, then those on SANs of arrays, in the order of their names.
     pub uplinks: Vec<UplinkStatus>,
+    /// None: it has not said it.
+    pub carrier: Option<Carrier>,
 }
 
 /// A director's port on a LAN, or the portal by which it reaches a SAN.
@@ -169,6 +172,7 @@ impl Core {
                     vote => vote,
                 },
                 uplinks: uplinks(&it.name),
+                carrier: self.carrier_of(it.id.0).filter(|_| alive(&it.name)),
             })
             .collect()
     }

@@ -71,7 +71,7 @@ fn a_director_that_says_hello_rarely_is_not_taken_for_stopped() {
             .replacen("lease_ms = 1500", "lease_ms = 60000", 1);
         let DirectorConfig { timing, rails, .. } = load_text(&rare).unwrap();
         let timing = timing.values();
-        let tempo = rails_config("dc1", rails.addresses(), Default::default(), &timing).tempo;
+        let tempo = rails_config("dc1", rails.addresses(), Default::default(), Default::default(), &timing).tempo;
         (tempo.hello_interval, tempo.longest_pause, timing.director_lost_after())
     };
     for (hello_ms, missed) in [(10, 8), (100, 8), (1000, 2)] {

@@ -13,6 +13,29 @@ const MIN_BODY: usize = OFFLOAD_LENGTH + ETHERNET_HEADER_LENGTH;
 
 /// The server has the adapter's device and takes its frames with this epoch. Such a record has no body.
 const READY: u8 = 1;
+/// Two bits from here on are [`Choice::rails`].
+const RAILS_SHIFT: u8 = 1;
+const NOT_CHOSEN: u8 = 8;
+/// The four bits from here on are [`Choice::number`].
+const NUMBER_SHIFT: u8 = 4;
+
+/// What a server that uses the tunnel tells each director that may carry an adapter.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Choice {
+    /// The server sends by this director.
+    pub chosen: bool,
+    /// The rails on which it hears this director: bit 0 is rail A, bit 1 rail B. Never 0.
+    pub rails: u8,
+    /// Counts the agent's changes of director, modulo 16. A director that was left and chosen again, and missed both, still
+    /// learns that it must announce the adapter.
+    pub number: u8,
+}
+
+impl Choice {
+    fn flags(self) -> u8 {
+        (self.rails & 3) << RAILS_SHIFT | if self.chosen { 0 } else { NOT_CHOSEN } | self.number << NUMBER_SHIFT
+    }
+}
 
 /// What stands before each frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -22,6 +45,8 @@ pub struct RecordHeader {
     /// No frame: the server says that it is ready for the frames of this epoch. Other flags are written as zero and
     /// ignored when read.
     pub ready: bool,
+    /// Only with `ready`. None: the server's frames go through user space, and only to the home.
+    pub choice: Option<Choice>,
 }
 
 /// One frame of a message.
@@ -33,6 +58,14 @@ pub struct Record {
 }
 
 impl RecordHeader {
+    pub fn of_frame(adapter: AdapterId, epoch: Epoch) -> Self {
+        Self { adapter, epoch, ready: false, choice: None }
+    }
+
+    pub fn of_ready(adapter: AdapterId, epoch: Epoch, choice: Option<Choice>) -> Self {
+        Self { adapter, epoch, ready: true, choice }
+    }
+
     /// `length` is that of the offload header and the frame together; 0 for a record that says "ready".
     pub fn encode(&self, length: usize) -> [u8; RECORD_HEADER_LENGTH] {
         let allowed = if self.ready { length == 0 } else { (MIN_BODY..=MAX_BODY).contains(&length) };
@@ -40,7 +73,8 @@ impl RecordHeader {
         let mut bytes = [0; RECORD_HEADER_LENGTH];
         bytes[0..8].copy_from_slice(&self.epoch.0.to_be_bytes());
         bytes[8..12].copy_from_slice(&self.adapter.0.to_be_bytes());
-        let (flags, length) = (u32::from(if self.ready { READY } else { 0 }), length as u32);
+        let choice = self.choice.map_or(0, Choice::flags);
+        let (flags, length) = (u32::from(if self.ready { READY | choice } else { 0 }), length as u32);
         bytes[12..16].copy_from_slice(&(flags << 24 | length).to_be_bytes());
         bytes
     }
@@ -63,7 +97,8 @@ fn parse_record(rest: &[u8], at: usize) -> Result<Record, ParseError> {
     if length > has {
         return Err(ParseError::LyingLength { what: "a record", says: length, has });
     }
-    let ready = (word >> 24) as u8 & READY != 0;
+    let flags = (word >> 24) as u8;
+    let (ready, rails) = (flags & READY != 0, flags >> RAILS_SHIFT & 3);
     if ready && length != 0 {
         return Err(ParseError::LyingLength { what: "a ready record", says: length, has: 0 });
     }
@@ -74,6 +109,11 @@ fn parse_record(rest: &[u8], at: usize) -> Result<Record, ParseError> {
         return Err(ParseError::TooLarge(length));
     }
     let start = at + RECORD_HEADER_LENGTH;
-    let header = RecordHeader { adapter: AdapterId(be32(rest, 8)), epoch: Epoch(be64(rest, 0)), ready };
+    let choice = (ready && rails != 0).then_some(Choice {
+        chosen: flags & NOT_CHOSEN == 0,
+        rails,
+        number: flags >> NUMBER_SHIFT,
+    });
+    let header = RecordHeader { adapter: AdapterId(be32(rest, 8)), epoch: Epoch(be64(rest, 0)), ready, choice };
     Ok(Record { header, body: start..start + length })
 }

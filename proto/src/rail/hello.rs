@@ -4,6 +4,19 @@ pub const HELLO_LENGTH: usize = 48;
 
 const GOING: u16 = 1;
 const DIRECTOR: u16 = 2;
+const TUNNEL: u16 = 4;
+const HEARS_TUNNEL: u16 = 8;
+
+/// What the sender of a hello says of the tunnel in which kernels carry frames, on this path.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Tunnel {
+    /// Its kernel carries nothing. Releases before the tunnel say this too.
+    #[default]
+    Absent,
+    /// It has a tunnel, but none of the receiver's beacons came through it lately.
+    Deaf,
+    Hears,
+}
 
 /// A sign of life on one path, and what the sender knows of the other direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,6 +31,7 @@ pub struct Hello {
     pub going: bool,
     /// The sender is a director. Those of releases before this flag do not say it.
     pub director: bool,
+    pub tunnel: Tunnel,
     /// The sender's monotonic clock as it sent this, in ns. Means something only to the sender.
     pub sent: u64,
     /// `sent` of the last hello that the sender received on this path; 0 before the first one.
@@ -32,7 +46,12 @@ impl Hello {
     pub fn encode(&self) -> [u8; HELLO_LENGTH] {
         let mut bytes = [0; HELLO_LENGTH];
         bytes[0..8].copy_from_slice(&self.sequence.to_be_bytes());
-        let flags = if self.going { GOING } else { 0 } | if self.director { DIRECTOR } else { 0 };
+        let tunnel = match self.tunnel {
+            Tunnel::Absent => 0,
+            Tunnel::Deaf => TUNNEL,
+            Tunnel::Hears => TUNNEL | HEARS_TUNNEL,
+        };
+        let flags = if self.going { GOING } else { 0 } | if self.director { DIRECTOR } else { 0 } | tunnel;
         bytes[8..10].copy_from_slice(&flags.to_be_bytes());
         bytes[12..16].copy_from_slice(&self.interval_us.to_be_bytes());
         bytes[16..24].copy_from_slice(&self.hears.map_or(0, Incarnation::get).to_be_bytes());
@@ -50,6 +69,11 @@ impl Hello {
             sequence: be64(body, 0),
             going: be16(body, 8) & GOING != 0,
             director: be16(body, 8) & DIRECTOR != 0,
+            tunnel: match (be16(body, 8) & TUNNEL, be16(body, 8) & HEARS_TUNNEL) {
+                (0, _) => Tunnel::Absent,
+                (_, 0) => Tunnel::Deaf,
+                _ => Tunnel::Hears,
+            },
             interval_us: be32(body, 12),
             hears: Incarnation::from_wire(be64(body, 16)),
             sent: be64(body, 24),

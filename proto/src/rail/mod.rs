@@ -34,9 +34,9 @@ pub use connection::{CONNECTION_LENGTH, Connection, MAX_WINDOW, Offer, QueuePair
 pub use error::ParseError;
 pub use ethernet::{ETHERNET_HEADER_LENGTH, EthernetHeader, MacOctets, TAG_LENGTH, VlanTag, is_group};
 pub use fragment::{FRAGMENT_HEADER_LENGTH, Fragment, MAX_FRAGMENTS};
-pub use frames::{MAX_BODY, RECORD_HEADER_LENGTH, Record, RecordHeader, next_record};
+pub use frames::{Choice, MAX_BODY, RECORD_HEADER_LENGTH, Record, RecordHeader, next_record};
 pub use header::{ClusterTag, HEADER_LENGTH, Header, Incarnation, Kind, MAGIC, VERSION};
-pub use hello::{HELLO_LENGTH, Hello};
+pub use hello::{HELLO_LENGTH, Hello, Tunnel};
 pub use offload::{OFFLOAD_LENGTH, OffloadHeader, Segmentation};
 
 /// The largest message: a header and one record of a frame as large as segmentation offload makes it. Messages of many
@@ -45,6 +45,9 @@ pub const MAX_MESSAGE: usize = HEADER_LENGTH + RECORD_HEADER_LENGTH + MAX_BODY;
 
 /// The UDP port of the udp rail.
 pub const UDP_RAIL_PORT: u16 = 7403;
+
+/// The UDP port of the tunnel (VXLAN) in which kernels carry frames.
+pub const TUNNEL_PORT: u16 = 7405;
 
 /// What a message holds after its header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

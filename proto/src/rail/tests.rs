@@ -13,8 +13,15 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|octet| format!("{octet:02x}")).collect()
 }
 
+/// Of a record that says "ready".
+fn choice(random: u32, fill: u8) -> Option<Choice> {
+    Some(Choice { chosen: random & 4 != 0, rails: random as u8 & 3, number: random as u8 >> 4 })
+        .filter(|it| fill == 0 && it.rails != 0)
+}
+
 fn sample_hello() -> Hello {
     Hello {
+        tunnel: Tunnel::Absent,
         sequence: 7,
         interval_us: 10_000,
         hears: Some(Incarnation::from_random(9)),
@@ -33,7 +40,7 @@ fn sample_frame() -> Vec<u8> {
 
 fn sample_message() -> Vec<u8> {
     let frame = sample_frame();
-    let record = RecordHeader { adapter: AdapterId(5), epoch: Epoch(9), ready: false };
+    let record = RecordHeader::of_frame(AdapterId(5), Epoch(9));
     let body = [&OffloadHeader::PLAIN.encode()[..], &frame].concat();
     [&header(Kind::Frames).encode()[..], &record.encode(body.len()), &body].concat()
 }
@@ -234,7 +241,8 @@ proptest! {
     #[test]
     fn hellos_come_back(sequence: u64, interval_us: u32, hears: u64, going: bool, director: bool, sent: u64, echo: u64, held_us: u32, receives: u32) {
         let hears = Incarnation::from_wire(hears);
-        let hello = Hello { sequence, interval_us, hears, going, director, sent, echo, held_us, receives };
+        let tunnel = [Tunnel::Absent, Tunnel::Deaf, Tunnel::Hears][sequence as usize % 3];
+        let hello = Hello { sequence, interval_us, hears, going, director, tunnel, sent, echo, held_us, receives };
         prop_assert_eq!(Hello::parse(&hello.encode()), Ok(hello));
     }
 
@@ -242,7 +250,7 @@ proptest! {
     fn records_come_back(frames in prop::collection::vec((any::<u32>(), any::<u64>(), any::<u8>(), 24usize..300), 0..20)) {
         let mut bytes = Vec::new();
         for &(adapter, epoch, fill, length) in &frames {
-            let header = RecordHeader { adapter: AdapterId(adapter), epoch: Epoch(epoch), ready: fill == 0 };
+            let header = RecordHeader { adapter: AdapterId(adapter), epoch: Epoch(epoch), ready: fill == 0, choice: choice(adapter, fill) };
             let length = if header.ready { 0 } else { length };
             bytes.extend_from_slice(&header.encode(length));
             bytes.extend(std::iter::repeat_n(fill, length));
@@ -250,7 +258,7 @@ proptest! {
         let mut at = 0;
         for (adapter, epoch, fill, length) in frames {
             let record = next_record(&bytes, at).unwrap().unwrap();
-            let expected = RecordHeader { adapter: AdapterId(adapter), epoch: Epoch(epoch), ready: fill == 0 };
+            let expected = RecordHeader { adapter: AdapterId(adapter), epoch: Epoch(epoch), ready: fill == 0, choice: choice(adapter, fill) };
             prop_assert_eq!(record.header, expected);
             prop_assert_eq!(record.body.len(), if fill == 0 { 0 } else { length });
             prop_assert!(bytes[record.body.clone()].iter().all(|&octet| octet == fill));

@@ -81,6 +81,7 @@ mod tests {
             voter: true,
             vote: vote.clone(),
             disk_used: 0,
+            carrier: None,
             stands_still: false,
             uplinks: Vec::new(),
         };

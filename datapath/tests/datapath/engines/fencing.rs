@@ -16,7 +16,7 @@ const HOST: u32 = 99;
 
 /// Sends a frame to director 0 as a machine with this address would, whatever its own engine thinks of it.
 fn forge(world: &World, from: IpAddr, cluster: &str, adapter: u32, epoch: u64, body: &[u8]) {
-    let record = RecordHeader { adapter: AdapterId(adapter), epoch: Epoch(epoch), ready: false };
+    let record = RecordHeader::of_frame(AdapterId(adapter), Epoch(epoch));
     forge_record(world, from, 0, cluster, record, body);
 }
 
@@ -64,7 +64,7 @@ fn a_server_takes_frames_from_the_home_with_its_epoch_only() {
     world.run(100 * MS);
     world.clear();
     // Another director believes that it is the home, with the same epoch: the server has not heard of that.
-    let ready = RecordHeader { adapter: AdapterId(1), epoch: Epoch(1), ready: true };
+    let ready = RecordHeader::of_ready(AdapterId(1), Epoch(1), None);
     forge_record(&world, server_rails(0).a, 1, "world", ready, &[]);
     world.port(1).put(frame(HOST, 1, None, b"not the home"));
     world.run(5 * MS);

@@ -101,7 +101,7 @@ impl World {
 
     pub fn publish_server(&mut self, server: usize, adapters: Vec<ServerAdapter>) {
         let directors = (0..self.directors.len()).map(director_peer).collect();
-        let report = self.servers[server].datapath.publish(ServerTable { directors, adapters });
+        let report = self.servers[server].datapath.publish(ServerTable { directors, adapters, assigned: true });
         assert!(report.problems.is_empty(), "{:?}", report.problems);
     }
 
@@ -189,7 +189,7 @@ pub fn carried(id: u32, epoch: u64, vlan: VlanMode, server: usize) -> DirectorAd
 pub fn used(id: u32, epoch: u64, home: Option<usize>) -> ServerAdapter {
     let name = Name::new(format!("eth{id}")).unwrap();
     let (id, epoch, mac, mtu) = (AdapterId(id), Epoch(epoch), mac(id), Mtu::DEFAULT);
-    ServerAdapter { id, epoch, mac, mtu, name, home: home.map(director_name), paused: false }
+    ServerAdapter { id, epoch, mac, mtu, name, home: home.map(director_name), successors: Vec::new(), paused: false }
 }
 
 pub fn mac(id: u32) -> MacAddress {

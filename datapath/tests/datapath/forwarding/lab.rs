@@ -2,10 +2,13 @@
 //! it has a unique name and is removed when the value is dropped.
 
 use std::io::{BufRead, BufReader, Write};
+use std::os::fd::AsFd;
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Output, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
+
+use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
 /// Tells labs of one process apart.
 static NUMBER: AtomicU32 = AtomicU32::new(0);
@@ -83,6 +86,16 @@ impl Lab {
     pub fn start(&self, name: &str, line: &str) -> Child {
         let mut command = self.command(name, line);
         command.stdout(Stdio::piped()).stderr(Stdio::piped()).stdin(Stdio::null()).spawn().expect("ip can be run")
+    }
+
+    /// Does the work on a thread in a namespace: the sockets that it opens stay there.
+    pub fn within<T: Send>(&self, name: &str, work: impl FnOnce() -> T + Send) -> T {
+        let file = std::fs::File::open(format!("/run/netns/{}", self.namespace(name))).expect("it was made");
+        let entered = || {
+            move_into_link_name_space(file.as_fd(), Some(LinkNameSpaceType::Network)).expect("root may enter it");
+            work()
+        };
+        std::thread::scope(|scope| scope.spawn(entered).join().expect("the work succeeds"))
     }
 
     fn command(&self, name: &str, line: &str) -> Command {

@@ -1,6 +1,8 @@
 //! Real processes in network namespaces: one director, two servers, a LAN host. Needs root and `ip`, `ping`, `iperf3`,
 //! `tcpdump`.
 
+mod both_carriers;
+mod kernel;
 mod lab;
 
 use lab::{Lab, Machine, eventually, text};
@@ -9,6 +11,7 @@ use twinrail_proto::domain::{AdapterId, Epoch};
 
 const MAC_1: &str = "02:54:57:00:00:01";
 const MAC_2: &str = "02:54:57:00:00:02";
+const KERNEL: &[&str] = &["--carrier", "kernel", "--lease-ms", "3000"];
 
 /// The machines stand first, so that they end while their network is still there.
 struct Site {
@@ -49,6 +52,22 @@ impl Site {
         let said = self.lab.run(from, &format!("ping -c 40 -i 0.01 -w 60 {to}"));
         let lost = (1..=20).filter(|number| !said.contains(&format!("icmp_seq={number} ttl"))).count() as u64;
         assert!(lost <= dropped() - before, "from {from}: {said}");
+    }
+
+    /// The director has heard it too by then.
+    fn wait_until_tunnelled(&mut self) {
+        for server in &mut self.servers {
+            eventually("the kernel carries", || !server.tell("carried").contains("UserSpace"));
+        }
+        std::thread::sleep(std::time::Duration::from_millis(200));
+    }
+
+    /// Runs the test once with each carrier.
+    fn with_each_carrier(test: impl Fn(Self)) {
+        test(Self::new(65_535));
+        let mut site = Self::with_options(65_535, [&["--carrier", "kernel"]; 2]);
+        site.wait_until_tunnelled();
+        test(site);
     }
 
     fn configure(&mut self) {
@@ -129,55 +148,57 @@ fn an_access_vlan_is_tagged_on_the_lan_and_untagged_at_the_server() {
 
 #[test]
 fn devices_come_and_go_with_their_adapters_and_stay_otherwise() {
-    let mut site = Site::new(65_535);
-    let index = |lab: &Lab| lab.run("s1", "cat /sys/class/net/eth0/ifindex");
-    let first = index(&site.lab);
-    site.servers[0].obey(&format!("adapter 1 7 {MAC_1} 9000 eth0 d1\npublish"));
-    assert_eq!(index(&site.lab), first, "another epoch and MTU leave the device alone");
-    assert!(site.lab.run("s1", "ip link show eth0").contains("mtu 9000"));
-    site.servers[0].obey(&format!("remove 1\nadapter 3 1 {MAC_1} 1500 eth0 d1\npublish"));
-    assert_ne!(index(&site.lab), first, "another adapter of the same name gets another device");
-    site.lab.run("s1", "ip link add taken type veth peer name taken-b");
-    let answers: Vec<String> = [
-        format!("adapter 4 1 {MAC_2} 1500 taken d1"),
-        "adapter 5 1 02:54:57:00:00:05 1500 name-of-sixteen- d1".into(),
-        "adapter 6 1 02:54:57:00:00:06 1500 name-of-sixteenx d1".into(),
-        "publish".into(),
-    ]
-    .iter()
-    .map(|line| site.servers[0].tell(line))
-    .collect();
-    assert!(answers[1].contains("error"), "{answers:?}");
-    assert!(answers[3].contains("adapter 4") && answers[3].contains("exists already"), "{answers:?}");
-    assert!(answers[3].contains("adapter 6") && answers[3].contains("15"), "{answers:?}");
-    site.servers[0].obey("remove 3\nremove 4\nremove 6\npublish");
-    assert!(!site.lab.try_run("s1", "ip link show eth0").status.success());
-    assert!(site.lab.try_run("s1", "ip link show taken").status.success(), "what is not ours stays");
+    Site::with_each_carrier(|mut site| {
+        let index = |lab: &Lab| lab.run("s1", "cat /sys/class/net/eth0/ifindex");
+        let first = index(&site.lab);
+        site.servers[0].obey(&format!("adapter 1 7 {MAC_1} 9000 eth0 d1\npublish"));
+        assert_eq!(index(&site.lab), first, "another epoch and MTU leave the device alone");
+        assert!(site.lab.run("s1", "ip link show eth0").contains("mtu 9000"));
+        site.servers[0].obey(&format!("remove 1\nadapter 3 1 {MAC_1} 1500 eth0 d1\npublish"));
+        assert_ne!(index(&site.lab), first, "another adapter of the same name gets another device");
+        site.lab.run("s1", "ip link add taken type veth peer name taken-b");
+        let answers: Vec<String> = [
+            format!("adapter 4 1 {MAC_2} 1500 taken d1"),
+            "adapter 5 1 02:54:57:00:00:05 1500 name-of-sixteen- d1".into(),
+            "adapter 6 1 02:54:57:00:00:06 1500 name-of-sixteenx d1".into(),
+            "publish".into(),
+        ]
+        .iter()
+        .map(|line| site.servers[0].tell(line))
+        .collect();
+        assert!(answers[1].contains("error"), "{answers:?}");
+        assert!(answers[3].contains("adapter 4") && answers[3].contains("exists already"), "{answers:?}");
+        assert!(answers[3].contains("adapter 6") && answers[3].contains("15"), "{answers:?}");
+        site.servers[0].obey("remove 3\nremove 4\nremove 6\npublish");
+        assert!(!site.lab.try_run("s1", "ip link show eth0").status.success());
+        assert!(site.lab.try_run("s1", "ip link show taken").status.success(), "what is not ours stays");
+    });
 }
 
 #[test]
 fn devices_and_ports_that_others_remove_are_reported_and_made_anew() {
-    let mut site = Site::new(65_535);
-    site.servers[0].tell("events");
-    site.director.tell("events");
-    site.lab.run("s1", "ip link del eth0");
-    let server = &mut site.servers[0];
-    let mut said = String::new();
-    eventually("the server says so", || {
-        said += &server.tell("events");
-        said.contains("DeviceFailed")
+    Site::with_each_carrier(|mut site| {
+        site.servers[0].tell("events");
+        site.director.tell("events");
+        site.lab.run("s1", "ip link del eth0");
+        let server = &mut site.servers[0];
+        let mut said = String::new();
+        eventually("the server says so", || {
+            said += &server.tell("events");
+            said.contains("DeviceFailed")
+        });
+        std::thread::sleep(std::time::Duration::from_millis(100));
+        assert_eq!((said + &server.tell("events")).matches("DeviceFailed").count(), 1, "once");
+        server.obey("publish");
+        site.lab.run("s1", "ip addr add 10.9.0.11/24 dev eth0");
+        site.lab.run("d1", "ip link del lan0");
+        let director = &mut site.director;
+        eventually("the director says so", || director.tell("events").contains("PortFailed"));
+        assert!(director.tell("publish").contains("lan0"), "the port is not there");
+        site.lab.plug("d1", "lan0", "d1-lan", "lan", 1500);
+        site.director.obey("publish");
+        eventually("frames pass again", || site.lab.try_run("s1", "ping -c 1 -W 1 10.9.0.1").status.success());
     });
-    std::thread::sleep(std::time::Duration::from_millis(100));
-    assert_eq!((said + &server.tell("events")).matches("DeviceFailed").count(), 1, "once");
-    server.obey("publish");
-    site.lab.run("s1", "ip addr add 10.9.0.11/24 dev eth0");
-    site.lab.run("d1", "ip link del lan0");
-    let director = &mut site.director;
-    eventually("the director says so", || director.tell("events").contains("PortFailed"));
-    assert!(director.tell("publish").contains("lan0"), "the port is not there");
-    site.lab.plug("d1", "lan0", "d1-lan", "lan", 1500);
-    site.director.obey("publish");
-    eventually("frames pass again", || site.lab.try_run("s1", "ping -c 1 -W 1 10.9.0.1").status.success());
 }
 
 #[test]
@@ -206,13 +227,14 @@ fn a_stopped_process_emits_nothing_old_when_it_wakes() {
 
 #[test]
 fn without_a_lease_nothing_is_carried() {
-    let mut site = Site::new(65_535);
-    site.lab.run("s1", "ping -c 2 -i 0.05 -W 1 10.9.0.1");
-    site.director.obey("lease off");
-    eventually("the lease ends", || !site.lab.try_run("s1", "ping -c 1 -W 1 10.9.0.1").status.success());
-    assert!(site.director.counter("lease_expired") > 0);
-    site.director.obey("lease on");
-    eventually("it carries again", || site.lab.try_run("s1", "ping -c 1 -W 1 10.9.0.1").status.success());
+    Site::with_each_carrier(|mut site| {
+        site.lab.run("s1", "ping -c 2 -i 0.05 -W 1 10.9.0.1");
+        site.director.obey("lease off");
+        eventually("the lease ends", || !site.lab.try_run("s1", "ping -c 1 -W 1 10.9.0.1").status.success());
+        assert!(site.director.counter("lease_expired") > 0);
+        site.director.obey("lease on");
+        eventually("it carries again", || site.lab.try_run("s1", "ping -c 1 -W 1 10.9.0.1").status.success());
+    });
 }
 
 #[test]

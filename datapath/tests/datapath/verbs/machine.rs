@@ -80,6 +80,7 @@ impl Machine {
         }
         self.said = Instant::now();
         let hello = Hello {
+            tunnel: Default::default(),
             sequence: 1,
             interval_us: 10_000,
             hears: None,

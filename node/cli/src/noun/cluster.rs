@@ -12,7 +12,7 @@ use super::drain::{homes, moved};
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::{Session, act, list_all, send};
-use crate::text::{NOTHING, millis, or_nothing, rough, short, span, time, word, yes};
+use crate::text::{NOTHING, carrier, millis, or_nothing, rough, short, span, time, word, yes};
 
 /// Ports that do not work are named in a row up to this number; `director show` has them all.
 const MOST_NAMED: usize = 5;
@@ -232,6 +232,15 @@ fn votes(director: &v1::DirectorStatus) -> String {
     }
 }
 
+/// One line for each carrier, with the directors that have it.
+fn carriers(directors: &[v1::DirectorStatus]) -> impl Iterator<Item = String> {
+    let mut carriers: std::collections::BTreeMap<String, Vec<String>> = Default::default();
+    for director in directors {
+        director.carrier.iter().for_each(|it| carriers.entry(carrier(it)).or_default().push(short(&director.director)));
+    }
+    carriers.into_iter().map(|(carrier, directors)| format!("{}: {carrier}", directors.join(", ")))
+}
+
 fn director_row(it: &v1::DirectorStatus) -> Vec<String> {
     let paths: Vec<String> = it.paths.iter().map(|path| format!("{} {}", rail(path), up(path.up))).collect();
     vec![
@@ -276,6 +285,7 @@ impl Readable for v1::Cluster {
             waits_for => ("WAITS", format!("{} belongs to no cluster: {waits_for}", short(&self.answered_by))),
         };
         facts.insert(5, lost);
+        facts.extend(carriers(&self.directors).map(|it| ("carrier", it)));
         let refused = self.directors.iter().filter(|it| !it.vote_problem.is_empty());
         facts.extend(refused.map(|it| ("REFUSED", format!("{}: {}", short(&it.director), it.vote_problem))));
         let full = self.directors.iter().filter(|it| it.disk_used_percent >= NEARLY_FULL);

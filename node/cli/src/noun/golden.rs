@@ -134,6 +134,7 @@ fn a_cluster() {
         vote_problem: String::new(),
         disk_used_percent: 12,
         stands_still: false,
+        carrier: Some(v1::Carrier { kind: v1::CarrierKind::Kernel.into(), ..Default::default() }),
     };
     let other = v1::DirectorStatus {
         director: "directors/d2".into(),
@@ -152,6 +153,11 @@ fn a_cluster() {
         vote_problem: "it has another store".into(),
         disk_used_percent: 93,
         stands_still: true,
+        carrier: Some(v1::Carrier {
+            kind: v1::CarrierKind::UserSpace.into(),
+            reason: "a rail uses RDMA".into(),
+            ..Default::default()
+        }),
         ..own.clone()
     };
     let cluster = v1::Cluster {

@@ -40,7 +40,9 @@ impl Noun for v1::Server {
         let runs = !session.dry_run() && answers(session, &name).await?;
         let response = send!(session, servers.delete_server(DeleteServerRequest { name, etag }));
         if runs {
-            eprintln!("its agent runs, and makes it known again when it attaches next: stop it");
+            eprintln!(
+                "its agent runs, and makes it known again when it attaches next: stop it, and run `twinrail server leave` there"
+            );
         }
         session.print_done(&response, response.outcome.as_ref(), "deleted");
         Ok(())

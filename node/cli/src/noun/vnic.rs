@@ -13,7 +13,7 @@ use super::verbs::Content;
 use crate::failure::Failure;
 use crate::output::{Readable, home};
 use crate::spec::{Words, mac_source, vlan};
-use crate::text::{NOTHING, full, full_or_nothing, numbers, or_nothing, short};
+use crate::text::{NOTHING, carrier, full, full_or_nothing, numbers, or_nothing, short};
 
 pub type VnicCommand = AdapterCommand<VnicContent>;
 
@@ -167,7 +167,7 @@ impl Readable for v1::Vnic {
             Some(v1::vnic::MacSource::FixedMac(_)) => "fixed".to_owned(),
             None => NOTHING.to_owned(),
         };
-        vec![
+        let mut facts = vec![
             ("name", short(&self.name)),
             ("adapter id", self.adapter_id.to_string()),
             ("MAC", format!("{} ({from})", or_nothing(&self.mac))),
@@ -178,9 +178,23 @@ impl Readable for v1::Vnic {
             ("home", home(self.home.as_ref())),
             ("epoch", epoch(self.home.as_ref())),
             ("device", device(self.device.as_ref())),
-            ("etag", or_nothing(&self.etag)),
-        ]
+        ];
+        facts.extend(self.device.iter().flat_map(|it| &it.carrier).flat_map(carrier_facts));
+        facts.push(("etag", or_nothing(&self.etag)));
+        facts
     }
+}
+
+fn carrier_facts(it: &v1::Carrier) -> Vec<(&'static str, String)> {
+    let mut facts = vec![("carrier", carrier(it))];
+    if !it.successor.is_empty() {
+        facts.push(("SWITCHED", format!("to {}: its server does not hear the home", short(&it.successor))));
+    }
+    if it.fragmented_frames > 0 {
+        let (frames, mtu) = (it.fragmented_frames, it.rail_mtu_needed);
+        facts.push(("FRAGMENTED", format!("{frames} frames; rails with an MTU of {mtu} carry every frame whole")));
+    }
+    facts
 }
 
 #[cfg(test)]

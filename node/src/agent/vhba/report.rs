@@ -21,6 +21,7 @@ pub fn device(
     let no_place = Place::default();
     let luns = told.disks.iter().map(|(&lun, state)| self::lun(lun, state, told.places.get(&lun).unwrap_or(&no_place)));
     wire::device_report::Device {
+        carrier: None,
         adapter: adapter.0,
         problem,
         luns: luns.collect(),

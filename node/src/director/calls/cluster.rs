@@ -142,6 +142,11 @@ impl Cluster {
         self.core.agents.vhba(server, adapter)
     }
 
+    /// What carries a vNIC, as the agent of this server has it.
+    pub fn carrier(&self, server: &Name, adapter: AdapterId) -> Option<twinrail_proto::grpc::v1::Carrier> {
+        self.core.agents.carrier(server, adapter)
+    }
+
     /// How an adapter's device is on this server, as this director was told.
     pub fn device(&self, server: &Name, adapter: AdapterId) -> DeviceState {
         self.core.agents.device(server, adapter)

@@ -1,7 +1,7 @@
 //! The interface from a director to its frame path. In production it is [`DirectorDatapath`]; a simulation has a twin
 //! that carries nothing and records the calls.
 
-use twinrail_datapath::{Counters, DirectorDatapath, DirectorTable, Grant, PathState, PublishReport, Tempo};
+use twinrail_datapath::{Carrier, Counters, DirectorDatapath, DirectorTable, Grant, PathState, PublishReport, Tempo};
 use twinrail_proto::domain::UplinkState;
 
 pub trait FramePath: Send + Sync + 'static {
@@ -21,6 +21,11 @@ pub trait FramePath: Send + Sync + 'static {
     fn paths(&self) -> Vec<PathState>;
 
     fn counters(&self) -> Counters;
+
+    fn carrier(&self) -> Carrier;
+
+    /// Whether it can stand by for the vNICs of other homes.
+    fn stands_by(&self) -> bool;
 
     /// How this machine's port on a LAN is.
     fn port_state(&self, device: &str) -> Option<UplinkState>;
@@ -49,6 +54,14 @@ impl FramePath for DirectorDatapath {
 
     fn counters(&self) -> Counters {
         Self::counters(self)
+    }
+
+    fn carrier(&self) -> Carrier {
+        Self::carrier(self)
+    }
+
+    fn stands_by(&self) -> bool {
+        Self::stands_by(self)
     }
 
     fn port_state(&self, device: &str) -> Option<UplinkState> {

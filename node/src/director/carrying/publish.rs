@@ -9,6 +9,7 @@ use twinrail_datapath::{Carry, Problem};
 use twinrail_proto::domain::{AdapterId, Epoch, Name};
 
 use super::table::director_table;
+use crate::carrier::write_carrier;
 use crate::director::core::{Core, SharedCore};
 use crate::director::vhba::Renew;
 use crate::problems::Problems;
@@ -46,12 +47,13 @@ fn publish_vnics(core: &Core, problems: &mut Problems) -> BTreeMap<AdapterId, Ep
         if state.cluster().is_some() {
             core.members.update(state.directors().values().map(|it| &it.value));
         }
-        director_table(&state, &core.members, &core.own)
+        director_table(&state, &core.members, &core.own, core.frames.stands_by())
     };
     core.links.set_peers(core.members.all().iter().map(|(name, it)| (name.clone(), it.rails)));
     let wanted = table.adapters.iter().filter(|it| it.state == Carry::Carry);
     let wanted: Vec<(AdapterId, Epoch, Name)> = wanted.map(|it| (it.id, it.epoch, it.lan.clone())).collect();
     let report = core.frames.publish(table);
+    *core.peers.own_carrier.lock() = Some(write_carrier(core.frames.carrier()));
     problems.tell(&report.problems, "the table");
     let without_port = report.problems.iter().filter_map(|it| match it {
         Problem::Port { lan, .. } | Problem::UnknownLan { lan, .. } => Some(lan),

@@ -12,6 +12,7 @@ use tokio::sync::Notify;
 use twinrail_failover::Moment;
 use twinrail_proto::domain::{Name, UnixMillis};
 use twinrail_proto::grpc::internal::v1::StoredChange;
+use twinrail_proto::grpc::v1::Carrier;
 use twinrail_raft_store::state::{Branch, Vocabulary};
 
 use crate::clock;
@@ -36,6 +37,8 @@ pub enum Vote {
 
 #[derive(Default)]
 pub struct Peers {
+    /// What this director tells the others of its frames.
+    pub own_carrier: Mutex<Option<Carrier>>,
     pub(super) told: Mutex<BTreeMap<u64, Told>>,
     /// What time it was for the cluster when its clocks were last compared. This machine's may be set at any moment.
     pub(super) compared: Mutex<Option<(UnixMillis, Moment)>>,
@@ -63,6 +66,7 @@ pub(super) struct Told {
     pub(super) ahead: Option<i64>,
     /// In per cent; 0: not known.
     pub(super) disk_used: u32,
+    pub(super) carrier: Option<Carrier>,
     /// Whether it follows a leader, or leads; None: it does not say.
     pub(super) follows: Option<bool>,
     /// How many that vote answer it, itself among them, and how many vote.

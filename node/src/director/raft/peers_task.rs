@@ -12,6 +12,7 @@ use twinrail_failover::Health;
 use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::internal::v1::raft_service_client::RaftServiceClient;
 use twinrail_proto::grpc::internal::v1::{DescribeStoreRequest, DescribeStoreResponse};
+use twinrail_proto::grpc::v1::Carrier;
 use twinrail_raft_store::state::{Branch, Command, Operation, Vocabulary};
 use twinrail_raft_store::store::disk_used;
 
@@ -120,12 +121,12 @@ impl Core {
         });
         let (mut ahead, mut disk_used, mut vocabulary) = (None, 0, Vocabulary::FIRST_RELEASE);
         let (mut elsewhere, mut stays, mut reaches, mut hears) = (None, None, (0, 0, 0), (0, 0));
-        let (mut follows, mut applied) = (None, Position::default());
+        let (mut follows, mut applied, mut carrier) = (None, Position::default(), None);
         let answer = match answer.await {
             Ok(answer) => {
                 let (clock, here) = (answer.get_ref().clock, asked_at.midpoint(unix_millis()));
                 ahead = (clock > 0).then(|| clock.cast_signed() - here.cast_signed());
-                disk_used = answer.get_ref().disk_used;
+                (disk_used, carrier) = (answer.get_ref().disk_used, answer.get_ref().carrier.clone());
                 applied = read_position(answer.get_ref().applied_in, answer.get_ref().applied);
                 // One that votes alone may be an old copy, which gives way.
                 if answer.get_ref().voters > 1 {
@@ -161,7 +162,7 @@ impl Core {
             told.applied = told.applied.max(applied);
         }
         told.ahead = ahead.or(told.ahead);
-        told.disk_used = disk_used;
+        (told.disk_used, told.carrier) = (disk_used, carrier);
         told.vocabulary = Some(vocabulary);
         told.elsewhere = elsewhere;
         (told.hears, told.follows) = (hears, follows);
@@ -284,6 +285,15 @@ impl Core {
     /// How full the disk with a director's store is, in per cent; 0: not known.
     pub fn disk_of(&self, id: u64) -> u32 {
         if id == self.own_id { self.own_disk() } else { self.peers.told.lock().get(&id).map_or(0, |it| it.disk_used) }
+    }
+
+    /// What carries a director's frames; None: it has not said it.
+    pub fn carrier_of(&self, id: u64) -> Option<Carrier> {
+        if id == self.own_id {
+            self.peers.own_carrier.lock().clone()
+        } else {
+            self.peers.told.lock().get(&id)?.carrier.clone()
+        }
     }
 
     /// How far the log of that director was when this one last saw it. A leader sees it with each entry.

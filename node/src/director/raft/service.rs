@@ -227,6 +227,7 @@ impl RaftService for RaftEndpoint {
             leader: self.settled_leader(),
             clock: unix_millis(),
             disk_used,
+            carrier: peers.own_carrier.lock().clone(),
             vocabulary: Vocabulary::NEWEST.0,
             branches: write_branches(&own),
             stays: would_lose || peers.history.stays.load(Ordering::Relaxed),

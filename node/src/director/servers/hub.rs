@@ -9,6 +9,7 @@ use tokio::sync::Notify;
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Revision};
 use twinrail_proto::grpc::internal::v1::device_report::Device;
 use twinrail_proto::grpc::internal::v1::{DeviceReport, Lun, PathReport, VhbaPath};
+use twinrail_proto::grpc::v1::Carrier;
 
 #[derive(Default)]
 pub struct AgentHub {
@@ -24,6 +25,7 @@ struct Attached {
     followed: (Revision, Epoch),
     devices: BTreeMap<AdapterId, DeviceState>,
     vhbas: BTreeMap<AdapterId, VhbaReport>,
+    carriers: BTreeMap<AdapterId, Carrier>,
     /// The problems of the server's rails.
     rails: Vec<String>,
 }
@@ -86,6 +88,11 @@ impl AgentHub {
         self.agents.lock().get(server)?.vhbas.get(&adapter).cloned()
     }
 
+    /// What carries this vNIC's frames, as the server's agent said.
+    pub fn carrier(&self, server: &Name, adapter: AdapterId) -> Option<Carrier> {
+        self.agents.lock().get(server)?.carriers.get(&adapter).cloned()
+    }
+
     /// Returns the number of the new session, and what wakes its stream.
     pub(super) fn attach(&self, server: &Name) -> (u64, Arc<Notify>) {
         let mut agents = self.agents.lock();
@@ -112,7 +119,9 @@ impl AgentHub {
     pub(super) fn on_devices(&self, server: &Name, session: u64, report: DeviceReport) {
         self.update(server, session, |agent| {
             (agent.devices, agent.vhbas, agent.rails) = (BTreeMap::new(), BTreeMap::new(), report.rails);
-            for Device { adapter, problem, luns, vhba } in report.devices {
+            agent.carriers.clear();
+            for Device { adapter, problem, luns, vhba, carrier } in report.devices {
+                agent.carriers.extend(carrier.map(|it| (AdapterId(adapter), it)));
                 let state = if problem.is_empty() { DeviceState::Up } else { DeviceState::Failed(problem) };
                 agent.devices.insert(AdapterId(adapter), state);
                 agent.vhbas.extend(vhba.map(|path| (AdapterId(adapter), VhbaReport { luns, path })));

@@ -1,0 +1,349 @@
+// The programs of a director. They make the checks of src/director/switch.rs, by the same table.
+//
+//   rails ══ twr_director ── from_tunnel ──▶ port ══ LAN
+//                         ◀── from_port ───
+//
+// Frames that must wait, and frames for servers that do not use the tunnel, go to the engine in user space.
+#define CELLS 32768
+#include "common.h"
+
+// The control word of a vNIC: what its server said last. It has the rails, CHOSEN and the epoch; 0: the server has not
+// said that it uses the tunnel.
+enum { FOLLOWING };
+#define CHOSEN 4
+#define FOLLOWED_EPOCH(following) ((following) >> 8)
+
+enum { CARRY = 1, STANDBY = 2, TRUNK = 4 };
+#define VLAN_ID 0x0fff
+#define SMALLEST_MTU 1280
+
+struct vnic {
+	__u64 epoch;
+	__u32 adapter, server, port, flags, vlan;
+	__u8 mac[8];
+	__u32 unused;
+};
+
+struct station {
+	__u32 port;
+	__u16 vlan;
+	__u8 mac[ETH_ALEN];
+};
+
+// The members of a VLAN are a list: each one leads to the next, and 0 leads to the first.
+struct member {
+	__u32 port, vlan, after;
+};
+
+// Labels of different servers may be equal. Server 0 stands for any, to tell why a frame is refused.
+struct label {
+	__u32 server, label;
+};
+
+// vNICs are named by their cells.
+TABLE(vnics, __u32, struct vnic, CELLS);
+TABLE(labels, struct label, __u32, 2 * CELLS);
+TABLE(stations, struct station, __u32, 131072);
+TABLE(members, struct member, __u32, 131072);
+TABLE(mtus, __u32, __u32, 1024);
+
+// A frame that is flooded enters the tunnel device with a mark: the next member, the sender, and whether user space has
+// to serve a member. It does so again after each batch, so that the copies do not overflow the kernel's queues.
+#define FLOODED (1u << 31)
+#define NEEDS_USER_SPACE (1u << 30)
+#define SLOT_BITS 15
+#define SLOT (CELLS - 1)
+#define BATCH 64
+
+struct found {
+	struct vnic *vnic;
+	struct cell *cell;
+	__u64 following;
+	__u32 slot;
+};
+
+static __always_inline bool find(__u32 *slot, struct found *found)
+{
+	if (!slot)
+		return false;
+	found->slot = *slot;
+	found->vnic = bpf_map_lookup_elem(&vnics, &found->slot);
+	found->cell = cell_at(found->slot);
+	if (!found->vnic || !found->cell)
+		return false;
+	found->following = found->cell->control[FOLLOWING];
+	return true;
+}
+
+static __always_inline __u32 *labelled(__u32 server, __u32 label)
+{
+	struct label key = { server, label };
+	return bpf_map_lookup_elem(&labels, &key);
+}
+
+static __always_inline __u32 *station(__u32 port, __u32 vlan, const __u8 *mac)
+{
+	struct station key = { port, vlan };
+	__builtin_memcpy(key.mac, mac, ETH_ALEN);
+	return bpf_map_lookup_elem(&stations, &key);
+}
+
+// Whether the vNIC is reached through this director now.
+static __always_inline bool is_here(struct found *it)
+{
+	return it->following ? it->following & CHOSEN : !(it->vnic->flags & STANDBY);
+}
+
+static __always_inline bool is_tunnelled(struct found *it) { return it->following && it->vnic->flags & CARRY; }
+
+static __always_inline bool is_tag(__be16 type)
+{
+	return type == bpf_htons(ETH_P_8021Q) || type == bpf_htons(ETH_P_8021AD) || type == bpf_htons(ETH_P_QINQ1);
+}
+
+// IEEE 802.1Q, 8.6.3.
+static __always_inline bool is_bridge_local(const __u8 *to)
+{
+	return to[0] == 0x01 && to[1] == 0x80 && to[2] == 0xc2 && !to[3] && !to[4] && to[5] <= 0x0f;
+}
+
+static __always_inline bool has_service_tag(struct __sk_buff *skb)
+{
+	return skb->vlan_present && skb->vlan_proto != bpf_htons(ETH_P_8021Q);
+}
+
+static __always_inline __u32 vlan_of(struct __sk_buff *skb) { return skb->vlan_present ? skb->vlan_tci & VLAN_ID : 0; }
+
+// A RARP request with the mark of src/director/announce.rs.
+static __always_inline bool is_announcement(struct __sk_buff *skb)
+{
+	const __u64 twinrail = 0x6c6961726e697774;
+	__u64 mark;
+	return skb->protocol == bpf_htons(ETH_P_RARP) && !bpf_skb_load_bytes(skb, 42, &mark, sizeof mark) &&
+	       mark == twinrail;
+}
+
+static __always_inline bool address_server(struct __sk_buff *skb, struct found *it)
+{
+	struct departure to = { it->vnic->adapter, it->vnic->server, it->following & RAILS,
+				FOLLOWED_EPOCH(it->following) };
+	return address(skb, it->cell, TO_SERVER, to);
+}
+
+// The frame has the tag that it has on the LAN.
+static __always_inline int deliver(struct __sk_buff *skb, struct found *it)
+{
+	if (!is_tunnelled(it))
+		return to_user_space(skb, it->vnic->port);
+	if (!(it->vnic->flags & TRUNK) && skb->vlan_present && bpf_skb_vlan_pop(skb))
+		return drop(it->cell, RAIL_REFUSED);
+	return address_server(skb, it) ? bpf_redirect(tunnel, 0) : TC_ACT_SHOT;
+}
+
+static __always_inline void copy_with_mark(struct __sk_buff *skb, __u32 device, __u32 mark)
+{
+	__u32 former = skb->mark;
+	skb->mark = mark;
+	bpf_clone_redirect(skb, device, BPF_F_INGRESS);
+	skb->mark = former;
+}
+
+static __always_inline void start_flood(struct __sk_buff *skb, __u32 port, __u32 sender)
+{
+	struct member start = { port, vlan_of(skb), 0 };
+	__u32 *first = bpf_map_lookup_elem(&members, &start);
+	if (first)
+		copy_with_mark(skb, tunnel, FLOODED | *first << SLOT_BITS | sender);
+}
+
+struct flood {
+	struct __sk_buff *skb;
+	__u32 next, sender, port, vlan, tag, needs_user_space;
+	// Whether the frame has a tag on the LAN, and whether it has it now.
+	__u32 has_tag, tagged;
+};
+
+static __always_inline void set_tag(struct flood *flood, bool wanted)
+{
+	if (!flood->has_tag || flood->tagged == wanted)
+		return;
+	if (wanted)
+		bpf_skb_vlan_push(flood->skb, bpf_htons(ETH_P_8021Q), flood->tag);
+	else
+		bpf_skb_vlan_pop(flood->skb);
+	flood->tagged = wanted;
+}
+
+static long flood_member(__u32 index, struct flood *flood)
+{
+	(void)index;
+	struct found it;
+	__u32 slot = flood->next;
+	flood->next = 0;
+	if (!find(&slot, &it))
+		return 1;
+	struct member after = { it.vnic->port, flood->vlan, slot };
+	__u32 *next = bpf_map_lookup_elem(&members, &after);
+	flood->next = next ? *next : 0;
+	flood->port = after.port;
+	if (slot == flood->sender || !is_here(&it))
+		return 0;
+	if (!is_tunnelled(&it)) {
+		flood->needs_user_space = NEEDS_USER_SPACE;
+		return 0;
+	}
+	set_tag(flood, it.vnic->flags & TRUNK);
+	if (address_server(flood->skb, &it))
+		bpf_clone_redirect(flood->skb, tunnel, 0);
+	return 0;
+}
+
+static __always_inline int flood_batch(struct __sk_buff *skb)
+{
+	__u32 mark = skb->mark;
+	struct flood flood = {
+		.skb = skb,
+		.next = mark >> SLOT_BITS & SLOT,
+		.sender = mark & SLOT,
+		.vlan = vlan_of(skb),
+		.tag = skb->vlan_tci,
+		.needs_user_space = mark & NEEDS_USER_SPACE,
+		.has_tag = skb->vlan_present,
+		.tagged = skb->vlan_present,
+	};
+	bpf_loop(BATCH, flood_member, &flood, 0);
+	set_tag(&flood, true);
+	if (!flood.next)
+		return flood.needs_user_space ? to_user_space(skb, flood.port) : TC_ACT_SHOT;
+	skb->mark = FLOODED | flood.needs_user_space | flood.next << SLOT_BITS | flood.sender;
+	return bpf_redirect(tunnel, BPF_F_INGRESS);
+}
+
+static __always_inline __u64 epoch_in_use(struct found *it)
+{
+	return it->following ? FOLLOWED_EPOCH(it->following) : it->vnic->epoch;
+}
+
+// Why this server may not send as the vNIC in this epoch; CAUSES if it may.
+static __always_inline enum cause admit(struct found *it, struct arrival *arrival)
+{
+	if (arrival->path / 2 != it->vnic->server)
+		return WRONG_SERVER;
+	if (epochs_ahead(arrival->epoch, epoch_in_use(it)) < 0)
+		return STALE_EPOCH;
+	if (epochs_ahead(arrival->epoch, it->vnic->epoch) > 1)
+		return FUTURE_EPOCH;
+	return it->vnic->flags & CARRY ? CAUSES : RELEASED;
+}
+
+// Why the vNIC may not send this frame; CAUSES if it may. A tag of VLAN 0 gives a priority alone (IEEE 802.1Q, 9.6).
+static __always_inline enum cause check(struct __sk_buff *skb, struct ethhdr *ethernet, struct found *it)
+{
+	__u32 vlan = vlan_of(skb);
+	for (int at = 0; at < ETH_ALEN; at++)
+		if (ethernet->h_source[at] != it->vnic->mac[at])
+			return WRONG_MAC;
+	if (has_service_tag(skb) || (!vlan && is_tag(ethernet->h_proto)))
+		return WRONG_VLAN;
+	if (is_bridge_local(ethernet->h_dest))
+		return BRIDGE_LOCAL;
+	if (!it->vnic->port)
+		return NO_UPLINK;
+	if (!(it->vnic->flags & TRUNK))
+		return vlan ? WRONG_VLAN : CAUSES;
+	__u32 *member = station(it->vnic->port, vlan, ethernet->h_source);
+	return member && *member == it->slot ? CAUSES : WRONG_VLAN;
+}
+
+// Gives a server's frame the tag that it has on the LAN, with the priority that it came with.
+static __always_inline bool tag_for_lan(struct __sk_buff *skb, struct vnic *vnic)
+{
+	if (vnic->flags & TRUNK)
+		return true;
+	__u32 priority = skb->vlan_present ? skb->vlan_tci & ~VLAN_ID : 0;
+	if (skb->vlan_present && bpf_skb_vlan_pop(skb))
+		return false;
+	return !vnic->vlan || !bpf_skb_vlan_push(skb, bpf_htons(ETH_P_8021Q), priority | vnic->vlan);
+}
+
+// A redirect does not look at the port's MTU, and some drivers reset their queue at a longer frame.
+static __always_inline bool fits_port(struct __sk_buff *skb, __u32 port)
+{
+	__u32 *mtu = skb->gso_size || skb->len <= ETH_HLEN + SMALLEST_MTU ? 0 : bpf_map_lookup_elem(&mtus, &port);
+	return !mtu || skb->len <= ETH_HLEN + *mtu;
+}
+
+SEC("classifier") int from_tunnel(struct __sk_buff *skb)
+{
+	struct arrival arrival;
+	struct ethhdr ethernet;
+	struct found it, target;
+	if (!arrived(skb, &arrival))
+		return skb->mark & FLOODED ? flood_batch(skb) : TC_ACT_SHOT;
+	if (arrival.label >= FIRST_BEACON)
+		return TC_ACT_UNSPEC;
+	if (!arrival.path)
+		return drop(0, UNKNOWN_PEER);
+	__u64 now = bpf_ktime_get_boot_ns();
+	if (now >= machine_word(LEASE_END))
+		return drop(0, LEASE_EXPIRED);
+	if (!find(labelled(arrival.path / 2, arrival.label) ?: labelled(0, arrival.label), &it))
+		return drop(0, UNKNOWN_ADAPTER);
+	enum cause cause = admit(&it, &arrival);
+	if (cause == CAUSES)
+		cause = bpf_skb_load_bytes(skb, 0, &ethernet, ETH_HLEN) ? RAIL_REFUSED : check(skb, &ethernet, &it);
+	if (cause != CAUSES)
+		return drop(it.cell, cause);
+	count(it.cell, FROM_SERVER, frame_length(skb));
+	if (!tag_for_lan(skb, it.vnic))
+		return drop(it.cell, WRONG_VLAN);
+	__u32 port = it.vnic->port;
+	// The LAN's switch sends nothing back to where it came from, so vNICs of this director reach each other here.
+	if (ethernet.h_dest[0] & 1)
+		start_flood(skb, port, it.slot);
+	else if (find(station(port, vlan_of(skb), ethernet.h_dest), &target) && is_here(&target))
+		return deliver(skb, &target);
+	if (!fits_port(skb, port))
+		return drop(it.cell, UPLINK_REFUSED);
+	__u64 near = epochs_ahead(arrival.epoch, epoch_in_use(&it)) ? it.vnic->epoch : epoch_in_use(&it);
+	record(it.vnic->adapter, TO_LAN, near + epochs_ahead(arrival.epoch, near), now);
+	skb->mark = 0;
+	return bpf_redirect(port, 0);
+}
+
+// Counts a frame from the LAN that no vNIC gets. The director's own stack may still want it.
+static __always_inline int pass(enum cause cause)
+{
+	drop(0, cause);
+	return TC_ACT_UNSPEC;
+}
+
+SEC("classifier") int from_port(struct __sk_buff *skb)
+{
+	struct ethhdr ethernet;
+	struct found it;
+	__u32 port = skb->ifindex, vlan = vlan_of(skb);
+	if (skb->mark == FOR_USER_SPACE)
+		return TC_ACT_SHOT;
+	if (machine_word(BYPASS) || is_announcement(skb)) {
+		copy_with_mark(skb, port, FOR_USER_SPACE);
+		return TC_ACT_UNSPEC;
+	}
+	if (bpf_ktime_get_boot_ns() >= machine_word(LEASE_END))
+		return pass(LEASE_EXPIRED);
+	if (bpf_skb_load_bytes(skb, 0, &ethernet, ETH_HLEN))
+		return pass(UPLINK_REFUSED);
+	if (has_service_tag(skb))
+		return pass(WRONG_VLAN);
+	if (!(ethernet.h_dest[0] & 1)) {
+		if (!find(station(port, vlan, ethernet.h_dest), &it) || !(it.following || is_here(&it)))
+			return pass(UNKNOWN_UNICAST);
+		return deliver(skb, &it);
+	}
+	if (is_bridge_local(ethernet.h_dest))
+		return pass(BRIDGE_LOCAL);
+	if (find(station(port, vlan, ethernet.h_source), &it) && is_here(&it))
+		return pass(LOOPED);
+	start_flood(skb, port, 0);
+	return TC_ACT_UNSPEC;
+}

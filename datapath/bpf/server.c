@@ -1,0 +1,58 @@
+// The programs of a server. They decide nothing: the agent writes each vNIC's way, and they follow it.
+//
+//   eth0 ═ veth ═ twr_7 ── from_device ──▶ twr_server ══ rails
+//                       ◀─ from_tunnel ──
+#define CELLS 1024
+#include "common.h"
+
+// The control words of a vNIC. WAY has the rails, the epoch's low bits, the chosen director, and the one chosen before.
+enum { WAY, EPOCH };
+#define WAY_EPOCH(way) ((__u16)((way) >> 16))
+#define WAY_DIRECTOR(way) ((__u16)((way) >> 32))
+#define WAY_BEFORE(way) ((__u16)((way) >> 48))
+
+struct vnic {
+	__u32 adapter, slot, device;
+};
+
+TABLE(by_label, __u32, struct vnic, CELLS);
+TABLE(by_device, __u32, struct vnic, CELLS);
+
+// On the agent's end of a vNIC's veth pair.
+SEC("classifier") int from_device(struct __sk_buff *skb)
+{
+	if (skb->mark == FOR_USER_SPACE)
+		return TC_ACT_SHOT;
+	__u32 device = skb->ifindex;
+	struct vnic *vnic = bpf_map_lookup_elem(&by_device, &device);
+	struct cell *cell = vnic ? cell_at(vnic->slot) : 0;
+	__u64 way = cell ? cell->control[WAY] : 0;
+	if (!vnic || !cell || !(way & RAILS))
+		return to_user_space(skb, device);
+	struct departure to = { vnic->adapter, WAY_DIRECTOR(way), way & RAILS, WAY_EPOCH(way) };
+	return address(skb, cell, FROM_SERVER, to) ? bpf_redirect(tunnel, 0) : TC_ACT_SHOT;
+}
+
+SEC("classifier") int from_tunnel(struct __sk_buff *skb)
+{
+	struct arrival arrival;
+	if (!arrived(skb, &arrival) || arrival.label >= FIRST_BEACON)
+		return TC_ACT_UNSPEC;
+	if (!arrival.path)
+		return drop(0, UNKNOWN_PEER);
+	struct vnic *vnic = bpf_map_lookup_elem(&by_label, &arrival.label);
+	struct cell *cell = vnic ? cell_at(vnic->slot) : 0;
+	if (!vnic || !cell)
+		return drop(0, UNKNOWN_ADAPTER);
+	// The time comes before the check, so that no frame of an epoch is recorded after that epoch's end.
+	__u64 now = recording ? bpf_ktime_get_boot_ns() : 0, way = cell->control[WAY], epoch = cell->control[EPOCH];
+	int ahead = epochs_ahead(arrival.epoch, WAY_EPOCH(way));
+	if (ahead)
+		return drop(cell, ahead < 0 ? STALE_EPOCH : FUTURE_EPOCH);
+	if (arrival.path / 2 != WAY_DIRECTOR(way) && arrival.path / 2 != WAY_BEFORE(way))
+		return drop(cell, WRONG_HOME);
+	record(vnic->adapter, TO_DEVICE, epoch + epochs_ahead(arrival.epoch, epoch), now);
+	count(cell, TO_SERVER, frame_length(skb));
+	skb->mark = 0;
+	return bpf_redirect(vnic->device, 0);
+}

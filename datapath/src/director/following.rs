@@ -1,0 +1,63 @@
+//! What a server that uses the tunnel said last of one of its vNICs: the epoch that it follows, whether it sends by this
+//! director, and on which rails it hears this director. The engine and the kernel's programs read the same word.
+//!
+//! The server is the only source of the vNIC's frames, so a director follows it. The director goes on with the former
+//! epoch until the server names the new one, and takes the next epoch if the server learns of a commit first.
+
+use std::sync::atomic::Ordering;
+
+use twinrail_proto::domain::Epoch;
+use twinrail_proto::rail::{Choice, Incarnation};
+
+use crate::kernel::Cell;
+
+/// The layout is that of `bpf/director.c`.
+const FOLLOWING: usize = 0;
+/// The programs do not look at this word.
+const LAST_CHOICE: usize = 1;
+const RAILS: u64 = 3;
+const CHOSEN: u64 = 4;
+const NUMBER_SHIFT: u32 = 4;
+const EPOCH_SHIFT: u32 = 8;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Following {
+    pub epoch: Epoch,
+    pub choice: Choice,
+}
+
+impl Following {
+    /// None: the server has not said that it uses the tunnel.
+    pub fn read(cell: &Cell) -> Option<Self> {
+        let word = cell.word(FOLLOWING).load(Ordering::Acquire);
+        let choice =
+            Choice { chosen: word & CHOSEN != 0, rails: (word & RAILS) as u8, number: word as u8 >> NUMBER_SHIFT };
+        (word != 0).then_some(Self { epoch: Epoch(word >> EPOCH_SHIFT), choice })
+    }
+
+    pub fn write(cell: &Cell, following: Option<Self>) {
+        let word = following.map_or(0, |Self { epoch, choice }| {
+            epoch.0 << EPOCH_SHIFT
+                | if choice.chosen { CHOSEN } else { 0 }
+                | u64::from(choice.rails | choice.number << NUMBER_SHIFT)
+        });
+        cell.word(FOLLOWING).store(word, Ordering::Release);
+    }
+
+    /// Notes which choice of which agent the server's word was about. Returns whether the one before was another one.
+    pub fn is_another_choice(cell: &Cell, agent: Incarnation, choice: Choice) -> bool {
+        let name = agent.get() << 8 | 0x80 | u64::from(choice.number);
+        ![0, name].contains(&cell.word(LAST_CHOICE).swap(name, Ordering::Relaxed))
+    }
+
+    /// Another director has announced the vNIC. If the server has chosen this one all the same, it says so again.
+    pub fn unchoose(cell: &Cell) {
+        cell.word(FOLLOWING).fetch_and(!CHOSEN, Ordering::AcqRel);
+    }
+
+    /// The table has this epoch from now on. Only a director that carries the former epoch remembers it.
+    pub fn forget_before(cell: &Cell, epoch: Epoch) {
+        let is_over = |word: u64| word & CHOSEN == 0 && word >> EPOCH_SHIFT < epoch.0;
+        _ = cell.word(FOLLOWING).fetch_update(Ordering::AcqRel, Ordering::Acquire, |it| is_over(it).then_some(0));
+    }
+}

@@ -1,0 +1,108 @@
+//! A director's forwarding table in the maps of `bpf/director.c`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use twinrail_proto::rail::MacOctets;
+
+use super::beacons::Peers;
+use super::forwarding::{Adapter, Forwarding, Membership};
+use crate::error::KernelError;
+use crate::kernel::{Cell, KernelCarrier, Table, label};
+
+/// The flags of `struct vnic`.
+const CARRY: u32 = 1;
+const STANDBY: u32 = 2;
+const TRUNK: u32 = 4;
+
+pub(super) struct KernelTables {
+    pub carrier: Arc<KernelCarrier>,
+    pub peers: Peers,
+    vnics: Table<1, 10>,
+    labels: Table<2, 1>,
+    stations: Table<3, 1>,
+    members: Table<3, 1>,
+    /// The devices that have the program for ports.
+    ports: BTreeSet<u32>,
+}
+
+impl KernelTables {
+    pub fn new(carrier: Arc<KernelCarrier>) -> Result<Self, KernelError> {
+        carrier.attach_to_tunnel().map_err(KernelError::refused)?;
+        Ok(Self {
+            vnics: carrier.table("vnics")?,
+            labels: carrier.table("labels")?,
+            stations: carrier.table("stations")?,
+            members: carrier.table("members")?,
+            carrier,
+            peers: Peers::default(),
+            ports: BTreeSet::new(),
+        })
+    }
+
+    /// When it returns, the programs carry nothing that this table takes away.
+    pub fn write(&mut self, table: &Forwarding) {
+        let ports: BTreeSet<u32> = table.ports().iter().filter_map(|it| it.index()).collect();
+        self.ports.difference(&ports).for_each(|&port| self.carrier.detach_from_edge(port as i32));
+        self.ports = ports;
+        self.peers.store(Arc::new(table.peers.entries().to_vec()));
+        let written = self.write_adapters(table).and(self.carrier.write_peers(table.peers.cells()));
+        let lacks_a_cell = table.adapters().iter().any(|it| it.cell.is_none()) || !table.peers.have_cells();
+        self.carrier.note_written(if lacks_a_cell { Err(KernelError::Full("cells")) } else { written });
+    }
+
+    fn write_adapters(&mut self, table: &Forwarding) -> Result<(), KernelError> {
+        let (mut vnics, mut labels, mut stations) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let mut on_vlans = Vec::new();
+        let mut adapters: Vec<(&Adapter, u32)> =
+            table.adapters().iter().filter_map(|it| Some((it, it.cell.as_ref()?.slot()))).collect();
+        // Of two with one label, the server gives the tunnel to the lower number.
+        adapters.sort_unstable_by_key(|(it, _)| it.id);
+        for (adapter, slot) in adapters {
+            let server = adapter.peer.and_then(|it| table.peers.entry(it).cell.as_ref()).map_or(0, Cell::slot);
+            let port = adapter.port.and_then(|it| table.port(it).index()).unwrap_or(0);
+            vnics.insert([slot], vnic(adapter, server, port));
+            for server in [server, 0] {
+                labels.entry([server, label(adapter.id)]).or_insert([slot]);
+            }
+            for vlan in adapter.membership.vlans().filter(|_| port != 0) {
+                stations.entry(station(port, vlan, adapter.mac.octets())).or_insert([slot]);
+                on_vlans.push((port, u32::from(vlan), slot));
+            }
+        }
+        self.vnics.write_around(vnics, || {
+            self.labels.write(labels).and(self.stations.write(stations)).and(self.members.write(lists(on_vlans)))
+        })
+    }
+}
+
+/// `struct vnic`.
+fn vnic(adapter: &Adapter, server: u32, port: u32) -> [u32; 10] {
+    let (trunk, vlan) = match adapter.membership {
+        Membership::Native => (0, 0),
+        Membership::Access(vlan) => (0, vlan.into()),
+        Membership::Trunk { .. } => (TRUNK, 0),
+    };
+    let flags = trunk | if adapter.carry { CARRY } else { 0 } | if adapter.standby { STANDBY } else { 0 };
+    let [a, b, c, d, e, f] = adapter.mac.octets();
+    let (epoch, mac) = (adapter.epoch.0, [[a, b, c, d], [e, f, 0, 0]].map(u32::from_ne_bytes));
+    [epoch as u32, (epoch >> 32) as u32, adapter.id.0, server, port, flags, vlan, mac[0], mac[1], 0]
+}
+
+/// `struct station`.
+fn station(port: u32, vlan: u16, [a, b, c, d, e, f]: MacOctets) -> [u32; 3] {
+    let [low, high] = vlan.to_ne_bytes();
+    [port, u32::from_ne_bytes([low, high, a, b]), u32::from_ne_bytes([c, d, e, f])]
+}
+
+/// For each VLAN of each port, a list of its members in the order of their cells: see `struct member`.
+fn lists(mut on_vlans: Vec<(u32, u32, u32)>) -> BTreeMap<[u32; 3], [u32; 1]> {
+    on_vlans.sort_unstable();
+    let mut before = (0, 0, 0);
+    let link = |(port, vlan, slot)| {
+        let after = if (before.0, before.1) == (port, vlan) { before.2 } else { 0 };
+        before = (port, vlan, slot);
+        ([port, vlan, after], [slot])
+    };
+    on_vlans.into_iter().map(link).collect()
+}

@@ -1,0 +1,252 @@
+//! The kernel carrier: eBPF programs that carry frames in a VXLAN tunnel, by tables that the engines write.
+//!
+//! ```text
+//!            publisher ── tables ──▶ ┌──────────────┐ ── frames that it cannot carry ──▶ engine in user space
+//!   engine's threads ◀── cells ────▶ │ bpf/*.c      │
+//!                                    └──── tunnel ──┘ ══ rails
+//! ```
+//!
+//! The engine in user space always runs. It says hello, holds frames, announces, and carries for peers without a tunnel.
+//! The programs decide nothing: they look up tables, and the words that the engine stores in [`Cell`]s.
+//!
+//! The programs belong to their devices, so they go on when the process ends. The next process loads its own programs
+//! with empty maps, fills those, and replaces the former programs. So no release has to read the maps of another one.
+
+mod attached;
+mod beacon;
+mod cells;
+mod flights;
+mod remnants;
+mod table;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use aya::maps::Map;
+use aya::programs::SchedClassifier;
+use aya::{Ebpf, EbpfLoader, include_bytes_aligned};
+use twinrail_datapath_sys::{create_tunnel, device_of_address, interface_index, mtu_of_device, set_link_up};
+use twinrail_proto::domain::{AdapterId, Rail, RailAddresses};
+use twinrail_proto::rail::TUNNEL_PORT;
+
+pub(crate) use beacon::{BEACON_EVERY, Beacon, BeaconSockets, FIRST_BEACON, LATELY};
+pub(crate) use cells::{Cell, Cells};
+pub(crate) use flights::{KernelFlight, kernel_flights};
+pub use remnants::remove_remnants;
+pub(crate) use remnants::{AGENT_END, agent_ends, silence};
+pub(crate) use table::Table;
+
+use crate::config::{CarrierChoice, RailsConfig, Role};
+use crate::counters::Counters;
+use crate::error::KernelError;
+use crate::rail::RailKind;
+use attached::Attached;
+use remnants::{Claim, PRIORITY};
+
+/// The mark of frames that the programs hand to the engine.
+pub(crate) const FOR_USER_SPACE: u32 = 0x7477_7200;
+
+/// The MTU of the tunnel, and of the agent's end of a veth pair: more than any vNIC has.
+pub(crate) const LARGEST_MTU: u32 = 9216;
+
+/// What carries the frames of a machine or of a vNIC.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Carrier {
+    Kernel,
+    /// With the reason.
+    UserSpace(String),
+}
+
+pub(crate) struct KernelCarrier {
+    pub cells: Arc<Cells>,
+    /// The number of the map in which the programs record frames; None: they do not.
+    pub flights: Option<u32>,
+    role: Role,
+    own: RailAddresses,
+    /// Of each rail; None: it lacked its address at the start.
+    rail_devices: [Option<String>; 2],
+    tunnel: i32,
+    attached: Arc<Mutex<Attached>>,
+    peers: Mutex<(Table<5, 1>, Table<1, 10>)>,
+    /// Why the last table could not be written. The engine then carries everything.
+    failure: Mutex<Option<String>>,
+    claim: Claim,
+}
+
+impl KernelCarrier {
+    /// Loads the programs and sets the tunnel up. Where that fails or is not wanted, what an earlier process left goes.
+    pub fn start(role: Role, config: &RailsConfig, recording: bool) -> Result<Self, KernelError> {
+        if Rail::ALL.iter().any(|&rail| config.addresses.on(rail).is_loopback()) {
+            return Err(KernelError::Loopback);
+        }
+        let wanted = match config.carrier {
+            CarrierChoice::User => Err(KernelError::Configured),
+            _ if config.kinds.iter().any(|it| *it != RailKind::Udp) => Err(KernelError::Verbs),
+            _ if has_its_own_clock() => Err(KernelError::TimeNamespace),
+            _ => Ok(()),
+        };
+        let claim = match Claim::take(role, wanted.is_ok()) {
+            Ok(claim) => claim,
+            Err(taken) => return Err(wanted.err().unwrap_or(taken)),
+        };
+        if role == Role::Director {
+            claim.remove_remnants()?;
+        }
+        let set_up = wanted.and_then(|()| set_up(role, recording));
+        let (attached, tunnel) = set_up.inspect_err(|_| _ = claim.remove_remnants())?;
+        let loaded = &mut lock(&attached).loaded;
+        let Some(Map::Array(cells)) = loaded.map("cells") else { return Err(KernelError::Missing("cells")) };
+        Ok(Self {
+            cells: Cells::map(cells)?,
+            flights: recording.then(|| flights::id(loaded)).transpose()?,
+            role,
+            own: config.addresses,
+            rail_devices: Rail::ALL.map(|rail| device_of_address(config.addresses.on(rail)).unwrap_or_default()),
+            tunnel,
+            peers: Mutex::new((Table::take(loaded, "senders")?, Table::take(loaded, "paths")?)),
+            attached: Arc::clone(&attached),
+            failure: Mutex::default(),
+            claim,
+        })
+    }
+
+    pub fn rail_mtu(&self, rail: Rail) -> Option<u32> {
+        mtu_of_device(self.rail_devices[rail.index()].as_ref()?).ok()
+    }
+
+    /// A map of this role's programs.
+    pub fn table<const K: usize, const V: usize>(&self, name: &'static str) -> Result<Table<K, V>, KernelError> {
+        Table::take(&mut lock(&self.attached).loaded, name)
+    }
+
+    /// Puts the program for this role's edges on a LAN port, or on the agent's end of a veth pair.
+    pub fn attach_to_edge(&self, device: i32) -> io::Result<()> {
+        lock(&self.attached).attach(edge_program(self.role), device, PRIORITY)
+    }
+
+    pub fn detach_from_edge(&self, device: i32) {
+        lock(&self.attached).detach(device, PRIORITY);
+    }
+
+    /// From now on this process's program takes the frames that come out of the tunnel.
+    pub fn attach_to_tunnel(&self) -> io::Result<()> {
+        lock(&self.attached).attach(FROM_TUNNEL, self.tunnel, PRIORITY)
+    }
+
+    /// Writes the addresses of the peers, each with its cell.
+    pub fn write_peers<'a>(&self, peers: impl Iterator<Item = (&'a Cell, RailAddresses)>) -> Result<(), KernelError> {
+        let (mut senders, mut paths) = (BTreeMap::new(), BTreeMap::new());
+        for (cell, addresses) in peers {
+            for rail in Rail::ALL {
+                let (number, remote) = ([cell.slot() * 2 + rail.index() as u32], address(addresses.on(rail)));
+                let ends = [remote, address(self.own.on(rail))];
+                senders.entry(remote).or_insert(number);
+                paths.insert(number, std::array::from_fn(|at| ends[at / 5][at % 5]));
+            }
+        }
+        let tables = &mut *lock(&self.peers);
+        tables.1.write(paths)?;
+        tables.0.write(senders)
+    }
+
+    /// Notes whether a table could be written. If it could not, peers are told that there is no tunnel here.
+    pub fn note_written(&self, written: Result<(), KernelError>) {
+        let failure = written.err().map(|it| it.to_string());
+        self.cells.machine().set_bypass(failure.is_some());
+        let mut known = lock(&self.failure);
+        if let Some(reason) = failure.as_ref().filter(|_| *known != failure) {
+            tracing::warn!(reason, "frames are carried in user space");
+        }
+        *known = failure;
+    }
+
+    /// Adds what the programs counted.
+    pub fn count<'a>(&self, counters: &mut Counters, adapters: impl Iterator<Item = (AdapterId, &'a Option<Cell>)>) {
+        let machine = self.cells.machine();
+        let adapters = adapters.filter_map(|(id, cell)| Some((id, cell.as_ref()?.counters())));
+        counters.add_kernel((machine.counters(), machine.fragmented()), adapters.collect());
+    }
+
+    pub fn carrier(&self) -> Carrier {
+        lock(&self.failure).clone().map_or(Carrier::Kernel, Carrier::UserSpace)
+    }
+
+    /// Removes the tunnel, and the programs of this role from all devices.
+    pub fn remove(&self) -> Result<(), KernelError> {
+        lock(&self.attached).forget();
+        self.claim.remove_remnants().map(drop)
+    }
+}
+
+/// By which the tunnel names an adapter. Two adapters of one server with the same label cannot both use it.
+pub(crate) fn label(adapter: AdapterId) -> u32 {
+    adapter.0 % FIRST_BEACON
+}
+
+const FROM_TUNNEL: &str = "from_tunnel";
+const HEAR: &str = "hear";
+
+fn edge_program(role: Role) -> &'static str {
+    match role {
+        Role::Director => "from_port",
+        Role::Server => "from_device",
+    }
+}
+
+/// The tunnel takes no frames yet, unless an earlier process's program is still there. It takes beacons.
+fn set_up(role: Role, recording: bool) -> Result<(Arc<Mutex<Attached>>, i32), KernelError> {
+    let name = remnants::tunnel_name(role);
+    let failed = |source| KernelError::Tunnel { name, source };
+    if interface_index(name).is_err() {
+        create_tunnel(name, TUNNEL_PORT, LARGEST_MTU).map_err(failed)?;
+        silence(name);
+    }
+    let tunnel = interface_index(name).map_err(failed)?;
+    let mut loaded = load(role, tunnel, recording)?;
+    let mtus = (role == Role::Director).then(|| Table::take(&mut loaded, "mtus")).transpose()?;
+    let attached = Attached::start(loaded, mtus).map_err(failed)?;
+    lock(&attached).attach(HEAR, tunnel, PRIORITY + 1).and_then(|()| set_link_up(tunnel)).map_err(failed)?;
+    Ok((attached, tunnel))
+}
+
+fn load(role: Role, tunnel: i32, recording: bool) -> Result<Ebpf, KernelError> {
+    let object = match role {
+        Role::Director => include_bytes_aligned!("../../bpf/director.o"),
+        Role::Server => include_bytes_aligned!("../../bpf/server.o"),
+    };
+    let (tunnel, recording) = (tunnel as u32, u32::from(recording));
+    let mut loader = EbpfLoader::new();
+    loader.btf(None).override_global("tunnel", &tunnel, true).override_global("recording", &recording, true);
+    if recording == 0 {
+        loader.map_max_entries(flights::MAP, 1);
+    }
+    let mut loaded = loader.load(object).map_err(KernelError::refused)?;
+    for name in [HEAR, FROM_TUNNEL, edge_program(role)] {
+        let program = loaded.program_mut(name).ok_or(KernelError::Missing(name))?;
+        <&mut SchedClassifier>::try_from(program).and_then(SchedClassifier::load).map_err(KernelError::refused)?;
+    }
+    Ok(loaded)
+}
+
+/// The programs read the machine's clock, whatever namespace this process is in: they would mistake the lease's end.
+fn has_its_own_clock() -> bool {
+    let offsets = std::fs::read_to_string("/proc/self/timens_offsets").unwrap_or_default();
+    offsets.lines().any(|it| it.starts_with("boottime") && it.split_whitespace().skip(1).any(|it| it != "0"))
+}
+
+/// `struct address`.
+fn address(address: IpAddr) -> [u32; 5] {
+    match address {
+        IpAddr::V4(it) => [it.to_bits(), 0, 0, 0, 0],
+        IpAddr::V6(it) => {
+            let word = |at: usize| u32::from_ne_bytes(it.octets().as_chunks().0[at]);
+            [word(0), word(1), word(2), word(3), 1]
+        }
+    }
+}
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

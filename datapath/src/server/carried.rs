@@ -1,0 +1,56 @@
+//! What carries each vNIC of a server at the moment, and why, for people.
+
+use twinrail_proto::domain::{Name, Rail};
+use twinrail_proto::rail::{ETHERNET_HEADER_LENGTH, TAG_LENGTH, TUNNEL_PORT};
+
+use super::forwarding::{Adapter, Forwarding};
+use super::way::WayWord;
+use crate::kernel::Carrier;
+use crate::peer::{PeerEntry, TUNNEL_HEADER, TunnelState};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Carried {
+    pub carrier: Carrier,
+    /// The successor that the server has switched to, ahead of a commit.
+    pub successor: Option<Name>,
+    /// Frames that the server sent and IP had to fragment.
+    pub fragmented: u64,
+    /// The MTU of a rail that carries every frame of this vNIC whole.
+    pub rail_mtu_needed: u32,
+}
+
+/// `machine`: what this server can do.
+pub(super) fn carried(table: &Forwarding, adapter: &Adapter, machine: &Carrier) -> Carried {
+    let way = adapter.cell.as_ref().map(WayWord::read);
+    let home = adapter.home.map(|it| &**table.peers.entry(it));
+    let is_chosen = |it: &&PeerEntry| it.cell.as_ref().map(|cell| cell.slot()) == way.map(WayWord::director);
+    let successor =
+        adapter.successors.iter().map(|&it| &**table.peers.entry(it)).find(|it| way.is_some() && is_chosen(it));
+    let carrier = match (machine, home) {
+        _ if way.is_some_and(WayWord::is_tunnelled) => Carrier::Kernel,
+        (Carrier::UserSpace(reason), _) => Carrier::UserSpace(format!("on its server: {reason}")),
+        _ if !adapter.has_label => Carrier::UserSpace("an older vNIC of its server has its label in the tunnel".into()),
+        (Carrier::Kernel, Some(home)) => Carrier::UserSpace(why_not(home)),
+        (Carrier::Kernel, None) => Carrier::UserSpace("it has no home".into()),
+    };
+    let ip_and_udp = if home.is_some_and(|it| it.addresses.on(Rail::A).is_ipv6()) { 48 } else { 28 };
+    let longest = u32::from(adapter.spec.mtu.get()) + (ETHERNET_HEADER_LENGTH + TAG_LENGTH) as u32;
+    Carried {
+        carrier,
+        successor: successor.map(|it| it.machine.name().clone()),
+        fragmented: adapter.cell.as_ref().map_or(0, |it| it.fragmented()),
+        rail_mtu_needed: longest + TUNNEL_HEADER + ip_and_udp,
+    }
+}
+
+fn why_not(home: &PeerEntry) -> String {
+    let director = &home.machine;
+    match home.paths.iter().filter(|it| it.is_up()).map(|it| it.tunnel()).max() {
+        None => format!("its server has no path to {director}"),
+        Some(TunnelState::Absent) => format!("{director} carries in user space"),
+        Some(TunnelState::OtherMtu) => format!("the rails of its server and of {director} have different MTUs"),
+        Some(TunnelState::Deaf | TunnelState::Hears) => {
+            format!("no beacons pass between its server and {director} yet; is UDP port {TUNNEL_PORT} open both ways?")
+        }
+    }
+}

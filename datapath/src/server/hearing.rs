@@ -1,0 +1,155 @@
+//! How a server hears one director, judged by the hellos and the beacons of both paths. No clock and no socket.
+//!
+//! | a path | is |
+//! |---|---|
+//! | up, beacons pass both ways | a rail of the tunnel |
+//! | up, beacons passed lately and are missing for 10 ms | silent |
+//! | up, and there is no tunnel that works | a way through user space |
+//! | down | silent |
+//!
+//! A silent director keeps its last way: frames that are sent there in vain cost nothing, and this server's own pause
+//! must not stop them.
+
+use std::time::Duration;
+
+use crate::kernel::LATELY;
+use crate::peer::TunnelState;
+use crate::rail::Nanos;
+
+/// Three beacons are missing.
+const SUSPECT_AFTER: Nanos = 9_000_000;
+
+/// A suspicion counts when a later look confirms it. After a pause of this machine the beacons that waited come first.
+const CONFIRM_AFTER: Nanos = 1_000_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Way {
+    UserSpace,
+    /// Bit 0 is rail A, bit 1 rail B.
+    Tunnel(u8),
+}
+
+/// What is known of one path.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Signs {
+    pub up: bool,
+    pub tunnel: TunnelState,
+    /// When the last beacon came; 0: never.
+    pub beacon: Nanos,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct Hearing {
+    pub way: Way,
+    /// Since when it was heard without a break.
+    since: Option<Nanos>,
+    suspected: [Option<Nanos>; 2],
+    /// Until then a director that has a tunnel is taken to hear this server's.
+    trusted_until: Nanos,
+    next_look: Option<Nanos>,
+}
+
+impl Hearing {
+    /// `trusted_until`: in the future if an earlier agent's programs are carrying. This one goes on as they did.
+    pub fn new(trusted_until: Nanos, now: Nanos) -> Self {
+        let way = if now < trusted_until { Way::Tunnel(3) } else { Way::UserSpace };
+        Self { way, since: None, suspected: [Some(0); 2], trusted_until, next_look: None }
+    }
+
+    pub fn look(&mut self, paths: [Signs; 2], now: Nanos) {
+        let (mut rails, mut user_space) = (0, false);
+        self.next_look = None;
+        for (rail, path) in paths.into_iter().enumerate() {
+            let beats = self.beats(rail, path.beacon, now);
+            let proven = path.tunnel == TunnelState::Hears && path.beacon != 0 && now < path.beacon + LATELY;
+            let trusted = now < self.trusted_until && matches!(path.tunnel, TunnelState::Deaf | TunnelState::Hears);
+            if path.up && if proven { beats } else { trusted } {
+                rails |= 1 << rail;
+            }
+            user_space |= path.up && !proven;
+        }
+        let way = if rails != 0 { Some(Way::Tunnel(rails)) } else { user_space.then_some(Way::UserSpace) };
+        self.way = way.unwrap_or(self.way);
+        self.since = way.map(|_| self.since.unwrap_or(now));
+    }
+
+    /// None: it is silent.
+    pub fn heard_for(&self, now: Nanos) -> Option<Duration> {
+        self.since.map(|it| Duration::from_nanos(now.saturating_sub(it)))
+    }
+
+    /// When a path may fall silent.
+    pub fn next_look(&self) -> Option<Nanos> {
+        self.next_look
+    }
+
+    fn beats(&mut self, rail: usize, beacon: Nanos, now: Nanos) -> bool {
+        let suspected = &mut self.suspected[rail];
+        *suspected = (beacon == 0 || now >= beacon + SUSPECT_AFTER).then(|| suspected.unwrap_or(now));
+        let until = suspected.map_or(beacon + SUSPECT_AFTER, |since| since + CONFIRM_AFTER);
+        if now < until {
+            self.next_look = Some(self.next_look.map_or(until, |it| it.min(until)));
+        }
+        now < until
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MS: Nanos = 1_000_000;
+    const START: Nanos = 5_000 * MS;
+
+    fn path(beacon_ms: u64) -> Signs {
+        Signs { up: true, tunnel: TunnelState::Hears, beacon: START + beacon_ms * MS }
+    }
+
+    /// The way after a look, if the director is heard.
+    fn look(hearing: &mut Hearing, paths: [Signs; 2], ms: u64) -> Option<Way> {
+        hearing.look(paths, START + ms * MS);
+        hearing.heard_for(START + ms * MS).map(|_| hearing.way)
+    }
+
+    #[test]
+    fn a_rail_and_then_the_director_fall_silent_after_ten_milliseconds() {
+        let hearing = &mut Hearing::new(0, START);
+        assert_eq!(look(hearing, [path(0), path(0)], 1), Some(Way::Tunnel(3)));
+        assert_eq!(hearing.next_look(), Some(START + 9 * MS));
+        assert_eq!(look(hearing, [path(0), path(9)], 9), Some(Way::Tunnel(3)));
+        assert_eq!(look(hearing, [path(0), path(9)], 10), Some(Way::Tunnel(2)));
+        assert_eq!(look(hearing, [path(0), path(9)], 18), Some(Way::Tunnel(2)));
+        assert_eq!(look(hearing, [path(0), path(9)], 19), None);
+        assert_eq!((hearing.way, hearing.next_look()), (Way::Tunnel(2), None));
+    }
+
+    #[test]
+    fn a_pause_of_the_server_itself_silences_nobody() {
+        let hearing = &mut Hearing::new(0, START);
+        look(hearing, [path(0), path(0)], 1);
+        assert_eq!(look(hearing, [path(0), path(0)], 50), Some(Way::Tunnel(3)));
+        assert_eq!(look(hearing, [path(50), path(50)], 51), Some(Way::Tunnel(3)));
+        assert_eq!(hearing.heard_for(START + 51 * MS), Some(Duration::from_millis(50)));
+    }
+
+    #[test]
+    fn without_a_tunnel_that_works_both_ways_frames_go_through_user_space() {
+        for tunnel in [TunnelState::Absent, TunnelState::OtherMtu, TunnelState::Deaf] {
+            let paths = [Signs { tunnel, ..path(0) }; 2];
+            assert_eq!(look(&mut Hearing::new(0, START), paths, 1), Some(Way::UserSpace));
+        }
+        let paths = [Signs { beacon: 0, ..path(0) }; 2];
+        assert_eq!(look(&mut Hearing::new(0, START), paths, 1), Some(Way::UserSpace));
+        // The beacons of a director that a partition has cut off may still come by multicast.
+        assert_eq!(look(&mut Hearing::new(0, START), [Signs { up: false, ..path(0) }; 2], 1), None);
+    }
+
+    #[test]
+    fn an_agent_that_inherits_devices_trusts_the_tunnel_for_a_while() {
+        let deaf = Signs { tunnel: TunnelState::Deaf, beacon: 0, up: true };
+        let hearing = &mut Hearing::new(START + 100 * MS, START);
+        assert_eq!(hearing.way, Way::Tunnel(3));
+        assert_eq!(look(hearing, [deaf, Signs { up: false, ..deaf }], 1), Some(Way::Tunnel(1)));
+        assert_eq!(look(hearing, [deaf; 2], 100), Some(Way::UserSpace));
+    }
+}

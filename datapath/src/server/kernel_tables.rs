@@ -1,0 +1,52 @@
+//! A server's forwarding table in the maps of `bpf/server.c`.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::forwarding::Forwarding;
+use crate::edge::pair::Pairs;
+use crate::error::KernelError;
+use crate::kernel::{KernelCarrier, Table, label};
+use crate::recorder::Recorder;
+
+pub(super) struct KernelTables {
+    pub carrier: Arc<KernelCarrier>,
+    pub pairs: Arc<Pairs>,
+    by_label: Table<1, 3>,
+    by_device: Table<1, 3>,
+    taken_over: bool,
+}
+
+impl KernelTables {
+    pub fn new(carrier: Arc<KernelCarrier>) -> Result<Self, KernelError> {
+        let (by_label, by_device) = (carrier.table("by_label")?, carrier.table("by_device")?);
+        let pairs = Arc::new(Pairs::new(Arc::clone(&carrier)));
+        Ok(Self { carrier, pairs, by_label, by_device, taken_over: false })
+    }
+
+    /// When it returns, the programs carry nothing that this table takes away.
+    pub fn write(&mut self, table: &Forwarding) {
+        let (mut by_label, mut by_device) = (BTreeMap::new(), BTreeMap::new());
+        for adapter in table.adapters().iter().filter(|it| it.has_label) {
+            if let Some((cell, device)) = adapter.cell.as_ref().zip(adapter.device.as_ref().and_then(|it| it.index())) {
+                // `struct vnic`.
+                let vnic = [adapter.id.0, cell.slot(), device];
+                by_label.insert([label(adapter.id)], vnic);
+                by_device.insert([device], vnic);
+            }
+        }
+        let peers = self.carrier.write_peers(table.peers.cells());
+        self.carrier.note_written(peers.and(self.by_label.write(by_label)).and(self.by_device.write(by_device)));
+    }
+
+    /// The first assigned table is in force: the programs of an earlier agent end. What they recorded is kept.
+    pub fn take_over(&mut self, recorder: Option<&Recorder>) {
+        if self.taken_over {
+            return;
+        }
+        if let Some(recorder) = recorder {
+            recorder.keep_kernel_flights(self.carrier.flights);
+        }
+        self.taken_over = self.pairs.take_over();
+    }
+}

@@ -1,0 +1,193 @@
+//! Steering: which director and which rails each vNIC of a server uses from one millisecond to the next, where the
+//! kernel carries. It listens to the beacons, asks [`Choose`], and writes the answer where the programs read it.
+
+use std::time::Duration;
+
+use twinrail_proto::domain::{Epoch, MAX_DIRECTORS, Rail};
+use twinrail_proto::rail::Choice;
+
+use super::forwarding::{Adapter, Forwarding};
+use super::hearing::{Hearing, Signs, Way};
+use super::ready::{Word, Words};
+use super::way::WayWord;
+use crate::config::Choose;
+use crate::fast_map::FastMap;
+use crate::kernel::{Beacon, BeaconSockets, Cell, LATELY};
+use crate::rail::Nanos;
+
+/// The longest time between two looks, while there are vNICs: a director that speaks again is noticed within it.
+const LOOK_EVERY: Nanos = 10_000_000;
+
+/// Between two beacons to each director.
+const BEACON_EVERY: Nanos = LATELY / 4;
+
+/// Frames of the director that was left are taken for so long: the LAN's switch has not learnt the new one yet.
+const OVERLAP: Nanos = 100_000_000;
+
+/// A group whose beacons are missing for so long does not reach this server.
+const NO_MULTICAST: Nanos = 9_000_000;
+
+pub(super) struct Steering {
+    choose: Choose,
+    sockets: BeaconSockets,
+    /// By the directors' cells.
+    hearings: FastMap<u32, Hearing>,
+    courses: FastMap<u32, Course>,
+    trusted_until: Nanos,
+    next_beacon: Nanos,
+    next_look: Option<Nanos>,
+}
+
+/// The choice of one vNIC within one epoch. Directors are named by their cells.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Course {
+    epoch: Epoch,
+    home: u32,
+    chosen: u32,
+    /// The one that was chosen before, and until when its frames are taken.
+    before: Option<(u32, Nanos)>,
+    /// See [`Choice::number`].
+    number: u8,
+}
+
+/// What a look has changed.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Changes {
+    /// Directors must hear of it at once.
+    pub ways: bool,
+    /// A vNIC has another director or another carrier.
+    pub courses: bool,
+}
+
+impl Steering {
+    /// `inherited`: the programs of an earlier agent are carrying.
+    pub fn new(choose: Choose, sockets: BeaconSockets, inherited: bool, now: Nanos) -> Self {
+        let (hearings, courses) = Default::default();
+        let trusted_until = if inherited { now + LATELY } else { 0 };
+        Self { choose, sockets, hearings, courses, trusted_until, next_beacon: 0, next_look: None }
+    }
+
+    pub fn adopt(&mut self, table: &Forwarding) {
+        self.hearings.retain(|slot, _| table.peers.cells().any(|(cell, _)| cell.slot() == *slot));
+        self.courses.retain(|id, _| table.adapters().iter().any(|it| it.id.0 == *id));
+    }
+
+    pub fn deadline(&self) -> Option<Nanos> {
+        self.next_look
+    }
+
+    /// A server without vNICs sends no beacons, so its directors send none to it.
+    pub fn look(&mut self, table: &Forwarding, now: Nanos) -> Changes {
+        if table.adapters().is_empty() && now >= self.trusted_until {
+            self.next_look = None;
+            return Changes::default();
+        }
+        let (ways, fell_silent) = self.listen(table, now);
+        if fell_silent || now >= self.next_beacon {
+            self.send_beacons(table, now);
+        }
+        let courses = table.adapters().iter().fold(false, |any, it| any | self.steer(table, it, now));
+        self.next_look = self.hearings.values().filter_map(Hearing::next_look).chain([now + LOOK_EVERY]).min();
+        Changes { ways: ways || courses, courses }
+    }
+
+    /// The place in the table of the director that the vNIC sends by.
+    pub fn director(&self, table: &Forwarding, adapter: &Adapter) -> Option<u32> {
+        let chosen = self.courses.get(&adapter.id.0).map(|it| it.chosen);
+        adapter.candidates().find(|&it| Some(slot(table, it)) == chosen).or(adapter.home)
+    }
+
+    /// What each candidate is told. One without a tunnel hears only that it is chosen.
+    pub fn words(&self, table: &Forwarding, adapter: &Adapter) -> Words {
+        let sent_by = self.director(table, adapter);
+        let number = self.courses.get(&adapter.id.0).map_or(0, |it| it.number);
+        let word = |director| {
+            let chosen = Some(director) == sent_by;
+            match self.way(adapter, slot(table, director)) {
+                Way::Tunnel(rails) => Some(Word { director, choice: Some(Choice { chosen, rails, number }) }),
+                Way::UserSpace => chosen.then_some(Word { director, choice: None }),
+            }
+        };
+        Words::of(table, adapter.candidates().filter_map(word))
+    }
+
+    /// Returns whether a way has changed, and whether a rail or a director has fallen silent.
+    fn listen(&mut self, table: &Forwarding, now: Nanos) -> (bool, bool) {
+        let (mut changed, mut fell_silent) = (false, false);
+        for peer in table.peers.entries() {
+            let Some(cell) = &peer.cell else { continue };
+            let hearing = self.hearings.entry(cell.slot()).or_insert_with(|| Hearing::new(self.trusted_until, now));
+            let (way, heard) = (hearing.way, hearing.heard_for(now).is_some());
+            let signs = |rail: Rail| {
+                let path = &peer.paths[rail.index()];
+                Signs { up: path.is_up(), tunnel: path.tunnel(), beacon: cell.heard_any(rail) }
+            };
+            hearing.look(Rail::ALL.map(signs), now);
+            changed |= hearing.way != way;
+            fell_silent |= heard && hearing.heard_for(now).is_none() || way == Way::Tunnel(3) && hearing.way != way;
+        }
+        (changed, fell_silent)
+    }
+
+    fn send_beacons(&mut self, table: &Forwarding, now: Nanos) {
+        self.next_beacon = now + BEACON_EVERY;
+        self.sockets.open();
+        for (cell, addresses) in table.peers.cells() {
+            for rail in Rail::ALL {
+                let by_group = now < cell.heard(rail, Beacon::Multicast) + NO_MULTICAST;
+                self.sockets.send(
+                    rail,
+                    Some(addresses.on(rail)),
+                    if by_group { Beacon::Multicast } else { Beacon::Unicast },
+                );
+            }
+        }
+    }
+
+    /// Returns whether the vNIC has another director or another carrier now.
+    fn steer(&mut self, table: &Forwarding, adapter: &Adapter, now: Nanos) -> bool {
+        let Some(cell) = &adapter.cell else { return false };
+        let (epoch, home) = (adapter.epoch, adapter.home.map_or(0, |it| slot(table, it)));
+        let at_home = Course { epoch, home, chosen: home, before: None, number: 0 };
+        let former = self.courses.get(&adapter.id.0).copied().unwrap_or(at_home);
+        let mut course = if (former.epoch, former.home) == (epoch, home) { former } else { at_home };
+        let chosen = self.choose(table, adapter, &course, now);
+        if chosen != course.chosen {
+            course = Course { chosen, before: Some((course.chosen, now + OVERLAP)), ..course };
+        }
+        course.number = (former.number + u8::from(chosen != former.chosen)) % 16;
+        course.before.take_if(|(_, until)| now >= *until);
+        self.courses.insert(adapter.id.0, course);
+        let rails = if let Way::Tunnel(rails) = self.way(adapter, chosen) { rails } else { 0 };
+        let directors = (chosen, course.before.map_or(0, |it| it.0));
+        WayWord::new(epoch, directors, rails, adapter.paused).write(cell, epoch)
+    }
+
+    /// Only directors with a tunnel stand by. A home without one is not left: it would not announce the vNIC's return.
+    fn choose(&self, table: &Forwarding, adapter: &Adapter, course: &Course, now: Nanos) -> u32 {
+        let has_tunnel = |director| self.way(adapter, director) != Way::UserSpace;
+        // The successors of a vNIC that is paused are those of its next epoch.
+        if adapter.paused || course.chosen == course.home && !has_tunnel(course.home) {
+            return course.chosen;
+        }
+        let candidates = || adapter.candidates().map(|it| slot(table, it));
+        let mut heard_for: [Option<Duration>; MAX_DIRECTORS] = [None; MAX_DIRECTORS];
+        let mut count = 0;
+        let offered = |&director: &u32| director == course.home || has_tunnel(director);
+        for (heard_for, director) in heard_for.iter_mut().zip(candidates().filter(offered)) {
+            *heard_for = self.hearings.get(&director).and_then(|it| it.heard_for(now));
+            count += 1;
+        }
+        let current = candidates().filter(offered).position(|it| it == course.chosen).unwrap_or(count);
+        let place = (self.choose)(current, &heard_for[..count]);
+        candidates().filter(offered).nth(place).unwrap_or(course.home)
+    }
+
+    fn way(&self, adapter: &Adapter, director: u32) -> Way {
+        self.hearings.get(&director).filter(|_| adapter.has_label).map_or(Way::UserSpace, |it| it.way)
+    }
+}
+
+fn slot(table: &Forwarding, director: u32) -> u32 {
+    table.peers.entry(director).cell.as_ref().map_or(0, Cell::slot)
+}

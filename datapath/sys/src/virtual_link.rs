@@ -1,0 +1,91 @@
+//! Devices that outlive their process: veth pairs and VXLAN devices, by rtnetlink.
+
+use std::io;
+
+use libc::{
+    IFLA_ADDRESS, IFLA_IFALIAS, IFLA_IFNAME, IFLA_INFO_DATA, IFLA_INFO_KIND, IFLA_LINK, IFLA_LINKINFO, IFLA_MTU,
+    NLM_F_CREATE, NLM_F_EXCL, NLM_F_REQUEST, RTM_DELLINK, RTM_GETLINK, RTM_NEWLINK,
+};
+
+use crate::link::{HEADER, LINK, about_link, acknowledged, ask, attribute, change, find_attribute, finish};
+
+/// `linux/veth.h` and `linux/if_link.h`.
+const VETH_INFO_PEER: u16 = 1;
+const IFLA_VXLAN_LEARNING: u16 = 7;
+const IFLA_VXLAN_PORT: u16 = 15;
+const IFLA_VXLAN_GBP: u16 = 23;
+const IFLA_VXLAN_COLLECT_METADATA: u16 = 25;
+
+/// How a device is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LinkFacts {
+    pub mac: [u8; 6],
+    pub mtu: u32,
+    /// The number of the other end of a veth pair; 0: it is not one.
+    pub other_end: i32,
+    pub alias: String,
+}
+
+/// Makes a veth pair, both ends down. Fails when any device has one of these names. The first end has its address from
+/// the start, so udev gives it no other.
+pub fn create_pair((name, mac): (&str, [u8; 6]), other_end: &str, mtu: u32) -> io::Result<()> {
+    let mut data = Vec::new();
+    attribute(&mut data, VETH_INFO_PEER, &named(other_end, mtu)[HEADER..]);
+    let mut message = named(name, mtu);
+    attribute(&mut message, IFLA_ADDRESS, &mac);
+    create(message, "veth", &data)
+}
+
+/// Makes a VXLAN device, down, whose packets get their addresses and their group policy from eBPF programs.
+pub fn create_tunnel(name: &str, port: u16, mtu: u32) -> io::Result<()> {
+    let mut data = Vec::new();
+    attribute(&mut data, IFLA_VXLAN_COLLECT_METADATA, &[1]);
+    attribute(&mut data, IFLA_VXLAN_GBP, &[]);
+    attribute(&mut data, IFLA_VXLAN_LEARNING, &[0]);
+    attribute(&mut data, IFLA_VXLAN_PORT, &port.to_be_bytes());
+    create(named(name, mtu), "vxlan", &data)
+}
+
+pub fn set_link_up(index: i32) -> io::Result<()> {
+    change(about_link(index, true), RTM_NEWLINK, 0)
+}
+
+pub fn set_link_alias(index: i32, alias: &str) -> io::Result<()> {
+    let mut message = about_link(index, false);
+    attribute(&mut message, IFLA_IFALIAS, alias.as_bytes());
+    change(message, RTM_NEWLINK, 0)
+}
+
+/// Either end of a veth pair takes the other one along.
+pub fn remove_link(index: i32) -> io::Result<()> {
+    change(about_link(index, false), RTM_DELLINK, 0)
+}
+
+pub fn link_facts(index: i32) -> io::Result<LinkFacts> {
+    let mut message = about_link(index, false);
+    finish(&mut message, RTM_GETLINK, NLM_F_REQUEST);
+    let answer = ask(&message)?;
+    if answer.get(4..6) != Some(&RTM_NEWLINK.to_ne_bytes()) {
+        acknowledged(&answer)?;
+    }
+    let find = |kind| find_attribute(answer.get(HEADER + LINK..).unwrap_or_default(), kind).unwrap_or_default();
+    let number = |kind| find(kind).first_chunk().copied().map_or(0, u32::from_ne_bytes);
+    let mac = find(IFLA_ADDRESS).first_chunk().copied().unwrap_or_default();
+    let alias = String::from_utf8_lossy(find(IFLA_IFALIAS)).trim_end_matches('\0').to_owned();
+    Ok(LinkFacts { mac, mtu: number(IFLA_MTU), other_end: number(IFLA_LINK) as i32, alias })
+}
+
+fn named(name: &str, mtu: u32) -> Vec<u8> {
+    let mut message = about_link(0, false);
+    attribute(&mut message, IFLA_IFNAME, &[name.as_bytes(), &[0]].concat());
+    attribute(&mut message, IFLA_MTU, &mtu.to_ne_bytes());
+    message
+}
+
+fn create(mut message: Vec<u8>, kind: &str, data: &[u8]) -> io::Result<()> {
+    let mut info = Vec::new();
+    attribute(&mut info, IFLA_INFO_KIND, kind.as_bytes());
+    attribute(&mut info, IFLA_INFO_DATA, data);
+    attribute(&mut message, IFLA_LINKINFO, &info);
+    change(message, RTM_NEWLINK, NLM_F_CREATE | NLM_F_EXCL)
+}

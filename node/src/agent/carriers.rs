@@ -1,0 +1,32 @@
+//! What carries each vNIC of this server, for the log and for the directors.
+
+use std::collections::BTreeMap;
+
+use twinrail_datapath::Carried;
+use twinrail_proto::domain::AdapterId;
+use twinrail_proto::grpc::v1;
+
+use crate::carrier::write_carried;
+
+#[derive(Default)]
+pub struct Carriers(BTreeMap<AdapterId, Carried>);
+
+impl Carriers {
+    /// Logs each switch ahead of a commit, and each change of the carrier.
+    pub fn update(&mut self, newest: BTreeMap<AdapterId, Carried>) {
+        for (id, now) in &newest {
+            let Some(before) = self.0.get(id) else { continue };
+            if let Some(successor) = now.successor.as_ref().filter(|_| before.successor != now.successor) {
+                tracing::info!(adapter = id.0, %successor, "switched ahead of a commit");
+            }
+            if before.carrier != now.carrier {
+                tracing::info!(adapter = id.0, carrier = ?now.carrier, "carried otherwise");
+            }
+        }
+        self.0 = newest;
+    }
+
+    pub fn of(&self, adapter: AdapterId) -> Option<v1::Carrier> {
+        self.0.get(&adapter).cloned().map(write_carried)
+    }
+}
