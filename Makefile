@@ -109,7 +109,7 @@ bench-lan: release
 	@target/release/lab bench lan
 
 bench-failover: release
-	@target/release/lab bench failover
+	@target/release/lab bench failover many
 
 bench-vhba: release
 	@target/release/lab bench vhba

@@ -11,6 +11,7 @@ use crate::lab::{Lab, Layout};
 use crate::measure::clock::{self, milliseconds};
 
 /// Power cuts of each kind. keepalived's default takes seconds each time, and hardly varies.
+const OWN_CUTS: usize = 50;
 const CUTS: usize = 20;
 const CUTS_AT_DEFAULT: usize = 5;
 /// A longer gap, in ms, is an outlier: the logs are kept for analysis.
@@ -23,14 +24,16 @@ pub fn run(sides: Sides) -> Result<()> {
     let default = others(Interval::Default, CUTS_AT_DEFAULT)?;
     let twinrail = if sides.twinrail { twinrail()? } else { Vec::new() };
     let own = median(twinrail.iter().copied());
-    let mut out = table(&["", "power cuts", "median ms", "longest ms", "twinrail's median / this"]);
+    let mut out = table(&["", "power cuts", "median ms", "second longest", "longest ms", "twinrail's median / this"]);
     for (name, gaps) in
         [("twinrail", &twinrail), ("keepalived, smallest interval", &smallest), ("keepalived, default", &default)]
     {
         let middle = median(gaps.iter().copied());
-        let longest = gaps.iter().copied().fold(0.0, f64::max);
+        let mut sorted = gaps.clone();
+        sorted.sort_by(f64::total_cmp);
+        let [longest, second] = [(); 2].map(|()| format!("{:.0}", sorted.pop().unwrap_or_default()));
         let share = if gaps.is_empty() { "-".to_owned() } else { ratio(own, middle) };
-        out.add_row([name.to_owned(), gaps.len().to_string(), format!("{middle:.0}"), format!("{longest:.0}"), share]);
+        out.add_row([name.to_owned(), gaps.len().to_string(), format!("{middle:.0}"), second, longest, share]);
     }
     println!("{out}");
     if sides.twinrail { planned::run() } else { Ok(()) }
@@ -46,7 +49,7 @@ fn keepalived(interval: Interval, cuts: usize) -> Result<Vec<f64>> {
 /// Cuts the power of the first vNIC's home, again and again; the director comes back each time before the next cut.
 fn twinrail() -> Result<Vec<f64>> {
     Scenario::watched(Layout::default(), &["s1"])?
-        .check(|scenario| (1..=CUTS).map(|number| cut(scenario, number)).collect())
+        .check(|scenario| (1..=OWN_CUTS).map(|number| cut(scenario, number)).collect())
 }
 
 fn cut(scenario: &mut Scenario, number: usize) -> Result<f64> {

@@ -1,7 +1,7 @@
-//! `make bench-lan`: traffic from a server to the LAN, beside kernel VXLAN + bridge and one veth pair.
+//! `make bench-lan`: traffic from a server to the LAN, by each carrier, beside kernel VXLAN + bridge and one veth pair.
 
 use std::net::{SocketAddr, UdpSocket};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use serde::de::DeserializeOwned;
@@ -17,8 +17,8 @@ use crate::lab::{Lab, Layout, shell};
 use crate::measure::report::{FramesReport, RoundTripReport};
 
 /// Every way is measured so often, in turn, and the median counts.
-const ROUNDS: usize = 3;
-const TCP_SECONDS: &str = "3";
+const ROUNDS: usize = 5;
+const TCP_SECONDS: &str = "2";
 const FRAME_SECONDS: &str = "2";
 /// Datagrams that nobody reads go here: a socket is open, so that the kernel does not answer each with an error.
 const DISCARD_PORT: u16 = 9;
@@ -29,7 +29,9 @@ struct Figures {
     one_stream_gbit: f64,
     four_streams_gbit: f64,
     small_frames_kpps: f64,
-    round_trip_us: f64,
+    round_trip_us: [f64; 2],
+    /// With four streams: of all cores, for everything on the way.
+    processor_ms_a_gbit: f64,
 }
 
 pub fn run(sides: Sides) -> Result<()> {
@@ -41,10 +43,11 @@ pub fn run(sides: Sides) -> Result<()> {
     if sides.others {
         ways.extend([(&kernel, vxlan::pair(&kernel)?), (&kernel, vxlan::tunnel(&kernel)?)]);
     }
-    let twinrail = if sides.twinrail { Some(twinrail()?) } else { None };
-    if let Some((scenario, way)) = &twinrail {
-        ways.push((&scenario.lab, way.clone()));
-    }
+    let carriers = [("twinrail", one_director()), ("twinrail, user space", one_director().in_user_space())];
+    // Another build may not know the setting.
+    let carriers = carriers.into_iter().take(if std::env::var_os("TWINRAIL_BIN").is_some() { 1 } else { 2 });
+    let twinrail = carriers.filter(|_| sides.twinrail).map(twinrail).collect::<Result<Vec<_>>>()?;
+    ways.extend(twinrail.iter().map(|(scenario, way)| (&scenario.lab, way.clone())));
     let mut rounds: Vec<Vec<Figures>> = vec![Vec::new(); ways.len()];
     for _ in 0..ROUNDS {
         for ((lab, way), figures) in ways.iter().zip(&mut rounds) {
@@ -60,36 +63,55 @@ fn one_director() -> Layout {
     Layout::of(&[("d1", DirectorRole::Active)], 1)
 }
 
-fn twinrail() -> Result<(Scenario, Way)> {
-    let (scenario, cards) = Scenario::deployed(Layout { flight_recorder: false, ..one_director() }, &["s1"])?;
+fn twinrail((name, layout): (&'static str, Layout)) -> Result<(Scenario, Way)> {
+    let (scenario, cards) = Scenario::deployed(Layout { flight_recorder: false, ..layout }, &["s1"])?;
     let source = cards.first().context("no vNIC was deployed")?.address;
-    Ok((scenario, Way { name: "twinrail", source, target: LAN_HOST, far_device: "lan0" }))
+    Ok((scenario, Way { name, source, target: LAN_HOST, far_device: "lan0" }))
 }
 
-/// The figures, and each as a ratio to VXLAN's. Of the round trip, less is better.
+/// The figures, and each as a ratio to VXLAN's. Of round trips and processor time, less is better.
 fn print(names: &[&str], rounds: &[Vec<Figures>]) {
-    let columns: [fn(&Figures) -> f64; 4] =
-        [|it| it.one_stream_gbit, |it| it.four_streams_gbit, |it| it.small_frames_kpps, |it| it.round_trip_us];
+    let columns: [fn(&Figures) -> f64; 6] = [
+        |it| it.one_stream_gbit,
+        |it| it.four_streams_gbit,
+        |it| it.processor_ms_a_gbit,
+        |it| it.small_frames_kpps,
+        |it| it.round_trip_us[0],
+        |it| it.round_trip_us[1],
+    ];
     let medians = rounds.iter().map(|figures| columns.map(|column| median(figures.iter().map(column))));
-    let medians: Vec<[f64; 4]> = medians.collect();
+    let medians: Vec<[f64; 6]> = medians.collect();
     let vxlan = names.iter().position(|name| *name == vxlan::NAME);
-    let yardstick = vxlan.map_or([0.0; 4], |index| medians[index]);
-    let header = ["", "TCP 1 stream Gbit/s", "4 streams Gbit/s", "64-byte frames kpps", "round trip p50 us"];
+    let yardstick = vxlan.map_or([0.0; 6], |index| medians[index]);
+    let header =
+        ["", "TCP 1 stream Gbit/s", "4 streams", "processor ms a Gbit", "64-byte kpps", "round trip p50 us", "p99"];
     let mut out = table(&header);
     for (name, figures) in names.iter().zip(&medians) {
         let cell = |index: usize| format!("{:.1} ({})", figures[index], ratio(figures[index], yardstick[index]));
-        out.add_row([(*name).to_owned(), cell(0), cell(1), cell(2), cell(3)]);
+        out.add_row(std::iter::once((*name).to_owned()).chain((0..columns.len()).map(cell)));
     }
     println!("{out}\nIn brackets: as a ratio to kernel VXLAN + bridge.");
 }
 
 fn measure(lab: &Lab, way: &Way) -> Result<Figures> {
+    let one_stream_gbit = tcp(lab, way, "1")?;
+    let (start, idle) = (Instant::now(), idle_seconds()?);
+    let four_streams_gbit = tcp(lab, way, "4")?;
+    let cores = std::thread::available_parallelism()?.get() as f64;
+    let busy = cores - (idle_seconds()? - idle) / start.elapsed().as_secs_f64();
     Ok(Figures {
-        one_stream_gbit: tcp(lab, way, "1")?,
-        four_streams_gbit: tcp(lab, way, "4")?,
+        one_stream_gbit,
+        four_streams_gbit,
+        processor_ms_a_gbit: 1e3 * busy / four_streams_gbit,
         small_frames_kpps: small_frames(lab, way)?,
         round_trip_us: round_trip(lab, way)?,
     })
+}
+
+/// Of all cores together, since the machine started.
+fn idle_seconds() -> Result<f64> {
+    let uptime = std::fs::read_to_string("/proc/uptime")?;
+    uptime.split_whitespace().nth(1).and_then(|it| it.parse().ok()).context("/proc/uptime has no idle time")
 }
 
 fn tcp(lab: &Lab, way: &Way, streams: &str) -> Result<f64> {
@@ -116,9 +138,9 @@ fn small_frames(lab: &Lab, way: &Way) -> Result<f64> {
     Ok((received()? - before) as f64 / report.seconds / 1e3)
 }
 
-fn round_trip(lab: &Lab, way: &Way) -> Result<f64> {
+fn round_trip(lab: &Lab, way: &Way) -> Result<[f64; 2]> {
     let report: RoundTripReport = program(lab, way, &["round-trip"], ECHO_PORT)?;
-    Ok(report.p50 as f64 / 1e3)
+    Ok([report.p50, report.p99].map(|it| it as f64 / 1e3))
 }
 
 fn program<T: DeserializeOwned>(lab: &Lab, way: &Way, what: &[&str], port: u16) -> Result<T> {

@@ -5,6 +5,7 @@ pub mod api;
 pub mod failover;
 pub mod lan;
 pub mod load;
+mod many;
 mod planned;
 mod table;
 pub mod vhba;
@@ -22,6 +23,8 @@ pub enum Benchmark {
     Lan,
     /// The gap of a failover beside keepalived; of a rail's cut and of planned moves.
     Failover,
+    /// The gaps when a home of 4,000 vNICs loses its power.
+    Many,
     /// A vHBA's disk beside libiscsi straight to the array, and nbdkit.
     Vhba,
 }
@@ -50,13 +53,15 @@ pub struct Sides {
 
 pub fn run(options: &BenchOptions) -> Result<()> {
     let _turn = remnants::turn()?;
-    let all = [Benchmark::Api, Benchmark::Lan, Benchmark::Failover, Benchmark::Vhba];
+    let all = [Benchmark::Api, Benchmark::Lan, Benchmark::Failover, Benchmark::Many, Benchmark::Vhba];
     let which = if options.which.is_empty() { &all[..] } else { &options.which };
     let sides = Sides { twinrail: options.only != Some(Side::Others), others: options.only != Some(Side::Twinrail) };
     which.iter().try_for_each(|benchmark| match benchmark {
         Benchmark::Api => api::run(sides),
         Benchmark::Lan => lan::run(sides),
         Benchmark::Failover => failover::run(sides),
+        Benchmark::Many if sides.twinrail => many::run(),
+        Benchmark::Many => Ok(()),
         Benchmark::Vhba => vhba::run(sides),
     })
 }

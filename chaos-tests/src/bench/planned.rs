@@ -7,22 +7,27 @@ use super::table::{median, table};
 use crate::lab::Layout;
 use crate::lab::planned::move_profile;
 use crate::lab::probes::Window;
-use crate::lab::scenario::Scenario;
-use crate::measure::clock::milliseconds;
+use crate::lab::scenario::{AFTERMATH, RETURNS_WITHIN, Scenario};
+use crate::measure::clock::{self, milliseconds};
 
 const AIM: f64 = 50.0;
 /// Of everything but a profile's move, for which a whole lab is made each time.
 const TIMES: usize = 20;
 const PROFILE_MOVES: usize = 5;
 
+/// Each time, what the vNICs saw.
+type Seen = Vec<Vec<Window>>;
+
 pub fn run() -> Result<()> {
     println!("The longest gap that a 1 ms prober sees of what should hardly show; aim: {AIM} ms");
-    let (cuts, moves, drains) = Scenario::watched(Layout::default(), &["s1", "s2"])?
-        .check(|scenario| Ok((rail_cuts(scenario)?, vnic_moves(scenario)?, drains(scenario)?)))?;
+    let (cuts, moves, drains, (kills, pauses)) = Scenario::watched(Layout::default(), &["s1", "s2"])?
+        .check(|scenario| Ok((rail_cuts(scenario)?, vnic_moves(scenario)?, drains(scenario)?, processes(scenario)?)))?;
     let profiles = (0..PROFILE_MOVES).map(|_| move_profile().map(|it| vec![it])).collect::<Result<Vec<_>>>()?;
     let mut out = table(&["", "times", "median ms", "longest ms", "within the aim", "probes lost at most"]);
     for (name, seen) in [
         ("a rail is cut and restored", cuts),
+        ("a home's process is killed", kills),
+        ("a home's process is stopped", pauses),
         ("a vNIC moves to another director", moves),
         ("a director is drained", drains),
         ("a profile moves to another server", profiles),
@@ -62,6 +67,22 @@ fn vnic_moves(scenario: &mut Scenario) -> Result<Vec<Vec<Window>>> {
         scenario.plan(&format!("vnic move {vnic} --to {to}"), |homes, _| Ok(homes[0] == *to))
     };
     (0..TIMES).map(one).collect()
+}
+
+/// What the first vNIC saw when its home's process was killed, and when it was stopped. The machine lives.
+fn processes(scenario: &mut Scenario) -> Result<(Seen, Seen)> {
+    let mut one = |kill: bool| {
+        let (home, at) = (scenario.first_home()?, clock::now());
+        if kill { scenario.lab.kill(&home) } else { scenario.lab.pause(&home) }?;
+        std::thread::sleep(AFTERMATH);
+        let seen = scenario.windows(at)?[..1].to_vec();
+        if kill { scenario.lab.start(&home) } else { scenario.lab.resume(&home) }?;
+        scenario.cli()?.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(&home))?;
+        std::thread::sleep(2 * AFTERMATH);
+        Ok(seen)
+    };
+    let mut times = |kill| (0..TIMES / 2).map(|_| one(kill)).collect::<Result<_>>();
+    Ok((times(true)?, times(false)?))
 }
 
 /// Each time the home of the first vNIC, which comes back to work before the next.

@@ -10,7 +10,7 @@ ln -sfn "$exchange/../kernel/lib/modules/$(uname -r)" "/lib/modules/$(uname -r)"
 hostname guest
 ip link set lo up
 # What is missing here is said by what needs it.
-modprobe -a rdma_rxe ib_uverbs rdma_ucm veth bridge tun loop nf_tables sch_netem fuse 2>&1 | sed 's/^/guest: /' > /dev/console
+modprobe -a rdma_rxe ib_uverbs rdma_ucm veth bridge tun loop nf_tables sch_netem fuse vxlan sch_ingress cls_bpf 2>&1 | sed 's/^/guest: /' > /dev/console
 ulimit -l unlimited
 for port in /sys/class/virtio-ports/*; do
     if [ "$(cat "$port/name")" = twinrail ]; then

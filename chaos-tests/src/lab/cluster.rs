@@ -30,6 +30,7 @@ pub struct Home {
     pub director: String,
     /// Protobuf's JSON has 64-bit numbers as strings.
     pub epoch: String,
+    pub successors: Vec<String>,
 }
 
 impl Vnic {

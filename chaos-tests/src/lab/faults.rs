@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use rustix::process::Signal;
+use twinrail_datapath::{Role, keep_flight_records, remove_remnants};
 use twinrail_proto::domain::Rail;
 
 use super::build::port;
-use super::config::INTERNAL_PORT;
+use super::config::{INTERNAL_PORT, flight_file};
 use super::process::Process;
 use super::{Lab, Machine, Segment, rdma, shell};
 use crate::measure::clock::{self, Nanos};
@@ -30,8 +31,20 @@ impl Lab {
 
     /// Power comes back: links up, and the process starts with the data that it had on disk.
     pub fn power_on(&mut self, name: &str) -> Result<()> {
+        self.boot(name)?;
         self.set_ports(name, "up")?;
         self.start(name)
+    }
+
+    /// A machine that starts has none of the devices and programs that outlive a process.
+    pub fn boot(&self, name: &str) -> Result<()> {
+        let flight = flight_file(&self.run_dir, name);
+        if flight.exists() {
+            keep_flight_records(&flight)?;
+        }
+        let remove =
+            || [Role::Director, Role::Server].into_iter().try_for_each(|it| Ok(remove_remnants(it).map(drop)?));
+        self.namespace(name)?.run(remove)
     }
 
     /// SIGKILL alone: the links stay up and the kernel closes the sockets.

@@ -178,6 +178,14 @@ impl Layout {
         }
     }
 
+    /// No machine lets its kernel carry.
+    pub fn in_user_space(mut self) -> Self {
+        for extra in [&mut self.director_extra, &mut self.server_extra] {
+            extra.insert("carrier".to_owned(), "user".into());
+        }
+        self
+    }
+
     /// For tests in which nobody may be missed by mistake, however slow the machine is.
     pub fn calm(self) -> Self {
         let extra = toml::Table::from_iter([("timing".to_owned(), timing_table(&FORGIVING).into())]);

@@ -151,7 +151,18 @@ impl Lab {
         source: Ipv4Addr,
         target: SocketAddr,
     ) -> Result<RunningProber> {
-        let interval = setting::measures().probe_every.as_micros();
+        self.start_prober_every(setting::measures().probe_every, machine, label, source, target)
+    }
+
+    pub fn start_prober_every(
+        &self,
+        interval: Duration,
+        machine: &str,
+        label: &str,
+        source: Ipv4Addr,
+        target: SocketAddr,
+    ) -> Result<RunningProber> {
+        let interval = interval.as_micros();
         let process = self.measure("prober", ("--interval-us", interval), machine, label, source, target)?;
         Ok(RunningProber { process, read: 0, events: Vec::new(), last_answer: None, settled: 0 })
     }

@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use serde_json::Value;
 use twinrail_proto::domain::Rail;
 
 use super::card::{Card, Seen, Watched};
@@ -187,6 +188,24 @@ impl Lab {
         let mac = self.mac_of(server, device)?;
         ensure!(mac == vnic.mac, "{server}'s {device} has MAC {mac}, the cluster says {}", vnic.mac);
         Ok(())
+    }
+
+    /// Waits until the agent says that the kernel carries each vNIC of the profile, by its home.
+    pub fn wait_for_kernel(&self, profile: &str) -> Result<()> {
+        let by_kernel = |it: &Value| {
+            let carrier = |device| &it["vnics"][device]["device"]["carrier"];
+            let at_home = |device| carrier(device)["successor"].as_str().is_none_or(str::is_empty);
+            DEVICES.iter().all(|it| carrier(*it)["kind"] == "CARRIER_KIND_KERNEL" && at_home(*it))
+        };
+        self.any_cli()?.wait_until(&format!("profile show {profile}"), APPEARS_WITHIN, by_kernel).map(drop)
+    }
+
+    /// Ends a server's agent, with SIGKILL or in order, and waits until the next one has taken the profile over.
+    pub fn restart_agent(&mut self, server: &str, profile: &str, kill: bool) -> Result<()> {
+        if kill { self.kill(server) } else { self.stop(server) }?;
+        std::thread::sleep(AFTERMATH);
+        self.start(server)?;
+        self.wait_for_kernel(profile)
     }
 
     /// Gives a director its power back and waits until it votes.

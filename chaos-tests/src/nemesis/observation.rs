@@ -57,6 +57,9 @@ pub struct Sighting {
     /// Empty: nobody.
     pub home: String,
     pub epoch: u64,
+    /// As flight records name it.
+    pub adapter_id: u32,
+    pub successors: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -163,25 +166,27 @@ impl Observer {
 
     /// Writes down what is new of a profile's adapters.
     fn note(&self, revision: u64, profile: v1::Profile, known: &mut Known) {
-        let vnics = profile.vnics.into_values().map(|it| (it.name, it.mac, it.home));
-        let vhbas = profile.vhbas.into_values().map(|it| (it.name, it.wwpn, it.home));
-        for (name, identity, home) in vnics.chain(vhbas) {
+        let vnics = profile.vnics.into_values().map(|it| (it.name, it.adapter_id, it.mac, it.home));
+        let vhbas = profile.vhbas.into_values().map(|it| (it.name, it.adapter_id, it.wwpn, it.home));
+        for (name, adapter_id, identity, home) in vnics.chain(vhbas) {
             let home = home.unwrap_or_default();
             let last = |name: &str| name.rsplit('/').next().unwrap_or_default().to_owned();
-            let seen = (identity, last(&home.director), home.epoch);
+            let seen =
+                (identity, last(&home.director), home.epoch, home.successors.iter().map(|it| last(it)).collect());
             let adapter = format!("{}/{}", name.split('/').nth(1).unwrap_or_default(), last(&name));
             if known.insert(adapter.clone(), seen.clone()) != Some(seen.clone()) {
-                let ((identity, home, epoch), director) = (seen, self.director.clone());
+                let ((identity, home, epoch, successors), director) = (seen, self.director.clone());
                 let at = clock::now();
-                let sighting = Sighting { at, director, revision, adapter, identity, home, epoch };
+                let sighting =
+                    Sighting { at, director, revision, adapter, identity, home, epoch, adapter_id, successors };
                 lock(&self.observed).sightings.push(sighting);
             }
         }
     }
 }
 
-/// Identity, home and epoch of each adapter, as last seen.
-type Known = BTreeMap<String, (String, String, u64)>;
+/// Identity, home, epoch and successors of each adapter, as last seen.
+type Known = BTreeMap<String, (String, String, u64, Vec<String>)>;
 
 fn pulse(director: &str, from: Nanos, cluster: v1::Cluster) -> Pulse {
     let name = |resource: &str| resource.rsplit('/').next().unwrap_or_default().to_owned();

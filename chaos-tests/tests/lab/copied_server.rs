@@ -64,7 +64,7 @@ fn a_copy_gets_nothing_of_the_server_and_says_the_way_out() -> Result<()> {
 
 #[test]
 fn a_machine_that_was_replaced_does_not_take_the_name_again() -> Result<()> {
-    with_cards(Layout::with_servers(2), &["s1"], |lab, _| {
+    with_cards(Layout::with_servers(2), &["s1"], |lab, cards| {
         let cli = lab.any_cli()?;
         let there = rails_of(&cli.json("server show s2")?);
         lab.kill(COPY)?;
@@ -78,7 +78,9 @@ fn a_machine_that_was_replaced_does_not_take_the_name_again() -> Result<()> {
         lab.wait_for_device(COPY, "eth0")?;
         std::thread::sleep(SILENT);
         ensure!(rails_of(&cli.json("server show s1")?) == there, "the old machine has the name");
-        ensure!(lab.mac_of("s1", "eth0").is_err(), "the old machine has a device");
+        // Its kernel has kept the card and its address.
+        let ping = ["-c", "3", "-i", "0.2", "-W", "1", "-I", &cards[0].address.to_string(), "10.70.0.1"];
+        ensure!(lab.namespace("s1")?.output("ping", &ping).is_err(), "the old machine reaches the LAN");
         lab.dhcp(COPY, "eth0").map(drop)
     })
 }

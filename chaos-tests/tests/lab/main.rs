@@ -14,6 +14,7 @@ mod harness;
 mod in_force;
 mod ipv6_rails;
 mod iscsi_test_cu;
+mod kernel_carrier;
 mod lab_itself;
 mod membership;
 mod monitoring;

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::scenario::flowed_on;
+use twinrail_chaos_tests::lab::scenario::{flowed_on, wait_until};
 use twinrail_chaos_tests::lab::{Lab, Layout, Segment};
 use twinrail_proto::domain::Rail;
 
@@ -56,6 +56,8 @@ fn a_server_and_the_leader_may_lose_each_other() -> Result<()> {
         let server = at_leader.context("the leader carries nothing")?.0.card.server.clone();
         scenario.lab.partition(&[&leader], &[&server])?;
         scenario.wait_for_answers()?;
+        // Traffic may flow by a successor before the commit.
+        wait_until(10 * SETTLES_WITHIN, "the commit", || Ok(scenario.homes()? != homes))?;
         let cut = scenario.homes()?;
         for ((watched, before), now) in scenario.watched.iter().zip(&homes).zip(&cut) {
             let moves = watched.card.server == server && *before == leader;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
+use twinrail_chaos_tests::lab::cluster::Vnic;
 use twinrail_chaos_tests::lab::config::API_PORT;
 use twinrail_chaos_tests::lab::scenario::wait_until;
 use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
@@ -99,9 +100,9 @@ fn rails(lab: &Lab, address: Option<u8>) -> Result<[String; 2]> {
 }
 
 /// What a disturbance would change: the term and the leader, who is alive, and every home with its epoch.
-fn overview(cli: &Cli) -> Result<(Value, Value, Vec<bool>, Value)> {
+fn overview(cli: &Cli) -> Result<(Value, Value, Vec<bool>, Vec<Vnic>)> {
     let cluster = cli.json("cluster show")?;
     let alive = cli.cluster()?;
     let alive = ["d1", "d2", "d3"].map(|name| alive.is_alive(name)).to_vec();
-    Ok((cluster["term"].clone(), cluster["leader"].clone(), alive, cli.json("vnic list")?))
+    Ok((cluster["term"].clone(), cluster["leader"].clone(), alive, cli.vnics()?))
 }

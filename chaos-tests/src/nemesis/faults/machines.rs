@@ -19,6 +19,9 @@ const PIECE: usize = 1 << 20;
 /// What the copy's agent remembers.
 const FOLDER: &str = "copy";
 
+/// It has vNICs under observation. Disks stand still without their agent.
+const DISKLESS_SERVER: &str = "s1";
+
 /// The monotonic clock does not jump, because it cannot be set.
 pub const CLOCK_JUMP: Fault = Fault {
     name: "clock-jump",
@@ -75,6 +78,16 @@ pub const FSYNC_ERROR: Fault = Fault {
         world.sick(&struck.subject)?.mend_disk()?;
         world.revive(&struck.subject).map(drop)
     },
+};
+
+pub const AGENT_KILL: Fault = Fault {
+    name: "agent-kill",
+    means: "SIGKILL to the agent of a server without a disk: its kernel goes on carrying, and the next agent takes over",
+    inflict: |world, _| {
+        world.lab.kill(DISKLESS_SERVER)?;
+        Ok(Struck::seen(format!("the agent of {DISKLESS_SERVER}"), Interruption::Planned))
+    },
+    heal: |world, _, _| world.lab.start(DISKLESS_SERVER),
 };
 
 pub const COPIED_SERVER: Fault = Fault {

@@ -72,7 +72,7 @@ impl fmt::Debug for Fault {
 }
 
 /// The schedule of a seed depends on this order.
-pub const ALL: [Fault; 32] = [
+pub const ALL: [Fault; 33] = [
     processes::KILL,
     processes::POWER_CUT,
     processes::POWER_CUT_ALL,
@@ -104,6 +104,7 @@ pub const ALL: [Fault; 32] = [
     stores::RECOVER,
     stores::RESTORE,
     machines::COPIED_SERVER,
+    machines::AGENT_KILL,
     processes::OLD_VERSION,
 ];
 

@@ -1,4 +1,5 @@
-//! An adapter has one home in each epoch: all directors report the same home, and only one sends its frames.
+//! An adapter has one home in each epoch: all directors report the same home, and only that home and its
+//! successors send its frames. A director whose table is one epoch behind its server's may be one of the epoch before.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +10,7 @@ use crate::nemesis::evidence::Evidence;
 
 pub const INVARIANT: Invariant = Invariant {
     name: "one-home",
-    means: "each adapter has exactly one home at each epoch: all directors name the same, and only that one sends its frames to the LAN",
+    means: "each adapter has exactly one home at each epoch: all directors name the same, and only it and its committed successors send its frames to the LAN",
     judge,
 };
 
@@ -28,11 +29,23 @@ fn judge(seen: &Evidence) -> Finding {
             senders.entry((it.adapter, it.epoch)).or_default().insert(machine);
         }
     }
-    let both = senders.iter().filter(|it| it.1.len() > 1);
-    let both = both.map(|((adapter, epoch), machines)| {
-        Violation::sometime(format!("{machines:?} sent frames of adapter {adapter:?} at {epoch:?}"))
+    let mut candidates: BTreeMap<(u32, u64), BTreeSet<&str>> = BTreeMap::new();
+    for it in &seen.observed.sightings {
+        let listed = it.successors.iter().chain([&it.home]).map(String::as_str);
+        candidates.entry((it.adapter_id, it.epoch)).or_default().extend(listed);
+    }
+    let unlisted = senders.iter().filter_map(|((adapter, epoch), machines)| {
+        let of = |epoch| candidates.get(&(adapter.0, epoch));
+        let is_listed = |machine: &&&str| {
+            [epoch.0, epoch.0.wrapping_sub(1)].into_iter().filter_map(of).any(|it| it.contains(**machine))
+        };
+        let unlisted: Vec<_> = machines.iter().filter(|it| !is_listed(it)).collect();
+        // Of an epoch that nobody has told, one sender may be the home.
+        let allowed = usize::from(of(epoch.0).is_none());
+        (unlisted.len() > allowed)
+            .then(|| Violation::sometime(format!("{unlisted:?} sent frames of adapter {adapter:?} at {epoch:?}")))
     });
-    let violations: Vec<Violation> = several.chain(both).collect();
+    let violations: Vec<Violation> = several.chain(unlisted).collect();
     let looked_at = format!("{} homes told, {} with frames on the LAN", told.len(), senders.len());
     Finding::new(looked_at, !told.is_empty() && !senders.is_empty(), violations)
 }

@@ -150,6 +150,8 @@ mod tests {
             hash: None,
         };
         let home = |at: Nanos, home: &str, epoch| Sighting {
+            adapter_id: 1,
+            successors: Vec::new(),
             at: at * MILLISECOND,
             director: "d1".to_owned(),
             revision: epoch,

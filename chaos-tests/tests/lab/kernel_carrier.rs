@@ -1,0 +1,130 @@
+//! Where the kernel carries, traffic outlives the agent, and a server leaves a dead home before the cluster knows. Where
+//! one end cannot, user space carries, and the reason is shown.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use serde_json::Value;
+use twinrail_chaos_tests::lab::scenario::{Scenario, flowed_on, longest_gap_ms, wait_until};
+use twinrail_chaos_tests::lab::traffic::ping;
+use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
+use twinrail_chaos_tests::measure::clock;
+
+use crate::harness::{in_lab, with_cards, with_traffic};
+
+const DONE_WITHIN: Duration = Duration::from_secs(5);
+
+#[test]
+fn no_frame_is_lost_while_the_agent_is_killed_stopped_and_started() -> Result<()> {
+    let _place = remnants::place()?;
+    restart_agent(4)
+}
+
+#[test]
+#[ignore = "the same, more often: `make test-long` runs it"]
+fn no_frame_is_lost_in_twenty_restarts_of_the_agent() -> Result<()> {
+    let _turn = remnants::turn()?;
+    restart_agent(20)
+}
+
+fn restart_agent(times: usize) -> Result<()> {
+    Scenario::watched(Layout::with_servers(1).calm(), &["s1"])?.check(|scenario| {
+        let devices =
+            |lab: &Lab| lab.namespace("s1")?.script("ip -o -4 address; ip route; cat /sys/class/net/eth?/ifindex");
+        scenario.lab.wait_for_kernel("web-1")?;
+        let (before, at) = (devices(&scenario.lab)?, clock::now());
+        (0..times).try_for_each(|time| scenario.lab.restart_agent("s1", "web-1", time % 2 == 0))?;
+        let windows = scenario.windows(at)?;
+        ensure!(windows.iter().all(|it| it.lost == 0), "probes were lost: {windows:?}");
+        ensure!(devices(&scenario.lab)? == before, "devices, addresses or routes were {before}");
+        scenario.check_traffic()?;
+        scenario.finish_unbroken().map(drop)
+    })
+}
+
+/// The cluster takes 800 ms to call a director lost here.
+#[test]
+fn a_server_switches_ahead_of_the_commit() -> Result<()> {
+    with_traffic(Layout::with_servers(1).calm(), &["s1"], |scenario| {
+        scenario.lab.wait_for_kernel("web-1")?;
+        let (home, at) = (scenario.first_home()?, clock::now());
+        let mut gaps = Vec::new();
+        // A busy machine may spoil one try.
+        while gaps.len() < 3 && gaps.iter().all(|&gap| gap > 400) {
+            let home = scenario.first_home()?;
+            gaps.push(longest_gap_ms(&scenario.lose_director(&home)?));
+            wait_until(DONE_WITHIN, "the commit", || Ok(scenario.first_home()? != home))?;
+            scenario.lab.return_director(&home)?;
+        }
+        ensure!(gaps.iter().any(|&gap| gap <= 400), "gaps of {gaps:?} ms");
+        ensure!(scenario.lab.log("s1")?.contains("switched ahead of a commit"), "the agent does not tell of it");
+        flowed_on(&format!("{home} lost and back"), &scenario.windows(at)?)?;
+        scenario.check_traffic()
+    })
+}
+
+#[test]
+fn a_profile_leaves_a_dead_agent_whose_kernel_still_sends() -> Result<()> {
+    with_cards(Layout::with_servers(2), &["s1"], |lab, cards| {
+        lab.wait_for_kernel("web-1")?;
+        lab.kill("s1")?;
+        ping(lab, &cards[0])?;
+        lab.any_cli()?.run("profile move web-1 --server s2")?;
+        lab.wait_for_device("s2", "eth0")?;
+        let address = cards[0].address.to_string();
+        let former =
+            lab.namespace("s1")?.output("ping", &["-c", "3", "-i", "0.2", "-W", "1", "-I", &address, "10.70.0.1"]);
+        ensure!(former.is_err(), "the former server still reaches the LAN");
+        lab.dhcp("s2", "eth0")?;
+        lab.start("s1")?;
+        wait_until(DONE_WITHIN, "the next agent removes the device", || Ok(lab.mac_of("s1", "eth0").is_err()))?;
+        lab.check_flights().map(drop)
+    })
+}
+
+#[test]
+fn leave_removes_what_a_stopped_agent_has_left() -> Result<()> {
+    with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
+        let cli = lab.cli("s1")?;
+        cli.must_fail("server leave", "an agent is running on this machine; stop it first")?;
+        lab.stop("s1")?;
+        lab.mac_of("s1", "eth0")?;
+        ensure!(cli.run("server leave")?.contains("2 vNICs were removed"), "it does not say what it removed");
+        let left = lab.namespace("s1")?.script("ls /sys/class/net")?;
+        ensure!(!left.contains("twr_") && !left.contains("eth"), "devices are left: {left}");
+        Ok(())
+    })
+}
+
+#[test]
+fn machines_that_carry_in_user_space_mix_with_others_and_say_why() -> Result<()> {
+    let user = |file: &mut toml::Table| _ = file.insert("carrier".into(), "user".into());
+    in_lab(Layout::with_servers(2), |lab| {
+        let cards = Scenario::deploy_in(lab, &["s1", "s2"])?;
+        for machine in ["d3", "s2"] {
+            lab.stop(machine)?;
+            lab.start_with(machine, user)?;
+        }
+        let cli = lab.cli("d1")?;
+        let carrier = |vnic: &str, words: &str| {
+            wait_until(DONE_WITHIN, words, || Ok(cli.run(&format!("vnic show {vnic}"))?.contains(words)))
+        };
+        carrier("web-2/eth0", "user space (on its server: `carrier` is \"user\")")?;
+        let cards = [&cards[..2], &lab.address_cards("web-2", "s2")?].concat();
+        let is_user_space = |it: &Value| it["directors"][2]["carrier"]["kind"] == "CARRIER_KIND_USER_SPACE";
+        cli.wait_until("cluster show", DONE_WITHIN, is_user_space)?;
+        ensure!(cli.run("cluster show")?.contains("d1, d2: kernel"), "`cluster show` does not name the carriers");
+        for (home, words) in [("d3", "user space (director d3 carries in user space)"), ("d1", "kernel")] {
+            for vnic in ["web-1/eth0", "web-2/eth0"] {
+                if cli.vnic(&vnic[..5], "eth0")?.home() != home {
+                    cli.run_past_refusal(&format!("vnic move {vnic} --to {home}"), "d3", DONE_WITHIN)?;
+                }
+            }
+            carrier("web-1/eth0", words)?;
+            cards.iter().try_for_each(|card| ping(lab, card))?;
+            let neighbour = ["-c", "1", "-W", "1", "-I", &cards[0].address.to_string(), &cards[2].address.to_string()];
+            wait_until(DONE_WITHIN, "an answer", || Ok(lab.namespace("s1")?.output("ping", &neighbour).is_ok()))?;
+        }
+        lab.check_flights().map(drop)
+    })
+}
