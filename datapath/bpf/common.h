@@ -19,6 +19,7 @@
 // The low bits of a control word: the rails to send on.
 #define RAILS 3
 #define TAG_LENGTH 4
+#define VLAN_ID 0x0fff
 
 enum direction { FROM_SERVER, TO_SERVER };
 enum recorded { TO_LAN = 1, TO_DEVICE = 3 };
@@ -62,6 +63,13 @@ struct path {
 	struct address remote, local;
 };
 
+// An address on a VLAN, at a director's port or behind a server's vNIC.
+struct station {
+	__u32 place;
+	__u16 vlan;
+	__u8 mac[ETH_ALEN];
+};
+
 struct flight_key {
 	__u32 adapter, what;
 	__u64 epoch;
@@ -92,6 +100,14 @@ struct {
 TABLE(senders, struct address, __u32, 4096);
 TABLE(paths, __u32, struct path, 4096);
 TABLE(flights, struct flight_key, struct flight, 65536);
+
+// See src/learned.rs.
+struct {
+	__uint(type, BPF_MAP_TYPE_LRU_HASH);
+	__uint(max_entries, 16384);
+	__type(key, struct station);
+	__type(value, __u32);
+} learned SEC(".maps");
 
 // The loader sets these: the index of the VXLAN device, and whether there is a flight recorder.
 const volatile __u32 tunnel = 0;
@@ -126,6 +142,22 @@ static __always_inline int drop(struct cell *vnic, enum cause cause)
 static __always_inline __u32 frame_length(struct __sk_buff *skb)
 {
 	return skb->len + (skb->vlan_present ? TAG_LENGTH : 0);
+}
+
+static __always_inline __u32 vlan_of(struct __sk_buff *skb) { return skb->vlan_present ? skb->vlan_tci & VLAN_ID : 0; }
+
+static __always_inline struct station station_at(__u32 place, __u32 vlan, const __u8 *mac)
+{
+	struct station key = { place, vlan };
+	__builtin_memcpy(key.mac, mac, ETH_ALEN);
+	return key;
+}
+
+static __always_inline void learn(struct station key, __u32 value)
+{
+	__u32 *known = bpf_map_lookup_elem(&learned, &key);
+	if (!known || *known != value)
+		bpf_map_update_elem(&learned, &key, &value, BPF_ANY);
 }
 
 static __always_inline void count(struct cell *vnic, enum direction direction, __u32 length)

@@ -13,8 +13,9 @@ enum { FOLLOWING };
 #define CHOSEN 4
 #define FOLLOWED_EPOCH(following) ((following) >> 8)
 
-enum { CARRY = 1, STANDBY = 2, TRUNK = 4 };
-#define VLAN_ID 0x0fff
+enum { CARRY = 1, STANDBY = 2, TRUNK = 4, LEARNS = 8, ANY_MAC = 16 };
+// In `learned`, in place of an adapter's number.
+#define ELSEWHERE 0xffffffff
 #define SMALLEST_MTU 1280
 
 struct vnic {
@@ -22,12 +23,6 @@ struct vnic {
 	__u32 adapter, server, port, flags, vlan;
 	__u8 mac[8];
 	__u32 unused;
-};
-
-struct station {
-	__u32 port;
-	__u16 vlan;
-	__u8 mac[ETH_ALEN];
 };
 
 // The members of a VLAN are a list: each one leads to the next, and 0 leads to the first.
@@ -45,6 +40,8 @@ TABLE(vnics, __u32, struct vnic, CELLS);
 TABLE(labels, struct label, __u32, 2 * CELLS);
 TABLE(stations, struct station, __u32, 131072);
 TABLE(members, struct member, __u32, 131072);
+// The further MACs that are listed; their place is the vNIC.
+TABLE(permits, struct station, __u32, 131072);
 TABLE(mtus, __u32, __u32, 1024);
 
 // A frame that is flooded enters the tunnel device with a mark: the next member, the sender, and whether user space has
@@ -83,9 +80,50 @@ static __always_inline __u32 *labelled(__u32 server, __u32 label)
 
 static __always_inline __u32 *station(__u32 port, __u32 vlan, const __u8 *mac)
 {
-	struct station key = { port, vlan };
-	__builtin_memcpy(key.mac, mac, ETH_ALEN);
+	struct station key = station_at(port, vlan, mac);
 	return bpf_map_lookup_elem(&stations, &key);
+}
+
+static __always_inline bool is_member(struct found *it, __u32 port, __u32 vlan)
+{
+	__u32 *member = station(port, vlan, it->vnic->mac);
+	return member && *member == it->slot;
+}
+
+static __always_inline bool may_use(struct found *it, const __u8 *mac)
+{
+	__u8 differs = 0, bits = 0;
+	for (int at = 0; at < ETH_ALEN; at++) {
+		differs |= mac[at] ^ it->vnic->mac[at];
+		bits |= mac[at];
+	}
+	if (!differs)
+		return true;
+	if (it->vnic->flags & ANY_MAC)
+		return bits && !(mac[0] & 1);
+	struct station key = station_at(it->slot, 0, mac);
+	return it->vnic->flags & LEARNS && bpf_map_lookup_elem(&permits, &key);
+}
+
+// Which vNIC has the address now: see src/director/stations.rs.
+static __always_inline bool locate(__u32 port, __u32 vlan, const __u8 *mac, struct found *it)
+{
+	bool owned = find(station(port, vlan, mac), it);
+	if (owned && !(it->vnic->flags & LEARNS))
+		return true;
+	struct station key = station_at(port, vlan, mac);
+	__u32 *known = bpf_map_lookup_elem(&learned, &key);
+	if (!known)
+		return owned;
+	__u32 adapter = *known;
+	if (adapter == ELSEWHERE)
+		return false;
+	struct found user;
+	if (!find(labelled(0, adapter % FIRST_BEACON), &user) || user.vnic->adapter != adapter || !may_use(&user, mac) ||
+	    !is_member(&user, port, vlan))
+		return owned;
+	*it = user;
+	return true;
 }
 
 // Whether the vNIC is reached through this director now.
@@ -112,9 +150,7 @@ static __always_inline bool has_service_tag(struct __sk_buff *skb)
 	return skb->vlan_present && skb->vlan_proto != bpf_htons(ETH_P_8021Q);
 }
 
-static __always_inline __u32 vlan_of(struct __sk_buff *skb) { return skb->vlan_present ? skb->vlan_tci & VLAN_ID : 0; }
-
-// A RARP request with the mark of src/director/announce.rs.
+// A RARP request with the mark of src/announcement.rs.
 static __always_inline bool is_announcement(struct __sk_buff *skb)
 {
 	const __u64 twinrail = 0x6c6961726e697774;
@@ -240,9 +276,8 @@ static __always_inline enum cause admit(struct found *it, struct arrival *arriva
 static __always_inline enum cause check(struct __sk_buff *skb, struct ethhdr *ethernet, struct found *it)
 {
 	__u32 vlan = vlan_of(skb);
-	for (int at = 0; at < ETH_ALEN; at++)
-		if (ethernet->h_source[at] != it->vnic->mac[at])
-			return WRONG_MAC;
+	if (!may_use(it, ethernet->h_source))
+		return WRONG_MAC;
 	if (has_service_tag(skb) || (!vlan && is_tag(ethernet->h_proto)))
 		return WRONG_VLAN;
 	if (is_bridge_local(ethernet->h_dest))
@@ -251,8 +286,7 @@ static __always_inline enum cause check(struct __sk_buff *skb, struct ethhdr *et
 		return NO_UPLINK;
 	if (!(it->vnic->flags & TRUNK))
 		return vlan ? WRONG_VLAN : CAUSES;
-	__u32 *member = station(it->vnic->port, vlan, ethernet->h_source);
-	return member && *member == it->slot ? CAUSES : WRONG_VLAN;
+	return is_member(it, it->vnic->port, vlan) ? CAUSES : WRONG_VLAN;
 }
 
 // Gives a server's frame the tag that it has on the LAN, with the priority that it came with.
@@ -298,10 +332,15 @@ SEC("classifier") int from_tunnel(struct __sk_buff *skb)
 	if (!tag_for_lan(skb, it.vnic))
 		return drop(it.cell, WRONG_VLAN);
 	__u32 port = it.vnic->port;
-	// The LAN's switch sends nothing back to where it came from, so vNICs of this director reach each other here.
+	bool learns = it.vnic->flags & LEARNS;
+	if (learns)
+		learn(station_at(port, vlan_of(skb), ethernet.h_source), it.vnic->adapter);
+	// The LAN's switch sends nothing back to where it came from, so vNICs of this director reach each other here. A
+	// bridge behind the vNIC must not get its own frames back.
 	if (ethernet.h_dest[0] & 1)
 		start_flood(skb, port, it.slot);
-	else if (find(station(port, vlan_of(skb), ethernet.h_dest), &target) && is_here(&target))
+	else if (locate(port, vlan_of(skb), ethernet.h_dest, &target) && is_here(&target) &&
+		 !(learns && target.slot == it.slot))
 		return deliver(skb, &target);
 	if (!fits_port(skb, port))
 		return drop(it.cell, UPLINK_REFUSED);
@@ -335,15 +374,22 @@ SEC("classifier") int from_port(struct __sk_buff *skb)
 		return pass(UPLINK_REFUSED);
 	if (has_service_tag(skb))
 		return pass(WRONG_VLAN);
+	struct station source = station_at(port, vlan, ethernet.h_source);
+	if (bpf_map_lookup_elem(&learned, &source))
+		learn(source, ELSEWHERE);
 	if (!(ethernet.h_dest[0] & 1)) {
-		if (!find(station(port, vlan, ethernet.h_dest), &it) || !(it.following || is_here(&it)))
+		bool known = locate(port, vlan, ethernet.h_dest, &it) || find(station(port, vlan, ethernet.h_dest), &it);
+		if (!known || !(it.following || is_here(&it)))
 			return pass(UNKNOWN_UNICAST);
 		return deliver(skb, &it);
 	}
 	if (is_bridge_local(ethernet.h_dest))
 		return pass(BRIDGE_LOCAL);
-	if (find(station(port, vlan, ethernet.h_source), &it) && is_here(&it))
-		return pass(LOOPED);
+	if (find(station(port, vlan, ethernet.h_source), &it) && is_here(&it)) {
+		if (!(it.vnic->flags & LEARNS))
+			return pass(LOOPED);
+		learn(source, ELSEWHERE);
+	}
 	start_flood(skb, port, 0);
 	return TC_ACT_UNSPEC;
 }

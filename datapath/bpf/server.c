@@ -12,7 +12,7 @@ enum { WAY, EPOCH };
 #define WAY_BEFORE(way) ((__u16)((way) >> 48))
 
 struct vnic {
-	__u32 adapter, slot, device;
+	__u32 adapter, slot, device, further_macs;
 };
 
 TABLE(by_label, __u32, struct vnic, CELLS);
@@ -29,6 +29,10 @@ SEC("classifier") int from_device(struct __sk_buff *skb)
 	__u64 way = cell ? cell->control[WAY] : 0;
 	if (!vnic || !cell || !(way & RAILS))
 		return to_user_space(skb, device);
+	// See src/server/further_macs.rs.
+	struct ethhdr ethernet;
+	if (vnic->further_macs && !bpf_skb_load_bytes(skb, 0, &ethernet, ETH_HLEN))
+		learn(station_at(vnic->adapter, vlan_of(skb), ethernet.h_source), 1);
 	struct departure to = { vnic->adapter, WAY_DIRECTOR(way), way & RAILS, WAY_EPOCH(way) };
 	return address(skb, cell, FROM_SERVER, to) ? bpf_redirect(tunnel, 0) : TC_ACT_SHOT;
 }
@@ -51,6 +55,13 @@ SEC("classifier") int from_tunnel(struct __sk_buff *skb)
 		return drop(cell, ahead < 0 ? STALE_EPOCH : FUTURE_EPOCH);
 	if (arrival.path / 2 != WAY_DIRECTOR(way) && arrival.path / 2 != WAY_BEFORE(way))
 		return drop(cell, WRONG_HOME);
+	struct ethhdr ethernet;
+	if (vnic->further_macs && !bpf_skb_load_bytes(skb, 0, &ethernet, ETH_HLEN) && ethernet.h_dest[0] & 1) {
+		if (arrival.path / 2 != WAY_DIRECTOR(way))
+			return drop(cell, WRONG_HOME);
+		struct station moved = station_at(vnic->adapter, vlan_of(skb), ethernet.h_source);
+		bpf_map_delete_elem(&learned, &moved);
+	}
 	record(vnic->adapter, TO_DEVICE, epoch + epochs_ahead(arrival.epoch, epoch), now);
 	count(cell, TO_SERVER, frame_length(skb));
 	skb->mark = 0;

@@ -19,6 +19,7 @@
 #[cfg(target_endian = "big")]
 compile_error!("offload headers travel as the kernel writes them, and the rails want them little-endian");
 
+mod announcement;
 pub mod arena;
 mod cause;
 mod clock;
@@ -35,6 +36,7 @@ mod flow;
 mod frame;
 pub mod head;
 mod kernel;
+mod learned;
 mod lease;
 pub mod liveness;
 mod outbox;

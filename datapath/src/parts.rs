@@ -12,6 +12,7 @@ use crate::counters::MachineTally;
 use crate::error::StartError;
 use crate::event::Events;
 use crate::kernel::{Carrier, KernelCarrier};
+use crate::learned::Learned;
 use crate::outbox::Outbox;
 use crate::rail::{RailEnds, Rails};
 use crate::rail_side::RailSide;
@@ -35,6 +36,7 @@ pub(crate) struct Shared {
     pub recorder: Option<Arc<Recorder>>,
     /// Err: why the kernel does not carry.
     pub kernel: Result<Arc<KernelCarrier>, String>,
+    pub learned: Arc<Learned>,
     pub events: Arc<Events>,
     pub tally: Arc<MachineTally>,
     pub tempo: Arc<SharedTempo>,
@@ -47,6 +49,9 @@ impl Parts {
         let rails = Rails::open(config, shared.header)?;
         shared.recorder = recorder.map(Recorder::open).transpose()?.map(Arc::new);
         shared.kernel = start_kernel(role, config, shared.recorder.as_deref())?;
+        if let Ok(kernel) = &shared.kernel {
+            shared.learned = Arc::clone(&kernel.learned);
+        }
         Ok(Self::new(role, rails, shared))
     }
 
@@ -101,6 +106,7 @@ impl Shared {
             clock,
             recorder: None,
             kernel: Err("it is simulated".into()),
+            learned: Arc::default(),
             events: Arc::new(events),
             tally: Arc::default(),
             tempo: Arc::new(SharedTempo::new(config.tempo)),

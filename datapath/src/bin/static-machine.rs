@@ -10,8 +10,8 @@
 //!
 //! ```text
 //!   peer director|server NAME A,B          lan NAME DEVICE
-//!   adapter ID EPOCH MAC LAN VLAN SERVER carry|hold|standby  (director; VLAN: native, access-10, trunk-10-20)
-//!   adapter ID EPOCH MAC MTU DEVICE HOME[+SUCCESSOR…]|-      (server)
+//!   adapter ID EPOCH MAC LAN VLAN SERVER carry|hold|standby [MAC…|any]  (director; VLAN: native, access-10, trunk-10-20)
+//!   adapter ID EPOCH MAC MTU DEVICE HOME[+SUCCESSOR…]|- [further]        (server)
 //!   remove ID          publish          lease on|off          paths          counters          events          carried
 //! ```
 
@@ -27,7 +27,7 @@ use twinrail_datapath::{
     Grant, LanPort, PathState, Peer, RailsConfig, ServerAdapter, ServerConfig, ServerDatapath, ServerTable,
     monotonic_ns,
 };
-use twinrail_proto::domain::{AdapterId, Epoch, MacAddress, Mtu, Name, RailAddresses, VlanId, VlanMode};
+use twinrail_proto::domain::{AdapterId, AllowedMacs, Epoch, MacAddress, Mtu, Name, RailAddresses, VlanId, VlanMode};
 
 type Failure = Box<dyn std::error::Error>;
 
@@ -122,7 +122,7 @@ fn obey(machine: &Machine, table: &mut Table, lease: &AtomicBool, line: &str) ->
         ["peer", "director", name, rails] => table.directors.push(peer(name, rails)?),
         ["peer", "server", name, rails] => table.servers.push(peer(name, rails)?),
         ["lan", lan, device] => table.lans.push(LanPort { lan: Name::new(lan)?, device: device.into() }),
-        ["adapter", id, epoch, mac, lan, mode, server, state] => {
+        ["adapter", id, epoch, mac, lan, mode, server, state @ ("carry" | "hold" | "standby"), ref macs @ ..] => {
             let state = match state {
                 "hold" => Carry::Hold,
                 "standby" => Carry::Standby,
@@ -130,14 +130,18 @@ fn obey(machine: &Machine, table: &mut Table, lease: &AtomicBool, line: &str) ->
             };
             let (id, epoch, mac) = identity(id, epoch, mac)?;
             let (lan, vlan, server) = (Name::new(lan)?, vlan(mode)?, Name::new(server)?);
-            table.carried.insert(id, DirectorAdapter { id, epoch, mac, lan, vlan, server, state });
+            let allowed_macs = AllowedMacs::parse(macs)?;
+            table.carried.insert(id, DirectorAdapter { id, epoch, mac, allowed_macs, lan, vlan, server, state });
         }
-        ["adapter", id, epoch, mac, mtu, name, home] => {
+        ["adapter", id, epoch, mac, mtu, name, home, ref more @ ..] => {
             let (id, epoch, mac) = identity(id, epoch, mac)?;
             let mut directors = home.split('+').filter(|it| *it != "-").map(Name::new);
             let (home, successors) = (directors.next().transpose()?, directors.collect::<Result<_, _>>()?);
             let (mtu, name) = (Mtu::new(mtu.parse()?)?, Name::new(name)?);
-            table.used.insert(id, ServerAdapter { id, epoch, mac, mtu, name, home, successors, paused: false });
+            let further_macs = !more.is_empty();
+            table
+                .used
+                .insert(id, ServerAdapter { id, epoch, mac, further_macs, mtu, name, home, successors, paused: false });
         }
         ["remove", id] => {
             let id = AdapterId(id.parse()?);

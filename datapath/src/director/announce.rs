@@ -7,32 +7,20 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crossbeam_queue::SegQueue;
-use twinrail_proto::domain::{AdapterId, Epoch, MacAddress};
-use twinrail_proto::rail::{OffloadHeader, VlanTag};
+use twinrail_proto::domain::{AdapterId, Epoch};
 
 use super::forwarding::{Adapter, Forwarding};
 use super::pace::Pace;
+use crate::announcement::{Signature, announcement};
 use crate::fast_map::FastMap;
 use crate::head::Head;
 use crate::rail::Nanos;
-
-/// The shortest Ethernet frame, without its check sequence.
-const SHORTEST_FRAME: usize = 60;
-
-/// Stands where the frame is filled up to its length: so that other directors know it, and do not carry it to each of their servers' cards. The
-/// announcements of a thousand cards to a thousand others would be a million frames.
-const MARK: &[u8; 8] = b"twinrail";
-/// Octets of a RARP request from its type on.
-const REQUEST_LENGTH: usize = 30;
 
 /// More adapters than a director's table has. If so many wait, the announcing thread does not run.
 const MOST_ARRIVALS: usize = 65_536;
 
 /// Repetitions of one turn. More would delay the first announcements of other adapters, which traffic waits for.
 const REPETITIONS_A_TURN: usize = 64;
-
-/// Stands behind the mark, and tells the process that announces from others.
-pub(super) type Signature = [u8; 4];
 
 /// The adapters whose servers have just chosen this director, on their way from one thread to the other.
 #[derive(Clone, Default)]
@@ -101,45 +89,5 @@ impl Announcer {
 
 /// The announcements of an adapter: one for each of its VLANs.
 pub(super) fn announcements(adapter: &Adapter, by: Signature) -> impl Iterator<Item = Head> + '_ {
-    adapter.membership.vlans().map(move |vlan| frame(adapter.mac, (vlan != 0).then_some(VlanTag(vlan)), by))
-}
-
-/// A RARP request for its own address, to everybody, with a plain offload header before it.
-fn frame(mac: MacAddress, tag: Option<VlanTag>, by: Signature) -> Head {
-    let mac = mac.octets();
-    let head = Head::EMPTY.with(&OffloadHeader::PLAIN.encode()).with(&[0xff; 6]).with(&mac);
-    let head = tag.map_or(head, |tag| head.with(&tag.encode()));
-    // Type RARP; Ethernet, IPv4, lengths 6 and 4, operation 3 "request reverse".
-    let head = head.with(&[0x80, 0x35, 0, 1, 8, 0, 6, 4, 0, 3]);
-    let head = head.with(&mac).with(&[0; 4]).with(&mac).with(&[0; 4]).with(MARK).with(&by);
-    let frame_length = head.len() - OffloadHeader::PLAIN.encode().len();
-    head.with(&[0; SHORTEST_FRAME][..SHORTEST_FRAME.saturating_sub(frame_length)])
-}
-
-/// Who made this frame, of which the part from the type on is given; None: it is not a director's announcement.
-pub(super) fn announced_by(payload: &[u8]) -> Option<Signature> {
-    let signature = payload.get(REQUEST_LENGTH..).filter(|_| payload.starts_with(&[0x80, 0x35]))?.strip_prefix(MARK)?;
-    Some(signature.first_chunk().copied().unwrap_or_default())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_frame_is_a_rarp_request_of_full_length() {
-        let mac = MacAddress::new([2, 0, 0, 0, 0, 7]).unwrap();
-        let plain = frame(mac, None, [7; 4]);
-        assert_eq!(plain.len(), 10 + 60);
-        assert_eq!(plain.bytes()[10..24], [255, 255, 255, 255, 255, 255, 2, 0, 0, 0, 0, 7, 0x80, 0x35]);
-        assert_eq!(plain.bytes()[32..38], mac.octets());
-        assert_eq!(plain.bytes()[42..48], mac.octets());
-        let tagged = frame(mac, Some(VlanTag(10)), [7; 4]);
-        assert_eq!(tagged.len(), 10 + 60);
-        assert_eq!(tagged.bytes()[22..28], [0x81, 0, 0, 10, 0x80, 0x35]);
-        assert_eq!([&plain.bytes()[22..], &tagged.bytes()[26..]].map(announced_by), [Some([7; 4]); 2]);
-        let mut of_somebody_else = plain.bytes()[22..].to_vec();
-        of_somebody_else[REQUEST_LENGTH..].fill(0);
-        assert_eq!(announced_by(&of_somebody_else), None);
-    }
+    adapter.membership.vlans().map(move |vlan| announcement(adapter.mac.octets(), vlan, Some(by)))
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use twinrail_proto::domain::{AdapterId, Epoch, MacAddress, Name, VlanId, VlanMode};
+use twinrail_proto::domain::{AdapterId, AllowedMacs, Epoch, MacAddress, Name, VlanId, VlanMode};
 use twinrail_proto::rail::{MacOctets, VlanTag};
 
 use super::following::Following;
@@ -12,11 +12,14 @@ use crate::edge::Uplink;
 use crate::fast_map::FastMap;
 use crate::frame::FrameView;
 use crate::kernel::Cell;
+use crate::learned::Learned;
 use crate::peer::PeerTable;
 
 #[derive(Default)]
 pub(crate) struct Forwarding {
     pub peers: PeerTable,
+    /// The one part that changes: see `stations`.
+    pub learned: Arc<Learned>,
     adapters: Vec<Adapter>,
     by_id: FastMap<u32, u32>,
     ports: Vec<Port>,
@@ -27,6 +30,7 @@ pub(crate) struct Adapter {
     pub id: AdapterId,
     pub epoch: Epoch,
     pub mac: MacAddress,
+    pub allowed_macs: AllowedMacs,
     /// None: its LAN is not in the table.
     pub port: Option<u32>,
     pub membership: Membership,
@@ -49,6 +53,8 @@ pub(crate) struct Port {
     /// None: it could not be opened.
     pub uplink: Option<Arc<dyn Uplink>>,
     pub token: u64,
+    /// One of its adapters has further MACs.
+    pub learns: bool,
     stations: FastMap<u64, u32>,
     members: FastMap<u16, Vec<u32>>,
 }
@@ -61,9 +67,9 @@ pub(crate) enum Membership {
 }
 
 impl Forwarding {
-    pub fn new(peers: PeerTable, ports: Vec<Port>) -> Self {
+    pub fn new(peers: PeerTable, ports: Vec<Port>, learned: Arc<Learned>) -> Self {
         let by_token = ports.iter().zip(0..).map(|(port, index)| (port.token, index)).collect();
-        Self { peers, adapters: Vec::new(), by_id: FastMap::default(), ports, by_token }
+        Self { peers, learned, adapters: Vec::new(), by_id: FastMap::default(), ports, by_token }
     }
 
     /// Adds an adapter. Returns the one that has the same MAC on one of its VLANs already, if any: that one keeps it.
@@ -72,6 +78,7 @@ impl Forwarding {
         self.by_id.insert(adapter.id.0, index);
         let mut other = None;
         if let Some(port) = adapter.port.map(|it| &mut self.ports[it as usize]) {
+            port.learns |= adapter.learns();
             for vlan in adapter.membership.vlans() {
                 let first = *port.stations.entry(station(vlan, &adapter.mac.octets())).or_insert(index);
                 if first != index {
@@ -114,6 +121,19 @@ impl Forwarding {
 }
 
 impl Adapter {
+    pub fn learns(&self) -> bool {
+        !self.allowed_macs.is_empty()
+    }
+
+    pub fn may_use(&self, source: MacOctets) -> bool {
+        source == self.mac.octets() || MacAddress::new(source).is_ok_and(|it| self.allowed_macs.contains(it))
+    }
+
+    /// It is at home here, and its server does not use the tunnel.
+    pub fn is_in_user_space(&self) -> bool {
+        !self.standby && self.following().is_none()
+    }
+
     pub fn following(&self) -> Option<Following> {
         self.cell.as_ref().and_then(Following::read)
     }
@@ -136,10 +156,10 @@ impl Port {
     }
 
     pub fn new(lan: Name, device: String, uplink: Option<Arc<dyn Uplink>>, token: u64) -> Self {
-        Self { lan, device, uplink, token, stations: FastMap::default(), members: FastMap::default() }
+        Self { lan, device, uplink, token, learns: false, stations: FastMap::default(), members: FastMap::default() }
     }
 
-    /// The adapter with this address on this VLAN.
+    /// The adapter whose own address this is, on this VLAN.
     pub fn station(&self, vlan: u16, mac: &MacOctets) -> Option<u32> {
         self.stations.get(&station(vlan, mac)).copied()
     }

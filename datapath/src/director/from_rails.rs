@@ -168,7 +168,8 @@ impl FromRails {
         let vlan = switch::ingress(adapter, &view)?;
         let port = adapter.port.ok_or(Cause::NoUplink)?;
         adapter.tally.from_server.add(view.frame_length(view.ethernet.tag.is_some()));
-        let route = switch::route_from_adapter(table, table.port(port), &view, vlan);
+        table.learn(table.port(port), vlan, view.ethernet.source, adapter);
+        let route = switch::route_from_adapter(table, index, table.port(port), &view, vlan);
         if route != Route::Uplink {
             let flow = flow_hash(&self.side.arena.piece(body)[10..]);
             let frame = Switched { view: &view, vlan, flow };

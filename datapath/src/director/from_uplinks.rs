@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use twinrail_datapath_sys::{Readiness, ReceiveQueue};
+use twinrail_proto::rail::MacOctets;
 
-use super::announce::{Announcer, Due, Signature, announced_by, announcements};
+use super::announce::{Announcer, Due, announcements};
 use super::delivery::{Delivery, Switched};
 use super::following::Following;
 use super::forwarding::{Adapter, Forwarding};
@@ -12,6 +13,7 @@ use super::lease_gate::LeaseGate;
 use super::switch::{self, Route};
 use super::uplinks::UplinkQueues;
 use crate::Cause;
+use crate::announcement::{Signature, announced_by, announcement};
 use crate::arena::{Arena, Lent, Piece};
 use crate::counters::MachineTally;
 use crate::driver::Engine;
@@ -156,11 +158,10 @@ impl FromUplinks {
         };
         let vlan = view.vlan();
         let announced = announced_by(self.arena.piece(view.payload));
-        if announced.is_some_and(|it| it != self.signature)
-            && let Some(station) = table.port(port).station(vlan, &view.ethernet.source)
-            && let Some(cell) = &table.adapter(station).cell
-        {
-            Following::unchoose(cell);
+        match announced {
+            None => table.learn_from_lan(table.port(port), vlan, &view.ethernet),
+            Some(by) if by != self.signature => self.hear_announcement(table, port, vlan, view.ethernet.source),
+            Some(_) => {}
         }
         let route = switch::route_from_uplink(table, table.port(port), &view, vlan)?;
         let flow = flow_hash(&self.arena.piece(body)[10..]);
@@ -173,7 +174,7 @@ impl FromUplinks {
             Route::Flood => {
                 // The kernel's program has served those that use the tunnel.
                 let is_left =
-                    |it: &Adapter| !it.standby && it.following().is_none() && it.mac.octets() != view.ethernet.source;
+                    |it: &Adapter| it.is_in_user_space() && (it.learns() || it.mac.octets() != view.ethernet.source);
                 for &member in table.port(port).members(vlan).iter().filter(|&&it| is_left(table.adapter(it))) {
                     delivery.deliver(member, frame);
                 }
@@ -181,6 +182,17 @@ impl FromUplinks {
             Route::Uplink => {}
         }
         Ok(())
+    }
+
+    /// Another director has announced this address.
+    fn hear_announcement(&mut self, table: &Forwarding, port: u32, vlan: u16, mac: MacOctets) {
+        if let Some(cell) = table.port(port).station(vlan, &mac).and_then(|it| table.adapter(it).cell.as_ref()) {
+            Following::unchoose(cell);
+        }
+        if let Some(adapter) = table.borrower(table.port(port), vlan, mac) {
+            let (epoch, head) = (table.adapter(adapter).epoch_in_use(), announcement(mac, vlan, None));
+            self.uplinks.push(&mut self.arena, port, UplinkFrame { adapter, epoch, head, body: None });
+        }
     }
 
     /// Sends the announcements that are due.
@@ -196,6 +208,7 @@ impl FromUplinks {
                 (self.events)(Event::Carrying { adapter: adapter.id, epoch: adapter.epoch });
             }
             let Some(port) = adapter.port else { continue };
+            table.learn_from_announcement(table.port(port), adapter);
             for head in announcements(adapter, self.signature) {
                 let frame = UplinkFrame { adapter: *index, epoch: adapter.epoch_in_use(), head, body: None };
                 self.uplinks.push(&mut self.arena, port, frame);

@@ -3,17 +3,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use twinrail_proto::rail::MacOctets;
+use twinrail_proto::domain::MacAddress;
 
 use super::beacons::Peers;
 use super::forwarding::{Adapter, Forwarding, Membership};
 use crate::error::KernelError;
 use crate::kernel::{Cell, KernelCarrier, Table, label};
+use crate::learned::Station;
 
 /// The flags of `struct vnic`.
 const CARRY: u32 = 1;
 const STANDBY: u32 = 2;
 const TRUNK: u32 = 4;
+const LEARNS: u32 = 8;
+const ANY_MAC: u32 = 16;
 
 pub(super) struct KernelTables {
     pub carrier: Arc<KernelCarrier>,
@@ -22,6 +25,7 @@ pub(super) struct KernelTables {
     labels: Table<2, 1>,
     stations: Table<3, 1>,
     members: Table<3, 1>,
+    permits: Table<3, 1>,
     /// The devices that have the program for ports.
     ports: BTreeSet<u32>,
 }
@@ -34,6 +38,7 @@ impl KernelTables {
             labels: carrier.table("labels")?,
             stations: carrier.table("stations")?,
             members: carrier.table("members")?,
+            permits: carrier.table("permits")?,
             carrier,
             peers: Peers::default(),
             ports: BTreeSet::new(),
@@ -53,7 +58,7 @@ impl KernelTables {
 
     fn write_adapters(&mut self, table: &Forwarding) -> Result<(), KernelError> {
         let (mut vnics, mut labels, mut stations) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        let mut on_vlans = Vec::new();
+        let (mut on_vlans, mut permits) = (Vec::new(), BTreeMap::new());
         let mut adapters: Vec<(&Adapter, u32)> =
             table.adapters().iter().filter_map(|it| Some((it, it.cell.as_ref()?.slot()))).collect();
         // Of two with one label, the server gives the tunnel to the lower number.
@@ -62,17 +67,19 @@ impl KernelTables {
             let server = adapter.peer.and_then(|it| table.peers.entry(it).cell.as_ref()).map_or(0, Cell::slot);
             let port = adapter.port.and_then(|it| table.port(it).index()).unwrap_or(0);
             vnics.insert([slot], vnic(adapter, server, port));
+            permits.extend(adapter.allowed_macs.listed().map(|mac| (station(slot, 0, mac), [1])));
             for server in [server, 0] {
                 labels.entry([server, label(adapter.id)]).or_insert([slot]);
             }
             for vlan in adapter.membership.vlans().filter(|_| port != 0) {
-                stations.entry(station(port, vlan, adapter.mac.octets())).or_insert([slot]);
+                stations.entry(station(port, vlan, adapter.mac)).or_insert([slot]);
                 on_vlans.push((port, u32::from(vlan), slot));
             }
         }
-        self.vnics.write_around(vnics, || {
+        let permitted = self.permits.write(permits);
+        permitted.and(self.vnics.write_around(vnics, || {
             self.labels.write(labels).and(self.stations.write(stations)).and(self.members.write(lists(on_vlans)))
-        })
+        }))
     }
 }
 
@@ -83,16 +90,20 @@ fn vnic(adapter: &Adapter, server: u32, port: u32) -> [u32; 10] {
         Membership::Access(vlan) => (0, vlan.into()),
         Membership::Trunk { .. } => (TRUNK, 0),
     };
-    let flags = trunk | if adapter.carry { CARRY } else { 0 } | if adapter.standby { STANDBY } else { 0 };
+    let flags = [
+        (CARRY, adapter.carry),
+        (STANDBY, adapter.standby),
+        (LEARNS, adapter.learns()),
+        (ANY_MAC, adapter.allowed_macs.is_any()),
+    ];
+    let flags = flags.into_iter().filter(|it| it.1).fold(trunk, |all, it| all | it.0);
     let [a, b, c, d, e, f] = adapter.mac.octets();
     let (epoch, mac) = (adapter.epoch.0, [[a, b, c, d], [e, f, 0, 0]].map(u32::from_ne_bytes));
     [epoch as u32, (epoch >> 32) as u32, adapter.id.0, server, port, flags, vlan, mac[0], mac[1], 0]
 }
 
-/// `struct station`.
-fn station(port: u32, vlan: u16, [a, b, c, d, e, f]: MacOctets) -> [u32; 3] {
-    let [low, high] = vlan.to_ne_bytes();
-    [port, u32::from_ne_bytes([low, high, a, b]), u32::from_ne_bytes([c, d, e, f])]
+fn station(place: u32, vlan: u16, mac: MacAddress) -> [u32; 3] {
+    Station { place, vlan, mac: mac.octets() }.key()
 }
 
 /// For each VLAN of each port, a list of its members in the order of their cells: see `struct member`.

@@ -10,7 +10,8 @@
 //!
 //! Guarantees:
 //! * A frame goes out only if its adapter is in the table, its sender is the bound server, and it has the adapter's
-//!   epoch, MAC and one of its VLANs. Other frames are dropped and counted by cause.
+//!   epoch, a MAC that it may use, and one of its VLANs.
+//!   Other frames are dropped and counted by cause.
 //! * Where the kernel carries, a successor carries for a server that has chosen it, and epochs change as `following`
 //!   says.
 //! * Nothing is carried without a live lease. A process that was stopped must request a new lease before it carries
@@ -31,6 +32,7 @@ mod kernel_tables;
 mod lease_gate;
 mod pace;
 mod publisher;
+mod stations;
 mod stepped;
 mod switch;
 mod table;

@@ -96,7 +96,7 @@ impl Publisher {
         let mut new_ports = Vec::new();
         let mut open = OpenPorts::of(&former, &lans);
         let ports = lans.into_iter().map(|it| builder.port(&mut open, it, &mut new_ports, problems)).collect();
-        let mut forwarding = Forwarding::new(peers, ports);
+        let mut forwarding = Forwarding::new(peers, ports, Arc::clone(&self.shared.learned));
         let mut seen = BTreeSet::new();
         for adapter in adapters {
             let id = adapter.id;
@@ -112,6 +112,7 @@ impl Publisher {
         if let Some(kernel) = &mut builder.kernel {
             kernel.write(&forwarding);
         }
+        forwarding.forget_those_that_left(&former);
         self.exchange.swap(forwarding);
         new_ports
     }
@@ -155,7 +156,7 @@ impl Builder {
         adapter: DirectorAdapter,
         problems: &mut Vec<Problem>,
     ) -> Adapter {
-        let DirectorAdapter { id, epoch, mac, lan, vlan, server, state } = adapter;
+        let DirectorAdapter { id, epoch, mac, allowed_macs, lan, vlan, server, state } = adapter;
         let port = forwarding.port_of_lan(&lan);
         if port.is_none() {
             problems.push(Problem::UnknownLan { adapter: id, lan });
@@ -182,6 +183,7 @@ impl Builder {
             id,
             epoch,
             mac,
+            allowed_macs,
             port,
             membership: Membership::new(&vlan),
             peer,

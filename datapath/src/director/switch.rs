@@ -53,7 +53,7 @@ pub(crate) fn admit<'t>(
 
 /// The VLAN of a frame that the adapter's server sent, if it may send that frame.
 pub(crate) fn ingress(adapter: &Adapter, view: &FrameView) -> Result<u16, Cause> {
-    if view.ethernet.source != adapter.mac.octets() {
+    if !adapter.may_use(view.ethernet.source) {
         return Err(Cause::WrongMac);
     }
     if view.ethernet.has_service_tag() || view.ethernet.hides_a_tag() {
@@ -65,26 +65,30 @@ pub(crate) fn ingress(adapter: &Adapter, view: &FrameView) -> Result<u16, Cause>
     adapter.membership.ingress(view.ethernet.tag).ok_or(Cause::WrongVlan)
 }
 
-pub(crate) fn route_from_adapter(table: &Forwarding, port: &Port, view: &FrameView, vlan: u16) -> Route {
+pub(crate) fn route_from_adapter(table: &Forwarding, sender: u32, port: &Port, view: &FrameView, vlan: u16) -> Route {
     if is_group(&view.ethernet.destination) {
         return Route::Flood;
     }
-    let here = port.station(vlan, &view.ethernet.destination).filter(|&it| table.adapter(it).is_here());
+    // A bridge behind the vNIC must not get its own frames back.
+    let is_here = |&it: &u32| table.adapter(it).is_here() && !(it == sender && table.adapter(it).learns());
+    let here = table.locate(port, vlan, &view.ethernet.destination).filter(is_here);
     here.map_or(Route::Uplink, Route::Adapter)
 }
 
 pub(crate) fn route_from_uplink(table: &Forwarding, port: &Port, view: &FrameView, vlan: u16) -> Result<Route, Cause> {
-    let station = |mac| port.station(vlan, mac).map(|it| (it, table.adapter(it)));
-    if !is_group(&view.ethernet.destination) {
-        let known = station(&view.ethernet.destination).filter(|(_, it)| !it.standby || it.following().is_some());
-        return known.map(|(index, _)| Route::Adapter(index)).ok_or(Cause::UnknownUnicast);
+    let to = &view.ethernet.destination;
+    if !is_group(to) {
+        let takes = |&it: &u32| !table.adapter(it).standby || table.adapter(it).following().is_some();
+        let known = table.locate(port, vlan, to).or_else(|| port.station(vlan, to));
+        return known.filter(takes).map(Route::Adapter).ok_or(Cause::UnknownUnicast);
     }
     if view.ethernet.is_bridge_local() {
         return Err(Cause::BridgeLocal);
     }
     // A flooded frame of an adapter that is carried here came back by a loop, or from its former home. Of those
     // that use the tunnel, the kernel's program has dropped such frames: it hands over what their servers sent.
-    if station(&view.ethernet.source).is_some_and(|(_, it)| !it.standby && it.following().is_none()) {
+    let owner = port.station(vlan, &view.ethernet.source).map(|it| table.adapter(it));
+    if owner.is_some_and(|it| !it.learns() && it.is_in_user_space()) {
         return Err(Cause::Looped);
     }
     Ok(Route::Flood)

@@ -1,4 +1,4 @@
-use twinrail_proto::domain::{AdapterId, Epoch, MacAddress, Name, VlanMode};
+use twinrail_proto::domain::{AdapterId, AllowedMacs, Epoch, MacAddress, Name, VlanMode};
 
 use crate::peer::Peer;
 
@@ -35,6 +35,7 @@ pub struct DirectorAdapter {
     pub id: AdapterId,
     pub epoch: Epoch,
     pub mac: MacAddress,
+    pub allowed_macs: AllowedMacs,
     pub lan: Name,
     pub vlan: VlanMode,
     pub server: Name,

@@ -41,6 +41,7 @@ pub(crate) use table::Table;
 use crate::config::{CarrierChoice, RailsConfig, Role};
 use crate::counters::Counters;
 use crate::error::KernelError;
+use crate::learned::Learned;
 use crate::rail::RailKind;
 use attached::Attached;
 use remnants::{Claim, PRIORITY};
@@ -63,6 +64,7 @@ pub(crate) struct KernelCarrier {
     pub cells: Arc<Cells>,
     /// The number of the map in which the programs record frames; None: they do not.
     pub flights: Option<u32>,
+    pub learned: Arc<Learned>,
     role: Role,
     own: RailAddresses,
     /// Of each rail; None: it lacked its address at the start.
@@ -101,6 +103,7 @@ impl KernelCarrier {
         Ok(Self {
             cells: Cells::map(cells)?,
             flights: recording.then(|| flights::id(loaded)).transpose()?,
+            learned: Arc::new(Learned::in_kernel(table::take_map(loaded, "learned")?)),
             role,
             own: config.addresses,
             rail_devices: Rail::ALL.map(|rail| device_of_address(config.addresses.on(rail)).unwrap_or_default()),

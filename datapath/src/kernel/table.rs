@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use aya::Ebpf;
 use aya::maps::{HashMap, MapData};
+use aya::{Ebpf, Pod};
 
 use crate::error::KernelError;
 
@@ -14,11 +14,17 @@ pub(crate) struct Table<const K: usize, const V: usize> {
     written: BTreeMap<[u32; K], [u32; V]>,
 }
 
+/// Fails unless the map's keys and values have these sizes.
+pub(super) fn take_map<K: Pod, V: Pod>(
+    loaded: &mut Ebpf,
+    name: &'static str,
+) -> Result<HashMap<MapData, K, V>, KernelError> {
+    loaded.take_map(name).ok_or(KernelError::Missing(name))?.try_into().map_err(KernelError::refused)
+}
+
 impl<const K: usize, const V: usize> Table<K, V> {
-    /// Fails unless the map's keys and values have these sizes.
     pub(super) fn take(loaded: &mut Ebpf, name: &'static str) -> Result<Self, KernelError> {
-        let map = loaded.take_map(name).ok_or(KernelError::Missing(name))?;
-        Ok(Self { name, map: map.try_into().map_err(KernelError::refused)?, written: BTreeMap::new() })
+        Ok(Self { name, map: take_map(loaded, name)?, written: BTreeMap::new() })
     }
 
     pub fn write(&mut self, wanted: BTreeMap<[u32; K], [u32; V]>) -> Result<(), KernelError> {

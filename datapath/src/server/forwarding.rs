@@ -28,6 +28,7 @@ pub(crate) struct Adapter {
     pub home: Option<u32>,
     pub successors: Vec<u32>,
     pub paused: bool,
+    pub further_macs: bool,
     pub spec: DeviceSpec,
     /// None: it could not be made.
     pub device: Option<Arc<dyn Device>>,
@@ -60,6 +61,12 @@ impl Forwarding {
     pub fn of_token(&self, token: u64) -> Option<&Adapter> {
         let id = u32::try_from(token.checked_sub(FIRST_EDGE)?).ok()?;
         self.find(AdapterId(id))
+    }
+
+    /// Whether the adapter has left this director, whose frames are still taken.
+    pub fn is_former(&self, peer: u32, adapter: &Adapter) -> bool {
+        let cells = adapter.cell.as_ref().zip(self.peers.entry(peer).cell.as_ref());
+        cells.is_some_and(|(cell, director)| WayWord::read(cell).director() != director.slot())
     }
 
     /// The adapter that a record from this peer is for, if the peer may deliver to it now.

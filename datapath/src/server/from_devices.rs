@@ -4,12 +4,15 @@
 use std::sync::Arc;
 
 use twinrail_datapath_sys::{Epoll, Readiness};
+use twinrail_proto::domain::AdapterId;
 use twinrail_proto::rail::{ETHERNET_HEADER_LENGTH, MAX_BODY, OFFLOAD_LENGTH, RecordHeader};
 
 use super::forwarding::{Adapter, Forwarding};
+use super::further_macs::{Announcer, note_sent};
 use super::ready::{Ready, Word, Words};
 use super::steering::{Changes, Steering};
 use crate::Cause;
+use crate::announcement::announcement;
 use crate::arena::{Arena, Piece};
 use crate::counters::MachineTally;
 use crate::driver::Engine;
@@ -17,6 +20,7 @@ use crate::event::{Event, Events};
 use crate::exchange::Adopted;
 use crate::flow::flow_hash;
 use crate::head::Head;
+use crate::learned::Learned;
 use crate::outbox::Outbox;
 use crate::parts::Shared;
 use crate::rail::Nanos;
@@ -31,6 +35,8 @@ pub(crate) struct FromDevices {
     arena: Arena,
     outbox: Outbox,
     ready: Ready,
+    announcer: Announcer,
+    learned: Arc<Learned>,
     /// None: the kernel does not carry.
     steering: Option<Steering>,
     tally: Arc<MachineTally>,
@@ -81,7 +87,9 @@ impl Engine for FromDevices {
                     return;
                 }
             };
-            if let Err(cause) = self.send(&table, adapter, Piece::new(slot, 0..length)) {
+            let body = Piece::new(slot, 0..length);
+            note_sent(&self.learned, adapter, self.arena.piece(body));
+            if let Err(cause) = self.send(&table, adapter, body) {
                 self.tally.dropped(Some(&adapter.tally), cause);
             }
             self.arena.release(slot);
@@ -93,7 +101,9 @@ impl Engine for FromDevices {
     }
 
     fn tick(&mut self, now: Nanos) {
-        self.say_ready(now);
+        if self.ready.is_due(&self.adopted.table(), now) {
+            self.say_ready(now);
+        }
     }
 
     fn finish(&mut self, now: Nanos, _all_seen: bool) {
@@ -118,7 +128,8 @@ impl FromDevices {
         shared: &Shared,
     ) -> Self {
         let (tally, events) = (Arc::clone(&shared.tally), Arc::clone(&shared.events));
-        Self { adopted, arena, outbox, ready: Ready::default(), steering, tally, events, wait }
+        let (ready, announcer, learned) = (Ready::default(), Announcer::default(), Arc::clone(&shared.learned));
+        Self { adopted, arena, outbox, ready, announcer, learned, steering, tally, events, wait }
     }
 
     /// Somebody removed the device: it would be ready for ever, with nothing but its error.
@@ -140,8 +151,7 @@ impl FromDevices {
         if body.len() > MAX_BODY {
             return Err(Cause::TooLarge);
         }
-        let home = self.steering.as_ref().map_or(adapter.home, |it| it.director(table, adapter));
-        let home = home.ok_or(Cause::NotConnected)?;
+        let home = director(self.steering.as_ref(), table, adapter).ok_or(Cause::NotConnected)?;
         let flow = flow_hash(&self.arena.piece(body)[OFFLOAD_LENGTH..]);
         let rail = table.peers.entry(home).rail_for(flow)?;
         let record = RecordHeader::of_frame(adapter.id, adapter.epoch);
@@ -171,7 +181,28 @@ impl FromDevices {
                 tally.dropped(None, cause);
             }
         });
+        self.announce(&table, now);
     }
+
+    /// It runs every 10 ms for as long as announcements last, since the server insists then.
+    fn announce(&mut self, table: &Forwarding, now: Nanos) {
+        let director = |adapter: &Adapter| {
+            director(self.steering.as_ref(), table, adapter).filter(|&it| table.peers.entry(it).is_reachable())
+        };
+        for station in self.announcer.due((table, &self.learned), now, director) {
+            let Some((adapter, slot)) = table.find(AdapterId(station.place)).zip(self.free_slot(now)) else { return };
+            let frame = announcement(station.mac, station.vlan, None);
+            self.arena.bytes_mut(slot)[..frame.len()].copy_from_slice(frame.bytes());
+            if let Err(cause) = self.send(table, adapter, Piece::new(slot, 0..frame.len())) {
+                self.tally.dropped(Some(&adapter.tally), cause);
+            }
+            self.arena.release(slot);
+        }
+    }
+}
+
+fn director(steering: Option<&Steering>, table: &Forwarding, adapter: &Adapter) -> Option<u32> {
+    steering.map_or(adapter.home, |it| it.director(table, adapter))
 }
 
 fn say(table: &Forwarding, adapter: &Adapter, word: Word, arena: &mut Arena, outbox: &mut Outbox) -> Result<(), Cause> {

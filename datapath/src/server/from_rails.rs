@@ -6,12 +6,14 @@ use twinrail_datapath_sys::Readiness;
 use twinrail_proto::rail::{OFFLOAD_LENGTH, RecordHeader};
 
 use super::forwarding::{Adapter, Forwarding};
+use super::further_macs::note_received;
 use crate::Cause;
 use crate::arena::Piece;
 use crate::clock::Clock;
 use crate::counters::MachineTally;
 use crate::driver::Engine;
 use crate::exchange::Adopted;
+use crate::learned::Learned;
 use crate::parts::Shared;
 use crate::rail::Nanos;
 use crate::rail_side::RailSide;
@@ -23,6 +25,7 @@ pub(crate) struct FromRails {
     tally: Arc<MachineTally>,
     pen: Option<Pen>,
     clock: Clock,
+    learned: Arc<Learned>,
 }
 
 impl Engine for FromRails {
@@ -59,7 +62,7 @@ impl Engine for FromRails {
 impl FromRails {
     pub fn new(adopted: Adopted<Forwarding>, side: RailSide, shared: &Shared) -> Self {
         let (tally, pen, clock) = (Arc::clone(&shared.tally), shared.pen(Recorded::ToDevice), shared.clock.clone());
-        Self { adopted, side, tally, pen, clock }
+        Self { adopted, side, tally, pen, clock, learned: Arc::clone(&shared.learned) }
     }
 
     fn deliver(&mut self, table: &Forwarding, peer: u32, header: &RecordHeader, body: Piece) {
@@ -69,7 +72,9 @@ impl FromRails {
             Ok(adapter) => adapter,
             Err((adapter, cause)) => return self.tally.dropped(adapter.map(|it| &*it.tally), cause),
         };
-        match self.write(adapter, body, now) {
+        let from_former = adapter.further_macs && table.is_former(peer, adapter);
+        let noted = note_received(&self.learned, adapter, self.side.arena.piece(body), from_former);
+        match noted.and_then(|()| self.write(adapter, body, now)) {
             Ok(()) => adapter.tally.to_server.add(body.len() - OFFLOAD_LENGTH),
             Err(cause) => self.tally.dropped(Some(&adapter.tally), cause),
         }

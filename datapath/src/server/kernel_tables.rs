@@ -12,8 +12,8 @@ use crate::recorder::Recorder;
 pub(super) struct KernelTables {
     pub carrier: Arc<KernelCarrier>,
     pub pairs: Arc<Pairs>,
-    by_label: Table<1, 3>,
-    by_device: Table<1, 3>,
+    by_label: Table<1, 4>,
+    by_device: Table<1, 4>,
     taken_over: bool,
 }
 
@@ -30,7 +30,7 @@ impl KernelTables {
         for adapter in table.adapters().iter().filter(|it| it.has_label) {
             if let Some((cell, device)) = adapter.cell.as_ref().zip(adapter.device.as_ref().and_then(|it| it.index())) {
                 // `struct vnic`.
-                let vnic = [adapter.id.0, cell.slot(), device];
+                let vnic = [adapter.id.0, cell.slot(), device, adapter.further_macs.into()];
                 by_label.insert([label(adapter.id)], vnic);
                 by_device.insert([device], vnic);
             }

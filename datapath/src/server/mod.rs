@@ -20,6 +20,7 @@ mod carried;
 mod forwarding;
 mod from_devices;
 mod from_rails;
+mod further_macs;
 mod hearing;
 mod kernel_tables;
 mod publisher;

@@ -110,7 +110,7 @@ impl Publisher {
         adapter: ServerAdapter,
         problems: &mut Vec<Problem>,
     ) -> Adapter {
-        let ServerAdapter { id, epoch, mac, mtu, name, home, successors, paused } = adapter;
+        let ServerAdapter { id, epoch, mac, further_macs, mtu, name, home, successors, paused } = adapter;
         let director = |name: &Name| peers.index_of(&Machine::Director(name.clone()));
         let successors = successors.iter().filter(|it| Some(*it) != home.as_ref()).filter_map(director).collect();
         let home = home.and_then(|home| {
@@ -135,7 +135,7 @@ impl Publisher {
         });
         let cell = known.and_then(|it| it.cell.clone()).or_else(|| self.cells()?.take());
         let tally = known.map(|it| Arc::clone(&it.tally)).unwrap_or_default();
-        Adapter { id, epoch, home, successors, paused, spec, device, tally, cell, has_label: false }
+        Adapter { id, epoch, home, successors, paused, further_macs, spec, device, tally, cell, has_label: false }
     }
 
     /// Puts a table in force without the devices that must go; the last use of them ends here, and with it they.

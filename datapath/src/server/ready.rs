@@ -1,11 +1,12 @@
 //! The schedule of a server's reports that it is ready for an adapter's epoch. The home holds frames until it has one.
 //! Where the kernel carries, the successors get one too, and each says which director is chosen.
 //!
-//! After the epoch or a word changes, or a director is reachable again, the server reports every 10 ms for a while: the
-//! home may learn the epoch later than the server. Otherwise it reports now and then, because the home may have
-//! restarted. The hello interval has no effect on this.
+//! After the epoch or the chosen director changes, or that director is reachable again, the server reports to it every
+//! 10 ms for a while: it may learn the epoch later than the server. Any other change is said a few times, so that a busy
+//! machine, whose rails seem to come and go, does not get busier. Otherwise the server reports now and then, because a
+//! director may have restarted. The hello interval has no effect on this.
 
-use twinrail_proto::domain::MAX_DIRECTORS;
+use twinrail_proto::domain::{AdapterId, MAX_DIRECTORS};
 use twinrail_proto::rail::Choice;
 
 use super::forwarding::{Adapter, Forwarding};
@@ -14,6 +15,8 @@ use crate::rail::Nanos;
 
 /// For so long the server insists: longer than a home announces the adapter, which it does only while it hears this.
 const INSISTENCE: Nanos = 3_000_000_000;
+/// For so long it repeats another change, to all directors.
+const REPETITION: Nanos = 50_000_000;
 /// Between two words while it insists.
 const SOON: Nanos = 10_000_000;
 /// Between two words at other times.
@@ -36,6 +39,8 @@ pub(super) struct Ready {
     adapters: FastMap<u32, Known>,
     /// When to speak next. None: there is nobody to insist on.
     next: Option<Nanos>,
+    /// Until then nothing is due, while the directors with these bits can be reached.
+    rest: (Nanos, u64),
 }
 
 #[derive(Clone, Copy)]
@@ -43,7 +48,15 @@ struct Known {
     epoch: u64,
     words: Words,
     insist_until: Nanos,
+    repeat_until: Nanos,
+    /// When all were told last.
     said: Nanos,
+}
+
+impl Word {
+    fn is_chosen(&self) -> bool {
+        self.choice.is_none_or(|it| it.chosen)
+    }
 }
 
 impl Words {
@@ -52,9 +65,23 @@ impl Words {
         let mut words = words.filter(|it| table.peers.entry(it.director).is_reachable()).fuse();
         Self(std::array::from_fn(|_| words.next()))
     }
+
+    fn iter(&self) -> impl Iterator<Item = Word> + '_ {
+        self.0.iter().map_while(|it| *it)
+    }
+
+    /// The chosen director, and the number of the choice.
+    fn chosen(&self) -> Option<(u32, Option<u8>)> {
+        self.iter().find(Word::is_chosen).map(|it| (it.director, it.choice.map(|it| it.number)))
+    }
 }
 
 impl Ready {
+    /// Whether `tick` may have something to say, if neither the table nor a way has changed.
+    pub fn is_due(&self, table: &Forwarding, now: Nanos) -> bool {
+        now >= self.rest.0 || reachable(table) != self.rest.1
+    }
+
     /// Says what is due.
     pub fn tick(
         &mut self,
@@ -63,30 +90,42 @@ impl Ready {
         words: impl Fn(&Adapter) -> Words,
         mut say: impl FnMut(&Adapter, Word),
     ) {
-        let mut adapters = FastMap::default();
-        self.next = None;
+        (self.next, self.rest) = (None, (now + SELDOM, reachable(table)));
         for adapter in table.adapters() {
-            let anew = Known { epoch: adapter.epoch.0, words: words(adapter), insist_until: now + INSISTENCE, said: 0 };
-            let before = self.adapters.get(&adapter.id.0).copied();
-            let mut known = before.filter(|it| (it.epoch, it.words) == (anew.epoch, anew.words)).unwrap_or(anew);
-            let words = known.words.0.into_iter().flatten();
-            if words.clone().next().is_some() && adapter.device.is_some() {
-                let is_ahead = |it: Word| Some(it.director) != adapter.home && it.choice.is_some_and(|it| it.chosen);
-                let insists = now < known.insist_until || words.clone().any(is_ahead);
-                if insists {
-                    self.next = Some(now + SOON);
-                }
-                if insists || now >= known.said + SELDOM {
-                    known.said = now;
-                    words.for_each(|word| say(adapter, word));
-                }
+            let (epoch, words) = (adapter.epoch.0, words(adapter));
+            let anew = Known { epoch, words, insist_until: now + INSISTENCE, repeat_until: now + REPETITION, said: 0 };
+            let known = self.adapters.entry(adapter.id.0).or_insert(anew);
+            if (known.epoch, known.words.chosen()) != (epoch, words.chosen()) {
+                *known = anew;
+            } else if known.words != words {
+                *known = Known { insist_until: known.insist_until, ..anew };
             }
-            adapters.insert(adapter.id.0, known);
+            if words.iter().next().is_none() || adapter.device.is_none() {
+                continue;
+            }
+            let is_ahead = words.chosen().is_some_and(|(director, _)| Some(director) != adapter.home);
+            let (insists, repeats) = (now < known.insist_until || is_ahead, now < known.repeat_until);
+            let to_all = repeats || now >= known.said + SELDOM;
+            if to_all {
+                known.said = now;
+            }
+            words.iter().filter(|it| to_all || insists && it.is_chosen()).for_each(|word| say(adapter, word));
+            if insists || repeats {
+                self.next = Some(now + SOON);
+            }
+            self.rest.0 = self.rest.0.min(self.next.unwrap_or(known.said + SELDOM));
         }
-        self.adapters = adapters;
+        if self.adapters.len() > table.adapters().len() {
+            self.adapters.retain(|&id, _| table.find(AdapterId(id)).is_some());
+        }
     }
 
     pub fn deadline(&self) -> Option<Nanos> {
         self.next
     }
+}
+
+/// A server's peers are its directors.
+fn reachable(table: &Forwarding) -> u64 {
+    table.peers.entries().iter().fold(0, |bits, it| bits << 1 | u64::from(it.is_reachable()))
 }

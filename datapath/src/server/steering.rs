@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use twinrail_proto::domain::{Epoch, MAX_DIRECTORS, Rail};
+use twinrail_proto::domain::{AdapterId, Epoch, MAX_DIRECTORS, Rail};
 use twinrail_proto::rail::Choice;
 
 use super::forwarding::{Adapter, Forwarding};
@@ -36,6 +36,8 @@ pub(super) struct Steering {
     trusted_until: Nanos,
     next_beacon: Nanos,
     next_look: Option<Nanos>,
+    /// Each vNIC is at a home that is heard, and has been for a while. Only a change of a way or of the table moves one.
+    at_rest: bool,
 }
 
 /// The choice of one vNIC within one epoch. Directors are named by their cells.
@@ -64,12 +66,13 @@ impl Steering {
     pub fn new(choose: Choose, sockets: BeaconSockets, inherited: bool, now: Nanos) -> Self {
         let (hearings, courses) = Default::default();
         let trusted_until = if inherited { now + LATELY } else { 0 };
-        Self { choose, sockets, hearings, courses, trusted_until, next_beacon: 0, next_look: None }
+        Self { choose, sockets, hearings, courses, trusted_until, next_beacon: 0, next_look: None, at_rest: false }
     }
 
     pub fn adopt(&mut self, table: &Forwarding) {
+        self.at_rest = false;
         self.hearings.retain(|slot, _| table.peers.cells().any(|(cell, _)| cell.slot() == *slot));
-        self.courses.retain(|id, _| table.adapters().iter().any(|it| it.id.0 == *id));
+        self.courses.retain(|id, _| table.find(AdapterId(*id)).is_some());
     }
 
     pub fn deadline(&self) -> Option<Nanos> {
@@ -86,7 +89,13 @@ impl Steering {
         if fell_silent || now >= self.next_beacon {
             self.send_beacons(table, now);
         }
-        let courses = table.adapters().iter().fold(false, |any, it| any | self.steer(table, it, now));
+        let mut courses = false;
+        if ways || fell_silent || !self.at_rest {
+            courses = table.adapters().iter().fold(false, |any, it| any | self.steer(table, it, now));
+            let is_heard = |director| self.hearings.get(&director).is_none_or(|it| it.heard_for(now).is_some());
+            self.at_rest =
+                self.courses.values().all(|it| it.chosen == it.home && it.before.is_none() && is_heard(it.home));
+        }
         self.next_look = self.hearings.values().filter_map(Hearing::next_look).chain([now + LOOK_EVERY]).min();
         Changes { ways: ways || courses, courses }
     }
@@ -152,9 +161,8 @@ impl Steering {
         let former = self.courses.get(&adapter.id.0).copied().unwrap_or(at_home);
         let mut course = if (former.epoch, former.home) == (epoch, home) { former } else { at_home };
         let chosen = self.choose(table, adapter, &course, now);
-        if chosen != course.chosen {
-            course = Course { chosen, before: Some((course.chosen, now + OVERLAP)), ..course };
-        }
+        let before = if chosen == former.chosen { former.before } else { Some((former.chosen, now + OVERLAP)) };
+        course = Course { chosen, before, ..course };
         course.number = (former.number + u8::from(chosen != former.chosen)) % 16;
         course.before.take_if(|(_, until)| now >= *until);
         self.courses.insert(adapter.id.0, course);

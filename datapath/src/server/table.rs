@@ -17,6 +17,8 @@ pub struct ServerAdapter {
     pub id: AdapterId,
     pub epoch: Epoch,
     pub mac: MacAddress,
+    /// It may send from other addresses too.
+    pub further_macs: bool,
     pub mtu: Mtu,
     /// The device's name.
     pub name: Name,

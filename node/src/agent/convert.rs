@@ -20,6 +20,7 @@ pub struct Device {
     pub mtu: Mtu,
     /// Empty: untagged frames only.
     pub trunk: BTreeSet<VlanId>,
+    pub further_macs: bool,
 }
 
 /// One message of a director.
@@ -135,11 +136,13 @@ fn routed(
 }
 
 fn vnic(vnic: wire::AssignedVnic, devices: &mut BTreeMap<AdapterId, Device>) -> Result<AssignedAdapter, WordError> {
-    let wire::AssignedVnic { adapter, name, mac, mtu, trunk_vlans, epoch, home, successors, carrying } = vnic;
+    let wire::AssignedVnic { adapter, name, mac, mtu, trunk_vlans, epoch, home, successors, carrying, further_macs } =
+        vnic;
     let adapter = AdapterId(adapter);
     let octets: [u8; 6] = mac.as_slice().try_into().map_err(|_| WordError::MacLength(mac.len()))?;
     let trunk = trunk_vlans.into_iter().map(VlanId::try_from).collect::<Result<_, _>>()?;
-    let device = Device { name: Name::new(name)?, mac: MacAddress::new(octets)?, mtu: Mtu::try_from(mtu)?, trunk };
+    let device =
+        Device { name: Name::new(name)?, mac: MacAddress::new(octets)?, mtu: Mtu::try_from(mtu)?, trunk, further_macs };
     devices.insert(adapter, device);
     routed(adapter, epoch, home, successors, carrying)
 }

@@ -22,6 +22,7 @@ pub fn server_table(
             id,
             epoch: route.epoch,
             mac: device.mac,
+            further_macs: device.further_macs,
             mtu: device.mtu,
             name: device.name.clone(),
             home: route.home.clone(),

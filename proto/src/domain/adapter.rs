@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{AdapterId, Epoch, LunChoice, MacAddress, Mtu, Name, VlanMode, Wwn};
+use super::{AdapterId, AllowedMacs, Epoch, LunChoice, MacAddress, Mtu, Name, VlanMode, Wwn};
 
 /// Where a vNIC's MAC comes from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,12 +27,14 @@ pub struct VnicSettings {
     pub vlan: VlanMode,
     pub mtu: Mtu,
     pub qos: Option<Name>,
+    #[serde(default, skip_serializing_if = "AllowedMacs::is_empty")]
+    pub allowed_macs: AllowedMacs,
 }
 
 impl VnicSettings {
     /// Everything but the LAN has its default.
     pub fn on(lan: Name) -> Self {
-        Self { lan, vlan: VlanMode::Native, mtu: Mtu::DEFAULT, qos: None }
+        Self { lan, vlan: VlanMode::Native, mtu: Mtu::DEFAULT, qos: None, allowed_macs: AllowedMacs::default() }
     }
 }
 

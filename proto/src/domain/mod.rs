@@ -2,6 +2,7 @@
 //! when it is read from disk or the wire.
 
 mod adapter;
+mod allowed_macs;
 pub mod api_address;
 mod cluster;
 mod failover;
@@ -18,6 +19,7 @@ pub use adapter::{
     Adapter, AdapterKind, Binding, BindingPhase, Home, MacSource, Profile, Renamed, TrafficState, Vhba, VhbaTemplate,
     Vnic, VnicSettings, VnicTemplate, WwnSource,
 };
+pub use allowed_macs::{AllowedMacs, AllowedMacsError};
 pub use cluster::{AdminState, Director, DirectorRole, Rail, RailAddresses, Server};
 pub use failover::{FailoverCause, FailoverReceipt, HomeMove, PhaseTime, ReceiptMove};
 pub use identity::{IdentityError, MacAddress, Wwn};
@@ -44,3 +46,5 @@ pub const MAX_ADAPTERS_PER_SERVER: usize = 256;
 pub const MAX_DIRECTORS: usize = 9;
 /// Most VLANs that one trunk vNIC may carry.
 pub const MAX_TRUNK_VLANS: usize = 128;
+/// Most further MACs that one vNIC lists: each one is in the state and in the tables of several directors.
+pub const MAX_ALLOWED_MACS: usize = 32;

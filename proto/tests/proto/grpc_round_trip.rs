@@ -96,8 +96,10 @@ fn mtu() -> impl Strategy<Value = Mtu> {
 }
 
 fn vnic_settings() -> impl Strategy<Value = VnicSettings> {
-    let parts = (name(), vlan(), mtu(), prop::option::of(name()));
-    parts.prop_map(|(lan, vlan, mtu, qos)| VnicSettings { vlan, mtu, qos, ..VnicSettings::on(lan) })
+    let lists = vec![&[][..], &["any"], &["00:00:5e:00:01:01", "02:00:00:00:00:07"]];
+    let allowed = prop::sample::select(lists).prop_map(|it| AllowedMacs::parse(it).unwrap());
+    let parts = (name(), vlan(), mtu(), prop::option::of(name()), allowed);
+    parts.prop_map(|(lan, vlan, mtu, qos, allowed_macs)| VnicSettings { lan, vlan, mtu, qos, allowed_macs })
 }
 
 fn vnic_template() -> impl Strategy<Value = VnicTemplate> {

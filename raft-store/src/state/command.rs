@@ -331,7 +331,9 @@ impl Vocabulary {
     /// The rules 4. What servers have and nobody knows rests. Directors get other names. SANs have more than one portal for a director, and name their initiators.
     /// World-wide names begin with 3, or with C to F, too.
     pub const RESTS: Self = Self(7);
-    pub const NEWEST: Self = Self::RESTS;
+    /// vNICs may use further MACs.
+    pub const FURTHER_MACS: Self = Self(8);
+    pub const NEWEST: Self = Self::FURTHER_MACS;
 }
 
 impl Command {
@@ -363,6 +365,7 @@ impl Operation {
     /// Directors that know less cannot read it: it is proposed when all know as much.
     pub fn vocabulary(&self) -> Vocabulary {
         match self {
+            _ if self.vnic_settings().iter().any(|it| !it.allowed_macs.is_empty()) => Vocabulary::FURTHER_MACS,
             _ if self.wwns().into_iter().any(|it| !it.is_of_first_release()) => Vocabulary::RESTS,
             Self::Rest { .. } => Vocabulary::RESTS,
             Self::CreateSan(san) | Self::UpdateSan { san, .. } if has_more(san) => Vocabulary::RESTS,
@@ -390,6 +393,18 @@ impl Operation {
                 Vocabulary::TAKES_BACK
             }
             _ => Vocabulary::FIRST_RELEASE,
+        }
+    }
+
+    fn vnic_settings(&self) -> Vec<&VnicSettings> {
+        match self {
+            Self::TakeBack { operation, .. } => operation.vnic_settings(),
+            Self::CreateVnic { spec, .. } | Self::UpdateVnic { spec, .. } => vec![&spec.settings],
+            Self::CreateProfile { spec, .. } => spec.vnics.values().map(|it| &it.settings).collect(),
+            Self::CreateTemplate(template) | Self::UpdateTemplate { template, .. } => {
+                template.vnics.values().map(|it| &it.settings).collect()
+            }
+            _ => Vec::new(),
         }
     }
 

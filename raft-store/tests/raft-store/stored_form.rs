@@ -2,10 +2,10 @@
 //! neighbouring releases compare their states. Only a new field that has a value may change the hash.
 
 use bytes::Bytes;
-use twinrail_proto::domain::{Name, Pool, PoolRanges, Revision, Wwn};
+use twinrail_proto::domain::{AllowedMacs, MacSource, Name, Pool, PoolRanges, Revision, VnicSettings, Wwn};
 use twinrail_raft_store::packed::{decode, encode};
 use twinrail_raft_store::proposal::Proposal;
-use twinrail_raft_store::state::{Operation, Rejection, State, Vocabulary};
+use twinrail_raft_store::state::{Operation, Rejection, State, VnicSpec, Vocabulary};
 
 use super::state_support::{CLUSTER, Cluster};
 
@@ -54,4 +54,17 @@ fn names_that_an_older_director_cannot_read_wait_for_its_upgrade() {
     };
     assert_eq!(needed("50:01:43:80:00:00:00:01"), Vocabulary::FIRST_RELEASE);
     assert_eq!(needed("c0:03:ff:00:00:00:00:01"), Vocabulary::RESTS);
+}
+
+#[test]
+fn further_macs_wait_for_the_upgrade_of_all_directors_and_are_stored() {
+    let name: Name = "web".parse().unwrap();
+    for (allowed, needed) in [(&[][..], Vocabulary::FIRST_RELEASE), (&["any"], Vocabulary::FURTHER_MACS)] {
+        let settings =
+            VnicSettings { allowed_macs: AllowedMacs::parse(allowed).unwrap(), ..VnicSettings::on(name.clone()) };
+        let spec = VnicSpec { settings, mac: MacSource::Pool(name.clone()) };
+        let update = Operation::UpdateVnic { profile: name.clone(), name: name.clone(), spec, if_match: None };
+        assert_eq!(update.vocabulary(), needed);
+        assert_eq!(decode::<Operation>(&encode(&update).unwrap()).unwrap(), update);
+    }
 }

@@ -183,13 +183,32 @@ fn is_announcement(bytes: &[u8]) -> bool {
 
 pub fn carried(id: u32, epoch: u64, vlan: VlanMode, server: usize) -> DirectorAdapter {
     let (id, epoch, mac) = (AdapterId(id), Epoch(epoch), mac(id));
-    DirectorAdapter { id, epoch, mac, lan: lan(), vlan, server: server_name(server), state: Carry::Carry }
+    DirectorAdapter {
+        id,
+        epoch,
+        mac,
+        allowed_macs: Default::default(),
+        lan: lan(),
+        vlan,
+        server: server_name(server),
+        state: Carry::Carry,
+    }
 }
 
 pub fn used(id: u32, epoch: u64, home: Option<usize>) -> ServerAdapter {
     let name = Name::new(format!("eth{id}")).unwrap();
     let (id, epoch, mac, mtu) = (AdapterId(id), Epoch(epoch), mac(id), Mtu::DEFAULT);
-    ServerAdapter { id, epoch, mac, mtu, name, home: home.map(director_name), successors: Vec::new(), paused: false }
+    ServerAdapter {
+        id,
+        epoch,
+        mac,
+        further_macs: false,
+        mtu,
+        name,
+        home: home.map(director_name),
+        successors: Vec::new(),
+        paused: false,
+    }
 }
 
 pub fn mac(id: u32) -> MacAddress {

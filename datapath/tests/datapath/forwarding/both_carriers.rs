@@ -9,10 +9,16 @@ use rand::seq::IndexedRandom;
 use rand::{Rng, SeedableRng};
 use twinrail_datapath_sys::{PacketSocket, ReceiveQueue};
 
-use super::lab::{Lab, Machine, eventually};
+use super::lab::{Lab, Machine, eventually, is_emulated};
 
-/// Each adapter's server, VLANs and state; its number is its place, from 1.
-const ADAPTERS: [(usize, &str, &str); 8] = [
+/// An adapter's server, its VLANs, and its state with its further MACs. Its number is its place, from 1.
+pub(super) type Adapter = (usize, &'static str, &'static str);
+
+/// The carriers of the director and of both servers.
+pub(super) const MIXTURES: [[&str; 3]; 4] =
+    [["user"; 3], ["kernel"; 3], ["kernel", "kernel", "user"], ["user", "kernel", "kernel"]];
+
+const ADAPTERS: [Adapter; 8] = [
     (0, "native", "carry"),
     (0, "access-10", "carry"),
     (0, "trunk-10-20", "carry"),
@@ -33,26 +39,24 @@ const TAGS: [[u8; 4]; 7] = [
     [0x91, 0, 0, 10],
 ];
 
-/// Set where the tests run under emulation, as in the guest.
-const EMULATED: &str = "TWINRAIL_LAB_EMULATED";
-const MARK: &[u8] = b"\x88\xb5case";
+pub(super) const MARK: &[u8] = b"\x88\xb5case";
 
 /// What each place has received, the LAN at 0; and the director's counters.
 type Outcome = (Vec<Vec<Vec<u8>>>, BTreeMap<String, String>);
 
 /// The machines stand first, so that they end while their network is still there.
-struct Site {
-    director: Machine,
-    _servers: Vec<Machine>,
+pub(super) struct Site {
+    pub director: Machine,
+    pub servers: Vec<Machine>,
     /// The LAN's, then those of the adapters.
-    sockets: Vec<PacketSocket>,
-    received: Vec<Vec<Vec<u8>>>,
+    pub sockets: Vec<PacketSocket>,
+    pub received: Vec<Vec<Vec<u8>>>,
     _lab: Lab,
 }
 
 #[test]
 fn the_same_frames_arrive_and_the_same_drops_are_counted() {
-    let mut site = Site::new(["user"; 3]);
+    let mut site = Site::new(MIXTURES[0], &ADAPTERS);
     let mut expected = site.carry(frames());
     while site.settled() != expected {
         expected = site.settled();
@@ -61,8 +65,8 @@ fn the_same_frames_arrive_and_the_same_drops_are_counted() {
         assert!(expected.1.contains_key(cause), "no frame is dropped as {cause}: {:?}", expected.1);
     }
     assert!(expected.0[..8].iter().all(|it| it.len() > usize::from(load().0) / 150), "too few frames pass");
-    for carriers in [["kernel"; 3], ["kernel", "kernel", "user"], ["user", "kernel", "kernel"]] {
-        let mut site = Site::new(carriers);
+    for &carriers in &MIXTURES[1..] {
+        let mut site = Site::new(carriers, &ADAPTERS);
         let mut outcome = site.carry(frames());
         for _ in 0..20 {
             if outcome != expected {
@@ -84,14 +88,10 @@ fn the_same_frames_arrive_and_the_same_drops_are_counted() {
 
 /// How many frames are sent, and the rest after each: the kernel's queues must not overflow.
 fn load() -> (u16, Duration) {
-    if std::env::var_os(EMULATED).is_some() {
-        (500, Duration::from_millis(20))
-    } else {
-        (3_000, Duration::from_micros(50))
-    }
+    if is_emulated() { (500, Duration::from_millis(20)) } else { (3_000, Duration::from_micros(50)) }
 }
 
-fn mac(adapter: usize) -> [u8; 6] {
+pub(super) fn mac(adapter: usize) -> [u8; 6] {
     [2, 0x54, 0x57, 0, 0, adapter as u8]
 }
 
@@ -112,8 +112,7 @@ fn frames() -> impl Iterator<Item = (usize, Vec<u8>)> {
 }
 
 impl Site {
-    /// The carriers of the director and of both servers.
-    fn new(carriers: [&str; 3]) -> Self {
+    pub fn new(carriers: [&str; 3], adapters: &[Adapter]) -> Self {
         let mut lab = Lab::new();
         for (name, number) in [("d1", 1), ("s1", 11), ("s2", 12)] {
             lab.add_machine(name, number, 9000);
@@ -126,9 +125,10 @@ impl Site {
         let mut director = start("director", "d1", 1, carriers[0]);
         let mut servers = vec![start("server", "s1", 11, carriers[1]), start("server", "s2", 12, carriers[2])];
         director.obey("peer server s1 10.1.0.11,10.2.0.11\npeer server s2 10.1.0.12,10.2.0.12\nlan prod lan0");
-        for (id, (server, vlan, state)) in (1..).zip(ADAPTERS) {
+        for (id, &(server, vlan, state)) in (1..).zip(adapters) {
             director.obey(&format!("adapter {id} 70000 02:54:57:00:00:0{id} prod {vlan} s{} {state}", server + 1));
-            servers[server].obey(&format!("adapter {id} 70000 02:54:57:00:00:0{id} 1500 eth{id} d1"));
+            let further = if state.contains(' ') { "further" } else { "" };
+            servers[server].obey(&format!("adapter {id} 70000 02:54:57:00:00:0{id} 1500 eth{id} d1 {further}"));
         }
         director.obey("publish");
         for (server, carrier) in servers.iter_mut().zip(&carriers[1..]) {
@@ -140,14 +140,14 @@ impl Site {
         let mut events = String::new();
         eventually("all are ready", || {
             events += &director.tell("events");
-            events.matches("ServerReady").count() >= 7
+            events.matches("ServerReady").count() >= adapters.iter().filter(|it| it.2 != "hold").count()
         });
         std::thread::sleep(Duration::from_millis(200));
-        let devices = (1..).zip(ADAPTERS).map(|(id, it)| (format!("s{}", it.0 + 1), format!("eth{id}")));
+        let devices = (1..).zip(adapters).map(|(id, it)| (format!("s{}", it.0 + 1), format!("eth{id}")));
         let devices = [("fabric".to_owned(), "far".to_owned())].into_iter().chain(devices);
         let sockets: Vec<_> =
             devices.map(|(machine, it)| lab.within(&machine, || PacketSocket::open(&it).unwrap())).collect();
-        Self { director, _servers: servers, received: vec![Vec::new(); sockets.len()], sockets, _lab: lab }
+        Self { director, servers, received: vec![Vec::new(); sockets.len()], sockets, _lab: lab }
     }
 
     fn carry(&mut self, frames: impl Iterator<Item = (usize, Vec<u8>)>) -> Outcome {
@@ -158,8 +158,8 @@ impl Site {
         self.settled()
     }
 
-    fn settled(&mut self) -> Outcome {
-        std::thread::sleep(Duration::from_millis(500));
+    /// Adds the frames with the mark that have come.
+    pub fn receive(&mut self) {
         let (mut queue, mut buffer) = (ReceiveQueue::default(), [0; 2000]);
         for (socket, frames) in self.sockets.iter().zip(&mut self.received) {
             while queue.receive(socket, std::iter::once(&mut buffer[..])).is_ok() {
@@ -170,6 +170,11 @@ impl Site {
             }
             frames.sort();
         }
+    }
+
+    fn settled(&mut self) -> Outcome {
+        std::thread::sleep(Duration::from_millis(500));
+        self.receive();
         let counters = self.director.tell("counters");
         let counters = counters.split_whitespace().filter_map(|it| it.split_once('='));
         let of_frames = counters.filter(|(name, _)| !["sent", "received", "unknown_peer"].contains(name));

@@ -3,7 +3,7 @@
 use twinrail_datapath::{Recorded, read_flight_records};
 use twinrail_proto::domain::Epoch;
 
-use super::lab::{Machine, eventually};
+use super::lab::{Machine, eventually, is_emulated};
 use super::{KERNEL, MAC_1, Site, number_after};
 
 impl Site {
@@ -154,7 +154,7 @@ fn segments_of_tcp_shrink_to_fit_a_small_rail_and_other_frames_are_counted() {
 fn a_broadcast_reaches_more_vnics_than_one_batch_has() {
     let mut site = Site::with_options(65_535, [&["--carrier", "kernel", "--patient", "yes"]; 2]);
     // Numbers as they are after a recovery: beyond those that the tunnel has.
-    let ids = 900_000_000..900_000_150;
+    let ids = 900_000_000..900_000_000 + if is_emulated() { 66 } else { 150 };
     for (number, id) in ids.clone().enumerate() {
         site.director.obey(&format!("adapter {id} 1 02:54:57:00:01:{number:02x} prod native s2 carry"));
         site.servers[1].obey(&format!("adapter {id} 1 02:54:57:00:01:{number:02x} 1500 many{number} d1"));

@@ -207,3 +207,8 @@ fn netns(words: &[&str]) -> Output {
 pub fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
+
+/// Whether the tests run under emulation, as in the guest.
+pub fn is_emulated() -> bool {
+    std::env::var_os("TWINRAIL_LAB_EMULATED").is_some()
+}

@@ -2,6 +2,7 @@
 //! `tcpdump`.
 
 mod both_carriers;
+mod further_macs;
 mod kernel;
 mod lab;
 

@@ -167,6 +167,11 @@ impl Readable for v1::Template {
         if !self.vnics.is_empty() {
             parts.push(("vNICs", table(&["NAME", "LAN", "VLAN", "MTU", "QOS", "MAC POOL"], vnics)));
         }
+        let further = self.vnics.iter().filter(|(_, it)| !it.allowed_macs.is_empty());
+        let further: Vec<_> = further.map(|(name, it)| vec![name.clone(), it.allowed_macs.join(", ")]).collect();
+        if !further.is_empty() {
+            parts.push(("further MACs", table(&["VNIC", "ALLOWED"], further)));
+        }
         if !self.vhbas.is_empty() {
             parts.push(("vHBAs", table(&["NAME", "SAN", "QOS", "WWN POOL"], vhbas)));
         }

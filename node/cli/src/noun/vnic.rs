@@ -43,13 +43,16 @@ pub struct VnicContent {
     /// The QoS policy; an empty one takes it away.
     #[arg(long)]
     qos: Option<String>,
+    /// Source addresses that it may use beside its own, in place of those that it had; `any`, or `none`. May be repeated.
+    #[arg(long, visible_alias = "allow-macs", value_name = "MAC", value_delimiter = ',')]
+    allow_mac: Option<Vec<String>>,
 }
 
 impl Content for VnicContent {
     type Message = v1::Vnic;
 
     fn write_into(self, vnic: &mut v1::Vnic) -> Result<(), Failure> {
-        let Self { lan, mac_pool, mac, vlan: access, trunk, native, mtu, qos } = self;
+        let Self { lan, mac_pool, mac, vlan: access, trunk, native, mtu, qos, allow_mac } = self;
         if let Some(source) = mac_source(mac.as_deref(), mac_pool.as_deref()).map_err(Failure::Usage)? {
             vnic.mac_source = Some(source);
         }
@@ -65,8 +68,20 @@ impl Content for VnicContent {
         if let Some(qos) = qos {
             vnic.qos_policy = full_or_nothing(ResourceKind::QosPolicy, Some(qos.as_str()).filter(|it| !it.is_empty()));
         }
+        if let Some(macs) = allow_mac {
+            vnic.allowed_macs = allowed_macs(&macs.join("+"));
+        }
         vnic.mtu = mtu.or(vnic.mtu);
         Ok(())
+    }
+}
+
+/// `MAC+MAC`, `any`, or `none`.
+fn allowed_macs(text: &str) -> Vec<String> {
+    if text.is_empty() || text.eq_ignore_ascii_case("none") {
+        Vec::new()
+    } else {
+        text.split('+').map(str::to_owned).collect()
     }
 }
 
@@ -87,7 +102,7 @@ impl FromStr for VnicWords {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let words = Words::parse(text, &["lan", "mac-pool", "mac", "vlan", "trunk", "mtu", "qos"])?;
+        let words = Words::parse(text, &["lan", "mac-pool", "mac", "vlan", "trunk", "mtu", "qos", "allow-macs"])?;
         words.number("vlan")?;
         words.get("mtu").map(mtu).transpose()?;
         words.numbers("trunk")?;
@@ -96,9 +111,8 @@ impl FromStr for VnicWords {
 }
 
 impl VnicWords {
-    pub const HELP_IN_TEMPLATE: &str =
-        "NAME,lan=…,mac-pool=… and if wanted vlan=… or trunk=1+2, mtu=…, qos=…; may be repeated";
-    pub const HELP_IN_PROFILE: &str = "One beside those of the template: NAME,lan=…,mac-pool=… (or mac=…) and if wanted vlan=… or trunk=1+2, mtu=…, qos=…";
+    pub const HELP_IN_TEMPLATE: &str = "NAME,lan=…,mac-pool=… and if wanted vlan=… or trunk=1+2, mtu=…, qos=…, allow-macs=MAC+MAC or any; may be repeated";
+    pub const HELP_IN_PROFILE: &str = "One beside those of the template: NAME,lan=…,mac-pool=… (or mac=…) and if wanted vlan=… or trunk=1+2, mtu=…, qos=…, allow-macs=MAC+MAC or any";
 
     fn settings(&self) -> Result<v1::VnicTemplate, String> {
         let Self(words) = self;
@@ -107,6 +121,7 @@ impl VnicWords {
             vlan: vlan(words.number("vlan")?, words.numbers("trunk")?)?,
             mtu: words.get("mtu").map(mtu).transpose()?,
             qos_policy: words.reference("qos", ResourceKind::QosPolicy),
+            allowed_macs: allowed_macs(words.get("allow-macs").unwrap_or_default()),
             mac_pool: words.reference("mac-pool", ResourceKind::Pool),
         })
     }
@@ -179,6 +194,7 @@ impl Readable for v1::Vnic {
             ("epoch", epoch(self.home.as_ref())),
             ("device", device(self.device.as_ref())),
         ];
+        facts.extend((!self.allowed_macs.is_empty()).then(|| ("further MACs", self.allowed_macs.join(", "))));
         facts.extend(self.device.iter().flat_map(|it| &it.carrier).flat_map(carrier_facts));
         facts.push(("etag", or_nothing(&self.etag)));
         facts
@@ -203,13 +219,15 @@ mod tests {
 
     #[test]
     fn a_vnic_in_words() {
-        let words = VnicWords::from_str("eth0,lan=prod,mac-pool=macs,vlan=10,mtu=9000,qos=gold").unwrap();
+        let words =
+            VnicWords::from_str("eth0,lan=prod,mac-pool=macs,vlan=10,mtu=9000,qos=gold,allow-macs=any").unwrap();
         let (name, vnic) = words.template().unwrap();
         let expected = v1::VnicTemplate {
             lan: "lans/prod".into(),
             vlan: Some(v1::Vlan { mode: Some(v1::vlan::Mode::Access(10)) }),
             mtu: Some(9000),
             qos_policy: "qosPolicies/gold".into(),
+            allowed_macs: vec!["any".into()],
             mac_pool: "pools/macs".into(),
         };
         assert_eq!((name.as_str(), vnic), ("eth0", expected));

@@ -55,6 +55,7 @@ fn vnic(core: &Core, profile: &Profile, vnic: &Vnic) -> AssignedVnic {
         mac: vnic.mac.octets().to_vec(),
         mtu: u32::from(vnic.settings.mtu.get()),
         trunk_vlans,
+        further_macs: !vnic.settings.allowed_macs.is_empty(),
         epoch: vnic.home.epoch.0,
         home: vnic.home.director.as_ref().map(Name::to_string).unwrap_or_default(),
         successors: vnic.home.successors.iter().map(Name::to_string).collect(),

@@ -1,6 +1,6 @@
 use crate::domain::{
-    AdapterKind, Home, MacSource, Mtu, Name, ResourceKind, Revision, Vhba, VlanId, VlanMode, Vnic, VnicSettings,
-    VnicTemplate, WwnSource,
+    AdapterKind, AllowedMacs, Home, MacSource, Mtu, Name, ResourceKind, Revision, Vhba, VlanId, VlanMode, Vnic,
+    VnicSettings, VnicTemplate, WwnSource,
 };
 use crate::grpc::v1;
 
@@ -28,8 +28,8 @@ pub fn write_vnic(profile: &Name, vnic: &Vnic, modified: Revision) -> v1::Vnic {
 
 /// A vNIC with the settings of a template's one.
 pub fn vnic_like(template: v1::VnicTemplate, mac_source: Option<v1::vnic::MacSource>) -> v1::Vnic {
-    let v1::VnicTemplate { lan, vlan, mtu, qos_policy, mac_pool: _ } = template;
-    v1::Vnic { mac_source, lan, vlan, mtu, qos_policy, ..Default::default() }
+    let v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, mac_pool: _ } = template;
+    v1::Vnic { mac_source, lan, vlan, mtu, qos_policy, allowed_macs, ..Default::default() }
 }
 
 /// A vHBA with the settings of a template's one.
@@ -49,30 +49,33 @@ pub fn settings_of(vnic: v1::Vnic) -> v1::VnicTemplate {
         vlan,
         mtu,
         qos_policy,
+        allowed_macs,
         home: _,
         etag: _,
         device: _,
     } = vnic;
-    v1::VnicTemplate { lan, vlan, mtu, qos_policy, mac_pool: String::new() }
+    v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, mac_pool: String::new() }
 }
 
-fn write_settings(VnicSettings { lan, vlan, mtu, qos }: &VnicSettings) -> v1::VnicTemplate {
+fn write_settings(VnicSettings { lan, vlan, mtu, qos, allowed_macs }: &VnicSettings) -> v1::VnicTemplate {
     v1::VnicTemplate {
         lan: resource_name(ResourceKind::Lan, lan),
         vlan: Some(write_vlan(vlan)),
         mtu: Some(u32::from(mtu.get())),
         qos_policy: reference(ResourceKind::QosPolicy, qos.as_ref()),
+        allowed_macs: allowed_macs.words(),
         mac_pool: String::new(),
     }
 }
 
 fn read_settings(message: v1::VnicTemplate, at: &Path<'_>, problems: &mut Problems) -> Option<VnicSettings> {
-    let v1::VnicTemplate { lan, vlan, mtu, qos_policy, mac_pool: _ } = message;
+    let v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, mac_pool: _ } = message;
     let lan = parse_reference(ResourceKind::Lan, &lan, &at.field("lan"), problems);
     let vlan = read_vlan(vlan, &at.field("vlan"), problems);
     let mtu = read_mtu(mtu, &at.field("mtu"), problems);
     let qos = parse_optional_reference(ResourceKind::QosPolicy, &qos_policy, &at.field("qos_policy"), problems);
-    Some(VnicSettings { lan: lan?, vlan: vlan?, mtu: mtu?, qos: qos? })
+    let allowed_macs = problems.check(&at.field("allowed_macs"), AllowedMacs::parse(&allowed_macs));
+    Some(VnicSettings { lan: lan?, vlan: vlan?, mtu: mtu?, qos: qos?, allowed_macs: allowed_macs? })
 }
 
 pub fn write_vnic_template(VnicTemplate { settings, mac_pool }: &VnicTemplate) -> v1::VnicTemplate {

@@ -14,7 +14,7 @@ use crate::state::{Rejection, VnicSpec};
 /// `path` is where the request describes the vNIC.
 pub(super) fn check_vnic(draft: &Draft<'_>, path: &str, name: &Name, spec: &VnicSpec) -> Result<(), Rejection> {
     check_device_name(&format!("{path}.name"), name)?;
-    let VnicSettings { lan, vlan, mtu: _, qos } = &spec.settings;
+    let VnicSettings { lan, vlan, mtu: _, qos, allowed_macs: _ } = &spec.settings;
     draft.refer::<Lan>(lan, || format!("{path}.lan"))?;
     vlan.check().map_err(|error| invalid(&format!("{path}.vlan"), error))?;
     check_qos(draft, path, qos.as_ref())
@@ -22,9 +22,10 @@ pub(super) fn check_vnic(draft: &Draft<'_>, path: &str, name: &Name, spec: &Vnic
 
 impl Described for VnicSettings {
     fn fields(&self) -> Vec<Field> {
-        let VnicSettings { lan, vlan, mtu, qos } = self;
+        let VnicSettings { lan, vlan, mtu, qos, allowed_macs } = self;
         let mut fields = vec![field("lan", lan), field("vlan", vlan), field("mtu", mtu)];
         fields.extend(optional("qos", qos));
+        fields.extend((!allowed_macs.is_empty()).then(|| field("allowed_macs", allowed_macs)));
         fields
     }
 }

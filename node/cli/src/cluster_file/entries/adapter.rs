@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{LunNumber, MacAddress, Mtu, Name, ResourceKind, VlanId, Wwn};
+use twinrail_proto::domain::{AllowedMacs, LunNumber, MacAddress, Mtu, Name, ResourceKind, VlanId, Wwn};
 use twinrail_proto::grpc::convert::{reference, settings_of, vhba_like, vnic_like};
 use twinrail_proto::grpc::v1;
 
@@ -31,6 +31,8 @@ pub struct Vnic {
     pub mtu: Mtu,
     #[serde(skip_serializing_if = "is_default")]
     pub qos: Option<Name>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub allow_macs: AllowedMacs,
 }
 
 impl Vnic {
@@ -42,6 +44,7 @@ impl Vnic {
             vlan: vlan(self.vlan.as_ref().map(number), trunk.map(|it| it.iter().map(number).collect()))?,
             mtu: Some(self.mtu.get().into()),
             qos_policy: reference(ResourceKind::QosPolicy, self.qos.as_ref()),
+            allowed_macs: self.allow_macs.words(),
             mac_pool: reference(ResourceKind::Pool, self.mac_pool.as_ref()),
         })
     }
@@ -60,7 +63,7 @@ impl Vnic {
     }
 
     pub fn describe_template(template: &v1::VnicTemplate) -> Result<Self, Failure> {
-        let v1::VnicTemplate { lan, vlan, mtu, qos_policy, mac_pool } = template;
+        let v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, mac_pool } = template;
         let mac_pool = own_or_none(mac_pool)?;
         let id = |vlan: &u32| VlanId::try_from(*vlan).map_err(strange);
         let (vlan, trunk) = match vlan.as_ref().and_then(|it| it.mode.as_ref()) {
@@ -70,7 +73,8 @@ impl Vnic {
         };
         let (lan, qos) = (own_or_none(lan)?, own_or_none(qos_policy)?);
         let mtu = mtu.map_or(Ok(Mtu::DEFAULT), Mtu::try_from).map_err(strange)?;
-        Ok(Self { mac: None, mac_pool, lan, vlan, trunk, mtu, qos })
+        let allow_macs = AllowedMacs::parse(allowed_macs).map_err(strange)?;
+        Ok(Self { mac: None, mac_pool, lan, vlan, trunk, mtu, qos, allow_macs })
     }
 
     pub fn describe(vnic: &v1::Vnic, pools: &BTreeMap<Name, Pool>) -> Result<Self, Failure> {

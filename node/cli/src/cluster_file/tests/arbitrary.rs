@@ -34,8 +34,11 @@ fn lun() -> impl Strategy<Value = LunNumber> {
 #[allow(clippy::needless_update, reason = "a new setting needs no line here")]
 fn vnic() -> impl Strategy<Value = Vnic> {
     let mtu = (1280u16..=9000).prop_map(|it| Mtu::new(it).unwrap());
-    let parts = (of(mac()), of(name()), of(name()), of(vlan()), btree_set(vlan(), 0..4), mtu, of(name()));
-    let vnic = |(mac, mac_pool, lan, vlan, trunk, mtu, qos)| Vnic {
+    let listed = vec(mac().prop_map(String::from), 0..3);
+    let allowed = prop_oneof![listed, Just(vec!["any".to_owned()])].prop_map(|it| it.try_into().unwrap());
+    let parts = (of(mac()), of(name()), of(name()), of(vlan()), btree_set(vlan(), 0..4), mtu, of(name()), allowed);
+    let vnic = |(mac, mac_pool, lan, vlan, trunk, mtu, qos, allow_macs)| Vnic {
+        allow_macs,
         mac,
         mac_pool,
         lan,
