@@ -73,10 +73,11 @@ impl Stage {
         let export = lab.export(&cli, LUN)?;
         let macs = cards.iter().map(|it| it.vnic.mac.parse().context("a vNIC's MAC")).collect::<Result<Vec<_>>>()?;
         let [own, .., foreign] = macs[..] else { anyhow::bail!("fewer than two cards") };
-        let spoofer = Spoofer::start(lab, CARD_SERVERS[0], DEVICES[0], own, foreign)?;
         let blocks = RunningLoad::start_paced(&export, plan.seed, BLOCK_REST)?;
         blocks.shared.set_epoch(cli.vhba(VHBA)?.epoch()?);
         let watched = cards.into_iter().map(|card| Watched::start(lab, card)).collect::<Result<Vec<_>>>()?;
+        // Where isolation is broken, it takes the traffic of a card: that one connects first.
+        let spoofer = Spoofer::start(lab, CARD_SERVERS[0], DEVICES[0], own, foreign)?;
         let observers = Observers::start(lab)?;
         let run = match plan.length {
             Length::Time(time) => time,
@@ -90,6 +91,7 @@ impl Stage {
     pub fn clear(self, evidence: &mut Evidence) -> Result<World> {
         let Self { mut world, watched, blocks, api, observers, spoofer, foundings } = self;
         evidence.to = clock::now();
+        evidence.spoofed = spoofer.finish()?;
         evidence.directors = world.directors();
         // One after the other, and what is seen is kept even where a later one fails.
         let runs = |it: &&String| world.lab.is_running(it).unwrap_or(false);
@@ -100,7 +102,6 @@ impl Stage {
         let blocks = blocks.finish();
         let cards = watched.into_iter().map(finish).collect::<Result<Vec<_>>>();
         evidence.observed = observers.finish()?;
-        evidence.spoofed = spoofer.finish()?;
         evidence.flights = world.lab.flights()?;
         evidence.cards = cards?;
         evidence.history = history.context("the API clients")?;

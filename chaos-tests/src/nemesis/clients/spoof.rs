@@ -1,5 +1,6 @@
 //! A server that sends frames with another server's MAC as their source, and a listener on the LAN. The listener must
-//! see the server's own frames, and never the spoofed ones.
+//! see the server's own frames, and never the spoofed ones. It broadcasts too, so that a former home has frames to
+//! deliver that it must not.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -7,7 +8,7 @@ use std::os::fd::AsFd;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -101,7 +102,15 @@ fn frame(source: [u8; 6]) -> Vec<u8> {
 fn listen(seen: &Seen, stop: &AtomicBool) -> Result<()> {
     let socket = PacketSocket::open(Segment::Lan.device()).context("could not listen on the LAN")?;
     let (mut queue, mut buffer) = (ReceiveQueue::default(), [0; OFFLOAD_LENGTH + BUFFER]);
+    // From a host that is no vNIC, and without the mark.
+    let broadcast =
+        [&OffloadHeader::PLAIN.encode()[..], &[0xff; 6], &[2, 0, 0, 0, 0, 1], &ETHER_TYPE, &[0; 46]].concat();
+    let mut last = Instant::now();
     while !stop.load(Ordering::Relaxed) {
+        if last.elapsed() >= REST {
+            socket.send(&broadcast).context("could not broadcast on the LAN")?;
+            last = Instant::now();
+        }
         poll(&mut [PollFd::from_borrowed_fd(socket.as_fd(), PollFlags::IN)], Some(&PATIENCE)).context("no waiting")?;
         match queue.receive(&socket, std::iter::once(&mut buffer[..])) {
             Ok(_) => {}

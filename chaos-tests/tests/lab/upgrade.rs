@@ -1,0 +1,69 @@
+//! A rolling upgrade from the first release under traffic, as the manual describes it.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, Scenario, flowed_on, longest_gap_ms};
+use twinrail_chaos_tests::lab::{Lab, Layout, remnants, shell};
+use twinrail_chaos_tests::measure::clock;
+
+#[test]
+#[ignore = "it builds the first release: `make test-long` runs it"]
+fn traffic_goes_on_while_directors_and_then_servers_are_upgraded() -> Result<()> {
+    let _turn = remnants::turn()?;
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/first-release");
+    let first_release = PathBuf::from(shell::run(&mut Command::new(script))?.trim());
+    let mut lab = Lab::build(Layout::with_servers(2).calm())?;
+    for machine in lab.layout.directors_and_servers() {
+        lab.launch(&machine)?.program = Some(first_release.clone());
+    }
+    let cards = Scenario::deploy_in(&mut lab, &["s1", "s2"])?;
+    Scenario::new(lab).check(|scenario| {
+        scenario.watch(cards.clone())?;
+        let at = clock::now();
+        for director in ["d1", "d2", "d3"] {
+            upgrade_director(scenario, director)?;
+            if director == "d1" {
+                let further = "vnic update web-1/eth0 --allow-macs any";
+                scenario.lab.cli("d1")?.run(&format!("director transfer-leadership {director}"))?;
+                scenario.lab.cli("d1")?.must_fail(further, "upgrade")?;
+            }
+        }
+        let windows = scenario.windows(at)?;
+        println!("directors: the longest gap was {} ms", longest_gap_ms(&windows));
+        flowed_on("the directors' upgrade", &windows)?;
+        scenario.finish_unbroken()?;
+
+        // An agent of the first release takes its devices with it. The other server's traffic goes on.
+        scenario.watch(cards[2..].to_vec())?;
+        upgrade(&mut scenario.lab, "s1")?;
+        scenario.lab.wait_for_kernel("web-1")?;
+        scenario.watch(scenario.lab.address_cards("web-1", "s1")?)?;
+        let (home, at) = (scenario.first_home()?, clock::now());
+        scenario.lose_director(&home)?;
+        scenario.lab.return_director(&home)?;
+        flowed_on("a power cut with servers of both releases", &scenario.windows(at)?)?;
+        scenario.finish_unbroken()?;
+        upgrade(&mut scenario.lab, "s2")?;
+        scenario.lab.wait_for_kernel("web-2")?;
+        scenario.watch(scenario.lab.address_cards("web-2", "s2")?)?;
+        ensure!(scenario.cli()?.run("cluster show")?.contains("kernel"), "the directors do not carry in the kernel");
+        scenario.check_traffic()
+    })
+}
+
+fn upgrade_director(scenario: &mut Scenario, director: &str) -> Result<()> {
+    let cli = scenario.lab.cli(&scenario.lab.layout.another_director(director)?)?;
+    scenario.plan(&format!("director drain {director}"), |homes, _| Ok(!homes.iter().any(|it| it == director)))?;
+    upgrade(&mut scenario.lab, director)?;
+    cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(director))?;
+    cli.run_all([format!("director resume {director}"), "cluster rebalance".to_owned()])?;
+    scenario.wait_for_answers()
+}
+
+fn upgrade(lab: &mut Lab, machine: &str) -> Result<()> {
+    lab.stop(machine)?;
+    lab.launch(machine)?.program = None;
+    lab.start(machine)
+}
