@@ -37,6 +37,15 @@ SEC("classifier") int from_device(struct __sk_buff *skb)
 	return address(skb, cell, FROM_SERVER, to) ? bpf_redirect(tunnel, 0) : TC_ACT_SHOT;
 }
 
+// A RARP request with the server's mark of src/announcement.rs.
+static __always_inline bool is_announced_behind(struct __sk_buff *skb, __u32 adapter)
+{
+	const __u32 vnic = 0x766e6963;
+	__u32 mark[2];
+	return skb->protocol == bpf_htons(ETH_P_RARP) && !bpf_skb_load_bytes(skb, 42, mark, sizeof mark) &&
+	       mark[0] == bpf_htonl(vnic) && mark[1] == bpf_htonl(adapter);
+}
+
 SEC("classifier") int from_tunnel(struct __sk_buff *skb)
 {
 	struct arrival arrival;
@@ -57,7 +66,7 @@ SEC("classifier") int from_tunnel(struct __sk_buff *skb)
 		return drop(cell, WRONG_HOME);
 	struct ethhdr ethernet;
 	if (vnic->further_macs && !bpf_skb_load_bytes(skb, 0, &ethernet, ETH_HLEN) && ethernet.h_dest[0] & 1) {
-		if (arrival.path / 2 != WAY_DIRECTOR(way))
+		if (arrival.path / 2 != WAY_DIRECTOR(way) || is_announced_behind(skb, vnic->adapter))
 			return drop(cell, WRONG_HOME);
 		struct station moved = station_at(vnic->adapter, vlan_of(skb), ethernet.h_source);
 		bpf_map_delete_elem(&learned, &moved);

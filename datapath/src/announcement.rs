@@ -1,5 +1,6 @@
 //! The frame that tells a LAN's switches where an address is.
 
+use twinrail_proto::domain::AdapterId;
 use twinrail_proto::rail::{MacOctets, OffloadHeader, VlanTag};
 
 use crate::head::Head;
@@ -10,28 +11,51 @@ const SHORTEST_FRAME: usize = 60;
 /// Stands where the frame is filled up to its length: so that other directors know it, and do not carry it to each of their servers' cards. The
 /// announcements of a thousand cards to a thousand others would be a million frames.
 const MARK: &[u8; 8] = b"twinrail";
+/// Stands there before an adapter's number, so that a server knows its own announcement. `bpf/server.c` has it too.
+const VNIC_MARK: &[u8; 4] = b"vnic";
 /// Octets of a RARP request from its type on.
 const REQUEST_LENGTH: usize = 30;
 
 /// Stands behind the mark, and tells the process that announces from others.
 pub(crate) type Signature = [u8; 4];
 
-/// A RARP request for its own address, to everybody, with a plain offload header before it. Only a director signs it.
+/// A director's announcement. Without a signature it passes as any other frame of that address.
 pub(crate) fn announcement(mac: MacOctets, vlan: u16, by: Option<Signature>) -> Head {
+    match by {
+        Some(by) => request(mac, vlan, &[MARK, &by]),
+        None => request(mac, vlan, &[]),
+    }
+}
+
+/// A server's announcement of an address behind this vNIC.
+pub(crate) fn announcement_behind(adapter: AdapterId, mac: MacOctets, vlan: u16) -> Head {
+    request(mac, vlan, &[VNIC_MARK, &adapter.0.to_be_bytes()])
+}
+
+/// A RARP request for its own address, to everybody, with a plain offload header before it.
+fn request(mac: MacOctets, vlan: u16, marks: &[&[u8]]) -> Head {
     let head = Head::EMPTY.with(&OffloadHeader::PLAIN.encode()).with(&[0xff; 6]).with(&mac);
     let head = if vlan == 0 { head } else { head.with(&VlanTag(vlan).encode()) };
     // Type RARP; Ethernet, IPv4, lengths 6 and 4, operation 3 "request reverse".
     let head = head.with(&[0x80, 0x35, 0, 1, 8, 0, 6, 4, 0, 3]);
     let head = head.with(&mac).with(&[0; 4]).with(&mac).with(&[0; 4]);
-    let head = by.map_or(head, |by| head.with(MARK).with(&by));
+    let head = marks.iter().fold(head, |head, mark| head.with(mark));
     let frame_length = head.len() - OffloadHeader::PLAIN.encode().len();
     head.with(&[0; SHORTEST_FRAME][..SHORTEST_FRAME.saturating_sub(frame_length)])
 }
 
 /// Who made this frame, of which the part from the type on is given; None: it is not a director's announcement.
 pub(crate) fn announced_by(payload: &[u8]) -> Option<Signature> {
-    let signature = payload.get(REQUEST_LENGTH..).filter(|_| payload.starts_with(&[0x80, 0x35]))?.strip_prefix(MARK)?;
-    Some(signature.first_chunk().copied().unwrap_or_default())
+    Some(behind_mark(payload, MARK)?.first_chunk().copied().unwrap_or_default())
+}
+
+/// Whether a server made this frame for an address behind this vNIC.
+pub(crate) fn is_announced_behind(payload: &[u8], adapter: AdapterId) -> bool {
+    behind_mark(payload, VNIC_MARK).is_some_and(|it| it.starts_with(&adapter.0.to_be_bytes()))
+}
+
+fn behind_mark<'a>(payload: &'a [u8], mark: &[u8]) -> Option<&'a [u8]> {
+    payload.get(REQUEST_LENGTH..).filter(|_| payload.starts_with(&[0x80, 0x35]))?.strip_prefix(mark)
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use super::further_macs::{Announcer, note_sent};
 use super::ready::{Ready, Word, Words};
 use super::steering::{Changes, Steering};
 use crate::Cause;
-use crate::announcement::announcement;
+use crate::announcement::announcement_behind;
 use crate::arena::{Arena, Piece};
 use crate::counters::MachineTally;
 use crate::driver::Engine;
@@ -191,7 +191,7 @@ impl FromDevices {
         };
         for station in self.announcer.due((table, &self.learned), now, director) {
             let Some((adapter, slot)) = table.find(AdapterId(station.place)).zip(self.free_slot(now)) else { return };
-            let frame = announcement(station.mac, station.vlan, None);
+            let frame = announcement_behind(adapter.id, station.mac, station.vlan);
             self.arena.bytes_mut(slot)[..frame.len()].copy_from_slice(frame.bytes());
             if let Err(cause) = self.send(table, adapter, Piece::new(slot, 0..frame.len())) {
                 self.tally.dropped(Some(&adapter.tally), cause);

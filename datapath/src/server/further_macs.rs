@@ -11,6 +11,7 @@ use twinrail_proto::rail::{EthernetHeader, OFFLOAD_LENGTH, VlanTag, is_group};
 
 use super::forwarding::{Adapter, Forwarding};
 use crate::Cause;
+use crate::announcement::is_announced_behind;
 use crate::director::Pace;
 use crate::learned::{Learned, Station};
 use crate::rail::Nanos;
@@ -48,12 +49,16 @@ pub(super) fn note_sent(learned: &Learned, adapter: &Adapter, body: &[u8]) {
 
 /// The vNIC gets them. Whoever takes an address over tells everybody, so other frames are not looked up. What a former
 /// director floods is refused: it may be the vNIC's own frame, and a bridge behind it would take the sender to have left.
+/// So is the vNIC's own announcement, which a slow director has sent after the server chose another one.
 pub(super) fn note_received(learned: &Learned, adapter: &Adapter, body: &[u8], from_former: bool) -> Result<(), Cause> {
-    match source(adapter, body).filter(|(it, _)| is_group(&it.destination)) {
-        Some(_) if from_former => return Err(Cause::WrongHome),
-        Some((_, source)) => learned.forget(source),
-        None => {}
+    let Some((ethernet, source)) = source(adapter, body).filter(|(it, _)| is_group(&it.destination)) else {
+        return Ok(());
+    };
+    let from_the_type_on = &body[OFFLOAD_LENGTH + ethernet.length() - size_of_val(&ethernet.ether_type)..];
+    if from_former || is_announced_behind(from_the_type_on, adapter.id) {
+        return Err(Cause::WrongHome);
     }
+    learned.forget(source);
     Ok(())
 }
 

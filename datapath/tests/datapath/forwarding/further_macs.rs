@@ -40,6 +40,21 @@ impl Site {
         self.received.iter_mut().for_each(Vec::clear);
     }
 
+    /// Waits until a RARP request from this address that no director has signed arrives at the LAN.
+    fn announcement_of(&self, source: [u8; 6]) -> [u8; 70] {
+        let (mut queue, mut frame) = (ReceiveQueue::default(), [0; 70]);
+        eventually("an announcement", || {
+            let received = queue.receive(&self.sockets[LAN], std::iter::once(&mut frame[..])).is_ok();
+            received && frame[16..22] == source && frame[22..24] == [0x80, 0x35] && frame[52..60] != *b"twinrail"
+        });
+        frame
+    }
+
+    fn begin_epoch_of_the_fourth(&mut self, epoch: u32) {
+        self.director.obey(&format!("adapter 4 {epoch} 02:54:57:00:00:04 prod native s2 carry any\npublish"));
+        self.servers[1].obey(&format!("adapter 4 {epoch} 02:54:57:00:00:04 1500 eth4 d1 further\npublish"));
+    }
+
     fn with_each_mixture(test: impl Fn(&mut Self)) {
         for carriers in MIXTURES {
             println!("{carriers:?}");
@@ -115,11 +130,25 @@ fn in_a_new_epoch_a_server_announces_the_addresses_that_it_still_has() {
         site.expect((3, 0), [mac(3), GUEST], &[LAN]);
         site.director.obey("adapter 1 70000 02:54:57:00:00:01 prod native s1 carry any\npublish");
         site.expect((1, 0), [GUEST, HOST], &[LAN]);
-        site.director.obey("adapter 4 70001 02:54:57:00:00:04 prod native s2 carry any\npublish");
-        site.servers[1].obey("adapter 4 70001 02:54:57:00:00:04 1500 eth4 d1 further\npublish");
+        site.begin_epoch_of_the_fourth(70001);
         eventually("it announces", || site.director.counter("4:from") >= 2);
         site.expect((LAN, 0), [HOST, GUEST], &[4]);
         site.expect((LAN, 0), [HOST, ROUTER], &[2]);
+    });
+}
+
+/// A director that was slow sends it to the LAN after the server has chosen another one, which floods it.
+#[test]
+fn a_server_keeps_an_address_whose_announcement_comes_back() {
+    Site::with_each_mixture(|site| {
+        site.expect((4, 0), [GUEST, HOST], &[LAN]);
+        site.begin_epoch_of_the_fourth(70001);
+        let echo = site.announcement_of(GUEST);
+        site.sockets[LAN].send(&echo).unwrap();
+        std::thread::sleep(Duration::from_millis(2500));
+        site.receive();
+        site.begin_epoch_of_the_fourth(70002);
+        site.announcement_of(GUEST);
     });
 }
 
@@ -129,10 +158,6 @@ fn a_director_takes_the_address_of_a_bond_back_when_its_owner_is_announced_elsew
         site.expect((4, 0), [GUEST, HOST], &[LAN]);
         let request = [&[0x80, 0x35, 0, 1, 8, 0, 6, 4, 0, 3][..], &GUEST, &[0; 4], &GUEST, &[0; 4]].concat();
         site.sockets[LAN].send(&[&[0; 10][..], &ALL, &GUEST, &request, b"twinrail", &[7; 10]].concat()).unwrap();
-        let (mut queue, mut frame) = (ReceiveQueue::default(), [0; 2000]);
-        eventually("its answer", || {
-            let received = queue.receive(&site.sockets[LAN], std::iter::once(&mut frame[..])).is_ok();
-            received && frame[16..22] == GUEST && frame[22..52] == request && frame[52] == 0
-        });
+        assert_eq!(site.announcement_of(GUEST)[22..52], request);
     });
 }
