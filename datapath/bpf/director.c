@@ -11,7 +11,8 @@
 // said that it uses the tunnel.
 enum { FOLLOWING };
 #define CHOSEN 4
-#define FOLLOWED_EPOCH(following) ((following) >> 8)
+#define EPOCH_SHIFT 8
+#define FOLLOWED_EPOCH(following) ((following) >> EPOCH_SHIFT)
 
 enum { CARRY = 1, STANDBY = 2, TRUNK = 4, LEARNS = 8, ANY_MAC = 16 };
 // In `learned`, in place of an adapter's number.
@@ -272,6 +273,19 @@ static __always_inline enum cause admit(struct found *it, struct arrival *arriva
 	return it->vnic->flags & CARRY ? CAUSES : RELEASED;
 }
 
+// The whole epoch of an admitted frame. If the server has gone on to it, the answers have it too: they would be refused
+// until the director's process has read the server's word. A word that it writes meanwhile stays.
+static __always_inline __u64 follow(struct found *it, struct arrival *arrival)
+{
+	if (!epochs_ahead(arrival->epoch, epoch_in_use(it)))
+		return epoch_in_use(it);
+	__u64 epoch = it->vnic->epoch + epochs_ahead(arrival->epoch, it->vnic->epoch);
+	if (it->following)
+		__sync_val_compare_and_swap(&it->cell->control[FOLLOWING], it->following,
+					    epoch << EPOCH_SHIFT | (__u8)it->following);
+	return epoch;
+}
+
 // Why the vNIC may not send this frame; CAUSES if it may. A tag of VLAN 0 gives a priority alone (IEEE 802.1Q, 9.6).
 static __always_inline enum cause check(struct __sk_buff *skb, struct ethhdr *ethernet, struct found *it)
 {
@@ -328,6 +342,7 @@ SEC("classifier") int from_tunnel(struct __sk_buff *skb)
 		cause = bpf_skb_load_bytes(skb, 0, &ethernet, ETH_HLEN) ? RAIL_REFUSED : check(skb, &ethernet, &it);
 	if (cause != CAUSES)
 		return drop(it.cell, cause);
+	__u64 epoch = follow(&it, &arrival);
 	count(it.cell, FROM_SERVER, frame_length(skb));
 	if (!tag_for_lan(skb, it.vnic))
 		return drop(it.cell, WRONG_VLAN);
@@ -344,8 +359,7 @@ SEC("classifier") int from_tunnel(struct __sk_buff *skb)
 		return deliver(skb, &target);
 	if (!fits_port(skb, port))
 		return drop(it.cell, UPLINK_REFUSED);
-	__u64 near = epochs_ahead(arrival.epoch, epoch_in_use(&it)) ? it.vnic->epoch : epoch_in_use(&it);
-	record(it.vnic->adapter, TO_LAN, near + epochs_ahead(arrival.epoch, near), now);
+	record(it.vnic->adapter, TO_LAN, epoch, now);
 	skb->mark = 0;
 	return bpf_redirect(port, 0);
 }

@@ -2,7 +2,8 @@
 //! director, and on which rails it hears this director. The engine and the kernel's programs read the same word.
 //!
 //! The server is the only source of the vNIC's frames, so a director follows it. The director goes on with the former
-//! epoch until the server names the new one, and takes the next epoch if the server learns of a commit first.
+//! epoch until the server names the new one, and takes the next epoch if the server learns of a commit first. A frame
+//! in the tunnel names its epoch too, and the programs write that one here.
 
 use std::sync::atomic::Ordering;
 

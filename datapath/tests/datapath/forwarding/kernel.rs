@@ -127,6 +127,16 @@ fn a_director_follows_its_server_into_the_next_epoch_and_takes_no_other() {
     assert_eq!(epochs, [1, 3, 65_535, 65_536].map(Epoch));
 }
 
+/// At a planned move the server's first frames are answered before the director's process has read the server's word.
+#[test]
+fn answers_have_the_epoch_of_the_server_s_last_frame() {
+    let mut site = Site::with_options(65_535, [&["--carrier", "kernel", "--lease-ms", "60000"], KERNEL]);
+    site.wait_until_tunnelled();
+    site.director.kill();
+    site.servers[0].obey(&format!("adapter 1 2 {MAC_1} 1500 eth0 d1\npublish"));
+    assert!(site.pings("s1", "10.9.0.1"));
+}
+
 #[test]
 fn segments_of_tcp_shrink_to_fit_a_small_rail_and_other_frames_are_counted() {
     let mut site = Site::with_options(1500, [KERNEL; 2]);
