@@ -13,6 +13,7 @@ use serde_json::Value;
 use super::{Guest, quoted_line};
 use crate::lab::array::compile_shim;
 use crate::lab::preload::MADE_VARIABLE;
+use crate::lab::programs::TWINRAIL_VARIABLE;
 use crate::lab::setting::{EMULATED_VARIABLE, VERBS_VARIABLE};
 use crate::lab::shell;
 
@@ -95,10 +96,11 @@ impl Trial {
         let exchange = guest.folder.exchange();
         compile_shim(&exchange)?;
         let preloads = format!("{MADE_VARIABLE}={}", exchange.display());
-        let fixed = ["env", &rails, &emulated, &preloads, "RUST_BACKTRACE=1", program];
+        let twinrail = std::env::var(TWINRAIL_VARIABLE).map(|it| format!("{TWINRAIL_VARIABLE}={it}"));
+        let fixed = ["env", &rails, &emulated, &preloads, "RUST_BACKTRACE=1"].into_iter().chain(twinrail.as_deref());
         // Tests that need RDMA are ignored elsewhere.
         let options = ["--include-ignored", "--test-threads=1", "--nocapture"];
-        let line = quoted_line(fixed.into_iter().chain([tests]).chain(options));
+        let line = quoted_line(fixed.chain([program, tests]).chain(options));
         println!("-- {tests} on rails {verbs:?}");
         let start = Instant::now();
         let status = guest.run(&line, self.patience, &mut print)?;
