@@ -125,9 +125,16 @@ fn one_that_its_leader_cannot_call_does_not_count() -> Result<()> {
     with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let names = scenario.lab.layout.director_names();
         let (leader, cli) = (&names[0], scenario.lab.cli(&names[1])?);
-        cli.run(&format!("director transfer-leadership {leader}"))?;
         let may_be_lost = |count: u64| {
-            cli.wait_until("cluster show", COUNTED_WITHIN, |it| it["lossesTolerated"].as_u64().unwrap_or(0) == count)
+            wait_until(COUNTED_WITHIN, &format!("{leader} leads, and {count} may be lost"), || {
+                let Ok(cluster) = cli.json("cluster show") else { return Ok(false) };
+                // A busy machine may elect another leader, which can call everybody.
+                let leads = cluster["leader"].as_str().is_some_and(|it| it.ends_with(leader));
+                if !leads && let Err(error) = cli.run(&format!("director transfer-leadership {leader}")) {
+                    println!("{error:#}");
+                }
+                Ok(leads && cluster["lossesTolerated"].as_u64().unwrap_or(0) == count)
+            })
         };
         may_be_lost(1)?;
         scenario.lab.drop_connections_to(leader, &names[2])?;

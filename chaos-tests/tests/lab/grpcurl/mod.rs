@@ -8,8 +8,9 @@ mod calls;
 mod placeholders;
 
 use std::collections::BTreeSet;
+use std::io::BufReader;
 use std::path::PathBuf;
-use std::process::Output;
+use std::process::{Command, Output, Stdio};
 
 use anyhow::{Context, Result, bail, ensure};
 use calls::{CALLS, Call, Expected};
@@ -22,8 +23,8 @@ use crate::harness::with_cards;
 
 /// What is read may follow what was changed (a server lets go, a home moves) a little later.
 const SETTLES_WITHIN: std::time::Duration = std::time::Duration::from_secs(5);
-/// For how long a stream is read, which does not end by itself: for longer while something is missing.
-const WATCH_SECONDS: [&str; 3] = ["1", "8", "60"];
+/// What a stream has not told by then is missing.
+const WATCH_SECONDS: &str = "90";
 
 struct Grpcurl {
     namespace: Namespace,
@@ -87,9 +88,12 @@ impl Grpcurl {
         Ok(Self { namespace: lab.namespace(director)?.clone(), program })
     }
 
+    fn command(&self, before: &[&str], after: &[&str]) -> Command {
+        self.namespace.command(&self.program, &[&["-plaintext"], before, &["127.0.0.1:7400"], after].concat())
+    }
+
     fn output(&self, before: &[&str], after: &[&str]) -> Result<Output> {
-        let arguments = [&["-plaintext"], before, &["127.0.0.1:7400"], after].concat();
-        self.namespace.command(&self.program, &arguments).output().context("could not start grpcurl")
+        self.command(before, after).output().context("could not start grpcurl")
     }
 
     fn run(&self, before: &[&str], after: &[&str]) -> Result<String> {
@@ -172,26 +176,26 @@ impl Grpcurl {
         Ok(())
     }
 
+    /// What a watch says until that is whole; the stream would go on.
     fn watch_until(&self, after: u64, is_whole: impl Fn(&[Value]) -> bool) -> Result<Vec<Value>> {
-        let mut said = Vec::new();
-        for seconds in WATCH_SECONDS {
-            said = self.watch(after, seconds)?;
-            if is_whole(&said) {
-                return Ok(said);
-            }
-        }
-        bail!("something was not told by a watch from revision {after} on: {said:#?}")
-    }
-
-    /// What a watch says within this time; the stream would go on.
-    fn watch(&self, after: u64, seconds: &str) -> Result<Vec<Value>> {
         let request =
             format!(r#"{{"afterRevision": "{after}", "resourcePrefixes": ["lans/", "pools/", "profiles/"]}}"#);
-        let output = self.output(&["-max-time", seconds, "-d", &request], &["twinrail.v1.EventService/Watch"])?;
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        ensure!(stderr.contains("DeadlineExceeded"), "the stream ended by itself: {stderr}");
-        let messages = serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>();
-        messages.map(|message| message.context("the stream holds something else than JSON")).collect()
+        let mut watch =
+            self.command(&["-max-time", WATCH_SECONDS, "-d", &request], &["twinrail.v1.EventService/Watch"]);
+        let mut watch = watch.stdout(Stdio::piped()).spawn().context("could not start grpcurl")?;
+        let stream = BufReader::new(watch.stdout.take().context("grpcurl has no output")?);
+        let mut messages = serde_json::Deserializer::from_reader(stream).into_iter::<Value>();
+        let mut said = Vec::new();
+        while !is_whole(&said)
+            && let Some(Ok(message)) = messages.next()
+        {
+            said.push(message);
+        }
+        watch.kill()?;
+        let end = watch.wait()?;
+        ensure!(is_whole(&said), "something was not told by a watch from revision {after} on ({end}): {said:#?}");
+        ensure!(end.code().is_none(), "the stream ended by itself ({end})");
+        Ok(said)
     }
 }
 
