@@ -20,12 +20,13 @@ type Seen = Vec<Vec<Window>>;
 
 pub fn run() -> Result<()> {
     println!("The longest gap that a 1 ms prober sees of what should hardly show; aim: {AIM} ms");
-    let (cuts, moves, drains, (kills, pauses)) = Scenario::watched(Layout::default(), &["s1", "s2"])?
+    let ((cuts, calm), moves, drains, (kills, pauses)) = Scenario::watched(Layout::default(), &["s1", "s2"])?
         .check(|scenario| Ok((rail_cuts(scenario)?, vnic_moves(scenario)?, drains(scenario)?, processes(scenario)?)))?;
     let profiles = (0..PROFILE_MOVES).map(|_| move_profile().map(|it| vec![it])).collect::<Result<Vec<_>>>()?;
     let mut out = table(&["", "times", "median ms", "longest ms", "within the aim", "probes lost at most"]);
     for (name, seen) in [
         ("a rail is cut and restored", cuts),
+        ("nothing happens for as long", calm),
         ("a home's process is killed", kills),
         ("a home's process is stopped", pauses),
         ("a vNIC moves to another director", moves),
@@ -53,9 +54,13 @@ fn longest(windows: &[Window]) -> f64 {
     milliseconds(windows.iter().map(|it| it.longest_gap).max().unwrap_or_default())
 }
 
-fn rail_cuts(scenario: &mut Scenario) -> Result<Vec<Vec<Window>>> {
-    let rails = Rail::ALL.into_iter().cycle().take(TIMES);
-    rails.map(|rail| scenario.without(|lab| lab.cut_rail(rail).map(drop), |lab| lab.restore_rail(rail))).collect()
+/// And between the cuts the gaps that the machine makes by itself.
+fn rail_cuts(scenario: &mut Scenario) -> Result<(Seen, Seen)> {
+    let pair = |rail| {
+        let cut = scenario.without(|lab| lab.cut_rail(rail).map(drop), |lab| lab.restore_rail(rail))?;
+        Ok((cut, scenario.without(|_| Ok(()), |_| Ok(()))?))
+    };
+    Rail::ALL.into_iter().cycle().take(TIMES).map(pair).collect()
 }
 
 fn vnic_moves(scenario: &mut Scenario) -> Result<Vec<Vec<Window>>> {
