@@ -6,10 +6,12 @@
 #include "common.h"
 
 // The control words of a vNIC. WAY has the rails, the epoch's low bits, the chosen director, and the one chosen before.
-enum { WAY, EPOCH };
+// FORMER has the director and the epoch whose frames are still under way: see src/server/way.rs.
+enum { WAY, EPOCH, FORMER };
 #define WAY_EPOCH(way) ((__u16)((way) >> 16))
 #define WAY_DIRECTOR(way) ((__u16)((way) >> 32))
 #define WAY_BEFORE(way) ((__u16)((way) >> 48))
+#define ANY_DIRECTOR 0xffff
 
 struct vnic {
 	__u32 adapter, slot, device, further_macs;
@@ -59,17 +61,24 @@ SEC("classifier") int from_tunnel(struct __sk_buff *skb)
 		return drop(0, UNKNOWN_ADAPTER);
 	// The time comes before the check, so that no frame of an epoch is recorded after that epoch's end.
 	__u64 now = recording ? bpf_ktime_get_boot_ns() : 0, way = cell->control[WAY], epoch = cell->control[EPOCH];
+	__u64 former = cell->control[FORMER];
+	__u32 director = arrival.path / 2;
 	int ahead = epochs_ahead(arrival.epoch, WAY_EPOCH(way));
-	if (ahead)
+	if (ahead && former != (director << 16 | arrival.epoch))
 		return drop(cell, ahead < 0 ? STALE_EPOCH : FUTURE_EPOCH);
-	if (arrival.path / 2 != WAY_DIRECTOR(way) && arrival.path / 2 != WAY_BEFORE(way))
+	if (director != WAY_DIRECTOR(way) && director != WAY_BEFORE(way) && WAY_BEFORE(way) != ANY_DIRECTOR)
 		return drop(cell, WRONG_HOME);
 	struct ethhdr ethernet;
 	if (vnic->further_macs && !bpf_skb_load_bytes(skb, 0, &ethernet, ETH_HLEN) && ethernet.h_dest[0] & 1) {
-		if (arrival.path / 2 != WAY_DIRECTOR(way) || is_announced_behind(skb, vnic->adapter))
+		if (director != WAY_DIRECTOR(way) || is_announced_behind(skb, vnic->adapter))
 			return drop(cell, WRONG_HOME);
 		struct station moved = station_at(vnic->adapter, vlan_of(skb), ethernet.h_source);
 		bpf_map_delete_elem(&learned, &moved);
+	}
+	// The first frame of the new epoch ends the former one.
+	if (former && (__u16)former != arrival.epoch) {
+		__sync_val_compare_and_swap(&cell->control[FORMER], former, 0);
+		now = bpf_ktime_get_boot_ns();
 	}
 	record(vnic->adapter, TO_DEVICE, epoch + epochs_ahead(arrival.epoch, epoch), now);
 	count(cell, TO_SERVER, frame_length(skb));

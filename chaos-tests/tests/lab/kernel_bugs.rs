@@ -23,7 +23,10 @@ fn a_director_that_takes_any_mac() -> Result<()> {
 #[test]
 #[ignore = "a run of the nemesis: `make test-long` runs it"]
 fn a_server_that_takes_frames_of_its_former_home() -> Result<()> {
-    let checks = ["ahead", "arrival.path / 2 != WAY_DIRECTOR(way) && arrival.path / 2 != WAY_BEFORE(way)"];
+    let checks = [
+        "ahead && former != (director << 16 | arrival.epoch)",
+        "director != WAY_DIRECTOR(way) && director != WAY_BEFORE(way) && WAY_BEFORE(way) != ANY_DIRECTOR",
+    ];
     find("server", &checks, "pause target=home hold=3000ms", "no-old-epoch")
 }
 

@@ -32,6 +32,8 @@ pub(crate) struct Pairs {
     inherited: Mutex<BTreeMap<AdapterId, i32>>,
     /// Those that are kept, and still have the earlier process's program.
     adopted: Mutex<Vec<i32>>,
+    /// Nothing was inherited, or this process has tried to replace the programs.
+    taken_over: AtomicBool,
 }
 
 struct Pair {
@@ -45,11 +47,13 @@ struct Pair {
 
 impl Pairs {
     pub fn new(carrier: Arc<KernelCarrier>) -> Self {
-        Self { carrier, inherited: Mutex::new(agent_ends()), adopted: Mutex::default() }
+        let inherited = agent_ends();
+        let taken_over = inherited.is_empty().into();
+        Self { carrier, inherited: Mutex::new(inherited), adopted: Mutex::default(), taken_over }
     }
 
-    pub fn has_inherited(&self) -> bool {
-        !lock(&self.inherited).is_empty()
+    pub fn have_taken_over(&self) -> bool {
+        self.taken_over.load(Ordering::Acquire)
     }
 
     /// Removes the inherited pairs that are not among these, or that were made for another name. Where the other end is
@@ -71,9 +75,11 @@ impl Pairs {
         let is_done = |attached: io::Result<()>| {
             attached.inspect_err(|error| tracing::error!(%error, "cannot attach the kernel's programs")).is_ok()
         };
-        let mut adopted = lock(&self.adopted);
+        // The tunnel comes first: the former program would refuse the answers of another director.
+        let (tunnel, mut adopted) = (is_done(self.carrier.attach_to_tunnel()), lock(&self.adopted));
         adopted.retain(|&end| link_facts(end).is_ok() && !is_done(self.carrier.attach_to_edge(end)));
-        is_done(self.carrier.attach_to_tunnel()) && adopted.is_empty()
+        self.taken_over.store(true, Ordering::Release);
+        tunnel && adopted.is_empty()
     }
 
     /// The alias comes last: a pair without it was left half made.

@@ -170,6 +170,9 @@ impl FromDevices {
     }
 
     fn say_ready(&mut self, now: Nanos) {
+        if self.steering.as_ref().is_some_and(|it| !it.is_in_force()) {
+            return;
+        }
         let table = self.adopted.table();
         let Self { ready, arena, outbox, tally, steering, .. } = self;
         let words = |adapter: &Adapter| match &*steering {

@@ -7,6 +7,7 @@ use twinrail_proto::rail::{OFFLOAD_LENGTH, RecordHeader};
 
 use super::forwarding::{Adapter, Forwarding};
 use super::further_macs::note_received;
+use super::way::end_handover;
 use crate::Cause;
 use crate::arena::Piece;
 use crate::clock::Clock;
@@ -67,11 +68,14 @@ impl FromRails {
 
     fn deliver(&mut self, table: &Forwarding, peer: u32, header: &RecordHeader, body: Piece) {
         // The time comes before the check, so that no frame of an epoch is recorded after that epoch's end.
-        let now = self.pen.as_ref().map_or(0, |_| self.clock.now());
+        let mut now = self.pen.as_ref().map_or(0, |_| self.clock.now());
         let adapter = match table.admit(peer, header) {
             Ok(adapter) => adapter,
             Err((adapter, cause)) => return self.tally.dropped(adapter.map(|it| &*it.tally), cause),
         };
+        if adapter.cell.as_ref().is_some_and(end_handover) {
+            now = self.clock.now();
+        }
         let from_former = adapter.further_macs && table.is_former(peer, adapter);
         let noted = note_received(&self.learned, adapter, self.side.arena.piece(body), from_former);
         match noted.and_then(|()| self.write(adapter, body, now)) {

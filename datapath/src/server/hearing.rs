@@ -44,7 +44,9 @@ pub(super) struct Hearing {
     /// Since when it was heard without a break.
     since: Option<Nanos>,
     suspected: [Option<Nanos>; 2],
-    /// Until then a director that has a tunnel is taken to hear this server's.
+    /// A path to it has been up.
+    met: bool,
+    /// Until then a director that has a tunnel is taken to hear this server's, and one that was not met is taken to live.
     trusted_until: Nanos,
     next_look: Option<Nanos>,
 }
@@ -53,7 +55,7 @@ impl Hearing {
     /// `trusted_until`: in the future if an earlier agent's programs are carrying. This one goes on as they did.
     pub fn new(trusted_until: Nanos, now: Nanos) -> Self {
         let way = if now < trusted_until { Way::Tunnel(3) } else { Way::UserSpace };
-        Self { way, since: None, suspected: [Some(0); 2], trusted_until, next_look: None }
+        Self { way, since: None, met: false, suspected: [Some(0); 2], trusted_until, next_look: None }
     }
 
     pub fn look(&mut self, paths: [Signs; 2], now: Nanos) {
@@ -69,6 +71,8 @@ impl Hearing {
             user_space |= path.up && !proven;
         }
         let way = if rails != 0 { Some(Way::Tunnel(rails)) } else { user_space.then_some(Way::UserSpace) };
+        self.met |= paths.iter().any(|it| it.up);
+        let way = way.or((!self.met && now < self.trusted_until).then_some(self.way));
         self.way = way.unwrap_or(self.way);
         self.since = way.map(|_| self.since.unwrap_or(now));
     }
@@ -142,6 +146,18 @@ mod tests {
         assert_eq!(look(&mut Hearing::new(0, START), paths, 1), Some(Way::UserSpace));
         // The beacons of a director that a partition has cut off may still come by multicast.
         assert_eq!(look(&mut Hearing::new(0, START), [Signs { up: false, ..path(0) }; 2], 1), None);
+    }
+
+    /// Otherwise a restart would move vNICs to whichever director says hello first.
+    #[test]
+    fn an_agent_that_inherits_devices_waits_for_the_first_hello_of_a_director() {
+        let unmet = [Signs { tunnel: TunnelState::Absent, beacon: 0, up: false }; 2];
+        let hearing = &mut Hearing::new(START + 100 * MS, START);
+        assert_eq!(look(hearing, unmet, 99), Some(Way::Tunnel(3)));
+        assert_eq!(look(hearing, unmet, 100), None);
+        let hearing = &mut Hearing::new(START + 100 * MS, START);
+        look(hearing, [path(0); 2], 1);
+        assert_eq!(look(hearing, unmet, 2), None);
     }
 
     #[test]

@@ -10,7 +10,8 @@
 //!
 //! Guarantees:
 //! * A frame is delivered only when it comes with the adapter's epoch from its home, or from the successor that
-//!   `steering` has chosen. Older and newer epochs are dropped and counted.
+//!   `steering` has chosen. Older and newer epochs are dropped and counted. In the tunnel the next epoch begins with
+//!   its first frame, and after 100 ms at the latest: see `way`.
 //! * A device lives as long as its adapter is in the table: changes of home and epoch do not touch it.
 //! * When [`ServerDatapath::publish`] returns, no thread uses an older table, devices that left it are gone, and new ones
 //!   are there.
@@ -84,7 +85,7 @@ impl ServerDatapath {
         let kernel = parts.shared.kernel.clone().ok().map(KernelTables::new).transpose()?;
         let sockets = BeaconSockets::new(config.rails.addresses, parts.shared.header.cluster);
         let steering =
-            kernel.as_ref().map(|it| Steering::new(config.choose, sockets, it.pairs.has_inherited(), monotonic_ns()));
+            kernel.as_ref().map(|it| Steering::new(config.choose, sockets, Arc::clone(&it.pairs), monotonic_ns()));
         let devices = kernel.as_ref().map_or(devices, |it| Box::new(Arc::clone(&it.pairs)));
         let Assembly { from_rails, from_devices, publisher } =
             assemble(parts, devices, kernel.zip(steering), Some(Arc::clone(&edges)))?;

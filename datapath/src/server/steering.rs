@@ -1,6 +1,7 @@
 //! Steering: which director and which rails each vNIC of a server uses from one millisecond to the next, where the
 //! kernel carries. It listens to the beacons, asks [`Choose`], and writes the answer where the programs read it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use twinrail_proto::domain::{AdapterId, Epoch, MAX_DIRECTORS, Rail};
@@ -9,8 +10,9 @@ use twinrail_proto::rail::Choice;
 use super::forwarding::{Adapter, Forwarding};
 use super::hearing::{Hearing, Signs, Way};
 use super::ready::{Word, Words};
-use super::way::WayWord;
+use super::way::{ANY_DIRECTOR, WayWord, begin_handover, end_handover};
 use crate::config::Choose;
+use crate::edge::pair::Pairs;
 use crate::fast_map::FastMap;
 use crate::kernel::{Beacon, BeaconSockets, Cell, LATELY};
 use crate::rail::Nanos;
@@ -21,7 +23,8 @@ const LOOK_EVERY: Nanos = 10_000_000;
 /// Between two beacons to each director.
 const BEACON_EVERY: Nanos = LATELY / 4;
 
-/// Frames of the director that was left are taken for so long: the LAN's switch has not learnt the new one yet.
+/// Frames of the director that was left are taken for so long: the LAN's switch has not learnt the new one yet. A
+/// handover to the next epoch takes no longer.
 const OVERLAP: Nanos = 100_000_000;
 
 /// A group whose beacons are missing for so long does not reach this server.
@@ -30,6 +33,7 @@ const NO_MULTICAST: Nanos = 9_000_000;
 pub(super) struct Steering {
     choose: Choose,
     sockets: BeaconSockets,
+    pairs: Arc<Pairs>,
     /// By the directors' cells.
     hearings: FastMap<u32, Hearing>,
     courses: FastMap<u32, Course>,
@@ -62,17 +66,31 @@ pub(super) struct Changes {
 }
 
 impl Steering {
-    /// `inherited`: the programs of an earlier agent are carrying.
-    pub fn new(choose: Choose, sockets: BeaconSockets, inherited: bool, now: Nanos) -> Self {
+    pub fn new(choose: Choose, sockets: BeaconSockets, pairs: Arc<Pairs>, now: Nanos) -> Self {
         let (hearings, courses) = Default::default();
-        let trusted_until = if inherited { now + LATELY } else { 0 };
-        Self { choose, sockets, hearings, courses, trusted_until, next_beacon: 0, next_look: None, at_rest: false }
+        let trusted_until = if pairs.have_taken_over() { 0 } else { now + LATELY };
+        Self {
+            choose,
+            sockets,
+            pairs,
+            hearings,
+            courses,
+            trusted_until,
+            next_beacon: 0,
+            next_look: None,
+            at_rest: false,
+        }
     }
 
     pub fn adopt(&mut self, table: &Forwarding) {
         self.at_rest = false;
         self.hearings.retain(|slot, _| table.peers.cells().any(|(cell, _)| cell.slot() == *slot));
         self.courses.retain(|id, _| table.find(AdapterId(*id)).is_some());
+    }
+
+    /// Until then the programs of an earlier agent carry. They would refuse what a director sends after a word of this one.
+    pub fn is_in_force(&self) -> bool {
+        self.pairs.have_taken_over()
     }
 
     pub fn deadline(&self) -> Option<Nanos> {
@@ -158,14 +176,24 @@ impl Steering {
         let Some(cell) = &adapter.cell else { return false };
         let (epoch, home) = (adapter.epoch, adapter.home.map_or(0, |it| slot(table, it)));
         let at_home = Course { epoch, home, chosen: home, before: None, number: 0 };
-        let former = self.courses.get(&adapter.id.0).copied().unwrap_or(at_home);
+        let inherited = (!self.pairs.have_taken_over()).then_some((ANY_DIRECTOR, now + LATELY));
+        let former = self.courses.get(&adapter.id.0).copied().unwrap_or(Course { before: inherited, ..at_home });
         let mut course = if (former.epoch, former.home) == (epoch, home) { former } else { at_home };
         let chosen = self.choose(table, adapter, &course, now);
-        let before = if chosen == former.chosen { former.before } else { Some((former.chosen, now + OVERLAP)) };
+        let hands_over = epoch == former.epoch.next() && former.chosen != 0 && !adapter.paused;
+        let before = match chosen != former.chosen || hands_over {
+            true => Some((former.chosen, now + OVERLAP)),
+            false => former.before,
+        };
         course = Course { chosen, before, ..course };
         course.number = (former.number + u8::from(chosen != former.chosen)) % 16;
         course.before.take_if(|(_, until)| now >= *until);
         self.courses.insert(adapter.id.0, course);
+        if hands_over {
+            begin_handover(cell, former.chosen, former.epoch);
+        } else if epoch != former.epoch || before != former.before || course.before.is_none() {
+            end_handover(cell);
+        }
         let rails = if let Way::Tunnel(rails) = self.way(adapter, chosen) { rails } else { 0 };
         let directors = (chosen, course.before.map_or(0, |it| it.0));
         WayWord::new(epoch, directors, rails, adapter.paused).write(cell, epoch)

@@ -1,5 +1,9 @@
 //! The word in a vNIC's cell that says where its frames go and from where they are taken. The programs of
 //! `bpf/server.c` and the engine read the same word, so both change epochs at the same moment.
+//!
+//! A second word hands a vNIC over to its next epoch without a loss. Frames are under way from the director that was
+//! chosen until then. The programs take them until the first frame of the new epoch has come, so the device never gets
+//! an older epoch after a newer one.
 
 use std::sync::atomic::Ordering;
 
@@ -10,12 +14,26 @@ use crate::kernel::Cell;
 
 const WAY: usize = 0;
 const EPOCH: usize = 1;
+const FORMER: usize = 2;
 /// The programs do not look at this bit.
 const TUNNELLED: u64 = 4;
+
+/// In place of the director that was chosen before: an earlier agent chose it, so it is not known.
+pub(super) const ANY_DIRECTOR: u32 = 0xffff;
 
 /// Directors are named by their cells; 0 is nobody.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct WayWord(u64);
+
+/// Call it before the way of the next epoch is written.
+pub(super) fn begin_handover(cell: &Cell, director: u32, epoch: Epoch) {
+    cell.word(FORMER).store(u64::from(director) << 16 | epoch.0 & 0xffff, Ordering::SeqCst);
+}
+
+/// Returns whether there was one.
+pub(super) fn end_handover(cell: &Cell) -> bool {
+    cell.word(FORMER).load(Ordering::Acquire) != 0 && cell.word(FORMER).swap(0, Ordering::SeqCst) != 0
+}
 
 impl WayWord {
     /// `rails`: 0 for a way through user space. Frames of a vNIC that is `paused` wait in its socket.
@@ -51,7 +69,7 @@ impl WayWord {
         match (epoch.0 as u16).wrapping_sub((self.0 >> 16) as u16) as i16 {
             ..0 => Err(Cause::StaleEpoch),
             1.. => Err(Cause::FutureEpoch),
-            0 if director == self.director() || director == (self.0 >> 48) as u32 => Ok(()),
+            0 if director == self.director() || [director, ANY_DIRECTOR].contains(&((self.0 >> 48) as u32)) => Ok(()),
             0 => Err(Cause::WrongHome),
         }
     }

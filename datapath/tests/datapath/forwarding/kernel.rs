@@ -1,5 +1,8 @@
 //! What only the kernel carrier does: it goes on without a process, follows a server's choice, and shrinks segments.
 
+use std::net::UdpSocket;
+use std::time::Duration;
+
 use twinrail_datapath::{Recorded, read_flight_records};
 use twinrail_proto::domain::Epoch;
 
@@ -80,11 +83,11 @@ fn a_home_that_missed_a_switch_announces_the_vnic_for_the_next_agent() {
     let _successor = site.add_successor();
     site.wait_until_tunnelled();
     // Its own announcements are over.
-    std::thread::sleep(std::time::Duration::from_secs(3));
+    std::thread::sleep(Duration::from_secs(3));
     site.set_cables_of_d1("down");
     eventually("the successor announces it", || site.port_of_the_mac().contains("d2-lan"));
     // And so are the successor's, of which the home would learn.
-    std::thread::sleep(std::time::Duration::from_secs(3));
+    std::thread::sleep(Duration::from_secs(3));
     site.servers[0].kill();
     site.set_cables_of_d1("up");
     site.servers[0] = site.lab.machine("server", "s1", 11, KERNEL);
@@ -135,6 +138,56 @@ fn answers_have_the_epoch_of_the_server_s_last_frame() {
     site.director.kill();
     site.servers[0].obey(&format!("adapter 1 2 {MAC_1} 1500 eth0 d1\npublish"));
     assert!(site.pings("s1", "10.9.0.1"));
+}
+
+/// The director's process is dead, so it goes on with epoch 1 until the server sends a frame.
+#[test]
+fn frames_that_are_under_way_at_a_change_of_the_epoch_arrive_for_a_moment() {
+    // A busy machine may spoil a try.
+    eventually("frames of the former epoch arrive", || {
+        let mut site = Site::with_options(65_535, [&["--carrier", "kernel", "--lease-ms", "60000"], KERNEL]);
+        site.wait_until_tunnelled();
+        site.lab.run("host", &format!("ip neigh replace 10.9.0.11 lladdr {MAC_1} dev eth0"));
+        let [sender, receiver] = ["host", "s1"].map(|it| site.lab.within(it, || UdpSocket::bind("0.0.0.0:9").unwrap()));
+        receiver.set_read_timeout(Some(Duration::from_millis(300))).unwrap();
+        let arrives = || sender.send_to(&[0], "10.9.0.11:9").and_then(|_| receiver.recv(&mut [0])).is_ok();
+        site.director.kill();
+        assert!(arrives());
+        site.servers[0].obey(&format!("adapter 1 2 {MAC_1} 1500 eth0 d1\npublish"));
+        let at_once = arrives();
+        eventually("the former epoch ends", || !arrives());
+        assert!(site.servers[0].counter("1:stale_epoch") > 0);
+        at_once
+    });
+}
+
+#[test]
+fn no_frame_of_the_former_home_arrives_after_one_of_the_next() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("flight");
+    let director = ["--carrier", "kernel", "--lease-ms", "60000"];
+    let mut site = Site::with_options(65_535, [&director, KERNEL]);
+    site.servers[0].kill();
+    site.servers[0] =
+        site.lab.machine("server", "s1", 11, &["--carrier", "kernel", "--recorder", path.to_str().unwrap()]);
+    site.servers[0].obey("peer director d1 10.1.0.1,10.2.0.1");
+    let _successor = site.add_successor();
+    site.wait_until_tunnelled();
+    // The former home does not hear the next one's announcement, so it goes on with broadcasts.
+    site.lab.run("fabric", "bridge link set dev d1-lan isolated on");
+    site.lab.run("fabric", "bridge link set dev d2-lan isolated on");
+    let mut broadcasts = site.lab.start("host", "ping -q -b -i 0.002 -w 60 10.9.0.255");
+    let seen = |epoch| {
+        let mut records = read_flight_records(&path).unwrap().into_iter();
+        records.find(|it| it.what == Recorded::ToDevice && it.epoch == Epoch(epoch))
+    };
+    eventually("frames of epoch 1", || seen(1).is_some());
+    site.servers[0].obey(&format!("adapter 1 2 {MAC_1} 1500 eth0 d2\npublish"));
+    eventually("frames of epoch 2", || seen(2).is_some());
+    std::thread::sleep(Duration::from_millis(200));
+    broadcasts.kill().and_then(|()| broadcasts.wait()).unwrap();
+    let (last, first) = (seen(1).unwrap().last_ns, seen(2).unwrap().first_ns);
+    assert!(last < first, "a frame of epoch 1 came {} ns after the first of epoch 2", last - first);
 }
 
 #[test]
@@ -196,7 +249,7 @@ fn beacons_come_by_unicast_where_multicast_fails_and_a_closed_port_means_user_sp
     };
     site.wait_until_tunnelled();
     filter(&site, "s1", "ip daddr 224.0.0.0/4");
-    std::thread::sleep(std::time::Duration::from_millis(1500));
+    std::thread::sleep(Duration::from_millis(1500));
     site.wait_for_carried("Kernel");
     filter(&site, "d1", "udp dport 7405");
     site.wait_for_carried("is UDP port 7405 open");
