@@ -62,19 +62,25 @@ struct ServerArguments {
 enum ServerVerb {
     #[command(flatten)]
     Client(cli::ServerCommand),
-    /// Removes the network cards and the kernel's programs that a stopped agent has left on this machine.
+    /// Removes the network cards, the disks and the kernel's programs that a stopped agent has left on this machine.
     Leave,
+    /// Holds the disks of the agent that starts it, with the configuration from standard input.
+    #[command(hide = true)]
+    HoldDisks,
 }
 
 fn main() -> ExitCode {
     let Arguments { options, command } = Arguments::try_parse().unwrap_or_else(|error| with_reason(error).exit());
     match command {
         Command::Director(DirectorArguments { config: Some(config), .. }) => exit_code(run_director(&config)),
-        Command::Server(ServerArguments { config: Some(config), .. }) => exit_code(run_server(&config)),
+        Command::Server(ServerArguments { config: Some(config), .. }) => exit_code(run_server(&config, agent::run)),
         Command::Director(DirectorArguments { command: Some(command), .. }) => {
             run_client(options, cli::Request::Director(command))
         }
         Command::Server(ServerArguments { command: Some(ServerVerb::Leave), .. }) => exit_code(leave(&options)),
+        Command::Server(ServerArguments { command: Some(ServerVerb::HoldDisks), .. }) => {
+            exit_code(run_server(Path::new("/dev/stdin"), agent::run_holder))
+        }
         Command::Server(ServerArguments { command: Some(ServerVerb::Client(command)), .. }) => {
             run_client(options, cli::Request::Server(command))
         }
@@ -156,8 +162,12 @@ where
     Ok(())
 }
 
-fn run_server(path: &Path) -> anyhow::Result<()> {
-    let config: ServerConfig = config::load(path)?;
+/// The agent, or the holder of its disks.
+fn run_server(
+    path: &Path,
+    run: fn(ServerConfig, String) -> LocalBoxFuture<'static, Result<(), agent::AgentError>>,
+) -> anyhow::Result<()> {
+    let (config, text): (ServerConfig, _) = config::load_with_text(path)?;
     // Threads have it from the one that starts them.
     let flushes = configure_io_flusher_behavior(true);
     runtime()?.block_on(async {
@@ -171,7 +181,7 @@ fn run_server(path: &Path) -> anyhow::Result<()> {
                  device node of this machine may hang. It needs CAP_SYS_RESOURCE, and Linux 5.6"
             );
         }
-        Ok(agent::run(config).await?)
+        Ok(run(config, text).await?)
     })
 }
 
@@ -179,8 +189,14 @@ fn run_server(path: &Path) -> anyhow::Result<()> {
 fn leave(options: &cli::Options) -> anyhow::Result<()> {
     anyhow::ensure!(
         !options.dry_run(),
-        "`server leave` has no dry run; `ip link` shows what it removes: the devices `twr_…`"
+        "`server leave` has no dry run; it removes the devices `twr_…` of `ip link`, and ends the process `twinrail-disks`"
     );
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    match runtime.block_on(agent::stop_holders())? {
+        0 => {}
+        1 => println!("the disks of 1 vHBA were removed from this machine"),
+        vhbas => println!("the disks of {vhbas} vHBAs were removed from this machine"),
+    }
     match remove_remnants(Role::Server) {
         Ok(1) => println!("1 vNIC was removed from this machine"),
         Ok(vnics) => println!("{vnics} vNICs were removed from this machine"),

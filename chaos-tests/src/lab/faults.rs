@@ -5,18 +5,21 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use rustix::process::Signal;
+use rustix::process::{Pid, Signal, kill_process};
 use twinrail_datapath::{Role, keep_flight_records, remove_remnants};
 use twinrail_proto::domain::Rail;
 
 use super::build::port;
 use super::config::{INTERNAL_PORT, flight_file};
 use super::process::Process;
-use super::{Lab, Machine, Segment, rdma, shell};
+use super::scenario::wait_until;
+use super::{Lab, Machine, Segment, rdma, remnants, shell};
 use crate::measure::clock::{self, Nanos};
 
 /// The bridge family's table in which partitions are cut. One table, replaced whole.
 const CUT_TABLE: &str = "cut";
+/// In `/proc/PID/comm`.
+const HOLDER: &[u8] = b"twinrail-disks\n";
 /// A program that is asked to end does within this.
 const STOPS_WITHIN: Duration = Duration::from_secs(10);
 
@@ -26,7 +29,22 @@ impl Lab {
     pub fn power_cut(&mut self, name: &str) -> Result<Nanos> {
         let at = self.cut_off(name)?;
         self.kill(name)?;
+        self.kill_holder(name)?;
         Ok(at)
+    }
+
+    /// The process that has a server's disks, if there is one.
+    pub fn holder(&self, name: &str) -> Result<Option<Pid>> {
+        let is_holder = |pid: &Pid| std::fs::read(format!("/proc/{pid}/comm")).is_ok_and(|it| it == HOLDER);
+        Ok(remnants::processes(self.namespace(name)?.name())?.into_iter().find(is_holder))
+    }
+
+    /// SIGKILL, and waits until it is gone.
+    pub fn kill_holder(&self, name: &str) -> Result<()> {
+        let Some(pid) = self.holder(name)? else { return Ok(()) };
+        // One that ended by itself since it was listed is as good as killed.
+        kill_process(pid, Signal::KILL).ok();
+        wait_until(STOPS_WITHIN, "the end of a holder", || Ok(self.holder(name)? != Some(pid)))
     }
 
     /// Power comes back: links up, and the process starts with the data that it had on disk.

@@ -32,6 +32,7 @@ pub mod config;
 pub mod dhcp;
 mod faults;
 pub mod files;
+pub mod fio;
 pub mod flight;
 pub mod interrupt;
 pub mod janitor;

@@ -213,11 +213,15 @@ fn start_time(pid: u32) -> Option<String> {
     after_name.split_whitespace().nth(19).map(str::to_owned)
 }
 
+pub(super) fn processes(namespace: &str) -> Result<Vec<Pid>> {
+    let listed = shell::run(Command::new("ip").args(["netns", "pids", namespace]))?;
+    Ok(listed.lines().filter_map(|line| Pid::from_raw(line.trim().parse().ok()?)).collect())
+}
+
 fn kill_all(namespace: &str) -> Result<()> {
     let end = Instant::now() + setting::patience(GONE_WITHIN);
     loop {
-        let listed = shell::run(Command::new("ip").args(["netns", "pids", namespace]))?;
-        let pids: Vec<Pid> = listed.lines().filter_map(|line| Pid::from_raw(line.trim().parse().ok()?)).collect();
+        let pids = processes(namespace)?;
         if pids.is_empty() {
             return Ok(());
         }

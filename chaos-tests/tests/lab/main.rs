@@ -47,6 +47,7 @@ mod vhba_bad_input;
 mod vhba_check;
 mod vhba_filesystem;
 mod vhba_fio;
+mod vhba_holder;
 mod vhba_masking;
 mod vhba_peer;
 mod vhba_power_loss;

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use rustix::process::Pid;
 use twinrail_chaos_tests::consistency::faults::{series, take_over};
 use twinrail_chaos_tests::lab::array::Slowness;
 use twinrail_chaos_tests::lab::files::FileWriter;
@@ -30,8 +31,8 @@ fn ext4_lives_through_ten_takeovers() -> Result<()> {
     lives_through(MANY_TAKEOVERS)
 }
 
-/// An agent whose memory waited for a write to its own disk would wait for ever.
-fn needs_no_disk(pid: u32) -> Result<()> {
+/// A holder whose memory waited for a write to its own disk would wait for ever.
+fn needs_no_disk(pid: Pid) -> Result<()> {
     for thread in std::fs::read_dir(format!("/proc/{pid}/task"))? {
         let stat = std::fs::read_to_string(thread?.path().join("stat"))?;
         let (name, rest) = stat.rsplit_once(") ").context("the thread has no name")?;
@@ -48,7 +49,7 @@ fn lives_through(takeovers: usize) -> Result<()> {
     Storage::deployed(layout, Some(Slowness::usual(SEED)), &[(1, 128)])?.check(|storage| {
         let device = storage.cli()?.wait_for_device_node(1, DEVICE_WITHIN)?;
         if !storage.lab.log("s1")?.contains(REFUSED) {
-            needs_no_disk(storage.lab.pid("s1")?)?;
+            needs_no_disk(storage.lab.holder("s1")?.context("no process holds the disks")?)?;
         }
         let mut writer = FileWriter::start(&storage.lab, "s1", &device)?;
         writer.wait_for_files(1)?;

@@ -58,13 +58,21 @@ pub fn read(message: wire::DirectorMessage) -> Result<Heard, WordError> {
     let profiles = profiles.into_iter().map(|it| profile(it, &mut devices, &mut vhbas)).collect::<Result<_, _>>()?;
     let (mut addresses, mut director_ids) = (BTreeMap::new(), BTreeMap::new());
     for it in directors {
-        let wire::DirectorPeer { name, rail_a, rail_b, id } = it;
-        let name = Name::new(name)?;
-        director_ids.insert(DirectorId(id), name.clone());
-        addresses.insert(name, RailAddresses { a: address(rail_a)?, b: address(rail_b)? });
+        let (id, name, rails) = self::director(it)?;
+        director_ids.insert(id, name.clone());
+        addresses.insert(name, rails);
     }
     let assignment = Assignment { from: Name::new(director)?, founded, revision: Revision(revision), profiles };
     Ok(Heard { assignment, directors: addresses, director_ids, devices, vhbas, timing: timing.map(read_timing) })
+}
+
+pub fn director(peer: wire::DirectorPeer) -> Result<(DirectorId, Name, RailAddresses), WordError> {
+    let wire::DirectorPeer { name, rail_a, rail_b, id } = peer;
+    Ok((DirectorId(id), Name::new(name)?, RailAddresses { a: address(rail_a)?, b: address(rail_b)? }))
+}
+
+pub fn mask(luns: Vec<u32>) -> Result<BTreeSet<u16>, WordError> {
+    luns.into_iter().map(|it| u16::try_from(it).map_err(|_| WordError::Lun(it))).collect()
 }
 
 /// What this server has by an assignment.
@@ -117,9 +125,7 @@ fn vhba(
 ) -> Result<AssignedAdapter, WordError> {
     let wire::AssignedVhba { adapter, name, epoch, home, successors, carrying, lun_mask, .. } = vhba;
     let adapter = AdapterId(adapter);
-    let mask = lun_mask.into_iter().map(|it| u16::try_from(it).map_err(|_| WordError::Lun(it)));
-    let mask = mask.collect::<Result<_, _>>()?;
-    assigned.insert(adapter, AssignedVhba { profile: profile.clone(), name: Name::new(name)?, mask });
+    assigned.insert(adapter, AssignedVhba { profile: profile.clone(), name: Name::new(name)?, mask: mask(lun_mask)? });
     routed(adapter, epoch, home, successors, carrying)
 }
 

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!   attach (one stream per director) ──▶ run: failover::agent decides ──▶ table ──▶ datapath: devices, rails
-//!        ▲                                    │
+//!        ▲                                    │                      └──▶ order ──▶ holder: vHBAs, in a second process
 //!        └── said: releases, device reports ──┘        memory: the highest epochs, on disk
 //! ```
 
@@ -12,6 +12,7 @@ mod carriers;
 mod convert;
 mod copy;
 mod followed;
+mod holder;
 mod keeper;
 mod memory;
 mod run;
@@ -21,4 +22,5 @@ mod timing;
 mod vhba;
 
 pub(crate) use attach::LONGEST_RETRY;
+pub use holder::{run_holder, stop_holders};
 pub use run::{AgentError, run, run_on};

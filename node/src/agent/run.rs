@@ -18,20 +18,19 @@ use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::{
     AgentMessage, AttachRequest, DeviceReport, DirectorMessage, Released, device_report,
 };
-use twinrail_proto::rail::ClusterTag;
 use twinrail_storage::commands::initiator::Home;
-use twinrail_storage::commands::rdma::DataPorts;
 
 use super::attach::{Attacher, stay_attached};
 use super::carriers::Carriers;
 use super::convert::{self, Device};
 use super::copy::CopyMark;
+use super::holder::{Holder, Launch, Order, Wanted};
 use super::keeper::{Durable, Keeper};
 use super::memory;
 use super::state_dir::{LINGERS, StateError, lock, machine_id};
 use super::table::server_table;
 use super::timing::AgentTiming;
-use super::vhba::{Assigned, Common, LunMemory, LunMemoryError, Vhbas, Way};
+use super::vhba::{Assigned, Common, LunMemoryError};
 use crate::config::{CarrierSetting, ServerConfig, rail_kinds, rails_config};
 use crate::link::{Identity, Links, PathTable, dial_tcp};
 use crate::problems::Problems;
@@ -58,6 +57,8 @@ pub enum AgentError {
     Datapath(#[from] twinrail_datapath::StartError),
     #[error("the cluster's name cannot be sent in a header")]
     ClusterName,
+    #[error("the holder of the disks cannot listen: {0}")]
+    Holder(std::io::Error),
     #[error("the rails were closed")]
     Closed,
 }
@@ -84,7 +85,9 @@ struct Runner {
     /// Why its memory is not on the disk.
     unwritten: Option<String>,
     up: BTreeSet<(Name, Rail)>,
-    vhbas: Vhbas,
+    /// The paths that have been up since the start.
+    met: BTreeSet<(Name, Rail)>,
+    holder: Holder,
     director_ids: BTreeMap<DirectorId, Name>,
     /// The vHBAs of the newest assignment; None: there was none since the start, and what is remembered stays.
     assigned_vhbas: Option<BTreeMap<AdapterId, Assigned>>,
@@ -92,17 +95,23 @@ struct Runner {
     releasing: BTreeMap<Name, Revision>,
 }
 
-/// Runs until a signal asks to stop; then the devices go away, unless the kernel carries their frames.
-pub fn run(config: ServerConfig) -> LocalBoxFuture<'static, Result<(), AgentError>> {
-    Box::pin(run_until_told(config, Box::new(KernelDevices)))
+/// Runs until a signal asks to stop; then the devices go away, unless the kernel carries their frames. The disks stay with
+/// their holder. `text` is that of the configuration.
+pub fn run(config: ServerConfig, text: String) -> LocalBoxFuture<'static, Result<(), AgentError>> {
+    let launch = Launch { config: config.clone(), text };
+    Box::pin(run_until_told(config, Box::new(KernelDevices), Some(launch)))
 }
 
-/// The same on other devices than the kernel's.
+/// The same on other devices than the kernel's, and without a holder.
 pub fn run_on(config: ServerConfig, devices: Box<dyn Devices>) -> LocalBoxFuture<'static, Result<(), AgentError>> {
-    Box::pin(run_until_told(ServerConfig { carrier: CarrierSetting::User, ..config }, devices))
+    Box::pin(run_until_told(ServerConfig { carrier: CarrierSetting::User, ..config }, devices, None))
 }
 
-async fn run_until_told(config: ServerConfig, devices: Box<dyn Devices>) -> Result<(), AgentError> {
+async fn run_until_told(
+    config: ServerConfig,
+    devices: Box<dyn Devices>,
+    launch: Option<Launch>,
+) -> Result<(), AgentError> {
     let machine_id = machine_id(&config.state_dir)?;
     let _lock = lock(&config.state_dir, LINGERS).await?;
     let (news, mut events) = mpsc::channel(DATAPATH_NEWS);
@@ -110,8 +119,8 @@ async fn run_until_told(config: ServerConfig, devices: Box<dyn Devices>) -> Resu
     let agent = Agent::new(memory::read(&config.state_dir)?);
     let (keeper, mut durable) = Keeper::start(config.state_dir.clone());
     let vhba_news = Arc::new(Notify::new());
-    let news = (news, vhba_news.clone());
-    let mut runner = Runner::start(&config, devices, (agent, keeper), machine_id, news, heard_sender)?;
+    let holder = Holder::start(Common::open(&config, machine_id.clone())?, launch, vhba_news.clone());
+    let mut runner = Runner::start(&config, devices, (agent, keeper, holder), machine_id, news, heard_sender)?;
     runner.publish();
     tracing::info!(server = %config.name, cluster = %config.cluster, "running");
     let mut refresh = tokio::time::interval(REFRESH_PATHS);
@@ -166,13 +175,12 @@ impl Runner {
     fn start(
         config: &ServerConfig,
         devices: Box<dyn Devices>,
-        (agent, keeper): (Agent, Keeper),
+        (agent, keeper, holder): (Agent, Keeper, Holder),
         machine_id: String,
-        (news, vhba_news): (mpsc::Sender<Event>, Arc<Notify>),
+        news: mpsc::Sender<Event>,
         heard: mpsc::Sender<DirectorMessage>,
     ) -> Result<Self, AgentError> {
         let (rails, kinds) = (config.rails.addresses(), rail_kinds(config.rail, &config.verbs));
-        let data = DataPorts::open(rails, &kinds)?;
         let datapath_config = DatapathConfig {
             rails: rails_config(&config.cluster, rails, kinds, config.carrier, &config.timing.values()),
             choose: ahead::choose,
@@ -186,19 +194,10 @@ impl Runner {
         let identity = Identity::agent(&config.cluster).ok_or(AgentError::ClusterName)?;
         let request = AttachRequest {
             server: config.name.to_string(),
-            machine_id: machine_id.clone(),
+            machine_id,
             rail_a: rails.a.to_string(),
             rail_b: rails.b.to_string(),
             ..AttachRequest::default()
-        };
-        let common = Common {
-            cluster: ClusterTag::of(&config.cluster),
-            server: config.name.clone(),
-            machine_id,
-            rails,
-            data,
-            settings: config.vhba.clone(),
-            memory: LunMemory::open(&config.state_dir)?,
         };
         let attacher = Attacher {
             identity,
@@ -232,7 +231,8 @@ impl Runner {
             rails: Vec::new(),
             unwritten: None,
             up: BTreeSet::new(),
-            vhbas: Vhbas::start(common, vhba_news),
+            met: BTreeSet::new(),
+            holder,
             director_ids: BTreeMap::new(),
             assigned_vhbas: None,
             releasing: BTreeMap::new(),
@@ -298,6 +298,7 @@ impl Runner {
         }
         self.path_table.send_replace(Arc::new(PathTable::new(states)));
         let changes: Vec<(Name, Rail)> = self.up.symmetric_difference(&up).cloned().collect();
+        self.met.extend(up.iter().cloned());
         self.up = up;
         for (director, rail) in changes {
             let now_up = self.up.contains(&(director.clone(), rail));
@@ -310,31 +311,29 @@ impl Runner {
     /// Gives vHBAs their homes and paths, ends those that this server has no longer.
     fn follow_vhbas(&mut self) {
         let Some(assigned) = &self.assigned_vhbas else { return };
-        let addresses = self.director_ids.iter().filter_map(|(&id, name)| Some((id, *self.directors.get(name)?)));
-        self.vhbas.set_directors(addresses.collect());
-        let wanted = self.agent.newest_routes();
-        let wanted = wanted.filter_map(|(id, route)| Some((id, (assigned.get(&id)?.clone(), self.way(route)))));
-        self.vhbas.set(wanted.collect());
+        let director = |(&id, name): (_, &Name)| Some((id, (name.clone(), *self.directors.get(name)?)));
+        let vhba = |(id, route)| Some((id, self.wanted(assigned.get(&id)?.clone(), route)));
+        let directors = self.director_ids.iter().filter_map(director).collect();
+        self.holder.order(Order { directors, vhbas: self.agent.newest_routes().filter_map(vhba).collect() });
     }
 
-    fn way(&self, route: &Route) -> Way {
-        let Some(name) = &route.home else { return Way::default() };
-        let director = self.director_ids.iter().find(|(_, it)| *it == name).map(|(&id, _)| id);
-        let home = director.map(|director| Home { director, epoch: route.epoch });
-        Way { home, up: Rail::ALL.map(|rail| self.up.contains(&(name.clone(), rail))) }
+    fn wanted(&self, assigned: Assigned, route: &Route) -> Wanted {
+        let director = self.director_ids.iter().find(|(_, it)| Some(*it) == route.home.as_ref());
+        let home = director.map(|(&director, _)| Home { director, epoch: route.epoch });
+        let path = |rail| route.home.clone().map(|it| (it, rail)).filter(|it| self.met.contains(it));
+        Wanted { assigned, home, up: Rail::ALL.map(|rail| path(rail).map(|it| self.up.contains(&it))) }
     }
 
     /// Something of a vHBA is new. What waited for its end may go on.
     fn look_at_vhbas(&mut self) {
-        self.vhbas.reconcile();
-        let gone = self.releasing.extract_if(.., |profile, _| !self.vhbas.has(profile));
+        let gone = self.releasing.extract_if(.., |profile, _| !self.holder.may_have(profile));
         gone.for_each(|(profile, revision)| self.keeper.acknowledge(profile, revision));
         self.say();
     }
 
     /// A release is acknowledged when nothing of the profile is left: its vNICs went with the last table.
     fn acknowledge_release(&mut self, profile: Name, revision: Revision) {
-        if self.vhbas.has(&profile) {
+        if self.holder.may_have(&profile) {
             self.releasing.insert(profile, revision);
         } else {
             self.keeper.acknowledge(profile, revision);
@@ -430,7 +429,7 @@ impl Runner {
             carrier: self.carriers.of(*id),
             ..Default::default()
         });
-        let devices = devices.chain(self.vhbas.reports(&self.director_ids));
+        let devices = devices.chain(self.holder.reports());
         let devices = Message::Devices(DeviceReport { devices: devices.collect(), rails: self.machine_problems() });
         let messages = released.chain([devices]).map(|message| AgentMessage { message: Some(message) });
         let messages: Vec<AgentMessage> = messages.collect();

@@ -50,6 +50,10 @@ pub trait Check {
 }
 
 pub fn load<T: DeserializeOwned + Check>(path: &Path) -> Result<T, ConfigError> {
+    load_with_text(path).map(|(config, _)| config)
+}
+
+pub fn load_with_text<T: DeserializeOwned + Check>(path: &Path) -> Result<(T, String), ConfigError> {
     let text = std::fs::read_to_string(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
     let config: T = toml::from_str(&text)
         .map_err(|source| ConfigError::Parse { path: path.to_owned(), source: Box::new(source) })?;
@@ -58,7 +62,7 @@ pub fn load<T: DeserializeOwned + Check>(path: &Path) -> Result<T, ConfigError> 
         field,
         problem,
     })?;
-    Ok(config)
+    Ok((config, text))
 }
 
 /// This machine's address on each rail.

@@ -53,6 +53,8 @@ pub struct VhbaSettings {
     pub device_nodes: bool,
     /// Who may connect to an export: permissions of its socket, in octal.
     pub socket_mode: SocketMode,
+    /// Whether a second process has the disks, so that they outlive the agent.
+    pub holder: bool,
 }
 
 impl Default for VhbaSettings {
@@ -63,6 +65,7 @@ impl Default for VhbaSettings {
             array_timeout_s: None,
             device_nodes: false,
             socket_mode: SocketMode(0o600),
+            holder: true,
         }
     }
 }

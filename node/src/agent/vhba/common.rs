@@ -3,7 +3,8 @@ use twinrail_proto::rail::ClusterTag;
 use twinrail_storage::commands::rdma::DataPorts;
 
 use super::LunMemory;
-use crate::config::VhbaSettings;
+use crate::agent::AgentError;
+use crate::config::{ServerConfig, VhbaSettings, rail_kinds};
 
 /// What all vHBAs of this server share.
 pub struct Common {
@@ -15,4 +16,19 @@ pub struct Common {
     pub data: DataPorts,
     pub settings: VhbaSettings,
     pub memory: LunMemory,
+}
+
+impl Common {
+    pub fn open(config: &ServerConfig, machine_id: String) -> Result<Self, AgentError> {
+        let rails = config.rails.addresses();
+        Ok(Self {
+            cluster: ClusterTag::of(&config.cluster),
+            server: config.name.clone(),
+            machine_id,
+            rails,
+            data: DataPorts::open(rails, &rail_kinds(config.rail, &config.verbs))?,
+            settings: config.vhba.clone(),
+            memory: LunMemory::open(&config.state_dir)?,
+        })
+    }
 }

@@ -6,10 +6,10 @@
 //!                            Keeper                   one thread: exports and memory follow what the discovery found
 //! ```
 //!
-//! * Exports are there from the start of the agent on, as they were before ([`memory`]); their I/O waits for a home.
-//! * A vHBA that is no longer assigned finishes its work, then its exports go, then [`Vhbas::has`] reports that it is
-//!   gone. Only then is a release acknowledged.
-//! * When the agent stops, exports go and the memory of them stays.
+//! * Exports are there from the start on, as they were before ([`memory`]); their I/O waits for a home.
+//! * A vHBA that is no longer assigned finishes its work, then its exports go, then [`Vhbas::profiles`] lacks its
+//!   profile. Only then is a release acknowledged.
+//! * When they are dropped, exports go and the memory of them stays.
 
 mod assigned;
 mod common;
@@ -106,9 +106,13 @@ impl Vhbas {
         self.reconcile();
     }
 
-    /// Something of the profile is still there.
-    pub fn has(&self, profile: &Name) -> bool {
-        self.running.values().any(|it| it.assigned.profile == *profile)
+    /// The profiles of which something is still there.
+    pub fn profiles(&self) -> impl Iterator<Item = &Name> {
+        self.running.values().map(|it| &it.assigned.profile)
+    }
+
+    pub fn way(&self, adapter: AdapterId) -> Option<Way> {
+        self.wanted.get(&adapter).map(|(_, way)| *way)
     }
 
     /// Takes note of those that have gone, and begins what had to wait for that.

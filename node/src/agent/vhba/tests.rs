@@ -56,6 +56,7 @@ impl World {
             array_timeout_s: None,
             device_nodes: self.device_nodes,
             socket_mode: SocketMode(0o600),
+            holder: false,
         };
         let common = Common {
             cluster: ClusterTag::of("lab"),
@@ -91,7 +92,7 @@ fn release(vhbas: &mut Vhbas) {
     vhbas.set(BTreeMap::new());
     until("the end", || {
         vhbas.reconcile();
-        (!vhbas.has(&name("web"))).then_some(())
+        (vhbas.profiles().count() == 0).then_some(())
     });
 }
 

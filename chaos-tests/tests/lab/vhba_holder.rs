@@ -1,0 +1,111 @@
+//! A server's disks outlive its agent: a second process holds them, and the next agent takes that over.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use twinrail_chaos_tests::lab::files::FileWriter;
+use twinrail_chaos_tests::lab::fio::Fio;
+use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
+use twinrail_chaos_tests::lab::scenario::wait_until;
+use twinrail_chaos_tests::lab::storage::{PROFILE, Storage, VHBA};
+use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
+
+use crate::harness::with_disk;
+
+const DONE_WITHIN: Duration = Duration::from_secs(20);
+const TAKEN_OVER: &str = "a holder has the disks";
+
+#[test]
+fn programs_do_not_notice_restarts_of_the_agent() -> Result<()> {
+    restart_under_load(4)
+}
+
+#[test]
+#[ignore = "the same, more often: `make test-long` runs it"]
+fn programs_do_not_notice_twenty_restarts_of_the_agent() -> Result<()> {
+    restart_under_load(20)
+}
+
+fn restart_under_load(times: usize) -> Result<()> {
+    let _place = remnants::place()?;
+    let server_extra = "[vhba]\ndevice_nodes = true".parse().context("what this test adds is not TOML")?;
+    let layout = Layout { server_extra, ..Layout::with_servers(1) };
+    Storage::deployed(layout, None, &[(1, 128), (2, 32)])?.check(|storage| {
+        let (cli, lab) = (storage.cli()?, &mut storage.lab);
+        let device = cli.wait_for_device_node(1, DONE_WITHIN)?;
+        let mut writer = FileWriter::start(lab, "s1", &device)?;
+        let mut fio = Fio::start(lab, "s1", &lab.export(&cli, 2)?)?;
+        for time in 0..times {
+            if time % 2 == 0 { lab.kill("s1") } else { lab.stop("s1") }?;
+            writer.wait_for_files(8)?;
+            start_agent(lab)?;
+            writer.wait_for_files(8)?;
+            fio.check()?;
+        }
+        println!("{times} restarts: the longest request took {:?}", fio.finish()?);
+        // The last agent steers the holder that the first one started.
+        let home = cli.vhba(VHBA)?.home().to_owned();
+        lab.power_cut(&home)?;
+        writer.wait_for_files(8)?;
+        ensure!(lab.any_cli()?.wait_for_device_node(1, DONE_WITHIN)? == device, "the device node is another one");
+        writer.finish().map(drop)
+    })
+}
+
+#[test]
+fn a_profile_leaves_a_holder_without_an_agent_and_the_next_agent_ends_it() -> Result<()> {
+    with_disk(Layout::with_servers(2), |storage| {
+        let (cli, lab) = (storage.cli()?, &mut storage.lab);
+        ensure!(lab.holder("s2")?.is_none(), "a server without vHBAs has a holder");
+        let former = lab.export(&cli, 1)?;
+        lab.kill("s1")?;
+        qemu_io(lab.namespace("s1")?, &nbd(&former), &["write -P 0x5a 0 64k", "flush"])?;
+        cli.run(&format!("profile move {PROFILE} --server s2"))?;
+        wait_until(DONE_WITHIN, "the disk on s2", || Ok(lab.export(&cli, 1)? != former))?;
+        let arguments = ["-f", "raw", "-c", "write -P 0xee 0 64k", &nbd(&former)];
+        let mut late = lab.spawn("s1", "late", Path::new("qemu-io"), &arguments)?;
+        start_agent(lab)?;
+        ensure!(!late.wait(DONE_WITHIN)?.success(), "the former server has written to the disk");
+        wait_until(DONE_WITHIN, "the end of the former export", || Ok(!former.exists()))?;
+        qemu_io(lab.namespace("s2")?, &nbd(&lab.export(&cli, 1)?), &["read -P 0x5a 0 64k"])?;
+        lab.stop("s1")?;
+        wait_until(DONE_WITHIN, "the end of a holder without vHBAs", || Ok(lab.holder("s1")?.is_none()))
+    })
+}
+
+#[test]
+fn a_holder_ends_at_leave_and_at_other_settings_and_one_that_dies_is_replaced() -> Result<()> {
+    with_disk(Layout::with_servers(1), |storage| {
+        let (cli, lab) = (storage.cli()?, &mut storage.lab);
+        let socket = lab.export(&cli, 1)?;
+        let io = |lab: &Lab, command| qemu_io(lab.namespace("s1")?, &nbd(&socket), &[command]);
+        let is_served = |lab: &Lab| wait_until(DONE_WITHIN, "the disk", || Ok(io(lab, "read -P 0x5a 0 64k").is_ok()));
+        io(lab, "write -P 0x5a 0 64k")?;
+        lab.kill_holder("s1")?;
+        is_served(lab)?;
+
+        lab.cli("s1")?.must_fail("server leave", "an agent is running on this machine; stop it first")?;
+        lab.stop("s1")?;
+        ensure!(lab.cli("s1")?.run("server leave")?.contains("the disks of 1 vHBA"), "it does not say what it removed");
+        ensure!(!socket.exists(), "the export is left");
+
+        start_agent(lab)?;
+        is_served(lab)?;
+        lab.stop("s1")?;
+        lab.start_with("s1", |file| {
+            _ = file["vhba"].as_table_mut().map(|it| it.insert("holder".into(), false.into()))
+        })?;
+        wait_until(DONE_WITHIN, "the end of the holder", || Ok(lab.holder("s1")?.is_none()))?;
+        is_served(lab)?;
+        lab.stop("s1")?;
+        ensure!(!socket.exists(), "the export outlives an agent without a holder");
+        Ok(())
+    })
+}
+
+fn start_agent(lab: &mut Lab) -> Result<()> {
+    let before = lab.log("s1")?.matches(TAKEN_OVER).count();
+    lab.start("s1")?;
+    wait_until(DONE_WITHIN, TAKEN_OVER, || Ok(lab.log("s1")?.matches(TAKEN_OVER).count() > before))
+}

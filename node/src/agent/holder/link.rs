@@ -1,0 +1,142 @@
+//! The agent's link to its holder: it finds the process or starts it, and passes orders and reports on.
+
+use std::convert::Infallible;
+use std::io::{self, ErrorKind};
+use std::process::Stdio;
+use std::time::Duration;
+
+use futures::future::LocalBoxFuture;
+use tokio::io::AsyncWriteExt;
+use tokio::process::{Child, Command};
+use tokio::time::sleep;
+use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderReport};
+
+use super::Channels;
+use super::socket::{Address, Connection};
+use crate::agent::vhba::Common;
+use crate::config::ServerConfig;
+
+/// While a holder starts, or has not noticed yet that the former agent is gone.
+const TRY_AGAIN: Duration = Duration::from_millis(10);
+/// After the end of a holder: one that always fails must not keep the machine busy.
+const START_AGAIN: Duration = Duration::from_millis(500);
+
+/// What a holder is started with.
+pub struct Launch {
+    pub config: ServerConfig,
+    /// Of the configuration. The file may have been edited since the agent read it.
+    pub text: String,
+}
+
+/// Keeps a holder for as long as there are vHBAs. Returns when none runs, and none is wanted or can be had.
+pub(super) async fn keep(launch: &Launch, common: &Common, channels: &mut Channels) -> io::Result<()> {
+    let address = Address::of(&launch.config.state_dir)?;
+    let mut starting: Option<Child> = None;
+    loop {
+        let greeted = match greet(&address).await {
+            Err(error) if error.kind() != ErrorKind::PermissionDenied => {
+                tracing::warn!(%error, "the holder of the disks cannot be asked");
+                sleep(START_AGAIN).await;
+                continue;
+            }
+            greeted => greeted?,
+        };
+        match greeted {
+            Some((_, HolderGreeting { busy: true, .. })) => sleep(TRY_AGAIN).await,
+            Some((connection, greeting)) if !launch.fits(&greeting, &common.machine_id) => {
+                tracing::warn!(vhbas = greeting.vhbas, "the settings of the disks have changed: they are closed first");
+                stop(connection).await;
+            }
+            Some((connection, greeting)) => {
+                tracing::info!(vhbas = greeting.vhbas, inherited = starting.take().is_none(), "a holder has the disks");
+                let Err(error) = relay(connection, channels).await;
+                tracing::error!(%error, "the holder of the disks has ended, and programs have lost them; another one starts");
+                channels.report(HolderReport::default());
+                sleep(START_AGAIN).await;
+            }
+            None if !launch.config.vhba.holder => return Ok(()),
+            None => match starting.as_mut().map(Child::try_wait).transpose()? {
+                Some(Some(status)) => return Err(io::Error::other(format!("the holder did not start ({status})"))),
+                Some(None) => sleep(TRY_AGAIN).await,
+                None => {
+                    if common.memory.read_all().is_empty() {
+                        wait_for_a_vhba(channels).await;
+                    }
+                    starting = Some(launch.start().await?);
+                }
+            },
+        }
+    }
+}
+
+/// Ends the holders of this network namespace, and returns how many vHBAs they had. Fails while an agent has one.
+pub fn stop_holders() -> LocalBoxFuture<'static, io::Result<u32>> {
+    Box::pin(async {
+        let mut vhbas = 0;
+        for address in Address::all()? {
+            let Some((connection, greeting)) = greet(&address).await? else { continue };
+            if greeting.busy {
+                return Err(io::Error::new(
+                    ErrorKind::ResourceBusy,
+                    "an agent is running on this machine; stop it first",
+                ));
+            }
+            vhbas += greeting.vhbas;
+            stop(connection).await;
+        }
+        Ok(vhbas)
+    })
+}
+
+impl Launch {
+    /// The running program, also where its file has been replaced. A process group of its own keeps a Ctrl-C away.
+    async fn start(&self) -> io::Result<Child> {
+        let mut command = Command::new("/proc/self/exe");
+        command.arg0("twinrail").args(["server", "hold-disks"]).process_group(0);
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()?;
+        child.stdin.take().ok_or(ErrorKind::BrokenPipe)?.write_all(self.text.as_bytes()).await?;
+        Ok(child)
+    }
+
+    /// Every release reads the configuration of the earlier ones.
+    fn fits(&self, holder: &HolderGreeting, machine_id: &str) -> bool {
+        let disks = |it: &ServerConfig| {
+            (it.cluster.clone(), it.name.clone(), it.rails.addresses(), it.rail, it.verbs.clone(), it.vhba.clone())
+        };
+        let theirs = toml::from_str(&holder.configuration);
+        holder.machine_id == machine_id && theirs.is_ok_and(|it| disks(&it) == disks(&self.config))
+    }
+}
+
+/// None: no holder runs, or it is just ending.
+async fn greet(address: &Address) -> io::Result<Option<(Connection, HolderGreeting)>> {
+    let Some(mut connection) = address.connect().await? else { return Ok(None) };
+    Ok(connection.receive().await.ok().map(|greeting| (connection, greeting)))
+}
+
+/// When it returns, the disks are closed.
+async fn stop(mut connection: Connection) {
+    if connection.send(&HolderOrder { stop: true, ..HolderOrder::default() }).await.is_ok() {
+        while connection.receive::<HolderReport>().await.is_ok() {}
+    }
+}
+
+/// Answers the orders that name no vHBA.
+async fn wait_for_a_vhba(channels: &mut Channels) {
+    let mut order = channels.orders.borrow_and_update().clone();
+    while order.vhbas.is_empty() {
+        channels.report(HolderReport { order: order.number, ..HolderReport::default() });
+        order = channels.next_order().await;
+    }
+}
+
+async fn relay(mut connection: Connection, channels: &mut Channels) -> io::Result<Infallible> {
+    channels.orders.mark_changed();
+    loop {
+        tokio::select! {
+            biased;
+            report = connection.receive() => channels.report(report?),
+            order = channels.next_order() => connection.send(&order).await?,
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! An agent's order to its holder, and the conversion from and to the message.
+
+use std::collections::BTreeMap;
+
+use twinrail_proto::domain::{AdapterId, DirectorId, Epoch, Name, RailAddresses};
+use twinrail_proto::grpc::internal::v1::{DirectorPeer, HolderOrder, holder_order};
+use twinrail_storage::commands::initiator::Home;
+
+use crate::agent::convert::{WordError, director, mask};
+use crate::agent::vhba::{Assigned, Way};
+
+/// The vHBAs that this server has, and no others.
+#[derive(Debug, Default)]
+pub struct Order {
+    pub directors: BTreeMap<DirectorId, (Name, RailAddresses)>,
+    pub vhbas: BTreeMap<AdapterId, Wanted>,
+}
+
+#[derive(Debug)]
+pub struct Wanted {
+    pub assigned: Assigned,
+    pub home: Option<Home>,
+    /// Whether each path to the home is up. None: it has not been up since this agent started.
+    pub up: [Option<bool>; 2],
+}
+
+impl Order {
+    pub(super) fn write(self, number: u64) -> HolderOrder {
+        let directors = self.directors.into_iter().map(|(id, (name, rails))| DirectorPeer {
+            name: name.to_string(),
+            rail_a: rails.a.to_string(),
+            rail_b: rails.b.to_string(),
+            id: id.0,
+        });
+        let vhbas = self.vhbas.into_iter().map(|(adapter, Wanted { assigned, home, up })| holder_order::Vhba {
+            adapter: adapter.0,
+            profile: assigned.profile.to_string(),
+            name: assigned.name.to_string(),
+            lun_mask: assigned.mask.into_iter().map(u32::from).collect(),
+            home: home.map(|it| it.director.0),
+            epoch: home.map_or(0, |it| it.epoch.0),
+            rail_a_up: up[0],
+            rail_b_up: up[1],
+        });
+        HolderOrder { number, directors: directors.collect(), vhbas: vhbas.collect(), stop: false }
+    }
+
+    pub(super) fn read(HolderOrder { number: _, directors, vhbas, stop: _ }: HolderOrder) -> Result<Self, WordError> {
+        let mut order = Self::default();
+        for peer in directors {
+            let (id, name, rails) = director(peer)?;
+            order.directors.insert(id, (name, rails));
+        }
+        for holder_order::Vhba { adapter, profile, name, lun_mask, home, epoch, rail_a_up, rail_b_up } in vhbas {
+            let assigned = Assigned { profile: Name::new(profile)?, name: Name::new(name)?, mask: mask(lun_mask)? };
+            let home = home.map(|it| Home { director: DirectorId(it), epoch: Epoch(epoch) });
+            order.vhbas.insert(AdapterId(adapter), Wanted { assigned, home, up: [rail_a_up, rail_b_up] });
+        }
+        Ok(order)
+    }
+}
+
+impl Wanted {
+    /// A new agent has heard no hello yet, and that must not end a connection that works.
+    pub(super) fn way(&self, before: Option<Way>) -> Way {
+        let known = before.filter(|it| it.home == self.home).unwrap_or_default().up;
+        Way { home: self.home, up: [0, 1].map(|rail| self.up[rail].unwrap_or(known[rail])) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_that_the_agent_does_not_know_stays_as_it_was_while_the_home_does() {
+        let home = |director| Some(Home { director: DirectorId(director), epoch: Epoch(1) });
+        let name = || Name::new("x").unwrap();
+        let assigned = Assigned { profile: name(), name: name(), mask: [].into() };
+        let wanted = Wanted { assigned, home: home(1), up: [None, Some(false)] };
+        assert_eq!(wanted.way(Some(Way { home: home(1), up: [true; 2] })).up, [true, false]);
+        assert_eq!(wanted.way(Some(Way { home: home(2), up: [true; 2] })).up, [false; 2]);
+        assert_eq!(wanted.way(None).up, [false; 2]);
+    }
+}

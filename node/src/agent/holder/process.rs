@@ -1,0 +1,112 @@
+//! The holder's process from start to stop.
+
+use std::io;
+use std::time::Duration;
+
+use futures::future::LocalBoxFuture;
+use tokio::net::UnixListener;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderReport};
+
+use super::Channels;
+use super::hold::hold;
+use super::socket::{Address, Connection};
+use crate::agent::AgentError;
+use crate::agent::state_dir::machine_id;
+use crate::agent::vhba::Common;
+use crate::config::ServerConfig;
+use crate::stop;
+
+/// As `ps` shows it.
+const NAME: &str = "twinrail-disks";
+/// Without an agent it looks so often whether it is still needed. The agent that starts it comes sooner.
+const LOOK_EVERY: Duration = Duration::from_secs(2);
+
+struct Process {
+    listener: UnixListener,
+    greeting: HolderGreeting,
+    orders: watch::Sender<HolderOrder>,
+    reports: watch::Receiver<HolderReport>,
+}
+
+/// Runs until a signal or an agent asks it to stop, or until it is not needed. `text` is that of the configuration.
+pub fn run_holder(config: ServerConfig, text: String) -> LocalBoxFuture<'static, Result<(), AgentError>> {
+    Box::pin(async move {
+        _ = std::fs::write("/proc/self/comm", NAME);
+        let common = Common::open(&config, machine_id(&config.state_dir)?)?;
+        let listener = Address::of(&config.state_dir).and_then(|it| it.listen()).map_err(AgentError::Holder)?;
+        let ((orders, ordered), (reported, reports)) = (watch::channel(<_>::default()), watch::channel(<_>::default()));
+        let greeting = HolderGreeting { configuration: text, machine_id: common.machine_id.clone(), ..<_>::default() };
+        let mut process = Process { listener, greeting, orders, reports };
+        tracing::info!(pid = std::process::id(), "a process holds the disks");
+        // The disks are closed before the sockets: whoever stops it knows from the end of the connection that they are gone.
+        let _stopper = tokio::select! {
+            () = hold(common, Channels { orders: ordered, reports: reported, news: <_>::default() }) => None,
+            stopper = process.serve(&config) => stopper,
+            _ = stop::signal() => None,
+        };
+        drop(process);
+        tracing::info!("the holder of the disks ends");
+        Ok(())
+    })
+}
+
+impl Process {
+    /// Serves one agent after the other. Returns the connection that has asked it to stop.
+    async fn serve(&mut self, config: &ServerConfig) -> Option<Connection> {
+        loop {
+            if let Ok(mut connection) = timeout(LOOK_EVERY, accept(&self.listener)).await {
+                match self.relay(&mut connection).await {
+                    Ok(()) => return Some(connection),
+                    Err(_) => tracing::info!(vhbas = self.vhbas(), "the agent has gone; the disks go on"),
+                }
+            }
+            // No agent can come for a state folder that was removed.
+            if self.vhbas() == 0 || config.state_dir.try_exists().is_ok_and(|exists| !exists) {
+                return None;
+            }
+        }
+    }
+
+    /// Ends well at an order to stop.
+    async fn relay(&mut self, connection: &mut Connection) -> io::Result<()> {
+        // This agent must not take a report on the former one's order for an answer.
+        self.orders.send_replace(HolderOrder::default());
+        self.reports.wait_for(|it| it.order == 0).await.map_err(io::Error::other)?;
+        self.reports.mark_changed();
+        connection.send(&HolderGreeting { vhbas: self.vhbas(), ..self.greeting.clone() }).await?;
+        loop {
+            tokio::select! {
+                biased;
+                order = connection.receive() => match order? {
+                    HolderOrder { stop: true, .. } => return Ok(()),
+                    order => _ = self.orders.send_replace(order),
+                },
+                Ok(()) = self.reports.changed() => {
+                    let report = self.reports.borrow_and_update().clone();
+                    connection.send(&report).await?;
+                }
+                mut other = accept(&self.listener) => {
+                    _ = other.send(&HolderGreeting { busy: true, ..HolderGreeting::default() }).await;
+                }
+            }
+        }
+    }
+
+    fn vhbas(&self) -> u32 {
+        self.reports.borrow().vhbas.len() as u32
+    }
+}
+
+/// Passes over other users.
+async fn accept(listener: &UnixListener) -> Connection {
+    loop {
+        match listener.accept().await.map(|(stream, _)| Connection::new(stream)) {
+            Ok(Ok(connection)) => return connection,
+            Ok(Err(error)) => tracing::debug!(%error, "a connection is refused"),
+            // It is out of descriptors.
+            Err(_) => sleep(LOOK_EVERY / 10).await,
+        }
+    }
+}

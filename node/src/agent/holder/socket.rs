@@ -1,0 +1,90 @@
+//! The socket between an agent and its holder.
+//!
+//! It has an abstract name (unix(7)), so it goes with its process and `server leave` finds it without a configuration.
+//! Such a socket has no permissions: each end checks that the other one is of its own user.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use bytes::{Buf, BytesMut};
+use prost::Message;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{UnixListener, UnixStream};
+
+const PREFIX: &str = "twr_disks:";
+/// Of the state folder's path, whose end is kept. The kernel has room for 107 octets.
+const LONGEST_PATH: usize = 96;
+/// A longer message ends the connection. The report of a thousand LUNs has a fiftieth of it.
+const LONGEST_MESSAGE: usize = 16 << 20;
+
+/// The name of a holder's socket.
+pub(super) struct Address(String);
+
+pub(super) struct Connection {
+    stream: UnixStream,
+    received: BytesMut,
+}
+
+impl Address {
+    /// A state folder has one agent, and so one holder.
+    pub fn of(state_dir: &Path) -> io::Result<Self> {
+        let path = state_dir.canonicalize()?.as_os_str().as_encoded_bytes().escape_ascii().to_string();
+        Ok(Self(format!("{PREFIX}{}", &path[path.len().saturating_sub(LONGEST_PATH)..])))
+    }
+
+    /// Of all holders in this network namespace.
+    pub fn all() -> io::Result<Vec<Self>> {
+        let sockets = std::fs::read("/proc/thread-self/net/unix")?;
+        let sockets = String::from_utf8_lossy(&sockets);
+        let names = sockets.lines().filter_map(|it| it.split_once(" @")).map(|it| it.1);
+        let mut ours: Vec<&str> = names.filter(|it| it.starts_with(PREFIX)).collect();
+        ours.sort_unstable();
+        ours.dedup();
+        Ok(ours.into_iter().map(|it| Self(it.to_owned())).collect())
+    }
+
+    pub fn listen(&self) -> io::Result<UnixListener> {
+        UnixListener::bind(format!("\0{}", self.0))
+    }
+
+    /// None: no holder runs.
+    pub async fn connect(&self) -> io::Result<Option<Connection>> {
+        match UnixStream::connect(format!("\0{}", self.0)).await {
+            Err(error) if error.kind() == ErrorKind::ConnectionRefused => Ok(None),
+            stream => Connection::new(stream?).map(Some),
+        }
+    }
+}
+
+impl Connection {
+    pub fn new(stream: UnixStream) -> io::Result<Self> {
+        let user = stream.peer_cred()?.uid();
+        if user != rustix::process::geteuid().as_raw() {
+            let problem = format!("the other end of the holder's socket belongs to user {user}");
+            return Err(io::Error::new(ErrorKind::PermissionDenied, problem));
+        }
+        Ok(Self { stream, received: BytesMut::new() })
+    }
+
+    pub async fn send(&mut self, message: &impl Message) -> io::Result<()> {
+        self.stream.write_all(&message.encode_length_delimited_to_vec()).await
+    }
+
+    /// Cancel-safe. The end of the connection is an error.
+    pub async fn receive<M: Message + Default>(&mut self) -> io::Result<M> {
+        loop {
+            let mut rest = &self.received[..];
+            if let Some(body) = prost::decode_length_delimiter(&mut rest).ok().and_then(|length| rest.get(..length)) {
+                let (message, left) = (M::decode(body), rest.len() - body.len());
+                self.received.advance(self.received.len() - left);
+                return Ok(message?);
+            }
+            if self.received.len() > LONGEST_MESSAGE {
+                return Err(ErrorKind::InvalidData.into());
+            }
+            if self.stream.read_buf(&mut self.received).await? == 0 {
+                return Err(ErrorKind::UnexpectedEof.into());
+            }
+        }
+    }
+}
