@@ -24,7 +24,7 @@ use crate::measure::clock;
 
 /// Profiles with network cards are on these, the one with the disk on the last.
 const CARD_SERVERS: [&str; 2] = ["s1", "s2"];
-const DISK_SERVER: &str = "s3";
+pub(super) const DISK_SERVER: &str = "s3";
 const LUN: u16 = 1;
 const MEBIBYTES: u64 = 16;
 /// Between two turns of the block load, so that it leaves the machine to the others: some thousand commands a second.

@@ -9,6 +9,7 @@ use super::stores::copy;
 use super::{Fault, Interruption, Struck};
 use crate::lab::cluster::ELECTS_WITHIN;
 use crate::nemesis::schedule::pick;
+use crate::nemesis::stage::DISK_SERVER;
 use crate::nemesis::world::{SMALL_DISK, SPARE_SERVER};
 
 /// In seconds: small and large, ahead and back, and a day.
@@ -19,8 +20,8 @@ const PIECE: usize = 1 << 20;
 /// What the copy's agent remembers.
 const FOLDER: &str = "copy";
 
-/// It has vNICs under observation. Disks stand still without their agent.
-const DISKLESS_SERVER: &str = "s1";
+/// One with vNICs under observation, and the one with the disk.
+const WITHOUT_AGENTS: [&str; 2] = ["s1", DISK_SERVER];
 
 /// The monotonic clock does not jump, because it cannot be set.
 pub const CLOCK_JUMP: Fault = Fault {
@@ -82,12 +83,12 @@ pub const FSYNC_ERROR: Fault = Fault {
 
 pub const AGENT_KILL: Fault = Fault {
     name: "agent-kill",
-    means: "SIGKILL to the agent of a server without a disk: its kernel goes on carrying, and the next agent takes over",
+    means: "SIGKILL to two agents: a kernel goes on carrying frames and a holder the disk, and the next agents take over",
     inflict: |world, _| {
-        world.lab.kill(DISKLESS_SERVER)?;
-        Ok(Struck::seen(format!("the agent of {DISKLESS_SERVER}"), Interruption::Planned))
+        WITHOUT_AGENTS.iter().try_for_each(|it| world.lab.kill(it))?;
+        Ok(Struck::seen(format!("the agents of {}", WITHOUT_AGENTS.join(" and ")), Interruption::Planned))
     },
-    heal: |world, _, _| world.lab.start(DISKLESS_SERVER),
+    heal: |world, _, _| WITHOUT_AGENTS.iter().try_for_each(|it| world.lab.start(it)),
 };
 
 pub const COPIED_SERVER: Fault = Fault {
