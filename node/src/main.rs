@@ -167,7 +167,8 @@ fn run_server(
     path: &Path,
     run: fn(ServerConfig, String) -> LocalBoxFuture<'static, Result<(), agent::AgentError>>,
 ) -> anyhow::Result<()> {
-    let (config, text): (ServerConfig, _) = config::load_with_text(path)?;
+    let text = config::read(path)?;
+    let config = config::parse_server(path, &text)?;
     // Threads have it from the one that starts them.
     let flushes = configure_io_flusher_behavior(true);
     runtime()?.block_on(async {

@@ -9,7 +9,7 @@ use twinrail_chaos_tests::lab::fio::Fio;
 use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
 use twinrail_chaos_tests::lab::scenario::wait_until;
 use twinrail_chaos_tests::lab::storage::{PROFILE, Storage, VHBA};
-use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
+use twinrail_chaos_tests::lab::{Lab, Layout, Process, remnants};
 
 use crate::harness::with_disk;
 
@@ -61,16 +61,31 @@ fn a_profile_leaves_a_holder_without_an_agent_and_the_next_agent_ends_it() -> Re
         let former = lab.export(&cli, 1)?;
         lab.kill("s1")?;
         qemu_io(lab.namespace("s1")?, &nbd(&former), &["write -P 0x5a 0 64k", "flush"])?;
-        cli.run(&format!("profile move {PROFILE} --server s2"))?;
-        wait_until(DONE_WITHIN, "the disk on s2", || Ok(lab.export(&cli, 1)? != former))?;
-        let arguments = ["-f", "raw", "-c", "write -P 0xee 0 64k", &nbd(&former)];
-        let mut late = lab.spawn("s1", "late", Path::new("qemu-io"), &arguments)?;
+        let mut late = move_away_and_write(lab, &former)?;
         start_agent(lab)?;
         ensure!(!late.wait(DONE_WITHIN)?.success(), "the former server has written to the disk");
         wait_until(DONE_WITHIN, "the end of the former export", || Ok(!former.exists()))?;
         qemu_io(lab.namespace("s2")?, &nbd(&lab.export(&cli, 1)?), &["read -P 0x5a 0 64k"])?;
         lab.stop("s1")?;
         wait_until(DONE_WITHIN, "the end of a holder without vHBAs", || Ok(lab.holder("s1")?.is_none()))
+    })
+}
+
+/// The server hears nothing of the first move, and the same vHBA comes back.
+#[test]
+fn a_write_that_waited_while_the_profile_was_elsewhere_fails() -> Result<()> {
+    with_disk(Layout::with_servers(2), |storage| {
+        let (cli, lab) = (storage.cli()?, &mut storage.lab);
+        let former = lab.export(&cli, 1)?;
+        lab.kill("s1")?;
+        let mut late = move_away_and_write(lab, &former)?;
+        qemu_io(lab.namespace("s2")?, &nbd(&lab.export(&cli, 1)?), &["write -P 0x5a 0 64k", "flush"])?;
+        cli.run(&format!("profile move {PROFILE} --server s1 --no-wait"))?;
+        cli.wait_until(&format!("profile show {PROFILE}"), DONE_WITHIN, |it| it["binding"]["server"] == "servers/s1")?;
+        start_agent(lab)?;
+        ensure!(!late.wait(DONE_WITHIN)?.success(), "the write has overwritten a newer one");
+        let read = || qemu_io(lab.namespace("s1")?, &nbd(&former), &["read -P 0x5a 0 64k"]);
+        wait_until(DONE_WITHIN, "the disk on s1", || Ok(read().is_ok()))
     })
 }
 
@@ -102,6 +117,17 @@ fn a_holder_ends_at_leave_and_at_other_settings_and_one_that_dies_is_replaced() 
         ensure!(!socket.exists(), "the export outlives an agent without a holder");
         Ok(())
     })
+}
+
+/// Returns the program on s1, whose write waits.
+fn move_away_and_write(lab: &Lab, former: &Path) -> Result<Process> {
+    let cli = lab.any_cli()?;
+    cli.run(&format!("profile move {PROFILE} --server s2"))?;
+    wait_until(DONE_WITHIN, "the disk on s2", || Ok(lab.export(&cli, 1)? != former))?;
+    let arguments = ["-oL", "qemu-io", "-f", "raw", "-c", "length", "-c", "write -P 0xee 0 64k", &nbd(former)];
+    let late = lab.spawn("s1", "late", Path::new("stdbuf"), &arguments)?;
+    wait_until(DONE_WITHIN, "the export is open", || Ok(lab.log("late")?.contains("16 MiB")))?;
+    Ok(late)
 }
 
 fn start_agent(lab: &mut Lab) -> Result<()> {

@@ -19,6 +19,9 @@ use crate::rail::Nanos;
 /// Three beacons are missing.
 const SUSPECT_AFTER: Nanos = 9_000_000;
 
+/// A director that hears a server sends beacons within this. If none comes, the tunnel is not trusted any longer.
+const FIRST_BEACON_WITHIN: Nanos = 60_000_000;
+
 /// A suspicion counts when a later look confirms it. After a pause of this machine the beacons that waited come first.
 const CONFIRM_AFTER: Nanos = 1_000_000;
 
@@ -61,6 +64,9 @@ impl Hearing {
     pub fn look(&mut self, paths: [Signs; 2], now: Nanos) {
         let (mut rails, mut user_space) = (0, false);
         self.next_look = None;
+        if paths.iter().all(|it| it.beacon == 0) && paths.iter().any(|it| it.tunnel == TunnelState::Hears) {
+            self.trusted_until = self.trusted_until.min(now + FIRST_BEACON_WITHIN);
+        }
         for (rail, path) in paths.into_iter().enumerate() {
             let beats = self.beats(rail, path.beacon, now);
             let proven = path.tunnel == TunnelState::Hears && path.beacon != 0 && now < path.beacon + LATELY;
@@ -158,6 +164,14 @@ mod tests {
         let hearing = &mut Hearing::new(START + 100 * MS, START);
         look(hearing, [path(0); 2], 1);
         assert_eq!(look(hearing, unmet, 2), None);
+    }
+
+    #[test]
+    fn an_inherited_tunnel_by_which_no_beacon_comes_is_soon_given_up() {
+        let mute = [Signs { beacon: 0, ..path(0) }; 2];
+        let hearing = &mut Hearing::new(START + 1000 * MS, START);
+        assert_eq!(look(hearing, mute, 1), Some(Way::Tunnel(3)));
+        assert_eq!(look(hearing, mute, 61), Some(Way::UserSpace));
     }
 
     #[test]

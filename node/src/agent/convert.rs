@@ -108,10 +108,10 @@ fn profile(
     devices: &mut BTreeMap<AdapterId, Device>,
     assigned: &mut BTreeMap<AdapterId, AssignedVhba>,
 ) -> Result<AssignedProfile, WordError> {
-    let wire::AssignedProfile { name, revision, releasing, vnics, vhbas } = profile;
+    let wire::AssignedProfile { name, revision, releasing, vnics, vhbas, bound_since } = profile;
     let name = Name::new(name)?;
     let vnics = vnics.into_iter().map(|it| vnic(it, devices));
-    let vhbas = vhbas.into_iter().map(|it| vhba(it, &name, assigned));
+    let vhbas = vhbas.into_iter().map(|it| vhba(it, (&name, bound_since), assigned));
     let adapters = vnics.chain(vhbas).collect::<Result<_, _>>()?;
     let phase = if releasing { Phase::Releasing } else { Phase::Active };
     Ok(AssignedProfile { profile: name, revision: Revision(revision), phase, adapters })
@@ -120,12 +120,15 @@ fn profile(
 /// The names and the boot LUN are for whoever asks directors; here they change nothing.
 fn vhba(
     vhba: wire::AssignedVhba,
-    profile: &Name,
+    (profile, bound_since): (&Name, u64),
     assigned: &mut BTreeMap<AdapterId, AssignedVhba>,
 ) -> Result<AssignedAdapter, WordError> {
     let wire::AssignedVhba { adapter, name, epoch, home, successors, carrying, lun_mask, .. } = vhba;
     let adapter = AdapterId(adapter);
-    assigned.insert(adapter, AssignedVhba { profile: profile.clone(), name: Name::new(name)?, mask: mask(lun_mask)? });
+    assigned.insert(
+        adapter,
+        AssignedVhba { profile: profile.clone(), name: Name::new(name)?, mask: mask(lun_mask)?, bound_since },
+    );
     routed(adapter, epoch, home, successors, carrying)
 }
 

@@ -57,7 +57,7 @@ pub enum AgentError {
     Datapath(#[from] twinrail_datapath::StartError),
     #[error("the cluster's name cannot be sent in a header")]
     ClusterName,
-    #[error("the holder of the disks cannot listen: {0}")]
+    #[error("the holder of the disks cannot start: {0}")]
     Holder(std::io::Error),
     #[error("the rails were closed")]
     Closed,

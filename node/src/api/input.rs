@@ -90,7 +90,12 @@ mod tests {
             template: Some(name("web")),
             vnics: [(name("eth0"), vnic)].into(),
             vhbas: [(name("hba0"), vhba)].into(),
-            binding: Some(Binding { server: name("s1"), phase: BindingPhase::Active, renamed: Default::default() }),
+            binding: Some(Binding {
+                server: name("s1"),
+                phase: BindingPhase::Active,
+                renamed: Default::default(),
+                since: None,
+            }),
         }
     }
 

@@ -50,19 +50,27 @@ pub trait Check {
 }
 
 pub fn load<T: DeserializeOwned + Check>(path: &Path) -> Result<T, ConfigError> {
-    load_with_text(path).map(|(config, _)| config)
+    parse(path, &read(path)?)
 }
 
-pub fn load_with_text<T: DeserializeOwned + Check>(path: &Path) -> Result<(T, String), ConfigError> {
-    let text = std::fs::read_to_string(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
-    let config: T = toml::from_str(&text)
+pub fn read(path: &Path) -> Result<String, ConfigError> {
+    std::fs::read_to_string(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })
+}
+
+/// `path` is for messages. It is not generic, so the program has one copy of this parser.
+pub fn parse_server(path: &Path, text: &str) -> Result<ServerConfig, ConfigError> {
+    parse(path, text)
+}
+
+fn parse<T: DeserializeOwned + Check>(path: &Path, text: &str) -> Result<T, ConfigError> {
+    let config: T = toml::from_str(text)
         .map_err(|source| ConfigError::Parse { path: path.to_owned(), source: Box::new(source) })?;
     config.check().map_err(|Problem { field, problem }| ConfigError::Invalid {
         path: path.to_owned(),
         field,
         problem,
     })?;
-    Ok((config, text))
+    Ok(config)
 }
 
 /// This machine's address on each rail.

@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{AdapterId, AllowedMacs, Epoch, LunChoice, MacAddress, Mtu, Name, VlanMode, Wwn};
+use super::{AdapterId, AllowedMacs, Epoch, LunChoice, MacAddress, Mtu, Name, Revision, VlanMode, Wwn};
 
 /// Where a vNIC's MAC comes from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -118,6 +118,10 @@ pub struct Binding {
     /// What was renamed since the profile came to this server.
     #[serde(default, skip_serializing_if = "Renamed::is_empty")]
     pub renamed: Renamed,
+    /// When the profile came to this server. A server that was cut off tells by it that the profile was elsewhere meanwhile. None: an
+    /// older release has bound it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub since: Option<Revision>,
 }
 
 /// Names under which a server goes on to know what has other ones now: a device that is up keeps its name, and so does the folder of a

@@ -98,6 +98,11 @@ impl Vhba {
         lock(&self.shared.told).counts
     }
 
+    /// Every request fails from now on, also those that wait.
+    pub fn abandon(&self) {
+        self.shared.inbound.put(Order::Stop);
+    }
+
     /// Lets no further request begin, and waits until what has begun is answered. While no home is attached that is not
     /// waited for beyond [`super::limits::FAREWELL`]: whatever a former home still has, the fence of the next one ends.
     pub fn quiesce(&self) {
@@ -111,7 +116,7 @@ impl Vhba {
 
 impl Drop for Vhba {
     fn drop(&mut self) {
-        self.shared.inbound.put(Order::Stop);
+        self.abandon();
         if self.thread.take().is_some_and(|it| it.join().is_err()) {
             tracing::error!("a vHBA's thread had panicked");
         }

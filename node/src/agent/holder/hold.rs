@@ -32,7 +32,7 @@ pub(super) async fn hold(common: Common, mut channels: Channels) {
                 }
             }
             () = news.notified() => vhbas.reconcile(),
-            _ = refresh.tick() => {}
+            _ = refresh.tick() => vhbas.reconcile(),
         }
         let profiles = vhbas.profiles().map(Name::to_string).collect();
         channels.report(HolderReport { order: followed, profiles, vhbas: vhbas.reports(&names).collect() });

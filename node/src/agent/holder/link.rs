@@ -2,24 +2,28 @@
 
 use std::convert::Infallible;
 use std::io::{self, ErrorKind};
+use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderReport};
 
 use super::Channels;
 use super::socket::{Address, Connection};
 use crate::agent::vhba::Common;
-use crate::config::ServerConfig;
+use crate::config::{ServerConfig, parse_server};
 
 /// While a holder starts, or has not noticed yet that the former agent is gone.
 const TRY_AGAIN: Duration = Duration::from_millis(10);
 /// After the end of a holder: one that always fails must not keep the machine busy.
 const START_AGAIN: Duration = Duration::from_millis(500);
+
+/// A holder that takes longer is named in the log, and asked again.
+const GREETS_WITHIN: Duration = Duration::from_secs(5);
 
 /// What a holder is started with.
 pub struct Launch {
@@ -103,7 +107,7 @@ impl Launch {
         let disks = |it: &ServerConfig| {
             (it.cluster.clone(), it.name.clone(), it.rails.addresses(), it.rail, it.verbs.clone(), it.vhba.clone())
         };
-        let theirs = toml::from_str(&holder.configuration);
+        let theirs = parse_server(Path::new("of the holder"), &holder.configuration);
         holder.machine_id == machine_id && theirs.is_ok_and(|it| disks(&it) == disks(&self.config))
     }
 }
@@ -111,7 +115,9 @@ impl Launch {
 /// None: no holder runs, or it is just ending.
 async fn greet(address: &Address) -> io::Result<Option<(Connection, HolderGreeting)>> {
     let Some(mut connection) = address.connect().await? else { return Ok(None) };
-    Ok(connection.receive().await.ok().map(|greeting| (connection, greeting)))
+    let silent =
+        |_| io::Error::new(ErrorKind::TimedOut, "the process `twinrail-disks` does not answer: is it stopped?");
+    Ok(timeout(GREETS_WITHIN, connection.receive()).await.map_err(silent)?.ok().map(|greeting| (connection, greeting)))
 }
 
 /// When it returns, the disks are closed.

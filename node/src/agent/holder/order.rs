@@ -41,6 +41,7 @@ impl Order {
             epoch: home.map_or(0, |it| it.epoch.0),
             rail_a_up: up[0],
             rail_b_up: up[1],
+            bound_since: assigned.bound_since,
         });
         HolderOrder { number, directors: directors.collect(), vhbas: vhbas.collect(), stop: false }
     }
@@ -51,8 +52,11 @@ impl Order {
             let (id, name, rails) = director(peer)?;
             order.directors.insert(id, (name, rails));
         }
-        for holder_order::Vhba { adapter, profile, name, lun_mask, home, epoch, rail_a_up, rail_b_up } in vhbas {
-            let assigned = Assigned { profile: Name::new(profile)?, name: Name::new(name)?, mask: mask(lun_mask)? };
+        for vhba in vhbas {
+            let holder_order::Vhba { adapter, profile, name, lun_mask, home, epoch, rail_a_up, rail_b_up, bound_since } =
+                vhba;
+            let assigned =
+                Assigned { profile: Name::new(profile)?, name: Name::new(name)?, mask: mask(lun_mask)?, bound_since };
             let home = home.map(|it| Home { director: DirectorId(it), epoch: Epoch(epoch) });
             order.vhbas.insert(AdapterId(adapter), Wanted { assigned, home, up: [rail_a_up, rail_b_up] });
         }
@@ -76,7 +80,7 @@ mod tests {
     fn a_path_that_the_agent_does_not_know_stays_as_it_was_while_the_home_does() {
         let home = |director| Some(Home { director: DirectorId(director), epoch: Epoch(1) });
         let name = || Name::new("x").unwrap();
-        let assigned = Assigned { profile: name(), name: name(), mask: [].into() };
+        let assigned = Assigned { profile: name(), name: name(), mask: [].into(), bound_since: 1 };
         let wanted = Wanted { assigned, home: home(1), up: [None, Some(false)] };
         assert_eq!(wanted.way(Some(Way { home: home(1), up: [true; 2] })).up, [true, false]);
         assert_eq!(wanted.way(Some(Way { home: home(2), up: [true; 2] })).up, [false; 2]);

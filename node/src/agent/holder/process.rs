@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
 use tokio::net::UnixListener;
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderReport};
@@ -34,6 +35,8 @@ struct Process {
 pub fn run_holder(config: ServerConfig, text: String) -> LocalBoxFuture<'static, Result<(), AgentError>> {
     Box::pin(async move {
         _ = std::fs::write("/proc/self/comm", NAME);
+        // The kernel sends SIGHUP to a stopped process whose agent dies.
+        let _hangup = signal(SignalKind::hangup()).map_err(AgentError::Holder)?;
         let common = Common::open(&config, machine_id(&config.state_dir)?)?;
         let listener = Address::of(&config.state_dir).and_then(|it| it.listen()).map_err(AgentError::Holder)?;
         let ((orders, ordered), (reported, reports)) = (watch::channel(<_>::default()), watch::channel(<_>::default()));

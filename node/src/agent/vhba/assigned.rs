@@ -10,12 +10,20 @@ pub struct Assigned {
     pub name: Name,
     /// The LUNs that are served; empty: all that the SAN shows.
     pub mask: BTreeSet<u16>,
+    /// The revision at which its profile came to this server; 0: not known.
+    pub bound_since: u64,
 }
 
 impl Assigned {
     /// Under the same path.
     pub(super) fn same_place(&self, other: &Self) -> bool {
         (&self.profile, &self.name) == (&other.profile, &other.name)
+    }
+
+    /// Its profile has not been elsewhere between the two. Otherwise another server may have written to the disks, and what waits
+    /// here must not reach them.
+    pub(super) fn same_stay(&self, other: &Self) -> bool {
+        self.same_place(other) && self.bound_since == other.bound_since
     }
 
     /// The folder of its exports.

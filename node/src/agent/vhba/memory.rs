@@ -43,6 +43,8 @@ struct Stored {
     profile: Name,
     name: Name,
     mask: BTreeSet<u16>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    bound_since: Option<u64>,
     luns: BTreeMap<u16, StoredUnit>,
 }
 
@@ -83,9 +85,15 @@ impl LunMemory {
 
     /// Durable when it returns.
     pub fn write(&self, adapter: AdapterId, remembered: &Remembered) -> Result<(), LunMemoryError> {
-        let Remembered { assigned: Assigned { profile, name, mask }, units } = remembered;
+        let Remembered { assigned: Assigned { profile, name, mask, bound_since }, units } = remembered;
         let luns = units.iter().map(|(&lun, unit)| (lun, unit.into())).collect();
-        let stored = Stored { profile: profile.clone(), name: name.clone(), mask: mask.clone(), luns };
+        let stored = Stored {
+            profile: profile.clone(),
+            name: name.clone(),
+            mask: mask.clone(),
+            bound_since: (*bound_since != 0).then_some(*bound_since),
+            luns,
+        };
         let text = serde_json::to_vec_pretty(&stored).expect("names and numbers make JSON");
         replace(&self.folder, &file(adapter), &text).map_err(|FileError { operation, path, source }| LunMemoryError {
             operation,
@@ -113,9 +121,9 @@ fn read(path: &Path) -> Option<Remembered> {
     let text = std::fs::read(path).map_err(|error| tracing::warn!(?path, %error, "a vHBA is not remembered")).ok()?;
     let stored = serde_json::from_slice(&text);
     let stored: Stored = stored.map_err(|error| tracing::warn!(?path, %error, "a vHBA is not remembered")).ok()?;
-    let Stored { profile, name, mask, luns } = stored;
+    let Stored { profile, name, mask, bound_since, luns } = stored;
     let units = luns.into_iter().filter_map(|(lun, unit)| Some((lun, unit.into_unit()?))).collect();
-    Some(Remembered { assigned: Assigned { profile, name, mask }, units })
+    Some(Remembered { assigned: Assigned { profile, name, mask, bound_since: bound_since.unwrap_or(0) }, units })
 }
 
 impl From<&Unit> for StoredUnit {
@@ -202,7 +210,12 @@ mod tests {
             write_same: Some(WriteSame { largest: 6, unmaps: true }),
         };
         let unit = Unit { facts, identity: "naa.3".into(), product: "A B".into() };
-        let assigned = Assigned { profile: "web".parse().unwrap(), name: "fc0".parse().unwrap(), mask: [300].into() };
+        let assigned = Assigned {
+            profile: "web".parse().unwrap(),
+            name: "fc0".parse().unwrap(),
+            mask: [300].into(),
+            bound_since: 0,
+        };
         Remembered { assigned, units: [(300, unit)].into() }
     }
 
@@ -240,6 +253,10 @@ mod tests {
         assert_eq!(memory.read_all(), [(AdapterId(7), remembered())].into());
         memory.write(AdapterId(8), &remembered()).unwrap();
         assert_eq!(std::fs::read_to_string(folder.path().join("vhbas/8.json")).unwrap(), GOLDEN);
+        let mut bound = remembered();
+        bound.assigned.bound_since = 7;
+        memory.write(AdapterId(7), &bound).unwrap();
+        assert_eq!(memory.read_all()[&AdapterId(7)], bound);
     }
 
     #[test]

@@ -26,6 +26,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses};
@@ -43,6 +44,9 @@ use keeper::Keeper;
 use memory::Remembered;
 pub use memory::{LunMemory, LunMemoryError};
 
+/// A vHBA that is going waits so long for its home to take the kernel's last writes.
+const LAST_WRITES: Duration = Duration::from_secs(2);
+
 /// Where its commands go.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Way {
@@ -54,7 +58,6 @@ pub struct Way {
 /// All vHBAs that this server has.
 pub struct Vhbas {
     common: Arc<Common>,
-    incarnation: Incarnation,
     directors: BTreeMap<DirectorId, RailAddresses>,
     wanted: BTreeMap<AdapterId, (Assigned, Way)>,
     running: BTreeMap<AdapterId, Running>,
@@ -66,21 +69,23 @@ struct Running {
     way: Way,
     vhba: Arc<Vhba>,
     keeper: Keeper,
+    /// Since when it is going. There is no way back: it gets no other home.
+    released: Option<Instant>,
 }
 
 impl Vhbas {
     /// Begins with those that are remembered. `news` is told when there is something new to report.
     pub fn start(common: Common, news: Arc<Notify>) -> Self {
         let remembered = common.memory.read_all();
-        remembered.values().for_each(|it| nodes::clear(&it.assigned.folder(&common.settings.run_dir)));
-        if common.settings.device_nodes
+        let folders = || remembered.values().map(|it| it.assigned.folder(&common.settings.run_dir));
+        let had_nodes = folders().filter(|it| nodes::clear(it)).count() > 0;
+        if (common.settings.device_nodes || had_nodes)
             && let Err(error) = loops::clear(&nodes::prefix(&common.machine_id))
         {
             tracing::warn!(%error, "what a former agent left of device nodes is not removed");
         }
         let mut vhbas = Self {
             common: Arc::new(common),
-            incarnation: Incarnation::from_random(rand::random()),
             directors: BTreeMap::new(),
             wanted: BTreeMap::new(),
             running: BTreeMap::new(),
@@ -115,13 +120,13 @@ impl Vhbas {
         self.wanted.get(&adapter).map(|(_, way)| *way)
     }
 
-    /// Takes note of those that have gone, and begins what had to wait for that.
+    /// Takes note of those that have gone, and begins what had to wait for that. Call it now and then while one is going.
     pub fn reconcile(&mut self) {
         self.running.retain(|_, it| !it.keeper.has_ended());
         for (adapter, running) in &mut self.running {
-            match self.wanted.get(adapter).filter(|(it, _)| it.same_place(&running.assigned)) {
-                Some((assigned, way)) => running.adopt(assigned, *way),
-                None => running.keeper.release(),
+            match self.wanted.get(adapter).filter(|(it, _)| it.same_stay(&running.assigned)) {
+                Some((assigned, way)) if running.released.is_none() => running.adopt(assigned, *way),
+                _ => running.release(),
             }
         }
         // One that is made anew under the name of another one waits for that to end.
@@ -146,7 +151,8 @@ impl Vhbas {
             cluster: self.common.cluster,
             server: self.common.server.clone(),
             adapter,
-            incarnation: self.incarnation,
+            // A vHBA that begins again counts its attempts and its commands anew.
+            incarnation: Incarnation::from_random(rand::random()),
             timeouts: timeouts(&self.common.settings),
         };
         let addresses = AgentAddresses {
@@ -160,7 +166,7 @@ impl Vhbas {
             Ok((vhba, keeper)) => {
                 tracing::info!(adapter = adapter.0, profile = %assigned.profile, vhba = %assigned.name, "a vHBA begins");
                 let way = Way { home: None, up: [true; 2] };
-                let mut running = Running { assigned, way, vhba, keeper };
+                let mut running = Running { assigned, way, vhba, keeper, released: None };
                 if let Some((assigned, way)) = self.wanted.get(&adapter) {
                     running.adopt(assigned, *way);
                 }
@@ -186,6 +192,16 @@ impl Vhbas {
 }
 
 impl Running {
+    fn release(&mut self) {
+        self.keeper.release();
+        // The keeper may wait for the kernel, which waits for I/O that no home will take.
+        if self.released.get_or_insert_with(Instant::now).elapsed() >= LAST_WRITES
+            && self.vhba.path().attached.is_none()
+        {
+            self.vhba.abandon();
+        }
+    }
+
     fn adopt(&mut self, assigned: &Assigned, way: Way) {
         if self.assigned.mask != assigned.mask {
             self.vhba.set_mask(assigned.mask.clone());

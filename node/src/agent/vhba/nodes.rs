@@ -151,13 +151,16 @@ impl Nodes {
     }
 }
 
-/// Removes links that a killed agent left: their loop devices may be other disks now.
-pub fn clear(folder: &Path) {
+/// Removes links that a killed agent left: their loop devices may be other disks now. Returns whether there were any.
+pub fn clear(folder: &Path) -> bool {
+    let mut found = false;
     for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
         if entry.file_type().is_ok_and(|it| it.is_symlink()) {
             let _gone = std::fs::remove_file(entry.path());
+            found = true;
         }
     }
+    found
 }
 
 fn link_of(folder: &Path, lun: u16) -> PathBuf {

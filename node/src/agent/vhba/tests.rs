@@ -74,7 +74,7 @@ impl World {
     fn assign(&mut self, vhbas: &mut Vhbas, director: u64) {
         let home = self.directors.move_home(director, &self.san);
         vhbas.set_directors([1, 2].map(|it| (DirectorId(it), addresses(self.test, it as u8))).into());
-        let assigned = Assigned { profile: name("web"), name: name("fc0"), mask: BTreeSet::new() };
+        let assigned = Assigned { profile: name("web"), name: name("fc0"), mask: BTreeSet::new(), bound_since: 1 };
         vhbas.set([(ADAPTER, (assigned, Way { home: Some(home), up: [true; 2] }))].into());
     }
 }
@@ -223,6 +223,20 @@ fn a_file_system_on_a_device_node_is_clean() {
     let files = succeeds("losetup", &["--list", "--noheadings", "--output", "BACK-FILE"]);
     assert!(!files.contains(&nodes::prefix(&world.machine_id())), "{files}");
     assert!(!world.run_dir().join("web").exists());
+}
+
+/// `losetup` reads the disk, and would wait for all of `io_timeout_s`.
+#[test]
+fn a_remembered_device_node_that_has_no_home_goes_at_once() {
+    let mut world = World { device_nodes: true, ..World::new(5) };
+    let mut vhbas = world.agent();
+    world.assign(&mut vhbas, 1);
+    lun(&vhbas, |it| !it.device.is_empty());
+    drop(vhbas);
+    let (mut vhbas, begun) = (world.agent(), Instant::now());
+    until("the mount", || world.run_dir().join("web/fc0/disks").exists().then_some(()));
+    release(&mut vhbas);
+    assert!(begun.elapsed() < Duration::from_secs(50));
 }
 
 #[test]

@@ -39,6 +39,7 @@ fn profile(core: &Core, profile: &Profile, revision: Revision) -> AssignedProfil
         name: profile.name_there().to_string(),
         revision: revision.0,
         releasing,
+        bound_since: profile.binding.as_ref().and_then(|it| it.since).map_or(0, |it| it.0),
         vnics: profile.vnics.values().map(|it| vnic(core, profile, it)).collect(),
         vhbas: profile.vhbas.values().map(|it| vhba(core, profile, it)).collect(),
     }

@@ -25,7 +25,7 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
 }
 
 fn write_binding(binding: &Binding) -> v1::Binding {
-    let Binding { server, phase, renamed: _ } = binding;
+    let Binding { server, phase, renamed: _, since: _ } = binding;
     let (state, target) = match phase {
         BindingPhase::Active => (v1::BindingState::Active, None),
         BindingPhase::Releasing { to } => (v1::BindingState::Releasing, to.as_ref()),

@@ -161,7 +161,7 @@ impl Described for Profile {
     }
 }
 
-fn binding_text(Binding { server, phase, renamed: _ }: &Binding) -> String {
+fn binding_text(Binding { server, phase, renamed: _, since: _ }: &Binding) -> String {
     match phase {
         BindingPhase::Active => server.to_string(),
         BindingPhase::Releasing { to: Some(to) } => format!("{server} (releasing, then {to})"),

@@ -20,7 +20,12 @@ pub(super) fn bind(
     if draft.refer::<Server>(server, || "server".to_owned())?.spare {
         return Err(Rejection::ServerIsSpare { profile: profile.clone(), server: server.clone() });
     }
-    let binding = Binding { server: server.clone(), phase: BindingPhase::Active, renamed: Renamed::default() };
+    begin(draft, profile, server.clone(), homes)
+}
+
+fn begin(draft: &mut Draft<'_>, profile: &Name, server: Name, homes: &[HomeMove]) -> Result<(), Rejection> {
+    let since = (draft.rules > 4).then_some(draft.revision);
+    let binding = Binding { server, phase: BindingPhase::Active, renamed: Renamed::default(), since };
     draft.edit::<Profile>(profile)?.binding = Some(binding);
     arrive(draft, profile, homes)
 }
@@ -62,9 +67,7 @@ pub(super) fn complete_release(
         leave(profile);
         return Ok(());
     };
-    draft.edit::<Profile>(profile)?.binding =
-        Some(Binding { server, phase: BindingPhase::Active, renamed: Renamed::default() });
-    arrive(draft, profile, homes)
+    begin(draft, profile, server, homes)
 }
 
 /// Where the profile goes, if this is the release that was proposed.
