@@ -34,7 +34,10 @@ fn judge(seen: &Evidence) -> Finding {
         let listed = it.successors.iter().chain([&it.home]).map(String::as_str);
         candidates.entry((it.adapter_id, it.epoch)).or_default().extend(listed);
     }
-    let unlisted = senders.iter().filter_map(|((adapter, epoch), machines)| {
+    // An epoch that ended while the stage was set was told to nobody.
+    let first_told = |adapter: u32| candidates.range((adapter, 0)..=(adapter, u64::MAX)).next().map_or(0, |it| it.0.1);
+    let observed = senders.iter().filter(|((adapter, epoch), _)| epoch.0 >= first_told(adapter.0));
+    let unlisted = observed.filter_map(|((adapter, epoch), machines)| {
         let of = |epoch| candidates.get(&(adapter.0, epoch));
         let is_listed = |machine: &&&str| {
             [epoch.0, epoch.0.wrapping_sub(1)].into_iter().filter_map(of).any(|it| it.contains(**machine))
