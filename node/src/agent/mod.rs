@@ -11,6 +11,7 @@ mod attach;
 mod carriers;
 mod convert;
 mod copy;
+mod error;
 mod followed;
 mod holder;
 mod keeper;
@@ -22,5 +23,6 @@ mod timing;
 mod vhba;
 
 pub(crate) use attach::LONGEST_RETRY;
+pub use error::AgentError;
 pub use holder::{run_holder, stop_holders};
-pub use run::{AgentError, run, run_on};
+pub use run::{run, run_on};

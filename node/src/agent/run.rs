@@ -24,13 +24,14 @@ use super::attach::{Attacher, stay_attached};
 use super::carriers::Carriers;
 use super::convert::{self, Device};
 use super::copy::CopyMark;
+use super::error::AgentError;
 use super::holder::{Holder, Launch, Order, Wanted};
 use super::keeper::{Durable, Keeper};
 use super::memory;
 use super::state_dir::{LINGERS, StateError, lock, machine_id};
 use super::table::server_table;
 use super::timing::AgentTiming;
-use super::vhba::{Assigned, Common, LunMemoryError};
+use super::vhba::{Assigned, Common};
 use crate::config::{CarrierSetting, ServerConfig, rail_kinds, rails_config};
 use crate::link::{Identity, Links, PathTable, dial_tcp};
 use crate::problems::Problems;
@@ -46,22 +47,6 @@ const DATAPATH_NEWS: usize = 1024;
 const REFRESH_PATHS: Duration = Duration::from_secs(1);
 /// Released profiles that are repeated to directors; older ones have been completed without.
 const MAX_RELEASED: usize = 256;
-
-#[derive(Debug, thiserror::Error)]
-pub enum AgentError {
-    #[error(transparent)]
-    State(#[from] StateError),
-    #[error(transparent)]
-    LunMemory(#[from] LunMemoryError),
-    #[error("the datapath cannot start: {0}")]
-    Datapath(#[from] twinrail_datapath::StartError),
-    #[error("the cluster's name cannot be sent in a header")]
-    ClusterName,
-    #[error("the holder of the disks cannot start: {0}")]
-    Holder(std::io::Error),
-    #[error("the rails were closed")]
-    Closed,
-}
 
 struct Runner {
     agent: Agent,

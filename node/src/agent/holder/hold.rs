@@ -8,7 +8,8 @@ use tokio::sync::Notify;
 use twinrail_proto::domain::{DirectorId, Name};
 use twinrail_proto::grpc::internal::v1::HolderReport;
 
-use super::{Channels, Order};
+use super::channels::Channels;
+use super::order::Order;
 use crate::agent::vhba::{Common, Vhbas};
 
 /// Counters are reported so often.

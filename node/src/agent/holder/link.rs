@@ -12,7 +12,7 @@ use tokio::process::{Child, Command};
 use tokio::time::{sleep, timeout};
 use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderReport};
 
-use super::Channels;
+use super::channels::Channels;
 use super::socket::{Address, Connection};
 use crate::agent::vhba::Common;
 use crate::config::{ServerConfig, parse_server};

@@ -12,6 +12,7 @@
 //!   vHBA nor an agent.
 //! * Where no second process is wanted or can be had, `hold` runs in the agent.
 
+mod channels;
 mod hold;
 mod link;
 mod order;
@@ -26,6 +27,7 @@ use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::internal::v1::{HolderOrder, HolderReport, device_report};
 
 use super::vhba::Common;
+use channels::Channels;
 pub use link::{Launch, stop_holders};
 pub use order::{Order, Wanted};
 pub use process::run_holder;
@@ -35,13 +37,6 @@ pub struct Holder {
     orders: watch::Sender<HolderOrder>,
     reports: watch::Receiver<HolderReport>,
     _task: JoinSet<()>,
-}
-
-/// The other ends of a [`Holder`]'s channels.
-struct Channels {
-    orders: watch::Receiver<HolderOrder>,
-    reports: watch::Sender<HolderReport>,
-    news: Arc<Notify>,
 }
 
 impl Holder {
@@ -79,21 +74,5 @@ impl Holder {
 
     pub fn reports(&self) -> Vec<device_report::Device> {
         self.reports.borrow().vhbas.clone()
-    }
-}
-
-impl Channels {
-    /// Cancel-safe. Whoever drops the sender ends this task too.
-    async fn next_order(&mut self) -> HolderOrder {
-        if self.orders.changed().await.is_err() {
-            std::future::pending().await
-        }
-        self.orders.borrow_and_update().clone()
-    }
-
-    fn report(&self, report: HolderReport) {
-        if self.reports.send_if_modified(|last| std::mem::replace(last, report) != *last) {
-            self.news.notify_one();
-        }
     }
 }

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderReport};
 
-use super::Channels;
+use super::channels::Channels;
 use super::hold::hold;
 use super::socket::{Address, Connection};
 use crate::agent::AgentError;
