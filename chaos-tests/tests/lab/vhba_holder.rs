@@ -90,6 +90,17 @@ fn a_write_that_waited_while_the_profile_was_elsewhere_fails() -> Result<()> {
 }
 
 #[test]
+fn a_holder_ends_with_its_state_folder() -> Result<()> {
+    with_disk(Layout::with_servers(1), |storage| {
+        let (lab, folder) = (&mut storage.lab, |lab: &Lab| lab.run_dir().join("s1"));
+        lab.kill("s1")?;
+        std::fs::rename(folder(lab), folder(lab).with_extension("old"))?;
+        std::fs::create_dir(folder(lab))?;
+        wait_until(DONE_WITHIN, "the end of the holder", || Ok(lab.holder("s1")?.is_none()))
+    })
+}
+
+#[test]
 fn a_holder_ends_at_leave_and_at_other_settings_and_one_that_dies_is_replaced() -> Result<()> {
     with_disk(Layout::with_servers(1), |storage| {
         let (cli, lab) = (storage.cli()?, &mut storage.lab);

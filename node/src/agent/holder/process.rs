@@ -1,6 +1,7 @@
 //! The holder's process from start to stop.
 
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
@@ -21,8 +22,10 @@ use crate::stop;
 
 /// As `ps` shows it.
 const NAME: &str = "twinrail-disks";
-/// Without an agent it looks so often whether it is still needed. The agent that starts it comes sooner.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+/// Without an agent it looks so often whether it is still needed.
+const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// The agent that starts it comes within this.
+const FIRST_AGENT_WITHIN: Duration = Duration::from_secs(5);
 
 struct Process {
     listener: UnixListener,
@@ -58,17 +61,20 @@ pub fn run_holder(config: ServerConfig, text: String) -> LocalBoxFuture<'static,
 impl Process {
     /// Serves one agent after the other. Returns the connection that has asked it to stop.
     async fn serve(&mut self, config: &ServerConfig) -> Option<Connection> {
+        let folder = || config.state_dir.metadata().map(|it| (it.dev(), it.ino())).ok();
+        let (own_folder, mut patience) = (folder(), FIRST_AGENT_WITHIN);
         loop {
-            if let Ok(mut connection) = timeout(LOOK_EVERY, accept(&self.listener)).await {
+            if let Ok(mut connection) = timeout(patience, accept(&self.listener)).await {
                 match self.relay(&mut connection).await {
                     Ok(()) => return Some(connection),
                     Err(_) => tracing::info!(vhbas = self.vhbas(), "the agent has gone; the disks go on"),
                 }
             }
-            // No agent can come for a state folder that was removed.
-            if self.vhbas() == 0 || config.state_dir.try_exists().is_ok_and(|exists| !exists) {
+            // No agent can come for a state folder that was removed or replaced.
+            if self.vhbas() == 0 || folder() != own_folder {
                 return None;
             }
+            patience = LOOK_EVERY;
         }
     }
 
@@ -109,7 +115,7 @@ async fn accept(listener: &UnixListener) -> Connection {
             Ok(Ok(connection)) => return connection,
             Ok(Err(error)) => tracing::debug!(%error, "a connection is refused"),
             // It is out of descriptors.
-            Err(_) => sleep(LOOK_EVERY / 10).await,
+            Err(_) => sleep(LOOK_EVERY).await,
         }
     }
 }
