@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::{Scenario, wait_until};
+use twinrail_chaos_tests::lab::scenario::wait_until;
 use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
 use twinrail_proto::domain::Rail;
 
@@ -30,7 +30,7 @@ fn directors_are_removed_down_to_the_last() -> Result<()> {
 
         cli.run_past_refusal("director remove d3", "is the home of", NOTICED_WITHIN)?;
         cli.run("director remove d2")?;
-        a_removed_one_does_not_stand_in_for_another(scenario, &cli)?;
+        a_removed_one_does_not_stand_in_for_another(&mut scenario.lab, &cli)?;
         scenario.lab.power_cut("d2")?;
         cli.run("lan create other --port lan0")?;
         ensure!(cli.leader()? == "d1", "d1 is alone and does not lead");
@@ -114,12 +114,13 @@ fn a_director_that_is_added_and_not_started_stands_in_nobodys_way() -> Result<()
     })
 }
 
-/// d2 was not stopped, and its place is given to a director that does not run yet: what d2 says is not that one's word, and it ends.
-fn a_removed_one_does_not_stand_in_for_another(scenario: &Scenario, cli: &Cli) -> Result<()> {
-    add_director(&scenario.lab, cli, "d2", 9)?;
-    wait_until(NOTICED_WITHIN, "a word of why d2 is not taken for director 9", || {
-        Ok(scenario.lab.log("d1")?.contains("you look for director 9, and here is director 2"))
-    })?;
-    says(&scenario.lab, "d2", "Where it was removed: stop it for good")?;
+/// d2 was removed and not stopped: it ends by itself. It comes back empty under its old id, and its place is given to
+/// director 9: it must not answer for that one.
+fn a_removed_one_does_not_stand_in_for_another(lab: &mut Lab, cli: &Cli) -> Result<()> {
+    says(lab, "d2", "Where it was removed: stop it for good")?;
+    lose_store(lab, "d2")?;
+    lab.start_with("d2", |file| drop(file.insert("join".to_owned(), true.into())))?;
+    add_director(lab, cli, "d2", 9)?;
+    says(lab, "d1", "you look for director 9, and here is director 2")?;
     cli.run("director remove d2").map(drop)
 }
