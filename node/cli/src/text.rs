@@ -18,6 +18,12 @@ pub fn short(name: &str) -> String {
     }
 }
 
+/// The first line of a file, without a byte order mark.
+pub fn read_secret(file: &std::path::Path) -> std::io::Result<String> {
+    let text = std::fs::read_to_string(file)?;
+    Ok(text.trim_start_matches('\u{feff}').lines().next().unwrap_or_default().to_owned())
+}
+
 pub fn or_nothing(text: &str) -> String {
     if text.is_empty() { NOTHING.to_owned() } else { text.to_owned() }
 }

@@ -335,7 +335,9 @@ impl Vocabulary {
     pub const FURTHER_MACS: Self = Self(8);
     /// The rules 5.
     pub const RULES_5: Self = Self(9);
-    pub const NEWEST: Self = Self::RULES_5;
+    /// SANs have mutual CHAP, and CHAP for each vHBA.
+    pub const MORE_CHAP: Self = Self(10);
+    pub const NEWEST: Self = Self::MORE_CHAP;
 }
 
 impl Command {
@@ -357,6 +359,10 @@ fn has_more(san: &SanSpec) -> bool {
     san.initiator_prefix.is_some() || san.uplinks.values().any(several)
 }
 
+fn has_more_chap(san: &SanSpec) -> bool {
+    san.target_chap.is_some() || !san.vhba_chap.is_empty()
+}
+
 fn fixed(source: &WwnSource) -> Vec<Wwn> {
     match source {
         WwnSource::Fixed { wwpn, wwnn } => vec![*wwpn, *wwnn],
@@ -368,6 +374,7 @@ impl Operation {
     /// Directors that know less cannot read it: it is proposed when all know as much.
     pub fn vocabulary(&self) -> Vocabulary {
         match self {
+            Self::CreateSan(san) | Self::UpdateSan { san, .. } if has_more_chap(san) => Vocabulary::MORE_CHAP,
             _ if self.vnic_settings().iter().any(|it| !it.allowed_macs.is_empty()) => Vocabulary::FURTHER_MACS,
             _ if self.wwns().into_iter().any(|it| !it.is_of_first_release()) => Vocabulary::RESTS,
             Self::Rest { .. } => Vocabulary::RESTS,

@@ -2,7 +2,9 @@
 //! neighbouring releases compare their states. Only a new field that has a value may change the hash.
 
 use bytes::Bytes;
-use twinrail_proto::domain::{AllowedMacs, MacSource, Name, Pool, PoolRanges, Revision, VnicSettings, Wwn};
+use twinrail_proto::domain::{
+    AllowedMacs, ChapSecret, MacSource, Name, Pool, PoolRanges, Revision, SanSpec, VnicSettings, Wwn,
+};
 use twinrail_raft_store::packed::{decode, encode};
 use twinrail_raft_store::proposal::Proposal;
 use twinrail_raft_store::state::{Operation, Rejection, State, VnicSpec, Vocabulary};
@@ -66,5 +68,20 @@ fn further_macs_wait_for_the_upgrade_of_all_directors_and_are_stored() {
         let update = Operation::UpdateVnic { profile: name.clone(), name: name.clone(), spec, if_match: None };
         assert_eq!(update.vocabulary(), needed);
         assert_eq!(decode::<Operation>(&encode(&update).unwrap()).unwrap(), update);
+    }
+}
+
+#[test]
+fn mutual_chap_and_chap_of_a_vhba_wait_for_the_upgrade_of_all_directors_and_are_stored() {
+    let chap = ChapSecret { user: "db".into(), secret: "long enough to be one".into() };
+    let plain = SanSpec { chap: Some(chap.clone()), ..SanSpec::plain("array".parse().unwrap(), [].into()) };
+    let mutual = SanSpec { target_chap: Some(chap.clone()), ..plain.clone() };
+    let own = SanSpec { vhba_chap: [("5001438000000001".parse().unwrap(), chap)].into(), ..plain.clone() };
+    for (san, needed) in
+        [(plain, Vocabulary::FIRST_RELEASE), (mutual, Vocabulary::MORE_CHAP), (own, Vocabulary::MORE_CHAP)]
+    {
+        let create = Operation::CreateSan(san);
+        assert_eq!(create.vocabulary(), needed);
+        assert_eq!(decode::<Operation>(&encode(&create).unwrap()).unwrap(), create);
     }
 }

@@ -69,6 +69,7 @@ pub struct Call {
 }
 
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "most intents are operations")]
 pub enum Intent {
     Apply(Operation),
     Rebalance,

@@ -2,6 +2,7 @@
 
 use super::limits;
 use crate::nbd::scsi::{Probe, ProbeError, Probed, UnitFacts, Verdict, judge};
+use crate::scsi::designators::{Designator, IDENTIFICATION, designators};
 use crate::scsi::{Cdb, Command, Lun, Response, SenseKey, Status};
 
 /// A logical unit that can be a disk.
@@ -28,7 +29,6 @@ const FILE_LUN: &str = "TWINRAIL FILE LUN";
 
 /// Room for standard INQUIRY data and for the page of designators.
 const ROOM: u16 = 255;
-const IDENTIFICATION: u8 = 0x83;
 
 /// ```text
 ///   INQUIRY ▶ INQUIRY of the designators ▶ the probe of nbd::scsi ▶ known
@@ -164,12 +164,8 @@ impl Inquiry {
 /// The best designator of the logical unit itself (SPC-4, 7.8.6): NAA, then EUI-64, then the vendor's own, as
 /// `naa.6001405…`. Empty: the unit has no designator.
 fn identity(page: &[u8]) -> String {
-    let mut rest = if page.get(1) == Some(&IDENTIFICATION) { page.get(4..).unwrap_or_default() } else { &[] };
     let mut best = (0, String::new());
-    while let Some((head, after)) = rest.split_at_checked(4) {
-        let Some((designator, next)) = after.split_at_checked(head[3].into()) else { break };
-        rest = next;
-        let (of_the_unit, kind) = (head[1] & 0x30 == 0, head[1] & 0x0f);
+    for Designator { of_the_unit, kind, octets } in designators(page) {
         let (rank, prefix) = match kind {
             3 => (3, "naa."),
             2 => (2, "eui."),
@@ -177,7 +173,7 @@ fn identity(page: &[u8]) -> String {
             _ => continue,
         };
         if of_the_unit && rank > best.0 {
-            best = (rank, format!("{prefix}{}", hex(designator)));
+            best = (rank, format!("{prefix}{}", hex(octets)));
         }
     }
     best.1

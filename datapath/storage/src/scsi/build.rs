@@ -56,6 +56,12 @@ impl Cdb {
         Fields::<12>::new(Opcode::REPORT_LUNS).put(6, allocation.to_be_bytes()).build()
     }
 
+    /// SPC-4, 6.37.
+    pub fn report_target_port_groups(allocation: u32) -> Self {
+        let fields = Fields::<12>::new(Opcode::MAINTENANCE_IN).put(1, [Self::REPORT_TARGET_PORT_GROUPS]);
+        fields.put(6, allocation.to_be_bytes()).build()
+    }
+
     /// SBC-3, 5.15.
     pub fn read_capacity_10() -> Self {
         Fields::<10>::new(Opcode::READ_CAPACITY_10).build()

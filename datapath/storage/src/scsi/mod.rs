@@ -12,6 +12,7 @@
 mod build;
 mod cdb;
 mod command;
+pub(crate) mod designators;
 mod lun;
 mod opcode;
 pub mod replay;

@@ -29,6 +29,9 @@ codes! {
     NOT_READY = 0x04 0x00, "logical unit not ready, cause not reportable";
     BECOMING_READY = 0x04 0x01, "logical unit is in process of becoming ready";
     INITIALIZING_COMMAND_REQUIRED = 0x04 0x02, "logical unit not ready, initializing command required";
+    PORT_IN_TRANSITION = 0x04 0x0a, "logical unit not accessible, asymmetric access state transition";
+    PORT_ON_STANDBY = 0x04 0x0b, "logical unit not accessible, target port in standby state";
+    PORT_UNAVAILABLE = 0x04 0x0c, "logical unit not accessible, target port in unavailable state";
     COMMUNICATION_TIMEOUT = 0x08 0x01, "logical unit communication time-out";
     WRITE_ERROR = 0x0c 0x00, "write error";
     INVALID_FIELD_IN_UNIT = 0x0e 0x03, "invalid field in command information unit";
@@ -51,6 +54,7 @@ codes! {
     RESERVATIONS_PREEMPTED = 0x2a 0x03, "reservations preempted";
     RESERVATIONS_RELEASED = 0x2a 0x04, "reservations released";
     REGISTRATIONS_PREEMPTED = 0x2a 0x05, "registrations preempted";
+    ACCESS_STATE_CHANGED = 0x2a 0x06, "asymmetric access state changed";
     CAPACITY_CHANGED = 0x2a 0x09, "capacity data has changed";
     COMMANDS_CLEARED = 0x2f 0x00, "commands cleared by another initiator";
     SAVING_NOT_SUPPORTED = 0x39 0x00, "saving parameters not supported";

@@ -11,9 +11,9 @@ use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::v1;
 
 use super::check::{check, referred};
-use super::entries::San;
 use super::plan::plan;
 use super::present::Present;
+use super::secrets::take_secrets;
 use super::step::{Change, Difference, Step};
 use super::{ClusterFile, Failure, format};
 use crate::Format;
@@ -97,35 +97,16 @@ fn steps(file: &ClusterFile, present: &Present, described: &ClusterFile) -> Resu
     let mut problems = check(file, present, described);
     let (mut secrets, mut without) = (BTreeMap::new(), file.clone());
     for (name, san) in &mut without.san {
-        match secret(san, described.san.get(name)) {
+        match take_secrets(san, described.san.get(name)) {
             Ok(secret) => drop(secrets.insert(name.clone(), secret)),
             Err(problem) => problems.push(format!("san {name}: {problem}")),
         }
-        san.chap_secret_file = None;
     }
     match plan(&without, present, described, &secrets) {
         Ok(steps) if problems.is_empty() => Ok(steps),
         planned => {
             problems.extend(planned.err().into_iter().flatten());
             Err(problems)
-        }
-    }
-}
-
-/// The CHAP user's secret; empty if the cluster knows it, or if there is no user.
-fn secret(san: &San, before: Option<&San>) -> Result<String, String> {
-    let known = before.is_some_and(|before| before.chap_user == san.chap_user);
-    match (&san.chap_user, &san.chap_secret_file) {
-        (None, Some(_)) => Err("chap_secret_file: name the user too, as chap_user".to_owned()),
-        (None, None) => Ok(String::new()),
-        _ if known => Ok(String::new()),
-        (Some(user), None) => Err(format!(
-            "chap_user: the cluster does not know the secret of {user:?}; name its file as chap_secret_file"
-        )),
-        (Some(_), Some(file)) => {
-            let text = std::fs::read_to_string(file);
-            let text = text.map_err(|error| format!("chap_secret_file: cannot read {}: {error}", file.display()))?;
-            Ok(text.lines().next().unwrap_or_default().to_owned())
         }
     }
 }
@@ -280,26 +261,5 @@ mod tests {
         };
         assert!(text(0).contains("empty\nnot done: profile web-1, profile web-2\n"), "{}", text(0));
         assert!(text(1).contains("\npartly done: profile web-1\nnot done: profile web-2\n"), "{}", text(1));
-    }
-
-    #[test]
-    fn a_secret_is_read_where_the_cluster_does_not_know_it() {
-        let file = Some(PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/Cargo.toml")));
-        let san = |user: Option<&str>, chap_secret_file| San {
-            chap_user: user.map(ToOwned::to_owned),
-            chap_secret_file,
-            ..San::default()
-        };
-        let known = san(Some("anna"), None);
-        assert_eq!(secret(&known, Some(&known)), Ok(String::new()));
-        assert_eq!(secret(&san(Some("anna"), file.clone()), None), Ok("[package]".to_owned()));
-        for (wanted, before, part) in [
-            (&known, None, "does not know the secret of \"anna\""),
-            (&san(Some("bert"), None), Some(&known), "the secret of \"bert\""),
-            (&san(None, file), None, "name the user too"),
-        ] {
-            let told = secret(wanted, before).unwrap_err();
-            assert!(told.contains(part), "{told}");
-        }
     }
 }

@@ -41,7 +41,7 @@ fn object(value: Value) -> serde_json::map::IntoIter {
 fn write_field(text: &mut String, field: &str, value: Value) {
     let _ = match value {
         Value::Object(parts) if !parts.is_empty() => {
-            parts.iter().try_for_each(|(name, part)| writeln!(text, "{field}.{name} = {}", inline(part)))
+            parts.iter().try_for_each(|(name, part)| writeln!(text, "{field}.{} = {}", key(name), inline(part)))
         }
         Value::Array(items) if items.len() > 1 && items[0].is_string() => {
             let lines: String = items.iter().map(|item| format!("    {},\n", inline(item))).collect();
@@ -49,6 +49,11 @@ fn write_field(text: &mut String, field: &str, value: Value) {
         }
         other => writeln!(text, "{field} = {}", inline(&other)),
     };
+}
+
+/// Names need no quotes; a WWPN does.
+fn key(name: &str) -> String {
+    if name.contains(':') { inline(&name.into()) } else { name.to_owned() }
 }
 
 /// A value on one line.

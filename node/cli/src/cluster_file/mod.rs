@@ -20,6 +20,7 @@ mod format;
 mod plan;
 mod present;
 mod profiles;
+mod secrets;
 mod step;
 #[cfg(test)]
 mod tests;

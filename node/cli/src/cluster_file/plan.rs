@@ -14,7 +14,7 @@ use twinrail_proto::domain::Name;
 
 use super::ClusterFile;
 use super::calls::Call;
-use super::entries::{Lan, Pool, Profile, Qos, San, Template};
+use super::entries::{Lan, Pool, Profile, Qos, San, Secrets, Template};
 use super::present::Present;
 use super::profiles::{self, Templates};
 use super::step::{Change, Step, differences};
@@ -24,7 +24,7 @@ pub fn plan(
     file: &ClusterFile,
     present: &Present,
     described: &ClusterFile,
-    secrets: &BTreeMap<Name, String>,
+    secrets: &BTreeMap<Name, Secrets>,
 ) -> Result<Vec<Step>, Vec<String>> {
     let mut planner = Planner { present, described, steps: Vec::new(), problems: Vec::new() };
     planner.networks(file, secrets);
@@ -53,7 +53,7 @@ fn merged_templates(file: &ClusterFile, described: &ClusterFile) -> Templates {
 }
 
 /// What has a name of its own and does not stand in the file stays.
-fn keep<T: Clone>(wanted: &mut BTreeMap<Name, T>, before: &BTreeMap<Name, T>) {
+fn keep<K: Clone + Ord, T: Clone>(wanted: &mut BTreeMap<K, T>, before: &BTreeMap<K, T>) {
     for (name, value) in before {
         wanted.entry(name.clone()).or_insert_with(|| value.clone());
     }
@@ -78,6 +78,7 @@ impl Section for San {
     fn keep(&mut self, before: &Self) {
         keep(&mut self.uplink, &before.uplink);
         keep(&mut self.disk, &before.disk);
+        keep(&mut self.vhba_chap, &before.vhba_chap);
         let shown: Vec<_> = self.mask.iter().map(|it| (it.wwpn, it.lun)).collect();
         self.mask.extend(before.mask.iter().filter(|it| !shown.contains(&(it.wwpn, it.lun))).cloned());
     }
@@ -122,15 +123,15 @@ macro_rules! put {
 }
 
 impl Planner<'_> {
-    fn networks(&mut self, file: &ClusterFile, secrets: &BTreeMap<Name, String>) {
+    fn networks(&mut self, file: &ClusterFile, secrets: &BTreeMap<Name, Secrets>) {
         let Self { present, described, .. } = *self;
         for (name, lan) in &file.lan {
             let call = |lan: &Lan| Ok(put!(present.lans, name, lan.message(), CreateLan, UpdateLan));
             self.put(name, lan, described.lan.get(name), call);
         }
         for (name, san) in &file.san {
-            let secret = secrets.get(name).cloned().unwrap_or_default();
-            let call = |san: &San| Ok(put!(present.sans, name, san.message(secret), CreateSan, UpdateSan));
+            let secrets = secrets.get(name).cloned().unwrap_or_default();
+            let call = |san: &San| Ok(put!(present.sans, name, san.message(secrets), CreateSan, UpdateSan));
             self.put(name, san, described.san.get(name), call);
         }
         for (name, pool) in &file.pool {

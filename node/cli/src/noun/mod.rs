@@ -13,6 +13,7 @@ mod pool;
 mod profile;
 mod qos;
 mod san;
+mod san_chap;
 mod server;
 pub mod settle;
 mod template;

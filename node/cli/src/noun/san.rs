@@ -9,6 +9,7 @@ use twinrail_proto::domain::Wwn;
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::list_targets_response::Target;
 
+use super::san_chap::{ChapSettings, read_chap};
 use super::stamp_facts;
 use super::verbs::{Content, Verb};
 use crate::failure::Failure;
@@ -18,7 +19,6 @@ use crate::spec::{Words, by_name, not_both, take_away};
 use crate::text::{NOTHING, age, octets, or_nothing, parse_octets, short, uplinks_text, yes};
 
 #[derive(Subcommand, Debug)]
-#[expect(clippy::large_enum_variant, reason = "there is one of them in a run")]
 pub enum SanCommand {
     #[command(flatten)]
     Standard(Verb<v1::San>),
@@ -44,10 +44,8 @@ impl SanCommand {
         match self {
             Self::Standard(command) => command.run(session).await,
             Self::Discover { portal, initiator, chap_user, chap_secret_file } => {
-                let chap = match chap_user.zip(chap_secret_file) {
-                    Some((user, file)) => Some(v1::Chap { user, secret: first_line(&file)? }),
-                    None => None,
-                };
+                let chap = chap_user.zip(chap_secret_file);
+                let chap = chap.map(|(user, file)| read_chap("--chap-secret-file", user, &file)).transpose()?;
                 let request = v1::ListTargetsRequest { portal, initiator, chap };
                 let answer = session.sans().list_targets(session.ask(request)).await?.into_inner();
                 session.print_list(&answer.targets);
@@ -79,15 +77,8 @@ pub struct SanSettings {
     /// one naa.5001438000000001.
     #[arg(long, value_name = "NAME")]
     initiator_prefix: Option<String>,
-    /// iSCSI: directors log in by CHAP as this user.
-    #[arg(long, value_name = "USER", requires = "chap_secret_file")]
-    chap_user: Option<String>,
-    /// The file that holds the CHAP secret: its first line.
-    #[arg(long, value_name = "FILE", requires = "chap_user")]
-    chap_secret_file: Option<PathBuf>,
-    /// iSCSI: directors log in without CHAP.
-    #[arg(long, conflicts_with = "chap_user")]
-    no_chap: bool,
+    #[command(flatten)]
+    chap: Box<ChapSettings>,
     /// iSCSI: CRC32C over headers.
     #[arg(long, value_name = "BOOL")]
     header_digest: Option<bool>,
@@ -125,12 +116,7 @@ impl Content for SanSettings {
             });
         }
         san.initiator_prefix = self.initiator_prefix.unwrap_or(std::mem::take(&mut san.initiator_prefix));
-        if self.no_chap {
-            san.chap = None;
-        }
-        if let Some((user, file)) = self.chap_user.zip(self.chap_secret_file) {
-            san.chap = Some(v1::Chap { user, secret: first_line(&file)? });
-        }
+        self.chap.write_into(san)?;
         san.header_digest = self.header_digest.unwrap_or(san.header_digest);
         san.data_digest = self.data_digest.unwrap_or(san.data_digest);
         let hidden = |it: &v1::LunMask, wwpn: &str, lun: u32| it.lun == lun && same_wwn(&it.wwpn, wwpn);
@@ -156,12 +142,6 @@ fn same_wwn(one: &str, other: &str) -> bool {
         (Ok(one), Ok(other)) => one == other,
         _ => one == other,
     }
-}
-
-fn first_line(file: &PathBuf) -> Result<String, Failure> {
-    let text = std::fs::read_to_string(file);
-    let text = text.map_err(|error| Failure::Usage(format!("--chap-secret-file {}: {error}", file.display())))?;
-    Ok(text.lines().next().unwrap_or_default().to_owned())
 }
 
 /// `NAME,key=value,…`. Unlike in the words of an adapter, blanks count and the name may be anything.
@@ -220,9 +200,9 @@ impl Readable for v1::San {
             ("fence", fence(self).to_owned()),
             ("initiators", initiators(self)),
             ("CHAP user", or_nothing(self.chap.as_ref().map_or("", |it| &it.user))),
-            ("header digest", yes(self.header_digest)),
-            ("data digest", yes(self.data_digest)),
         ];
+        facts.extend(self.target_chap.as_ref().map(|it| ("array's CHAP user", it.user.clone())));
+        facts.extend([("header digest", yes(self.header_digest)), ("data digest", yes(self.data_digest))]);
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts
     }
@@ -230,6 +210,10 @@ impl Readable for v1::San {
     fn parts(&self, _now: SystemTime) -> Vec<(&'static str, Table)> {
         let rows = self.uplinks.iter().map(|it| vec![short(&it.director), it.port.clone()]);
         let mut parts = vec![("uplinks", table(&["DIRECTOR", "PORT"], rows))];
+        if !self.vhba_chap.is_empty() {
+            let rows = self.vhba_chap.iter().map(|(wwpn, it)| vec![wwpn.clone(), it.user.clone()]);
+            parts.push(("CHAP users of vHBAs", table(&["WWPN", "USER"], rows)));
+        }
         if !self.disks.is_empty() {
             let rows =
                 self.disks.iter().map(|(name, it)| vec![name.clone(), octets(it.octets), it.block_length.to_string()]);

@@ -95,7 +95,7 @@ impl Vhbas {
             }
         };
         let thread = Some(std::thread::Builder::new().name("vhbas".into()).spawn(run)?);
-        Ok(Self { own, shared, sans: Sans::default(), thread })
+        Ok(Self { own, shared, sans: Sans::new(skip_fence), thread })
     }
 
     /// Gives the thread what the state says. The numbers of the tables must grow.

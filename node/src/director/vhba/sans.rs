@@ -15,8 +15,8 @@ use twinrail_proto::domain::{
 };
 use twinrail_storage::san::file::{DiskConfig, FileSan, FileSanConfig};
 use twinrail_storage::san::iscsi::engine::Patience;
-use twinrail_storage::san::iscsi::login::{Chap, DigestOffer, Offer, Secret};
-use twinrail_storage::san::iscsi::{IscsiSan, Portals};
+use twinrail_storage::san::iscsi::login::{Chap, DigestOffer, Offer, Secret, TargetProof};
+use twinrail_storage::san::iscsi::{IscsiSan, Portals, VhbaChap};
 
 use super::table::Port;
 use crate::telemetry::error_text;
@@ -33,6 +33,8 @@ pub type Renew = Arc<dyn Fn() + Send + Sync>;
 #[derive(Default)]
 pub struct Sans {
     inner: Arc<Mutex<Inner>>,
+    /// For proving that tests bite: a former home's session at another portal group is left alone.
+    skip_fence: bool,
 }
 
 #[derive(Default)]
@@ -55,23 +57,31 @@ struct Used {
     files: Option<FileSan>,
     /// Of an iSCSI array.
     portals: Portals,
+    vhba_chap: VhbaChap,
 }
 
 impl Sans {
+    pub fn new(skip_fence: bool) -> Self {
+        Self { inner: Arc::default(), skip_fence }
+    }
+
     /// The ports by which `own` reaches these SANs; a SAN without an uplink here has no port. `renew` is called when
     /// there is something new to be had.
     pub fn ports(&self, sans: &[&San], own: &Name, renew: &Renew) -> BTreeMap<Name, Port> {
         let mut inner = self.inner.lock();
         let Inner { used, closing, .. } = &mut *inner;
         rename(used, sans, own);
-        let same = |it: &Used| sans.iter().any(|san| settings(san, own) == it.settings);
+        let wanted: Vec<San> = sans.iter().map(|san| settings(san, own)).collect();
+        let same = |it: &Used| wanted.contains(&it.settings);
         closing.extend(used.extract_if(.., |_, it| !same(it)).filter_map(|(_, it)| it.files));
         for san in sans {
+            if !inner.used.contains_key(&san.name) && san.is_reached_by(own) {
+                self.begin(&mut inner, san, own, renew);
+            }
             if let Some(used) = inner.used.get_mut(&san.name) {
                 used.set_masks(masks(san));
-                used.portals.set_others(other_portals(san, own));
-            } else if san.is_reached_by(own) {
-                self.begin(&mut inner, san, own, renew);
+                used.portals.set_others(if self.skip_fence { Vec::new() } else { other_portals(san, own) });
+                used.vhba_chap.set(vhba_chap(san));
             }
         }
         inner.used.iter().map(|(name, it)| (name.clone(), it.port.clone())).collect()
@@ -94,13 +104,12 @@ impl Sans {
     /// `own` reaches the SAN.
     fn begin(&self, inner: &mut Inner, san: &San, own: &Name, renew: &Renew) {
         inner.generations += 1;
-        let generation = inner.generations;
+        let (generation, vhba_chap) = (inner.generations, VhbaChap::default());
         let (port, portals) = match &san.kind {
             SanKind::Iscsi { ports, login } => {
                 let portals = inner.portals.entry((san.name.clone(), ports[own].clone())).or_default().clone();
-                portals.set_others(other_portals(san, own));
                 inner.stopped_after.iter().for_each(|it| portals.set_stopped_after(*it));
-                let array = iscsi(&ports[own], login, san.fence, portals.clone());
+                let array = iscsi(&ports[own], login, san.fence, portals.clone(), vhba_chap.clone());
                 (Port::Usable { generation, san: Arc::new(array) }, portals)
             }
             SanKind::Files { folder, files, .. } => {
@@ -111,7 +120,8 @@ impl Sans {
             }
             SanKind::Unreached { .. } => return,
         };
-        let used = Used { settings: settings(san, own), generation, masks: masks(san), port, files: None, portals };
+        let (settings, masks) = (settings(san, own), masks(san));
+        let used = Used { settings, generation, masks, port, files: None, portals, vhba_chap };
         inner.used.insert(san.name.clone(), used);
     }
 }
@@ -192,8 +202,7 @@ fn other_portals(san: &San, own: &Name) -> Vec<SocketAddr> {
     others.flat_map(|(_, port)| port.portals.clone()).collect()
 }
 
-fn iscsi(port: &IscsiPort, login: &IscsiLogin, fence: SanFence, portals: Portals) -> IscsiSan {
-    let chap = |it: &ChapSecret| Chap { name: it.user.clone(), secret: Secret::new(it.secret.clone()), target: None };
+fn iscsi(port: &IscsiPort, login: &IscsiLogin, fence: SanFence, portals: Portals, vhba_chap: VhbaChap) -> IscsiSan {
     let digest = |wanted| if wanted { DigestOffer::Require } else { DigestOffer::Never };
     let (header_digest, data_digest) = (digest(login.digests.header), digest(login.digests.data));
     IscsiSan {
@@ -201,11 +210,23 @@ fn iscsi(port: &IscsiPort, login: &IscsiLogin, fence: SanFence, portals: Portals
         target: port.target.clone(),
         initiator_prefix: login.initiator_prefix.clone(),
         patience: Patience::default(),
-        chap: login.chap.as_ref().map(chap),
+        chap: login.chap.as_ref().map(|it| chap(it, login)),
+        vhba_chap,
         offer: Offer { header_digest, data_digest, ..Offer::default() },
         portals,
         login_fences: fence == SanFence::Login,
     }
+}
+
+fn chap(own: &ChapSecret, login: &IscsiLogin) -> Chap {
+    let proof = |it: &ChapSecret| TargetProof { name: it.user.clone(), secret: Secret::new(it.secret.clone()) };
+    let target = login.target_chap.as_ref().map(proof);
+    Chap { name: own.user.clone(), secret: Secret::new(own.secret.clone()), target }
+}
+
+fn vhba_chap(san: &San) -> BTreeMap<Wwn, Chap> {
+    let SanKind::Iscsi { login, .. } = &san.kind else { return BTreeMap::new() };
+    login.vhba_chap.iter().map(|(wwpn, it)| (*wwpn, chap(it, login))).collect()
 }
 
 fn disks(files: &SanFiles, folder: &Path) -> Vec<DiskConfig> {
@@ -223,11 +244,14 @@ fn masks(san: &San) -> Masks {
     files.masks.iter().map(|(wwpn, luns)| (*wwpn, mask(luns))).collect()
 }
 
-/// What an object is made of. Masks change while it is in use, and other directors' ports are nothing to it.
+/// What an object is made of. Masks and the vHBAs' own CHAP change while it is in use, and other directors' ports are nothing to it.
 fn settings(san: &San, own: &Name) -> San {
     let mut settings = san.clone();
     match &mut settings.kind {
-        SanKind::Iscsi { ports, .. } => ports.retain(|director, _| director == own),
+        SanKind::Iscsi { ports, login } => {
+            ports.retain(|director, _| director == own);
+            login.vhba_chap.clear();
+        }
         SanKind::Files { files, .. } | SanKind::Unreached { files, .. } => files.masks.clear(),
     }
     settings

@@ -44,6 +44,10 @@ pub struct IscsiLogin {
     /// vHBAs log in as this, a colon and the WWPN. Without it they log in as `naa.` and the WWPN.
     pub initiator_prefix: Option<String>,
     pub chap: Option<ChapSecret>,
+    /// The array's own proof: mutual CHAP.
+    pub target_chap: Option<ChapSecret>,
+    /// By WWPN, in place of `chap`.
+    pub vhba_chap: BTreeMap<Wwn, ChapSecret>,
     pub digests: SanDigests,
 }
 
@@ -68,7 +72,7 @@ pub enum SanFence {
     Login,
 }
 
-/// The directors' user and secret at an array (CHAP, RFC 1994).
+/// A user and its secret (CHAP, RFC 1994).
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChapSecret {
     pub user: String,

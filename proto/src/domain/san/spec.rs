@@ -12,12 +12,14 @@ use super::{
     ChapSecret, IscsiLogin, MAX_LUNS, San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind, SanMasks,
     SanPort,
 };
-use crate::domain::Name;
+use crate::domain::{Name, Wwn};
 
 /// Most disks of one SAN of files: each has a thread and an open file at its director.
 pub const MAX_SAN_DISKS: usize = 256;
 /// Most WWPNs to which one SAN of files shows something.
 pub const MAX_MASKED_WWPNS: usize = 1_024;
+/// Most vHBAs of one SAN that have a CHAP user of their own: the whole SAN is one entry of the log.
+const MAX_CHAP_WWPNS: usize = 1_024;
 /// What follows the prefix of an initiator's name: a colon, and the digits of a WWPN.
 const PREFIXED: usize = 17;
 /// A CHAP secret (RFC 7143, section 12.1.3: at least 96 bits unless IPsec protects the exchange) and user.
@@ -33,6 +35,10 @@ pub struct SanSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub initiator_prefix: Option<String>,
     pub chap: Option<ChapSecret>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target_chap: Option<ChapSecret>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub vhba_chap: BTreeMap<Wwn, ChapSecret>,
     pub digests: SanDigests,
     pub disks: BTreeMap<Name, SanDisk>,
     pub masks: SanMasks,
@@ -51,8 +57,10 @@ impl TryFrom<SanSpec> for San {
     type Error = SanProblem;
 
     fn try_from(spec: SanSpec) -> Result<Self, SanProblem> {
-        let SanSpec { name, uplinks, fence, initiator_prefix, chap, digests, disks, masks } = spec;
-        let (login, files) = (IscsiLogin { initiator_prefix, chap, digests }, SanFiles { disks, masks });
+        let SanSpec { name, uplinks, fence, initiator_prefix, chap, target_chap, vhba_chap, digests, disks, masks } =
+            spec;
+        let (login, files) =
+            (IscsiLogin { initiator_prefix, chap, target_chap, vhba_chap, digests }, SanFiles { disks, masks });
         let (directors, mut ports) = (uplinks.len(), BTreeMap::new());
         for (director, port) in uplinks {
             match port {
@@ -92,8 +100,9 @@ impl From<San> for SanSpec {
             }
             SanKind::Unreached { login, files } => (BTreeMap::new(), login, files),
         };
-        let (IscsiLogin { initiator_prefix, chap, digests }, SanFiles { disks, masks }) = (login, files);
-        Self { name, uplinks, fence, initiator_prefix, chap, digests, disks, masks }
+        let (IscsiLogin { initiator_prefix, chap, target_chap, vhba_chap, digests }, SanFiles { disks, masks }) =
+            (login, files);
+        Self { name, uplinks, fence, initiator_prefix, chap, target_chap, vhba_chap, digests, disks, masks }
     }
 }
 
@@ -101,18 +110,49 @@ impl SanSpec {
     /// One without anything optional.
     pub fn plain(name: Name, uplinks: BTreeMap<Name, SanPort>) -> Self {
         let (fence, initiator_prefix, chap, digests) = Default::default();
-        let (disks, masks) = Default::default();
-        Self { name, uplinks, fence, initiator_prefix, chap, digests, disks, masks }
+        let (target_chap, vhba_chap, disks, masks) = Default::default();
+        Self { name, uplinks, fence, initiator_prefix, chap, target_chap, vhba_chap, digests, disks, masks }
     }
 
     /// The SAN, if it is of one kind and within the limits.
     pub fn check(&self) -> Result<San, SanProblem> {
         let san = San::try_from(self.clone())?;
         self.initiator_prefix.as_deref().map_or(Ok(()), check_prefix)?;
-        self.chap.as_ref().map_or(Ok(()), ChapSecret::check)?;
+        self.check_chap()?;
         self.check_disks()?;
         self.check_masks()?;
         Ok(san)
+    }
+
+    /// An update need not repeat the secret of a user that stays.
+    pub fn keep_secrets(&mut self, before: &Self) {
+        let of_vhbas = self.vhba_chap.iter_mut().map(|(wwpn, it)| (Some(it), before.vhba_chap.get(wwpn)));
+        let common = [(&mut self.chap, &before.chap), (&mut self.target_chap, &before.target_chap)];
+        for (new, known) in common.into_iter().map(|(new, known)| (new.as_mut(), known.as_ref())).chain(of_vhbas) {
+            if let Some((new, known)) = new.zip(known).filter(|(new, known)| new.user == known.user)
+                && new.secret.is_empty()
+            {
+                new.secret.clone_from(&known.secret);
+            }
+        }
+    }
+
+    fn check_chap(&self) -> Result<(), SanProblem> {
+        if self.vhba_chap.len() > MAX_CHAP_WWPNS {
+            let count = self.vhba_chap.len();
+            return Err(wrong("vhba_chap", format!("{count} WWPNs; at most {MAX_CHAP_WWPNS} are allowed")));
+        }
+        self.chap.iter().try_for_each(|it| it.check("chap"))?;
+        self.vhba_chap.iter().try_for_each(|(wwpn, it)| it.check(&format!("vhba_chap[{wwpn}]")))?;
+        let Some(target) = &self.target_chap else { return Ok(()) };
+        target.check("target_chap")?;
+        if self.chap.is_none() {
+            return Err(wrong("target_chap", "an array proves itself only to initiators that do: set a CHAP user too"));
+        }
+        if self.chap.iter().chain(self.vhba_chap.values()).any(|it| it.secret == target.secret) {
+            return Err(wrong("target_chap.secret", "it must differ from the initiators' secrets (RFC 7143, 9.2.1)"));
+        }
+        Ok(())
     }
 
     fn check_disks(&self) -> Result<(), SanProblem> {
@@ -168,13 +208,14 @@ fn wrong(field: impl Into<String>, problem: impl fmt::Display) -> SanProblem {
 }
 
 impl ChapSecret {
-    fn check(&self) -> Result<(), SanProblem> {
+    fn check(&self, field: &str) -> Result<(), SanProblem> {
         if self.user.is_empty() || self.user.len() > MAX_CHAP_USER {
-            return Err(wrong("chap.user", format!("1 to {MAX_CHAP_USER} octets are needed")));
+            return Err(wrong(format!("{field}.user"), format!("1 to {MAX_CHAP_USER} octets are needed")));
         }
         if !CHAP_SECRET.contains(&self.secret.len()) {
             let (least, most) = (CHAP_SECRET.start(), CHAP_SECRET.end());
-            return Err(wrong("chap.secret", format!("{least} to {most} octets are needed (RFC 7143, 12.1.3)")));
+            let problem = format!("{least} to {most} octets are needed (RFC 7143, 12.1.3)");
+            return Err(wrong(format!("{field}.secret"), problem));
         }
         Ok(())
     }
@@ -183,7 +224,7 @@ impl ChapSecret {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::domain::{LunNumber, Wwn};
+    use crate::domain::LunNumber;
 
     fn name(text: &str) -> Name {
         Name::new(text).unwrap()
@@ -231,6 +272,29 @@ mod tests {
         san.chap = Some(ChapSecret { user: "twinrail".into(), secret: "long enough to be one".into() });
         assert!(matches!(accepted(&san), SanKind::Iscsi { .. }));
         assert!(!format!("{san:?}").contains("long enough"));
+    }
+
+    #[test]
+    fn mutual_chap_needs_two_secrets_and_an_update_keeps_each() {
+        let chap = |user: &str, secret: &str| ChapSecret { user: user.into(), secret: secret.into() };
+        let wwpn: Wwn = "5001438000000001".parse().unwrap();
+        let mut san = SanSpec::plain(name("array"), [(name("d1"), port("iscsi://192.0.2.7:3260/iqn.a"))].into());
+        san.target_chap = Some(chap("array", "the array's secret"));
+        assert_eq!(san.check().unwrap_err().field, "target_chap");
+        san.chap = Some(chap("all", "everybody's secret"));
+        san.vhba_chap.insert(wwpn, chap("db", "the array's secret"));
+        assert_eq!(san.check().unwrap_err().field, "target_chap.secret");
+        san.vhba_chap.insert(wwpn, chap("db", "one vHBA's secret"));
+        assert!(matches!(accepted(&san), SanKind::Iscsi { .. }));
+        assert!(!format!("{san:?}").contains("'s secret"));
+
+        let mut update = SanSpec { chap: Some(chap("all", "")), target_chap: Some(chap("array", "")), ..san.clone() };
+        update.vhba_chap.insert(wwpn, chap("db", ""));
+        update.keep_secrets(&san);
+        assert_eq!(update, san);
+        update.vhba_chap.insert(wwpn, chap("another", ""));
+        update.keep_secrets(&san);
+        assert_eq!(update.check().unwrap_err().field, "vhba_chap[50:01:43:80:00:00:00:01].secret");
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Conversions of SANs, and of the parts of them that vHBAs use.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::domain::{
     ChapSecret, LunChoice, LunNumber, MAX_LUNS, Name, ResourceKind, San, SanDigests, SanDisk, SanFence, SanMasks,
@@ -14,9 +14,10 @@ use super::{Path, Problems, Stamp, etag, parse_name, read_map, resource_name, ti
 /// The default block length of a disk.
 const DEFAULT_BLOCK_LENGTH: u32 = 512;
 
-/// The secret stays here.
+/// The secrets stay here.
 pub fn write_san(san: &San, stamp: Stamp) -> v1::San {
-    let SanSpec { name, uplinks, fence, initiator_prefix, chap, digests, disks, masks } = &san.clone().into();
+    let SanSpec { name, uplinks, fence, initiator_prefix, chap, target_chap, vhba_chap, digests, disks, masks } =
+        &san.clone().into();
     let uplinks = uplinks.iter().map(|(director, port)| v1::SanUplink {
         director: resource_name(ResourceKind::Director, director),
         port: port.to_string(),
@@ -40,7 +41,9 @@ pub fn write_san(san: &San, stamp: Stamp) -> v1::San {
         uplinks: uplinks.collect(),
         fence: fence.into(),
         initiator_prefix: initiator_prefix.clone().unwrap_or_default(),
-        chap: chap.as_ref().map(|it| v1::Chap { user: it.user.clone(), secret: String::new() }),
+        chap: chap.as_ref().map(write_chap),
+        target_chap: target_chap.as_ref().map(write_chap),
+        vhba_chap: vhba_chap.iter().map(|(wwpn, it)| (wwpn.to_string(), write_chap(it))).collect(),
         header_digest: digests.header,
         data_digest: digests.data,
         disks: disks.collect(),
@@ -57,6 +60,8 @@ pub fn read_san(message: v1::San, name: Name, at: &Path<'_>, problems: &mut Prob
         uplinks,
         fence,
         chap,
+        target_chap,
+        vhba_chap,
         header_digest,
         data_digest,
         disks,
@@ -72,11 +77,46 @@ pub fn read_san(message: v1::San, name: Name, at: &Path<'_>, problems: &mut Prob
     let fence = read_fence(fence, &at.field("fence"), problems);
     let disks = read_map(disks, &at.field("disks"), problems, |it, _, _| Some(read_disk(it)));
     let masks = read_masks(masks, &at.field("masks"), problems);
-    let chap = chap.map(|v1::Chap { user, secret }| ChapSecret { user, secret });
+    let (chap, target_chap) = (chap.map(read_chap), target_chap.map(read_chap));
+    let vhba_chap = read_vhba_chap(vhba_chap, &at.field("vhba_chap"), problems)?;
     let digests = SanDigests { header: header_digest, data: data_digest };
     let initiator_prefix = Some(initiator_prefix).filter(|it| !it.is_empty());
     let (uplinks, fence) = (uplinks?, fence?);
-    Some(SanSpec { name, uplinks, fence, initiator_prefix, chap, digests, disks: disks?, masks: masks? })
+    Some(SanSpec {
+        name,
+        uplinks,
+        fence,
+        initiator_prefix,
+        chap,
+        target_chap,
+        vhba_chap,
+        digests,
+        disks: disks?,
+        masks: masks?,
+    })
+}
+
+fn write_chap(chap: &ChapSecret) -> v1::Chap {
+    v1::Chap { user: chap.user.clone(), secret: String::new() }
+}
+
+fn read_chap(v1::Chap { user, secret }: v1::Chap) -> ChapSecret {
+    ChapSecret { user, secret }
+}
+
+fn read_vhba_chap(
+    messages: impl IntoIterator<Item = (String, v1::Chap)>,
+    at: &Path<'_>,
+    problems: &mut Problems,
+) -> Option<BTreeMap<Wwn, ChapSecret>> {
+    let mut all = BTreeMap::new();
+    for (wwpn, chap) in messages {
+        let wwpn: Wwn = problems.check(at, wwpn.parse())?;
+        if all.insert(wwpn, read_chap(chap)).is_some() {
+            problems.add(at, format!("{wwpn} is there twice, in different notations"));
+        }
+    }
+    Some(all)
 }
 
 fn read_fence(fence: i32, at: &Path<'_>, problems: &mut Problems) -> Option<SanFence> {

@@ -59,14 +59,26 @@ fn uplinks(uplinks: &BTreeMap<Name, impl ToString>) -> Vec<Field> {
 
 impl Described for San {
     fn fields(&self) -> Vec<Field> {
-        let SanSpec { name: _, uplinks: ports, fence, initiator_prefix, chap, digests, disks, masks } =
-            &self.clone().into();
+        let SanSpec {
+            name: _,
+            uplinks: ports,
+            fence,
+            initiator_prefix,
+            chap,
+            target_chap,
+            vhba_chap,
+            digests,
+            disks,
+            masks,
+        } = &self.clone().into();
         let mut fields = uplinks(ports);
         if *fence == SanFence::Login {
             fields.push(field("fence", "login"));
         }
         fields.extend(optional("initiator_prefix", initiator_prefix));
         fields.extend(chap.as_ref().map(|it| field("chap.user", &it.user)));
+        fields.extend(target_chap.as_ref().map(|it| field("target_chap.user", &it.user)));
+        fields.extend(vhba_chap.iter().map(|(wwpn, it)| field(format!("vhba_chap[{wwpn}].user"), &it.user)));
         let digests = [("header_digest", digests.header), ("data_digest", digests.data)];
         fields.extend(digests.into_iter().filter(|it| it.1).map(|(name, _)| field(name, "crc32c")));
         fields.extend(disks.iter().map(|(name, SanDisk { octets, block_length })| {

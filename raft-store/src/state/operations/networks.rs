@@ -35,12 +35,7 @@ pub(super) fn update_san(draft: &mut Draft<'_>, san: &SanSpec, if_match: Option<
     draft.check_etag::<San>(&san.name, if_match)?;
     let before = SanSpec::from(draft.require::<San>(&san.name)?.clone());
     let mut san = san.clone();
-    if let (Some(new), Some(known)) = (&mut san.chap, &before.chap)
-        && new.secret.is_empty()
-        && new.user == known.user
-    {
-        new.secret.clone_from(&known.secret);
-    }
+    san.keep_secrets(&before);
     let shrinks = |(name, disk): &(&Name, &SanDisk)| {
         before.disks.get(*name).is_some_and(|it| it.octets > disk.octets || it.block_length != disk.block_length)
     };

@@ -7,7 +7,7 @@ use twinrail_datapath::Nanos;
 use twinrail_datapath_sys::{Epoll, begin_connection, discard_on_close};
 
 use super::engine::{Engine, Event, Failure, Patience};
-use super::login::{Challenge, LoginSettings, TargetAddress};
+use super::login::{Challenge, LoginError, LoginRefusal, LoginSettings, TargetAddress};
 
 /// Reads in one poll: what comes faster waits for the next, so that a thread serves all its sessions.
 const MOST_READS: usize = 32;
@@ -28,7 +28,8 @@ pub struct Endpoint {
     pub patience: Patience,
 }
 
-/// An [`Engine`] with its socket. No call waits; a redirect of the login is followed once.
+/// An [`Engine`] with its socket. No call waits; a redirect of the login is followed once, and a login that offered
+/// SHA-256 and was refused is tried once more with MD5 alone.
 ///
 /// It is polled when [`Connection::fd`] is readable or at [`Connection::next_deadline`]. What was handed to the engine is
 /// written in the next poll, all of it at once.
@@ -106,6 +107,10 @@ impl Connection {
         while let Some(event) = self.engine.poll_event() {
             match event {
                 Event::Redirected(to) => self.follow(to, now),
+                Event::Ended(failure) if self.may_be_for_sha256(&failure) => {
+                    self.endpoint.login.offer.md5_only = true;
+                    self.begin_again(now);
+                }
                 event => into.push(event),
             }
         }
@@ -114,16 +119,31 @@ impl Connection {
         }
     }
 
+    /// tgt takes the number of SHA-256 for SHA-1, and so finds the proof wrong.
+    fn may_be_for_sha256(&self, failure: &Failure) -> bool {
+        let Failure::Login(LoginError::Refused(status)) = failure else { return false };
+        let is_about_chap = matches!(status.refusal(), LoginRefusal::Authentication | LoginRefusal::BadRequest);
+        is_about_chap && self.endpoint.login.chap.is_some() && !self.is_md5_only()
+    }
+
+    pub fn is_md5_only(&self) -> bool {
+        self.endpoint.login.offer.md5_only
+    }
+
+    fn begin_again(&mut self, now: Nanos) {
+        self.disconnect();
+        self.engine = start(&self.endpoint, now);
+        self.connect(now);
+    }
+
     fn follow(&mut self, to: TargetAddress, now: Nanos) {
         let why = match (self.redirected, to.socket_address()) {
             (true, _) => "a second redirect is not followed",
             (_, None) => "host names are not looked up",
             (false, Some(portal)) => {
-                self.disconnect();
                 self.endpoint.portal = portal;
                 self.redirected = true;
-                self.engine = start(&self.endpoint, now);
-                return self.connect(now);
+                return self.begin_again(now);
             }
         };
         // The engine that was redirected is over: the end is told by one that has not begun.

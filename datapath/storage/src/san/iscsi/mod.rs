@@ -1,7 +1,7 @@
 //! The iSCSI initiator (RFC 7143): a vHBA at a target of a real array.
 //!
 //! ```text
-//!   IscsiSan ──log_in──▶ session (the words of `san`)
+//!   IscsiSan ──log_in──▶ session (the words of `san`) ── alua: which of several portals
 //!                           │
 //!                       connection: the socket, non-blocking; a redirect
 //!                           │
@@ -17,6 +17,7 @@
 //! Not here: more than one connection a session, error recovery above level 0, data in both directions of one command,
 //! CDBs of more than 16 octets.
 
+mod alua;
 mod connection;
 mod discovery;
 pub mod engine;
@@ -29,4 +30,4 @@ mod session;
 pub use connection::{Connection, Endpoint};
 pub use discovery::{DiscoveryError, FoundTarget, discover};
 pub use portals::Portals;
-pub use session::{IscsiSan, initiator_name};
+pub use session::{IscsiSan, VhbaChap, initiator_name};

@@ -4,9 +4,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use twinrail_datapath::Nanos;
+use twinrail_proto::domain::Wwn;
 
 use super::login::Agreement;
 use crate::lock;
+use crate::scsi::Lun;
 
 /// The portals by which directors log in to one target: the portal group of each, as far as it is known, and which have failed.
 ///
@@ -17,21 +19,29 @@ pub struct Portals {
     known: Arc<Mutex<Known>>,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Known {
     others: Vec<SocketAddr>,
     groups: BTreeMap<SocketAddr, u16>,
     /// When sessions ended there that nobody wanted to end.
     failed: BTreeMap<SocketAddr, Nanos>,
     /// See [`Portals::set_stopped_after`].
-    stopped_after: Duration,
+    stopped_after: Option<Duration>,
+    alua: BTreeMap<Wwn, Alua>,
+    /// The target refused a login that offered SHA-256, and took the next one.
+    md5_only: bool,
 }
 
-impl Default for Known {
-    fn default() -> Self {
-        Self { others: Vec::new(), groups: BTreeMap::new(), failed: BTreeMap::new(), stopped_after: USUAL }
-    }
+/// What one vHBA has learnt of asymmetric access.
+#[derive(Debug, Default)]
+struct Alua {
+    preferred: Option<SocketAddr>,
+    /// The target port group (SCSI's, not iSCSI's portal group) of each portal for each LUN.
+    groups: BTreeMap<SocketAddr, BTreeMap<Lun, u16>>,
 }
+
+/// Four times what a director carries. Beyond that all is forgotten, and learnt again.
+const MOST_VHBAS: usize = 16_384;
 
 /// A portal that has failed is not the first choice for so long.
 const LEFT_FOR: Nanos = 60_000_000_000;
@@ -50,11 +60,44 @@ impl Portals {
         lock(&self.known).groups.insert(portal, agreement.portal_group.unwrap_or_default());
     }
 
-    /// Where the next login goes: to the first that has not failed lately; where all have, to the one that did so first.
-    pub fn next_of(&self, own: &[SocketAddr], now: Nanos) -> Option<SocketAddr> {
+    /// Where the next login goes: to the first that has not failed lately, beginning with the preferred one; where all have, to the one that did so first.
+    pub fn next_of(&self, wwpn: Wwn, own: &[SocketAddr], now: Nanos) -> Option<SocketAddr> {
         let known = lock(&self.known);
         let failed = |it: &&SocketAddr| known.failed.get(*it).filter(|at| now < at.saturating_add(LEFT_FOR)).copied();
-        own.iter().min_by_key(failed).copied()
+        let preferred = known.alua.get(&wwpn).and_then(|it| it.preferred);
+        own.iter().min_by_key(|it| (failed(it), Some(**it) != preferred)).copied()
+    }
+
+    /// The vHBA's next login goes there.
+    pub(super) fn prefer(&self, wwpn: Wwn, portal: SocketAddr) {
+        let mut known = lock(&self.known);
+        known.failed.remove(&portal);
+        known.alua.entry(wwpn).or_default().preferred = Some(portal);
+    }
+
+    pub(super) fn learn_groups(&self, wwpn: Wwn, portal: SocketAddr, groups: &BTreeMap<Lun, u16>) {
+        let mut known = lock(&self.known);
+        if known.alua.len() > MOST_VHBAS {
+            known.alua.clear();
+        }
+        known.alua.entry(wwpn).or_default().groups.entry(portal).or_default().extend(groups);
+    }
+
+    pub(super) fn groups_of(&self, wwpn: Wwn, portal: SocketAddr) -> BTreeMap<Lun, u16> {
+        lock(&self.known).alua.get(&wwpn).and_then(|it| it.groups.get(&portal)).cloned().unwrap_or_default()
+    }
+
+    pub(super) fn has_failed(&self, portal: SocketAddr, within: Nanos, now: Nanos) -> bool {
+        lock(&self.known).failed.get(&portal).is_some_and(|at| now < at.saturating_add(within))
+    }
+
+    /// See [`Offer::md5_only`](super::login::Offer::md5_only).
+    pub(super) fn md5_only(&self) -> bool {
+        lock(&self.known).md5_only
+    }
+
+    pub(super) fn set_md5_only(&self, md5_only: bool) {
+        lock(&self.known).md5_only = md5_only;
     }
 
     /// A session ended there, or did not begin.
@@ -64,11 +107,11 @@ impl Portals {
 
     /// When a former home has certainly stopped, from the moment when another one takes over.
     pub fn set_stopped_after(&self, stopped_after: Duration) {
-        lock(&self.known).stopped_after = stopped_after;
+        lock(&self.known).stopped_after = Some(stopped_after);
     }
 
     pub fn stopped_after(&self) -> Duration {
-        lock(&self.known).stopped_after
+        lock(&self.known).stopped_after.unwrap_or(USUAL)
     }
 
     /// Where a session may be that a login at `own` does not end: one of this director at another of its `addresses`, and where that is asked
@@ -92,7 +135,8 @@ mod tests {
     #[test]
     fn a_portal_that_fails_is_left_for_the_next_and_comes_back() {
         let own: Vec<SocketAddr> = ["192.0.2.1:1", "192.0.2.2:1"].map(|it| it.parse().unwrap()).to_vec();
-        let (portals, next) = (Portals::default(), |portals: &Portals, now| portals.next_of(&own, now).unwrap());
+        let (portals, wwpn) = (Portals::default(), "5001438000000001".parse().unwrap());
+        let next = |portals: &Portals, now| portals.next_of(wwpn, &own, now).unwrap();
         assert_eq!(next(&portals, 1), own[0]);
         portals.fail(own[0], 1);
         assert_eq!(next(&portals, 2), own[1]);
@@ -101,6 +145,6 @@ mod tests {
         portals.fail(own[0], 5);
         assert_eq!(next(&portals, 6), own[1]);
         assert_eq!(next(&portals, 6 + LEFT_FOR), own[0]);
-        assert_eq!(portals.next_of(&[], 7), None);
+        assert_eq!(portals.next_of(wwpn, &[], 7), None);
     }
 }

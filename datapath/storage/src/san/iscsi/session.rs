@@ -1,15 +1,19 @@
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::os::fd::BorrowedFd;
+use std::sync::{Arc, Mutex};
 
 use twinrail_datapath::Nanos;
 use twinrail_datapath_sys::monotonic_ns;
 use twinrail_proto::domain::{Wwn, join_portals};
 
+use super::alua::{AluaSession, Place};
 use super::connection::{Connection, Endpoint};
 use super::engine::{Event, Failure, Patience};
 use super::former::SessionAfterFormer;
 use super::login::{Chap, LoginSettings, Offer};
 use super::portals::Portals;
+use crate::lock;
 use crate::san::{Character, Identity, NotTaken, Refused, Report, San, Session, SessionEnd, Tag, array_named};
 use crate::scsi::{Command, TaskManagement};
 
@@ -22,13 +26,29 @@ pub struct IscsiSan {
     pub target: String,
     /// See [`initiator_name`].
     pub initiator_prefix: Option<String>,
+    /// Of all vHBAs that have no credentials of their own.
     pub chap: Option<Chap>,
+    pub vhba_chap: VhbaChap,
     pub offer: Offer,
     pub patience: Patience,
     pub portals: Portals,
     /// What is known of the array: it answers a login only when every command of the session that it replaces is dead or
     /// finished. The standard lets an array do otherwise, and tgt does.
     pub login_fences: bool,
+}
+
+/// The credentials that vHBAs have for themselves. Clones share them, and a change applies to the next login.
+#[derive(Clone, Debug, Default)]
+pub struct VhbaChap(Arc<Mutex<BTreeMap<Wwn, Chap>>>);
+
+impl VhbaChap {
+    pub fn set(&self, all: BTreeMap<Wwn, Chap>) {
+        *lock(&self.0) = all;
+    }
+
+    fn of(&self, wwpn: Wwn) -> Option<Chap> {
+        lock(&self.0).get(&wwpn).cloned()
+    }
 }
 
 /// One vHBA at one target.
@@ -56,6 +76,7 @@ impl IscsiSan {
             target: target.to_owned(),
             initiator_prefix: None,
             chap: None,
+            vhba_chap: VhbaChap::default(),
             offer: Offer::default(),
             patience: Patience::default(),
             portals: Portals::default(),
@@ -78,10 +99,10 @@ impl San for IscsiSan {
         let login = LoginSettings {
             initiator: initiator_name(self.initiator_prefix.as_deref(), identity.wwpn),
             target: Some(self.target.clone()),
-            chap: self.chap.clone(),
-            offer: self.offer.clone(),
+            chap: self.vhba_chap.of(identity.wwpn).or_else(|| self.chap.clone()),
+            offer: Offer { md5_only: self.portals.md5_only(), ..self.offer.clone() },
         };
-        let Some(portal) = self.portals.next_of(&self.addresses, now) else {
+        let Some(portal) = self.portals.next_of(identity.wwpn, &self.addresses, now) else {
             return Err(SessionEnd::Unavailable("the SAN has no portal".to_owned()));
         };
         let endpoint = Endpoint { portal, login, isid: identity.session.0, patience: self.patience };
@@ -89,10 +110,16 @@ impl San for IscsiSan {
         let of_others = now < since.saturating_add(stopped_after);
         let former = self.portals.apart_from(portal, &self.addresses, of_others);
         let until = now.saturating_add(stopped_after);
-        Ok(match former.is_empty() {
+        let session: Box<dyn Session> = match former.is_empty() {
             true => Box::new(IscsiSession::open(endpoint, self.portals.clone(), now)?),
             false => Box::new(SessionAfterFormer::begin(endpoint, former, self.portals.clone(), (until, now))?),
-        })
+        };
+        let others: Vec<SocketAddr> = self.addresses.iter().copied().filter(|it| *it != portal).collect();
+        if others.is_empty() {
+            return Ok(session);
+        }
+        let place = Place { wwpn: identity.wwpn, portal, others, portals: self.portals.clone() };
+        Ok(Box::new(AluaSession::new(session, place)))
     }
 
     /// Whatever the portal.
@@ -126,6 +153,11 @@ impl Session for IscsiSession {
         self.connection.poll(now, &mut self.events);
         if self.events.contains(&Event::LoggedIn) {
             self.portals.learn(self.portal, self.connection.engine().agreement());
+            self.portals.set_md5_only(self.connection.is_md5_only());
+        }
+        if matches!(self.events.last(), Some(Event::Ended(Failure::Login(_)))) {
+            // The array may have been set to refuse MD5 since.
+            self.portals.set_md5_only(false);
         }
         if matches!(self.events.last(), Some(Event::Ended(why)) if *why != Failure::LoggedOut) {
             self.portals.fail(self.portal, now);

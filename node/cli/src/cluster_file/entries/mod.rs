@@ -17,7 +17,7 @@ use twinrail_proto::domain::Name;
 pub use adapter::{Vhba, Vnic};
 #[cfg(test)]
 pub use network::Disk;
-pub use network::{Lan, San};
+pub use network::{Chap, Lan, San, Secrets};
 pub use pool::{Pool, Qos};
 pub use profile::{Profile, Template};
 

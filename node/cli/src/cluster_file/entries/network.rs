@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{LunNumber, Name, ResourceKind, SanFence, SanPort};
+use twinrail_proto::domain::{LunNumber, Name, ResourceKind, SanFence, SanPort, Wwn};
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::v1;
 
@@ -54,6 +54,10 @@ pub struct San {
     #[serde(skip_serializing_if = "is_default")]
     pub chap_secret_file: Option<PathBuf>,
     #[serde(skip_serializing_if = "is_default")]
+    pub target_chap: Option<Chap>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub vhba_chap: BTreeMap<Wwn, Chap>,
+    #[serde(skip_serializing_if = "is_default")]
     pub header_digest: bool,
     #[serde(skip_serializing_if = "is_default")]
     pub data_digest: bool,
@@ -71,11 +75,31 @@ pub struct Disk {
     pub block: Block,
 }
 
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Chap {
+    pub user: String,
+    /// As `chap_secret_file`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub secret_file: Option<PathBuf>,
+}
+
+/// The CHAP secrets of one SAN. Those that the cluster knows are empty or missing.
+#[derive(Clone, Default)]
+pub struct Secrets {
+    pub common: String,
+    pub target: String,
+    pub vhbas: BTreeMap<Wwn, String>,
+}
+
 impl San {
-    /// `secret`: of the CHAP user; empty where the cluster knows it.
-    pub fn message(&self, secret: String) -> v1::San {
+    pub fn message(&self, secrets: Secrets) -> v1::San {
         let Self { port: _, uplink, fence, initiator_prefix, chap_user, chap_secret_file: _, .. } = self;
-        let Self { header_digest, data_digest, disk, mask, .. } = self;
+        let Self { target_chap, vhba_chap, header_digest, data_digest, disk, mask, .. } = self;
+        let vhba_chap = vhba_chap.iter().map(|(wwpn, it)| {
+            let secret = secrets.vhbas.get(wwpn).cloned().unwrap_or_default();
+            (wwpn.to_string(), v1::Chap { user: it.user.clone(), secret })
+        });
         let uplinks = uplink.iter().map(|(director, port)| v1::SanUplink {
             director: resource_name(ResourceKind::Director, director),
             port: port.to_string(),
@@ -96,7 +120,9 @@ impl San {
             uplinks: uplinks.collect(),
             fence: fence.into(),
             initiator_prefix: initiator_prefix.clone(),
-            chap: chap_user.clone().map(|user| v1::Chap { user, secret }),
+            chap: chap_user.clone().map(|user| v1::Chap { user, secret: secrets.common }),
+            target_chap: target_chap.as_ref().map(|it| v1::Chap { user: it.user.clone(), secret: secrets.target }),
+            vhba_chap: vhba_chap.collect(),
             header_digest: *header_digest,
             data_digest: *data_digest,
             disks: disks.collect(),
@@ -107,6 +133,7 @@ impl San {
 
     pub fn describe(san: &v1::San) -> Result<Self, Failure> {
         let disk = |it: &v1::SanDisk| Disk { size: Size(it.octets), block: Block(it.block_length) };
+        let chap = |it: &v1::Chap| Chap { user: it.user.clone(), secret_file: None };
         let lun = |number| LunNumber::new(number).map_err(strange);
         Ok(Self {
             port: None,
@@ -115,6 +142,8 @@ impl San {
             initiator_prefix: san.initiator_prefix.clone(),
             chap_user: san.chap.as_ref().map(|it| it.user.clone()),
             chap_secret_file: None,
+            target_chap: san.target_chap.as_ref().map(chap),
+            vhba_chap: each(&san.vhba_chap, |(wwpn, it)| Ok((read(wwpn)?, chap(it))))?,
             header_digest: san.header_digest,
             data_digest: san.data_digest,
             disk: each(&san.disks, |(name, it)| Ok((read(name)?, disk(it))))?,

@@ -8,7 +8,7 @@ use proptest::prelude::*;
 use twinrail_proto::domain::{LunNumber, MacAddress, Mtu, Name, SanFence, TemplateMode, VlanId, Wwn};
 
 use crate::cluster_file::ClusterFile;
-use crate::cluster_file::entries::{Disk, Lan, Pool, Profile, Qos, San, Template, Vhba, Vnic};
+use crate::cluster_file::entries::{Chap, Disk, Lan, Pool, Profile, Qos, San, Template, Vhba, Vnic};
 use crate::cluster_file::values::{Block, Mask, Quarantine, Range, Size};
 
 fn name() -> impl Strategy<Value = Name> {
@@ -69,16 +69,19 @@ fn san() -> impl Strategy<Value = San> {
     let size = (any::<u32>(), 0..30).prop_map(|(octets, shift)| Size(u64::from(octets) << shift));
     let disk = (size, prop_oneof![Just(512), Just(4096)]).prop_map(|(size, it)| Disk { size, block: Block(it) });
     let mask = (wwn(), lun(), name()).prop_map(|(wwpn, lun, disk)| Mask { wwpn, lun, disk });
+    let chap = || ".{1,9}".prop_map(|user| Chap { user, secret_file: None });
     let fence = prop_oneof![Just(SanFence::LunReset), Just(SanFence::Login)];
     let parts = (btree_map(name(), port, 0..3), fence, "[a-z0-9.]{0,9}", of(".{1,9}"), any::<(bool, bool)>());
-    (parts, btree_map(name(), disk, 0..3), btree_set(mask, 0..3)).prop_map(
-        |((uplink, fence, initiator_prefix, chap_user, digests), disk, mask)| {
+    (parts, btree_map(name(), disk, 0..3), btree_set(mask, 0..3), of(chap()), btree_map(wwn(), chap(), 0..3)).prop_map(
+        |((uplink, fence, initiator_prefix, chap_user, digests), disk, mask, target_chap, vhba_chap)| {
             let (header_digest, data_digest) = digests;
             San {
                 uplink,
                 fence,
                 initiator_prefix,
                 chap_user,
+                target_chap,
+                vhba_chap,
                 header_digest,
                 data_digest,
                 disk,

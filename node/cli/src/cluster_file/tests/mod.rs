@@ -10,6 +10,7 @@ use proptest::prelude::*;
 use super::ClusterFile;
 use super::apply::fields;
 use super::check::check;
+use super::entries::Secrets;
 use super::export::file_of;
 use super::format::{parse, write};
 use super::plan::plan;
@@ -26,7 +27,8 @@ fn read(text: &str) -> ClusterFile {
 fn planned(file: &ClusterFile, fake: &Fake) -> Vec<Step> {
     let described = fake.present.describe().expect("the fake's own messages");
     assert_eq!(check(file, &fake.present, &described), Vec::<String>::new());
-    let secrets = file.san.keys().map(|name| (name.clone(), "a secret of theirs".to_owned())).collect();
+    let known = Secrets { common: "a secret of theirs".to_owned(), ..Secrets::default() };
+    let secrets = file.san.keys().map(|name| (name.clone(), known.clone())).collect();
     plan(file, &fake.present, &described, &secrets).unwrap_or_else(|problems| panic!("{problems:?}"))
 }
 

@@ -1,10 +1,11 @@
-//! CHAP with MD5 (RFC 7143, 12.1.3; RFC 1994): each side proves that it knows a secret without sending it.
+//! CHAP with SHA-256 or MD5 (RFC 7143, 12.1.3; RFC 1994): each side proves that it knows a secret without sending it.
 
 use std::fmt;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use md5::{Digest, Md5};
+use sha2::Sha256;
 
 use super::text::{TextError, bad};
 
@@ -37,14 +38,41 @@ pub struct Challenge {
     pub octets: [u8; 16],
 }
 
+/// The hash function of a proof.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Algorithm {
+    Md5,
+    Sha256,
+}
+
+impl Algorithm {
+    /// The value of CHAP_A, in IANA's numbers.
+    pub(super) fn offer(md5_only: bool) -> &'static str {
+        if md5_only { "5" } else { "7,5" }
+    }
+
+    /// None: it was not offered.
+    pub(super) fn chosen(number: &str, md5_only: bool) -> Option<Self> {
+        match number {
+            "5" => Some(Self::Md5),
+            "7" if !md5_only => Some(Self::Sha256),
+            _ => None,
+        }
+    }
+}
+
 impl Secret {
     pub fn new(octets: impl Into<Vec<u8>>) -> Self {
         Self(octets.into())
     }
 
-    /// RFC 1994, 4.1: MD5 of identifier, secret and challenge.
-    pub(super) fn response(&self, identifier: u8, challenge: &[u8]) -> [u8; 16] {
-        Md5::new().chain_update([identifier]).chain_update(&self.0).chain_update(challenge).finalize().into()
+    /// RFC 1994, 4.1: the hash of identifier, secret and challenge.
+    pub(super) fn response(&self, algorithm: Algorithm, identifier: u8, challenge: &[u8]) -> Vec<u8> {
+        let all = [&[identifier], &self.0[..], challenge].concat();
+        match algorithm {
+            Algorithm::Md5 => Md5::digest(all).to_vec(),
+            Algorithm::Sha256 => Sha256::digest(all).to_vec(),
+        }
     }
 }
 
@@ -86,7 +114,7 @@ mod tests {
     /// The other side of it: `printf '\x01secret-0123456789abc' | md5sum`.
     #[test]
     fn the_response_is_md5_of_identifier_secret_and_challenge() {
-        let response = Secret::new("secret-").response(1, b"0123456789abc");
+        let response = Secret::new("secret-").response(Algorithm::Md5, 1, b"0123456789abc");
         assert_eq!(to_hex(&response), "0x024ee3ff031336ee42ff7cd6293ea826");
     }
 

@@ -14,10 +14,10 @@
 //!
 //! | state | response | next state | request |
 //! |---|---|---|---|
-//! | Method | AuthMethod=CHAP, stays | Challenge | CHAP_A=5 |
+//! | Method | AuthMethod=CHAP, stays | Challenge | CHAP_A=7,5 |
 //! | Method | AuthMethod=None, stays | Method | nothing, asks for transit |
 //! | Method | None or nothing, transit | Operational | the offer |
-//! | Challenge | CHAP_A=5, CHAP_I, CHAP_C, stays | Proof | CHAP_N, CHAP_R, asks for transit |
+//! | Challenge | CHAP_A, CHAP_I, CHAP_C, stays | Proof | CHAP_N, CHAP_R, asks for transit |
 //! | Proof | the target's proof if it owes one, transit | Operational | the offer |
 //! | Proof | the same, stays | Proof | nothing, asks for transit |
 //! | Operational | stays | Operational | answers, asks for transit |
@@ -40,6 +40,7 @@ pub use status::{LoginRefusal, LoginStatus};
 pub use text::{Text, TextError};
 
 use super::pdu::{LoginResponse, Stage};
+use chap::Algorithm;
 use negotiate::Negotiation;
 
 /// A login needs three to seven responses; a target that never comes to an end is left.
@@ -92,7 +93,7 @@ pub enum LoginError {
     Method(String),
     #[error("the target chose no AuthMethod, and this initiator has a target's proof to check")]
     NoMethod,
-    #[error("the target chose the CHAP algorithm {0:?}; this initiator knows 5 (MD5)")]
+    #[error("the target chose the CHAP algorithm {0:?}; this initiator knows 5 (MD5) and 7 (SHA-256)")]
     Algorithm(String),
     #[error("the target's login text lacks {0}")]
     Missing(&'static str),
@@ -143,6 +144,8 @@ enum State {
 pub struct Login {
     settings: LoginSettings,
     challenge: Challenge,
+    /// Of both proofs, once the target has chosen it.
+    algorithm: Algorithm,
     state: State,
     /// The last request asked for the next stage.
     asked: bool,
@@ -172,6 +175,7 @@ impl Login {
         let mut login = Self {
             settings,
             challenge,
+            algorithm: Algorithm::Md5,
             state: State::Method,
             asked: false,
             owes_proof,
@@ -257,7 +261,7 @@ impl Login {
             Some("CHAP") if self.settings.chap.is_some() && !transit => {
                 self.state = State::Challenge;
                 let mut text = Text::default();
-                text.add("CHAP_A", "5");
+                text.add("CHAP_A", Algorithm::offer(self.settings.offer.md5_only));
                 Ok(Step::Send(self.request(text, false)))
             }
             Some("None") | None if self.owes_proof => Err(LoginError::NoMethod),
@@ -273,10 +277,9 @@ impl Login {
         if transit {
             return Err(LoginError::Transit);
         }
-        match text.get("CHAP_A").ok_or(LoginError::Missing("CHAP_A"))? {
-            "5" => {}
-            other => return Err(LoginError::Algorithm(other.into())),
-        }
+        let number = text.get("CHAP_A").ok_or(LoginError::Missing("CHAP_A"))?;
+        let chosen = Algorithm::chosen(number, self.settings.offer.md5_only);
+        self.algorithm = chosen.ok_or_else(|| LoginError::Algorithm(number.into()))?;
         let identifier = text.number("CHAP_I")?.ok_or(LoginError::Missing("CHAP_I"))?;
         let identifier =
             u8::try_from(identifier).map_err(|_| text::bad("CHAP_I", &identifier.to_string(), "an octet"))?;
@@ -284,7 +287,7 @@ impl Login {
         let challenge = chap::parse_binary("CHAP_C", challenge)?;
         let mut answer = Text::default();
         answer.add("CHAP_N", &chap.name);
-        answer.add("CHAP_R", chap::to_hex(&chap.secret.response(identifier, &challenge)));
+        answer.add("CHAP_R", chap::to_hex(&chap.secret.response(self.algorithm, identifier, &challenge)));
         if chap.target.is_some() {
             if challenge == self.challenge.octets {
                 return Err(LoginError::Reflected);
@@ -313,7 +316,7 @@ impl Login {
             return Err(LoginError::TargetName(name.into()));
         }
         let response = chap::parse_binary("CHAP_R", response)?;
-        if response != expected.secret.response(self.challenge.identifier, &self.challenge.octets) {
+        if response != expected.secret.response(self.algorithm, self.challenge.identifier, &self.challenge.octets) {
             return Err(LoginError::TargetSecret);
         }
         Ok(())

@@ -18,6 +18,8 @@ pub enum DigestOffer {
 /// What this initiator offers. Lengths in octets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Offer {
+    /// CHAP does not offer SHA-256 before MD5.
+    pub md5_only: bool,
     pub header_digest: DigestOffer,
     pub data_digest: DigestOffer,
     /// Data may travel with its command.
@@ -76,6 +78,7 @@ impl Default for Offer {
     /// Few round trips: data goes with its command, as much as one burst; segments of a quarter MiB.
     fn default() -> Self {
         Self {
+            md5_only: false,
             header_digest: DigestOffer::Never,
             data_digest: DigestOffer::Never,
             immediate_data: true,

@@ -131,10 +131,22 @@ fn chap_proves_the_secret() {
     assert_eq!(request.text, octets("CHAP_N=me CHAP_R=0x800ecc755f35a4e44ed7c37a42c397cd"));
 }
 
+/// The same with sha256sum.
+#[test]
+fn sha256_is_offered_first_and_used_where_the_target_chooses_it() {
+    let mut login = at(State::Method);
+    let Ok(Step::Send(request)) = give(&mut login, named("chap-stays")) else { panic!("it goes on") };
+    assert_eq!(request.text, octets("CHAP_A=7,5"));
+    let challenge = Event { text: "CHAP_A=7 CHAP_I=1 CHAP_C=0x0102", ..named("challenge") };
+    let Ok(Step::Send(request)) = give(&mut login, challenge) else { panic!("it goes on") };
+    let proof = "0x4eed3134aa2bc060cc3c2bc7e82a53ef88874e658706e44d97a5513ed9f42d06";
+    assert_eq!(request.text, octets(&format!("CHAP_N=me CHAP_R={proof}")));
+}
+
 #[test]
 fn a_target_must_prove_itself_when_it_is_asked_to() {
-    let proof = chap::to_hex(&Secret::new("its secret of 17").response(9, &[7; 16]));
-    let wrong = chap::to_hex(&Secret::new("another").response(9, &[7; 16]));
+    let proof = chap::to_hex(&Secret::new("its secret of 17").response(Algorithm::Md5, 9, &[7; 16]));
+    let wrong = chap::to_hex(&Secret::new("another").response(Algorithm::Md5, 9, &[7; 16]));
     let cases = [
         (format!("CHAP_N=it CHAP_R={proof}"), None),
         (format!("CHAP_N=it CHAP_R={wrong}"), Some(LoginError::TargetSecret)),

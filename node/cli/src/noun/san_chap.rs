@@ -1,0 +1,80 @@
+//! The CHAP settings of a SAN on the command line. Secrets come from files, because others can see a command line.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use twinrail_proto::domain::Wwn;
+use twinrail_proto::grpc::v1;
+
+use crate::failure::Failure;
+use crate::spec::Words;
+use crate::text::read_secret;
+
+#[derive(Args, Debug, Default)]
+pub struct ChapSettings {
+    /// iSCSI: directors log in by CHAP as this user.
+    #[arg(long, value_name = "USER", requires = "chap_secret_file")]
+    chap_user: Option<String>,
+    /// The file that holds the CHAP secret: its first line.
+    #[arg(long, value_name = "FILE", requires = "chap_user")]
+    chap_secret_file: Option<PathBuf>,
+    /// iSCSI: directors log in without CHAP, for all vHBAs.
+    #[arg(long, conflicts_with_all = ["chap_user", "target_chap_user", "vhba_chap"])]
+    no_chap: bool,
+    /// iSCSI: the array must prove that it is this user (mutual CHAP).
+    #[arg(long, value_name = "USER", requires = "target_chap_secret_file")]
+    target_chap_user: Option<String>,
+    /// The file that holds the array's secret: its first line.
+    #[arg(long, value_name = "FILE", requires = "target_chap_user")]
+    target_chap_secret_file: Option<PathBuf>,
+    /// iSCSI: the array need not prove who it is.
+    #[arg(long, conflicts_with = "target_chap_user")]
+    no_target_chap: bool,
+    /// iSCSI: a vHBA's own CHAP user, as 50:01:43:80:00:00:00:01,user=db,secret-file=db.secret; may be repeated.
+    #[arg(long, value_name = "WWPN,user=USER,secret-file=FILE", value_parser = vhba_chap)]
+    vhba_chap: Vec<(Wwn, String, PathBuf)>,
+    /// iSCSI: that vHBA logs in as the SAN's user again.
+    #[arg(long, value_name = "WWPN")]
+    remove_vhba_chap: Vec<Wwn>,
+}
+
+impl ChapSettings {
+    pub fn write_into(self, san: &mut v1::San) -> Result<(), Failure> {
+        if self.no_chap {
+            san.chap = None;
+            san.vhba_chap.clear();
+        }
+        if self.no_chap || self.no_target_chap {
+            san.target_chap = None;
+        }
+        if let Some((user, file)) = self.chap_user.zip(self.chap_secret_file) {
+            san.chap = Some(read_chap("--chap-secret-file", user, &file)?);
+        }
+        if let Some((user, file)) = self.target_chap_user.zip(self.target_chap_secret_file) {
+            san.target_chap = Some(read_chap("--target-chap-secret-file", user, &file)?);
+        }
+        for wwpn in self.remove_vhba_chap {
+            if san.vhba_chap.remove(&wwpn.to_string()).is_none() {
+                return Err(Failure::Usage(format!("--remove-vhba-chap {wwpn}: it has no CHAP user of its own")));
+            }
+        }
+        for (wwpn, user, file) in self.vhba_chap {
+            san.vhba_chap.insert(wwpn.to_string(), read_chap("--vhba-chap", user, &file)?);
+        }
+        Ok(())
+    }
+}
+
+pub fn read_chap(option: &str, user: String, file: &Path) -> Result<v1::Chap, Failure> {
+    let secret = read_secret(file).map_err(|error| Failure::Usage(format!("{option} {}: {error}", file.display())))?;
+    Ok(v1::Chap { user, secret })
+}
+
+/// For clap.
+fn vhba_chap(text: &str) -> Result<(Wwn, String, PathBuf), String> {
+    let mut parts = text.split(',');
+    let words = Words::new(parts.next().unwrap_or_default(), parts, &["user", "secret-file"])?;
+    let user = words.get("user").ok_or("user= is missing")?.to_owned();
+    let file = words.get("secret-file").ok_or("secret-file= is missing")?.into();
+    Ok((words.name.parse().map_err(|error| format!("{error}"))?, user, file))
+}
