@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use twinrail_datapath::Nanos;
 
 use super::limits;
-use super::unit::{Inquiry, Learned, Unit, hex};
+use super::unit::{Inquiry, InquiryError, Learned, Unit, hex};
 use crate::commands::target::parse_luns;
 use crate::nbd::scsi::{Verdict, judge};
 use crate::scsi::{Cdb, Command, Lun, Response};
@@ -169,6 +169,8 @@ impl Discovery {
             Ok(Learned::Wait) => return asking.again(now + limits::PAUSE),
             Ok(Learned::Known(unit)) => Some(Ok(unit)),
             Ok(Learned::Absent) => None,
+            // A controller or an enclosure, which nobody has asked for.
+            Err(InquiryError::NoDisk(_)) if self.mask.is_empty() => None,
             Err(error) => Some(Err(error.to_string())),
         };
         self.asking.remove(&lun);
@@ -223,6 +225,16 @@ mod tests {
         assert_eq!(asked(&mut listed(&[], &[FIVE, SIX])), [Question::Unit(5), Question::Unit(6)]);
         assert_eq!(asked(&mut listed(&[6, 7], &[FIVE, SIX])), [Question::Unit(6)]);
         assert_eq!(listed(&[7], &[FIVE, SIX]).outcome(), Some(Ok(Units::new())));
+    }
+
+    #[test]
+    fn a_unit_that_is_not_a_disk_is_a_problem_only_if_the_mask_names_it() {
+        let controller = Response { data_in: vec![0x0c; 36].into(), ..Response::good() };
+        for (mask, problems) in [(&[][..], 0), (&[5], 1)] {
+            let mut discovery = listed(mask, &[FIVE]);
+            discovery.answered(Question::Unit(5), &controller, 0);
+            assert_eq!(discovery.outcome().expect("over").expect("a list").len(), problems);
+        }
     }
 
     #[test]

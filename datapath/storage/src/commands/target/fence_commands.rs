@@ -37,8 +37,9 @@ pub enum Meaning {
     Later,
 }
 
-/// Octets of a list of LUNs: more than the LUNs that a vHBA may have, so that too many are noticed.
-const LIST: u32 = 16 << 10;
+/// Octets of a list of LUNs: more than the LUNs that a vHBA may have, so that too many are noticed. istgt
+/// never answers a command that asks for more.
+const LIST: u32 = 8 << 10;
 
 /// When what was not executed is sent again.
 pub const RETRY: Nanos = 50_000_000;

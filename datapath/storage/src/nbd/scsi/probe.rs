@@ -1,5 +1,5 @@
 use super::{UnitFacts, Unmap, Verdict, WriteSame, judge};
-use crate::scsi::{Cdb, Command, Lun, Response};
+use crate::scsi::{Cdb, Command, Lun, Response, Status};
 
 /// Octets in one command at most, whatever more a unit takes: longer requests go as several commands at once.
 pub(super) const TRANSFER: u32 = 1 << 20;
@@ -131,6 +131,8 @@ impl Probe {
                 return Ok(Probed::Wait);
             }
             Verdict::Unsupported if self.question > Question::Capacity => {}
+            // istgt refuses a page that it lacks without sense data.
+            Verdict::Fail(_) if self.question > Question::Caching && is_bare_refusal(response) => {}
             Verdict::Unsupported | Verdict::Fail(_) => return Err(not_answered(self.question)),
         }
         self.attempts = 0;
@@ -239,6 +241,10 @@ impl Question {
     }
 }
 
+fn is_bare_refusal(response: &Response) -> bool {
+    response.status == Status::CheckCondition && response.sense.is_none()
+}
+
 /// The page, or nothing where the unit gave another one.
 fn page(data: &[u8], page: u8) -> &[u8] {
     if data.get(1) == Some(&page) { data } else { &[] }
@@ -247,4 +253,18 @@ fn page(data: &[u8], page: u8) -> &[u8] {
 /// The number in `length` octets from `offset` on; 0 if the data is too short.
 fn number(data: &[u8], offset: usize, length: usize) -> u64 {
     data.get(offset..offset + length).map_or(0, crate::scsi::number)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_unit_may_refuse_its_optional_pages_without_saying_why() {
+        let refused = Response::with_status(Status::CheckCondition);
+        let answer = |question| Probe { question, ..Probe::new(Lun::ZERO) }.answered(&refused);
+        assert!(matches!(answer(Question::Limits), Ok(Probed::More)));
+        assert!(matches!(answer(Question::Provisioning), Ok(Probed::Known(_))));
+        assert!(answer(Question::Capacity).is_err() && answer(Question::Caching).is_err());
+    }
 }
