@@ -195,6 +195,10 @@ impl Readable for v1::Vhba {
         if !self.luns.is_empty() {
             parts.push(("LUNs on the server", table(LUN_HEADINGS, self.luns.iter().map(lun_row))));
         }
+        let large: Vec<_> = self.luns.iter().filter_map(nbd_client_row).collect();
+        if !large.is_empty() {
+            parts.push(("the kernel's NBD client must be told the block size", table(&["LUN", "COMMAND"], large)));
+        }
         parts
     }
 }
@@ -212,6 +216,12 @@ fn lun_row(it: &v1::VhbaLun) -> Vec<String> {
         or_nothing(&it.device),
         or_nothing(&it.problem),
     ]
+}
+
+/// It assumes blocks of 512 octets, whatever an export says.
+fn nbd_client_row(it: &v1::VhbaLun) -> Option<Vec<String>> {
+    let command = format!("nbd-client -unix {} /dev/nbd0 -block-size {}", it.export, it.block_length);
+    (it.block_length > 512 && !it.export.is_empty()).then(|| vec![it.lun.to_string(), command])
 }
 
 fn facts_table(facts: Vec<(&'static str, String)>) -> Table {
@@ -292,7 +302,7 @@ mod tests {
             luns: vec![v1::VhbaLun {
                 lun: 7,
                 octets: 10 << 30,
-                block_length: 512,
+                block_length: 4096,
                 product: "IET VIRTUAL-DISK".into(),
                 export: "/run/twinrail/db/hba0/lun7.sock".into(),
                 ..Default::default()

@@ -12,10 +12,10 @@ pub enum LoopError {
     Failed { program: &'static str, text: String },
 }
 
-/// Makes a loop device of a file. Nothing of it is cached twice.
+/// Makes a loop device of a file, and one for each partition in it. Nothing of it is cached twice.
 pub fn attach(file: &Path, block_length: u32, read_only: bool) -> Result<PathBuf, LoopError> {
     let block_length = block_length.to_string();
-    let mut arguments = vec!["--find", "--show", "--direct-io=on", "--sector-size", &block_length];
+    let mut arguments = vec!["--find", "--show", "--direct-io=on", "--partscan", "--sector-size", &block_length];
     arguments.extend(read_only.then_some("--read-only"));
     Ok(run("losetup", &arguments, Some(file))?.trim().into())
 }
