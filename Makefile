@@ -20,7 +20,7 @@ help:
 	@echo 'make sim-full-bugs   deliberate bugs of that level, each of which must be found'
 	@echo 'make model           models of the failover protocol, every state of them; MODEL=disk,move: those alone'
 	@echo 'make model-rules     each rule of it switched off, and how that goes wrong; RULE=fence: that one'
-	@echo 'make vhba-check      a disk under load through 50 takeovers on each of 4 seeds; SEED=1 TAKEOVERS=50: one seed'
+	@echo 'make vhba-check      a disk under load through 50 takeovers on each of 4 seeds; SEED=1 TAKEOVERS=50: one seed; ARRAY=istgt or lio'
 	@echo 'make chaos           faults from a seed against real processes, and a report; MINUTES=10 SEED=1 FAULTS=pause,drain ROUNDS=20'
 	@echo 'make scale           SERVERS=100 servers of 16 adapters each, HELLO=100 ms from hello to hello; the director with most of them loses its power'
 	@echo 'make bench           all benchmarks; bench-api, bench-lan, bench-failover, bench-vhba: each alone'
@@ -77,9 +77,11 @@ model model-rules:
 
 CHECK_SEEDS = 1,2,3,4
 TAKEOVERS ?= 50
+ARRAY ?= tgt
 
 vhba-check: release
-	@target/release/vhba-check --seed $(or $(SEED),$(CHECK_SEEDS)) --takeovers $(TAKEOVERS)
+	@$(if $(filter lio,$(ARRAY)),TWINRAIL_LAB_EMULATED=1 target/release/guest run --timeout 14400 --) \
+		target/release/vhba-check --array $(ARRAY) --seed $(or $(SEED),$(CHECK_SEEDS)) --takeovers $(TAKEOVERS)
 
 # MINUTES, SEED, FAULTS, ROUNDS, DIRECTORS, INVARIANTS, SCHEDULE, OLD_BINARY, REPORT: `target/release/chaos --help` says what they are.
 chaos: release

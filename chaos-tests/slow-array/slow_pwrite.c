@@ -1,4 +1,4 @@
-/* A slow disk array: preloaded into tgtd, it lets some writes to the medium wait before they are done. The data reaches the
+/* A slow disk array: preloaded into a target, it lets some writes to the medium wait before they are done. The data reaches the
  * medium only after the wait, as it may in an array that has queued it: so a write whose initiator is long gone can still
  * overwrite what came after it.
  *
@@ -12,8 +12,11 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/types.h>
 #include <time.h>
+#include <unistd.h>
 
 typedef ssize_t (*pwrite_function)(int, const void *, size_t, off64_t);
 
@@ -78,4 +81,13 @@ ssize_t pwrite64(int fd, const void *data, size_t count, off64_t offset)
 ssize_t pwrite(int fd, const void *data, size_t count, off_t offset)
 {
     return pwrite64(fd, data, count, offset);
+}
+
+/* istgt seeks and then writes. Whole blocks to a file that is not the log are for the medium. */
+ssize_t write(int fd, const void *data, size_t count)
+{
+    struct stat file;
+    if (fd > STDERR_FILENO && count % 512 == 0 && fstat(fd, &file) == 0 && S_ISREG(file.st_mode))
+        wait_or_not();
+    return syscall(SYS_write, fd, data, count);
 }

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::Parser;
 use twinrail_chaos_tests::consistency::check::{self, CheckOptions};
-use twinrail_chaos_tests::lab::array::Slowness;
+use twinrail_chaos_tests::lab::array::{Make, Slowness};
 use twinrail_chaos_tests::lab::remnants;
 
 #[derive(Parser)]
@@ -17,6 +17,9 @@ struct Options {
     /// Takeovers for each seed.
     #[arg(long, default_value_t = 50)]
     takeovers: usize,
+    /// Which iSCSI target the array is.
+    #[arg(long, value_enum, default_value_t = Make::Tgt)]
+    array: Make,
     /// Directors do not fence: the check must then find stale reads, or it proves nothing.
     #[arg(long)]
     skip_fence: bool,
@@ -41,9 +44,13 @@ fn run(options: &Options) -> Result<bool> {
     let mut clean = true;
     for &seed in &options.seed {
         println!("seed {seed}, {} takeovers", options.takeovers);
-        let slowness = if options.harsh { Slowness::harsh(seed) } else { Slowness::usual(seed) };
-        let Options { takeovers, skip_fence, .. } = *options;
-        let options = CheckOptions { seed, takeovers, slowness, skip_fence, until_violation: false };
+        let slowness = match options.array {
+            Make::Lio => Slowness::for_the_guest(seed),
+            _ if options.harsh => Slowness::harsh(seed),
+            _ => Slowness::usual(seed),
+        };
+        let Options { takeovers, skip_fence, array, .. } = *options;
+        let options = CheckOptions { seed, takeovers, array, slowness, skip_fence, until_violation: false };
         let verdict = check::run(&options)?;
         println!("seed {seed}: {verdict}");
         clean &= verdict.is_clean();

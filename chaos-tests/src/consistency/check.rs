@@ -1,15 +1,18 @@
 //! The load on a vHBA's disk in the lab, takeover after takeover, and the verdict.
 
+use std::any::Any;
+
 use anyhow::{Context, Result};
 
 use super::faults::{Takeover, series, take_over};
 use super::load::Tally;
 use super::running::RunningLoad;
 use super::verdict::Verdict;
-use crate::lab::array::Slowness;
+use crate::lab::array::{Istgt, Lio, Make, Slowness};
+use crate::lab::layout::ARRAY;
 use crate::lab::setting::load_rest;
-use crate::lab::storage::{Storage, VHBA};
-use crate::lab::{Lab, Layout};
+use crate::lab::storage::{PROFILE, VHBA, add_array, plan_disk, port};
+use crate::lab::{Cli, Lab, Layout};
 use crate::measure::clock::{MILLISECOND, milliseconds};
 
 const LUN: u16 = 1;
@@ -23,6 +26,7 @@ pub struct CheckOptions {
     /// What the load and the faults are drawn from.
     pub seed: u64,
     pub takeovers: usize,
+    pub array: Make,
     pub slowness: Slowness,
     /// Directors do not fence: the check must then find stale reads, or it proves nothing.
     pub skip_fence: bool,
@@ -32,16 +36,18 @@ pub struct CheckOptions {
 
 /// The load and the takeovers, in a lab of their own.
 pub fn run(options: &CheckOptions) -> Result<Verdict> {
-    let mut layout = Layout { flight_recorder: false, ..Layout::with_servers(1) };
+    let mut layout = Layout { flight_recorder: false, san: true, ..Layout::with_servers(1) };
     if options.skip_fence {
         let trial = toml::Table::from_iter([("skip_fence".to_owned(), true.into())]);
         layout.director_extra.insert("trial".to_owned(), trial.into());
     }
-    Storage::deployed(layout, Some(options.slowness), &[(LUN, MEBIBYTES)])?.check(|storage| {
-        let cli = storage.cli()?;
-        let load = RunningLoad::start_paced(&storage.lab.export(&cli, LUN)?, options.seed, load_rest())?;
+    Lab::with(layout, |lab| {
+        let cli = lab.start_cluster()?;
+        let _array = start_array(lab, &cli, options)?;
+        cli.run(&format!("profile deploy {PROFILE} --server s1"))?;
+        let load = RunningLoad::start_paced(&lab.export(&cli, LUN)?, options.seed, load_rest())?;
         load.shared.set_epoch(cli.vhba(VHBA)?.epoch()?);
-        let takeovers = take_over_each(&mut storage.lab, &load, options);
+        let takeovers = take_over_each(lab, &load, options);
         // Where the load has failed, that is why the takeovers have.
         let tally = load.finish()?;
         let takeovers = takeovers?;
@@ -49,9 +55,23 @@ pub fn run(options: &CheckOptions) -> Result<Verdict> {
         let gaps = takeovers.iter().map(|it| tally.gaps.longest(it.from, it.to)).collect();
         let verdict = Verdict::new(&tally, gaps);
         if !verdict.is_clean() {
-            storage.lab.keep_logs();
+            lab.keep_logs();
         }
         Ok(verdict)
+    })
+}
+
+/// The array runs until the value is dropped.
+fn start_array(lab: &Lab, cli: &Cli, options: &CheckOptions) -> Result<Box<dyn Any>> {
+    let slowness = Some(options.slowness);
+    Ok(match options.array {
+        Make::Tgt => Box::new(add_array(lab, cli, slowness, &[(LUN, MEBIBYTES)])?),
+        Make::Istgt => Box::new(Istgt::start(lab, &plan_disk(cli, &format!("--port {}", port(&[ARRAY])), slowness)?)?),
+        // Each director has a portal group of its own, so no login ends a former home's session.
+        Make::Lio => {
+            let uplinks = [1, 2, 3].map(|it| format!("--uplink d{it}={}", port(&[Lio::address(it)])));
+            Box::new(Lio::start(lab, &plan_disk(cli, &uplinks.join(" "), slowness)?)?)
+        }
     })
 }
 

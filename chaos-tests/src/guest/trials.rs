@@ -32,8 +32,8 @@ const fn trial(program: &'static str, tests: &'static str, verbs: &'static str, 
 }
 
 /// The kernel carrier on Debian's own kernel. The RDMA rail itself between two devices; a whole cluster on such rails, and on one of them beside one of UDP; a disk under load through
-/// takeovers.
-const TRIALS: [Trial; 7] = [
+/// takeovers; vHBAs at LIO.
+const TRIALS: [Trial; 8] = [
     trial("datapath", "forwarding::both_carriers::", "", 600),
     trial("datapath", "forwarding::kernel::", "", 600),
     trial("datapath", "verbs::", "", 300),
@@ -41,6 +41,7 @@ const TRIALS: [Trial; 7] = [
     trial("lab", "rdma_cluster::", "AB", 900),
     trial("lab", "rdma_cluster::", "A", 900),
     trial("lab", "vhba_check::nothing_acknowledged", "AB", 900),
+    trial("lab", "lio::", "", 1200),
 ];
 
 /// What is run.
@@ -49,7 +50,7 @@ pub struct TrialOptions {
     /// The rails that are RDMA in place of what each test says: A, B, AB; empty: none.
     #[arg(long)]
     rails: Option<String>,
-    /// Only these: forwarding, verbs, rdma, rdma_cluster, vhba_check; or a part of one, as in verbs::delivery.
+    /// Only these: forwarding, verbs, rdma, rdma_cluster, vhba_check, lio; or a part of one, as in verbs::delivery.
     only: Vec<String>,
 }
 

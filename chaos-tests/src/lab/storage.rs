@@ -1,12 +1,13 @@
 //! A cluster with a SAN: the array, one profile with one vHBA on a server, and its disks as the server has them.
 
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 
-use super::array::{Array, Slowness};
+use super::array::{Array, Disk, Slowness};
 use super::cluster::{Home, last_segment};
 use super::scenario::eventually;
 use super::{Cli, Lab, Layout};
@@ -182,11 +183,29 @@ pub fn add_array(lab: &Lab, cli: &Cli, slowness: Option<Slowness>, luns: &[(u16,
 
 /// The commands that make the SAN, the pool of names and the profile.
 pub fn storage_lines(array: &Array) -> [String; 3] {
+    storage_lines_for(&format!("--port {}", array.uri(TARGET)))
+}
+
+/// `ports`: options of `san create`.
+fn storage_lines_for(ports: &str) -> [String; 3] {
     [
-        format!("san create {SAN} --port {}", array.uri(TARGET)),
+        format!("san create {SAN} {ports}"),
         "pool create wwns --wwn-range 50:01:43:80:00:00:00:00-50:01:43:80:00:00:ff:ff".to_owned(),
         format!("profile create {PROFILE} --vhba hba0,san={SAN},wwn-pool=wwns"),
     ]
+}
+
+/// A SAN's port with these addresses of the array.
+pub fn port(addresses: &[Ipv4Addr]) -> String {
+    let addresses: Vec<String> = addresses.iter().map(Ipv4Addr::to_string).collect();
+    format!("iscsi://{}/{}", addresses.join(","), Array::target_name(TARGET))
+}
+
+/// Makes the SAN with these options of `san create`, and the profile. Returns the disk that an array is to show to its
+/// vHBA: LUN 1 of 16 MiB.
+pub fn plan_disk(cli: &Cli, ports: &str, slowness: Option<Slowness>) -> Result<Disk> {
+    cli.run_all(storage_lines_for(ports))?;
+    Ok(Disk { target: TARGET, lun: 1, octets: 16 * MEBIBYTE, wwpn: cli.vhba(VHBA)?.wwpn, slowness })
 }
 
 impl Lab {

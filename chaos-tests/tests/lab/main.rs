@@ -18,6 +18,7 @@ mod iscsi_test_cu;
 mod kernel_bugs;
 mod kernel_carrier;
 mod lab_itself;
+mod lio;
 mod membership;
 mod monitoring;
 mod nemesis;

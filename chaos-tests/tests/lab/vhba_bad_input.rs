@@ -8,7 +8,7 @@ use twinrail_chaos_tests::consistency::nbd::NbdDisk;
 use twinrail_chaos_tests::consistency::running::BLOCKS;
 use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
 use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::storage::{Storage, VHBA};
+use twinrail_chaos_tests::lab::storage::{SAN, Storage, TARGET, VHBA};
 use twinrail_chaos_tests::lab::{Lab, Layout};
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::san_service_client::SanServiceClient;
@@ -65,6 +65,42 @@ fn what_stands_in_the_way_is_said() -> Result<()> {
         storage.lab.export_of(&cli, "locked/hba0", 1)?;
         storage.lab.export(&cli, 1)?;
         all_run(storage)
+    })
+}
+
+/// tgt takes the offer of SHA-256 for one of SHA-1, so this is a test of the second try with MD5 too.
+#[test]
+fn a_vhba_logs_in_as_its_own_chap_user_and_the_array_must_prove_itself() -> Result<()> {
+    with_disk(Layout::with_servers(1).calm(), |storage| {
+        let (cli, folder) = (storage.cli()?, storage.lab.run_dir().to_owned());
+        let file = |user: &str| {
+            let path = folder.join(format!("{user}.secret"));
+            std::fs::write(&path, format!("\u{feff}hush-hush-of-{user}\r\n")).map(|()| path.display().to_string())
+        };
+        let (all, db, array, wwpn) = (file("all")?, file("db")?, file("array")?, cli.vhba(VHBA)?.wwpn);
+        storage.array.require_chap(TARGET, "db", "hush-hush-of-db")?;
+        cli.run(&format!("san update {SAN} --chap-user all --chap-secret-file {all}"))?;
+        says(storage, VHBA, &["authentication failed"])?;
+        cli.run(&format!("san update {SAN} --vhba-chap {},user=db,secret-file={db}", wwpn.replace(':', "")))?;
+        qemu_io(storage.lab.namespace("s1")?, &nbd(&storage.lab.export(&cli, 1)?), &["write 0 4k"])?;
+
+        let mutual = format!("san update {SAN} --target-chap-user array --target-chap-secret-file");
+        cli.must_fail(&format!("{mutual} {db}"), "must differ")?;
+        storage.array.prove_by_chap(TARGET, "array", "hush-hush-of-array")?;
+        cli.run(&format!("{mutual} {}", file("another")?))?;
+        says(storage, VHBA, &["the target does not know its chap secret"])?;
+        cli.run(&format!("{mutual} {array}"))?;
+        qemu_io(storage.lab.namespace("s1")?, &nbd(&storage.lab.export(&cli, 1)?), &["write 0 4k"])?;
+
+        let mut told = vec![cli.run(&format!("san show {SAN}"))?, cli.run("export")?];
+        ensure!(told.iter().all(|it| it.contains(&wwpn) && it.contains("array")), "users are not shown: {told:?}");
+        told.push(cli.json("san list")?.to_string());
+        for machine in storage.lab.layout.directors_and_servers() {
+            told.push(storage.lab.log(&machine)?);
+        }
+        ensure!(!told.iter().any(|it| it.contains("hush-hush")), "a secret is shown");
+        cli.run(&format!("san update {SAN} --no-target-chap --remove-vhba-chap {wwpn}"))?;
+        says(storage, VHBA, &["authentication failed"])
     })
 }
 

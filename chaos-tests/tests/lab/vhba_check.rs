@@ -3,7 +3,7 @@
 
 use anyhow::{Result, bail, ensure};
 use twinrail_chaos_tests::consistency::check::{CheckOptions, run};
-use twinrail_chaos_tests::lab::array::Slowness;
+use twinrail_chaos_tests::lab::array::{Make, Slowness};
 use twinrail_chaos_tests::lab::remnants;
 use twinrail_chaos_tests::lab::setting::setting;
 
@@ -16,10 +16,26 @@ const CONTROL_SEEDS: std::ops::RangeInclusive<u64> = 1..=3;
 
 #[test]
 fn nothing_acknowledged_is_lost_or_overwritten_through_takeovers_of_every_kind() -> Result<()> {
+    stays_consistent(Make::Tgt, Slowness::harsh(1), if setting().emulated { TAKEOVERS_IN_THE_GUEST } else { TAKEOVERS })
+}
+
+/// `make test` has the same control without a cluster (`takeover::properties` in `failover`, `no-fence` in the simulator).
+#[test]
+#[ignore = "takes half a minute: `make test-long` runs it"]
+fn without_a_fence_the_same_check_finds_late_writes() -> Result<()> {
+    needs_the_fence(Make::Tgt, Slowness::harsh)
+}
+
+/// It has one write at a time under way, so fewer of them are slow here.
+#[test]
+#[ignore = "takes half a minute: `make test-long` runs it"]
+fn the_same_with_istgt() -> Result<()> {
+    stays_consistent(Make::Istgt, Slowness::usual(1), TAKEOVERS)
+}
+
+pub fn stays_consistent(array: Make, slowness: Slowness, takeovers: usize) -> Result<()> {
     let _place = remnants::place()?;
-    let slowness = Slowness::harsh(1);
-    let takeovers = if setting().emulated { TAKEOVERS_IN_THE_GUEST } else { TAKEOVERS };
-    let options = CheckOptions { seed: 1, takeovers, slowness, skip_fence: false, until_violation: false };
+    let options = CheckOptions { seed: 1, takeovers, array, slowness, skip_fence: false, until_violation: false };
     let verdict = run(&options)?;
     println!("{verdict}");
     ensure!(verdict.is_clean(), "{verdict}");
@@ -27,15 +43,11 @@ fn nothing_acknowledged_is_lost_or_overwritten_through_takeovers_of_every_kind()
     Ok(())
 }
 
-/// `make test` has the same control without a cluster (`takeover::properties` in `failover`, `no-fence` in the simulator).
-#[test]
-#[ignore = "takes half a minute: `make test-long` runs it"]
-fn without_a_fence_the_same_check_finds_late_writes() -> Result<()> {
+pub fn needs_the_fence(array: Make, slowness: fn(u64) -> Slowness) -> Result<()> {
     let _place = remnants::place()?;
     for seed in CONTROL_SEEDS {
-        let slowness = Slowness::harsh(seed);
-        let takeovers = CONTROL_TAKEOVERS;
-        let options = CheckOptions { seed, takeovers, slowness, skip_fence: true, until_violation: true };
+        let (slowness, takeovers) = (slowness(seed), CONTROL_TAKEOVERS);
+        let options = CheckOptions { seed, takeovers, array, slowness, skip_fence: true, until_violation: true };
         let verdict = run(&options)?;
         println!("without a fence: {verdict}");
         ensure!(verdict.torn == 0, "no fence is missing that keeps blocks whole: {verdict}");

@@ -1,4 +1,4 @@
-//! The SAN's disk array: a real tgtd on its own machine. Its LUNs are files in the lab's run folder. Only the initiator
+//! The lab's usual array: a real tgtd on its own machine. Its LUNs are files in the lab's run folder. Only the initiator
 //! name controls access to a target (an additional address ACL would admit everybody).
 //!
 //! ```text
@@ -14,51 +14,14 @@ use std::fs::File;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 
-use super::layout::{ARRAY, ARRAY_NAME};
-use super::requirements::on_path;
-use super::scenario::wait_until;
-use super::{Lab, Namespace, Process, preload, shell};
-
-/// The IANA port of iSCSI, which tgtd listens on.
-const PORT: u16 = 3_260;
-const STARTS_WITHIN: Duration = Duration::from_secs(10);
-/// Every target's name is this and a word.
-const NAME_PREFIX: &str = "iqn.2026-11.example.twinrail:";
-
-/// How slow the array is: some of its writes take longer, and reach the medium only then.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Slowness {
-    pub seed: u64,
-    /// How many of 100,000 writes.
-    pub per_100_000: u32,
-    pub shortest: Duration,
-    pub longest: Duration,
-}
-
-impl Slowness {
-    /// Half a percent of the writes takes 150 to 400 ms: an array that is busy, and longer than most takeovers.
-    pub fn usual(seed: u64) -> Self {
-        Self { seed, per_100_000: 500, shortest: Duration::from_millis(150), longest: Duration::from_millis(400) }
-    }
-
-    /// Two percent take 150 to 900 ms: where few writes a second are done, some are still on their way whenever a home is lost.
-    pub fn harsh(seed: u64) -> Self {
-        Self { seed, per_100_000: 2_000, shortest: Duration::from_millis(150), longest: Duration::from_millis(900) }
-    }
-
-    /// Makes the writes of a program slow.
-    pub fn apply(&self, command: &mut Command, shim: &Path) {
-        let Self { seed, per_100_000, shortest, longest } = self;
-        command.env("LD_PRELOAD", shim).env("SLOW_ARRAY_SEED", seed.to_string());
-        command.env("SLOW_ARRAY_PER_100000", per_100_000.to_string());
-        command.env("SLOW_ARRAY_MIN_MS", shortest.as_millis().to_string());
-        command.env("SLOW_ARRAY_MAX_MS", longest.as_millis().to_string());
-    }
-}
+use super::{NAME_PREFIX, PORT, STARTS_WITHIN, Slowness, compile_shim, initiator};
+use crate::lab::layout::{ARRAY, ARRAY_NAME};
+use crate::lab::requirements::on_path;
+use crate::lab::scenario::wait_until;
+use crate::lab::{Lab, Namespace, Process, shell};
 
 /// A target and what it shows.
 #[derive(Clone, Debug, Default)]
@@ -149,6 +112,13 @@ impl Array {
         self.account(number, user, secret)
     }
 
+    /// The target answers a challenge as this user, until its next power cut.
+    pub fn prove_by_chap(&mut self, target: &str, user: &str, secret: &str) -> Result<()> {
+        let number = self.target(target)?.number;
+        self.admin(&format!("--op new --mode account --user {user} --password {secret}"))?;
+        self.admin(&format!("--op bind --mode account --tid {number} --user {user} --outgoing"))
+    }
+
     fn target(&mut self, name: &str) -> Result<&mut Target> {
         self.targets.get_mut(name).with_context(|| format!("the array has no target {name}"))
     }
@@ -211,14 +181,4 @@ impl Array {
     fn socket(&self) -> PathBuf {
         self.folder.join("control")
     }
-}
-
-/// The initiator name that goes with a WWPN (`50:01:…` or 16 hex digits).
-pub fn initiator(wwpn: &str) -> String {
-    format!("naa.{}", wwpn.replace(':', "").to_lowercase())
-}
-
-/// What is preloaded into a slow tgtd.
-pub fn compile_shim(folder: &Path) -> Result<PathBuf> {
-    preload::compile(folder, "slow_pwrite", include_str!("../../slow-array/slow_pwrite.c"))
 }

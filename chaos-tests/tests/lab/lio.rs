@@ -1,0 +1,86 @@
+//! vHBAs at LIO, which has what tgt lacks: portal groups, ALUA, and CHAP with SHA-256. These tests need the guest.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use twinrail_chaos_tests::consistency::running::RunningLoad;
+use twinrail_chaos_tests::consistency::verdict::Verdict;
+use twinrail_chaos_tests::lab::Layout;
+use twinrail_chaos_tests::lab::array::{Access, Lio, Make, Slowness};
+use twinrail_chaos_tests::lab::scenario::wait_until;
+use twinrail_chaos_tests::lab::setting::load_rest;
+use twinrail_chaos_tests::lab::storage::{PROFILE, SAN, plan_disk, port};
+
+use crate::harness::in_lab;
+use crate::vhba_check::{needs_the_fence, stays_consistent};
+
+const FOLLOWED_WITHIN: Duration = Duration::from_secs(20);
+const TAKEOVERS: usize = 12;
+
+#[test]
+#[ignore = "needs LIO: `make test-guest` runs it"]
+fn nothing_is_lost_through_takeovers_between_portal_groups() -> Result<()> {
+    stays_consistent(Make::Lio, Slowness::for_the_guest(1), TAKEOVERS)
+}
+
+#[test]
+#[ignore = "needs LIO: `make test-guest` runs it"]
+fn without_a_fence_late_writes_are_found() -> Result<()> {
+    needs_the_fence(Make::Lio, Slowness::for_the_guest)
+}
+
+#[test]
+#[ignore = "needs LIO: `make test-guest` runs it"]
+fn a_disk_under_load_follows_the_controllers_with_mutual_chap() -> Result<()> {
+    use Access::{NonOptimized, Optimized, Standby, Unavailable};
+    let server_extra = "[vhba]\ndevice_nodes = true".parse()?;
+    in_lab(Layout { san: true, server_extra, ..Layout::with_servers(1) }, |lab| {
+        let cli = lab.start_cluster()?;
+        let disk = plan_disk(&cli, &format!("--port {}", port(&[1, 2, 3].map(Lio::address))), None)?;
+        let lio = Lio::start(lab, &disk)?;
+        lio.require_chap(("db", "secret-of-db"), ("array", "secret-of-array"))?;
+        let [all, db, array] = ["all", "db", "array"].map(|it| format!("{}/{it}.secret", lab.run_dir().display()));
+        for (file, secret) in [(&all, "secret-of-all"), (&db, "secret-of-db"), (&array, "secret-of-array")] {
+            std::fs::write(file, secret)?;
+        }
+        cli.run(&format!(
+            "san update {SAN} --chap-user all --chap-secret-file {all} --vhba-chap {},user=db,secret-file={db} \
+             --target-chap-user array --target-chap-secret-file {array}",
+            disk.wwpn
+        ))?;
+        let set = |states: [Access; 3]| (1..).zip(states).try_for_each(|(group, it)| lio.set_access(group, it));
+        set([Standby, NonOptimized, Optimized])?;
+        cli.run(&format!("profile deploy {PROFILE} --server s1"))?;
+        let load = RunningLoad::start_paced(&lab.export(&cli, disk.lun)?, 1, load_rest())?;
+        let goes_by = |group: u8| {
+            wait_until(FOLLOWED_WITHIN, &format!("a session at group {group}"), || Ok(lio.sessions()? == [group]))?;
+            let before = load.progress()?;
+            wait_until(FOLLOWED_WITHIN, "answers of the disk", || Ok(load.progress()? > before + 100))
+        };
+        goes_by(3)?;
+        set([Optimized, NonOptimized, Standby])?;
+        goes_by(1)?;
+        set([Standby; 3])?;
+        std::thread::sleep(Duration::from_secs(3));
+        set([Unavailable, NonOptimized, Standby])?;
+        goes_by(2)?;
+        lio.set_access(3, Optimized)?;
+        goes_by(3)?;
+        let verdict = Verdict::new(&load.finish()?, Vec::new());
+        ensure!(verdict.is_clean(), "{verdict}");
+        has_partitions(&cli.wait_for_device_node(disk.lun, FOLLOWED_WITHIN)?)
+    })
+}
+
+/// Only the guest's kernel is sure to know partition tables.
+fn has_partitions(device: &Path) -> Result<()> {
+    let mut table = [0; 512];
+    // Type 83, from block 2048 on, 2048 blocks.
+    table[450..462].copy_from_slice(&[0x83, 0, 0, 0, 0, 8, 0, 0, 0, 8, 0, 0]);
+    table[510..].copy_from_slice(&[0x55, 0xaa]);
+    std::fs::write(device, table)?;
+    std::process::Command::new("blockdev").arg("--rereadpt").arg(device).status()?;
+    ensure!(Path::new(&format!("{}p1", device.display())).exists(), "{} has no partition", device.display());
+    Ok(())
+}
