@@ -76,6 +76,8 @@ impl Nodes {
             let Some(unit) = &state.unit else { continue };
             let result = match self.devices.contains_key(&lun) {
                 true => self.resize(lun, unit, vhba),
+                // The kernel would wait for the partition table, and this thread with it.
+                false if !state.confirmed => Ok(()),
                 false => self.make(lun, state.generation, unit, vhba).map(|it| _ = self.devices.insert(lun, it)),
             };
             if let Err(problem) = result {

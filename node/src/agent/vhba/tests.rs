@@ -227,14 +227,14 @@ fn a_file_system_on_a_device_node_is_clean() {
 
 /// `losetup` reads the disk, and would wait for all of `io_timeout_s`.
 #[test]
-fn a_remembered_device_node_that_has_no_home_goes_at_once() {
+fn a_remembered_disk_without_a_home_has_its_export_and_no_device_node_and_goes_at_once() {
     let mut world = World { device_nodes: true, ..World::new(5) };
     let mut vhbas = world.agent();
     world.assign(&mut vhbas, 1);
     lun(&vhbas, |it| !it.device.is_empty());
     drop(vhbas);
     let (mut vhbas, begun) = (world.agent(), Instant::now());
-    until("the mount", || world.run_dir().join("web/fc0/disks").exists().then_some(()));
+    assert_eq!(lun(&vhbas, |it| !it.export.is_empty()).device, "");
     release(&mut vhbas);
     assert!(begun.elapsed() < Duration::from_secs(50));
 }
