@@ -106,8 +106,10 @@ impl FormerLogin {
     }
 }
 
+/// Other refusals prove nothing: a new secret or a removed ACL ends no session.
 fn says_that_nobody_is_there(why: &Failure) -> bool {
-    matches!(why, Failure::Login(LoginError::Refused(status)) if status.refusal() != LoginRefusal::Busy)
+    let Failure::Login(LoginError::Refused(status)) = why else { return false };
+    matches!(status.refusal(), LoginRefusal::NoSuchTarget | LoginRefusal::TargetRemoved)
 }
 
 impl Session for SessionAfterFormer {
@@ -187,6 +189,7 @@ mod tests {
     use super::*;
     use crate::san::iscsi::IscsiSan;
     use crate::san::iscsi::engine::tests::peer::Peer;
+    use crate::san::iscsi::login::LoginStatus;
     use crate::san::iscsi::pdu::{FromInitiator, Stage};
     use crate::san::{Identity, San, SessionId};
 
@@ -256,6 +259,15 @@ mod tests {
         own.portals.set_others(Vec::new());
         own.portals.fail(a, monotonic_ns());
         assert_eq!(log_in(&own, &log), ["a in", "a out", "b in"], "its own session at the former portal, too");
+    }
+
+    #[test]
+    fn only_a_portal_without_the_target_has_no_former_session() {
+        let refused = |detail| Failure::Login(LoginError::Refused(LoginStatus { class: 2, detail }));
+        assert_eq!(
+            [0, 1, 2, 3, 4].map(|it| says_that_nobody_is_there(&refused(it))),
+            [false, false, false, true, true]
+        );
     }
 
     #[test]
