@@ -381,7 +381,8 @@ impl<T> Engine<T> {
             }
         }
         let troubled = !self.problems.is_empty() || self.disks.values().any(|it| !it.problem.is_empty());
-        if troubled && self.due == Due::Nothing {
+        // An array tells of a first LUN only in an answer, and without a disk nothing is asked.
+        if (troubled || self.disks.is_empty()) && self.due == Due::Nothing {
             self.due = Due::At(now + limits::REDISCOVER);
         }
     }

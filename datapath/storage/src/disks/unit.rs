@@ -75,6 +75,8 @@ pub(super) enum InquiryError {
     NotAnswered(&'static str),
     #[error("the unit is not a disk, but a device of type {0:#04x}")]
     NoDisk(u8),
+    #[error("the array says that the unit is not connected to this portal now")]
+    NotConnected,
     #[error(transparent)]
     Probe(#[from] ProbeError),
 }
@@ -144,6 +146,8 @@ impl Inquiry {
         match (first >> 5, first & 0x1f) {
             (0, 0) => {}
             (0, kind) => return Err(InquiryError::NoDisk(kind)),
+            // So says a port that is unavailable (SPC-4, 5.15.2.4.5).
+            (1, 0) => return Err(InquiryError::NotConnected),
             _ => return Ok(Learned::Absent),
         }
         let text = |from: usize, to: usize| {
@@ -228,6 +232,7 @@ mod tests {
         let answer = |first: u8| Response { data_in: vec![first; 36].into(), ..Response::good() };
         let inquiry = || Inquiry::new(Lun::ZERO);
         assert_eq!(inquiry().answered(&answer(0x0d)), Err(InquiryError::NoDisk(0x0d)));
+        assert_eq!(inquiry().answered(&answer(0x20)), Err(InquiryError::NotConnected));
         assert_eq!(inquiry().answered(&answer(0x7f)), Ok(Learned::Absent));
         assert_eq!(inquiry().answered(&answer(0)), Ok(Learned::More));
     }

@@ -72,7 +72,7 @@ fn by_sense(sense: &Sense, writes: bool) -> Verdict {
 fn not_ready(code: SenseCode) -> Verdict {
     match (code.asc, code.ascq) {
         // A format, a rebuild, a self-test, a port in transition or on standby (ALUA), a unit that spins up, allocates space or is configured.
-        (0x04, 0x00 | 0x01 | 0x04..=0x0c | 0x11 | 0x14 | 0x1a | 0x1b | 0x1d) => Verdict::Hold,
+        (0x04, 0x00 | 0x01 | 0x04..=0x0c | 0x11 | 0x12 | 0x14 | 0x1a | 0x1b | 0x1d) => Verdict::Hold,
         _ => Verdict::Fail(Errno::Io),
     }
 }

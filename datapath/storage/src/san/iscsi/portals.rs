@@ -1,13 +1,13 @@
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use twinrail_datapath::Nanos;
-use twinrail_proto::domain::Wwn;
 
 use super::login::Agreement;
 use crate::lock;
+use crate::san::SessionId;
 use crate::scsi::Lun;
 
 /// The portals by which directors log in to one target: the portal group of each, as far as it is known, and which have failed.
@@ -27,15 +27,17 @@ struct Known {
     failed: BTreeMap<SocketAddr, Nanos>,
     /// See [`Portals::set_stopped_after`].
     stopped_after: Option<Duration>,
-    alua: BTreeMap<Wwn, Alua>,
+    vhbas: BTreeMap<SessionId, OfVhba>,
     /// The target refused a login that offered SHA-256, and took the next one.
     md5_only: bool,
 }
 
-/// What one vHBA has learnt of asymmetric access.
+/// What holds for one vHBA and not for the others.
 #[derive(Debug, Default)]
-struct Alua {
+struct OfVhba {
     preferred: Option<SocketAddr>,
+    /// When portals refused it.
+    refused: BTreeMap<SocketAddr, Nanos>,
     /// The target port group (SCSI's, not iSCSI's portal group) of each portal for each LUN.
     groups: BTreeMap<SocketAddr, BTreeMap<Lun, u16>>,
 }
@@ -49,6 +51,19 @@ const LEFT_FOR: Nanos = 60_000_000_000;
 /// The usual lease, and what clocks may differ by.
 const USUAL: Duration = Duration::from_millis(1_650);
 
+impl Known {
+    fn of(&mut self, vhba: SessionId) -> &mut OfVhba {
+        if self.vhbas.len() > MOST_VHBAS {
+            self.vhbas.clear();
+        }
+        self.vhbas.entry(vhba).or_default()
+    }
+
+    fn failed_at(&self, vhba: SessionId, portal: SocketAddr) -> Option<Nanos> {
+        self.failed.get(&portal).max(self.vhbas.get(&vhba).and_then(|it| it.refused.get(&portal))).copied()
+    }
+}
+
 impl Portals {
     /// By which other directors log in.
     pub fn set_others(&self, others: Vec<SocketAddr>) {
@@ -61,34 +76,42 @@ impl Portals {
     }
 
     /// Where the next login goes: to the first that has not failed lately, beginning with the preferred one; where all have, to the one that did so first.
-    pub fn next_of(&self, wwpn: Wwn, own: &[SocketAddr], now: Nanos) -> Option<SocketAddr> {
+    pub fn next_of(&self, vhba: SessionId, own: &[SocketAddr], now: Nanos) -> Option<SocketAddr> {
         let known = lock(&self.known);
-        let failed = |it: &&SocketAddr| known.failed.get(*it).filter(|at| now < at.saturating_add(LEFT_FOR)).copied();
-        let preferred = known.alua.get(&wwpn).and_then(|it| it.preferred);
+        let failed = |it: &&SocketAddr| known.failed_at(vhba, **it).filter(|at| now < at.saturating_add(LEFT_FOR));
+        let preferred = known.vhbas.get(&vhba).and_then(|it| it.preferred);
         own.iter().min_by_key(|it| (failed(it), Some(**it) != preferred)).copied()
     }
 
     /// The vHBA's next login goes there.
-    pub(super) fn prefer(&self, wwpn: Wwn, portal: SocketAddr) {
+    pub(super) fn prefer(&self, vhba: SessionId, portal: SocketAddr) {
         let mut known = lock(&self.known);
         known.failed.remove(&portal);
-        known.alua.entry(wwpn).or_default().preferred = Some(portal);
+        let own = known.of(vhba);
+        own.refused.remove(&portal);
+        own.preferred = Some(portal);
     }
 
-    pub(super) fn learn_groups(&self, wwpn: Wwn, portal: SocketAddr, groups: &BTreeMap<Lun, u16>) {
-        let mut known = lock(&self.known);
-        if known.alua.len() > MOST_VHBAS {
-            known.alua.clear();
-        }
-        known.alua.entry(wwpn).or_default().groups.entry(portal).or_default().extend(groups);
+    /// The portal works, but not for this vHBA.
+    pub(super) fn refuse(&self, vhba: SessionId, portal: SocketAddr, now: Nanos) {
+        lock(&self.known).of(vhba).refused.insert(portal, now);
     }
 
-    pub(super) fn groups_of(&self, wwpn: Wwn, portal: SocketAddr) -> BTreeMap<Lun, u16> {
-        lock(&self.known).alua.get(&wwpn).and_then(|it| it.groups.get(&portal)).cloned().unwrap_or_default()
+    /// The LUNs that have ALUA, of those that the vHBA has used.
+    pub(super) fn luns_of(&self, vhba: SessionId) -> BTreeSet<Lun> {
+        lock(&self.known).of(vhba).groups.values().flat_map(BTreeMap::keys).copied().collect()
     }
 
-    pub(super) fn has_failed(&self, portal: SocketAddr, within: Nanos, now: Nanos) -> bool {
-        lock(&self.known).failed.get(&portal).is_some_and(|at| now < at.saturating_add(within))
+    pub(super) fn learn_groups(&self, vhba: SessionId, portal: SocketAddr, groups: &BTreeMap<Lun, u16>) {
+        lock(&self.known).of(vhba).groups.entry(portal).or_default().extend(groups);
+    }
+
+    pub(super) fn groups_of(&self, vhba: SessionId, portal: SocketAddr) -> BTreeMap<Lun, u16> {
+        lock(&self.known).vhbas.get(&vhba).and_then(|it| it.groups.get(&portal)).cloned().unwrap_or_default()
+    }
+
+    pub(super) fn has_failed(&self, vhba: SessionId, portal: SocketAddr, within: Nanos, now: Nanos) -> bool {
+        lock(&self.known).failed_at(vhba, portal).is_some_and(|at| now < at.saturating_add(within))
     }
 
     /// See [`Offer::md5_only`](super::login::Offer::md5_only).
@@ -135,8 +158,8 @@ mod tests {
     #[test]
     fn a_portal_that_fails_is_left_for_the_next_and_comes_back() {
         let own: Vec<SocketAddr> = ["192.0.2.1:1", "192.0.2.2:1"].map(|it| it.parse().unwrap()).to_vec();
-        let (portals, wwpn) = (Portals::default(), "5001438000000001".parse().unwrap());
-        let next = |portals: &Portals, now| portals.next_of(wwpn, &own, now).unwrap();
+        let (portals, vhba) = (Portals::default(), SessionId([1; 6]));
+        let next = |portals: &Portals, now| portals.next_of(vhba, &own, now).unwrap();
         assert_eq!(next(&portals, 1), own[0]);
         portals.fail(own[0], 1);
         assert_eq!(next(&portals, 2), own[1]);
@@ -145,6 +168,9 @@ mod tests {
         portals.fail(own[0], 5);
         assert_eq!(next(&portals, 6), own[1]);
         assert_eq!(next(&portals, 6 + LEFT_FOR), own[0]);
-        assert_eq!(portals.next_of(wwpn, &[], 7), None);
+        assert_eq!(portals.next_of(vhba, &[], 7), None);
+        portals.refuse(vhba, own[0], 7 + LEFT_FOR);
+        assert_eq!(next(&portals, 8 + LEFT_FOR), own[1]);
+        assert_eq!(portals.next_of(SessionId([2; 6]), &own, 8 + LEFT_FOR), Some(own[0]), "others are not refused");
     }
 }

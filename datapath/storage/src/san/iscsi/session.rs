@@ -9,12 +9,14 @@ use twinrail_proto::domain::{Wwn, join_portals};
 
 use super::alua::{AluaSession, Place};
 use super::connection::{Connection, Endpoint};
-use super::engine::{Event, Failure, Patience};
+use super::engine::{Event, Patience};
 use super::former::SessionAfterFormer;
 use super::login::{Chap, LoginSettings, Offer};
 use super::portals::Portals;
 use crate::lock;
-use crate::san::{Character, Identity, NotTaken, Refused, Report, San, Session, SessionEnd, Tag, array_named};
+use crate::san::{
+    Character, Identity, NotTaken, Refused, Report, San, Session, SessionEnd, SessionId, Tag, array_named,
+};
 use crate::scsi::{Command, TaskManagement};
 
 /// A target of an iSCSI array, as vHBAs log in there.
@@ -54,6 +56,7 @@ impl VhbaChap {
 /// One vHBA at one target.
 pub(super) struct IscsiSession {
     connection: Connection,
+    vhba: SessionId,
     portal: SocketAddr,
     portals: Portals,
     /// Kept for its room.
@@ -102,7 +105,7 @@ impl San for IscsiSan {
             chap: self.vhba_chap.of(identity.wwpn).or_else(|| self.chap.clone()),
             offer: Offer { md5_only: self.portals.md5_only(), ..self.offer.clone() },
         };
-        let Some(portal) = self.portals.next_of(identity.wwpn, &self.addresses, now) else {
+        let Some(portal) = self.portals.next_of(identity.session, &self.addresses, now) else {
             return Err(SessionEnd::Unavailable("the SAN has no portal".to_owned()));
         };
         let endpoint = Endpoint { portal, login, isid: identity.session.0, patience: self.patience };
@@ -118,8 +121,8 @@ impl San for IscsiSan {
         if others.is_empty() {
             return Ok(session);
         }
-        let place = Place { wwpn: identity.wwpn, portal, others, portals: self.portals.clone() };
-        Ok(Box::new(AluaSession::new(session, place)))
+        let place = Place { vhba: identity.session, portal, others, portals: self.portals.clone() };
+        Ok(Box::new(AluaSession::new(session, place, now)))
     }
 
     /// Whatever the portal.
@@ -134,9 +137,9 @@ pub(super) fn cannot_wait(error: &std::io::Error) -> SessionEnd {
 
 impl IscsiSession {
     pub fn open(endpoint: Endpoint, portals: Portals, now: Nanos) -> Result<Self, SessionEnd> {
-        let portal = endpoint.portal;
+        let (vhba, portal) = (SessionId(endpoint.isid), endpoint.portal);
         let connection = Connection::open(endpoint, now).map_err(|error| cannot_wait(&error))?;
-        Ok(Self { connection, portal, portals, events: Vec::new() })
+        Ok(Self { connection, vhba, portal, portals, events: Vec::new() })
     }
 }
 
@@ -155,12 +158,16 @@ impl Session for IscsiSession {
             self.portals.learn(self.portal, self.connection.engine().agreement());
             self.portals.set_md5_only(self.connection.is_md5_only());
         }
-        if matches!(self.events.last(), Some(Event::Ended(Failure::Login(_)))) {
-            // The array may have been set to refuse MD5 since.
-            self.portals.set_md5_only(false);
-        }
-        if matches!(self.events.last(), Some(Event::Ended(why)) if *why != Failure::LoggedOut) {
-            self.portals.fail(self.portal, now);
+        if let Some(Event::Ended(why)) = self.events.last() {
+            match SessionEnd::from(why.clone()) {
+                SessionEnd::LoggedOut => {}
+                SessionEnd::Denied(_) => {
+                    self.portals.refuse(self.vhba, self.portal, now);
+                    // The array may have been set to refuse MD5 since.
+                    self.portals.set_md5_only(false);
+                }
+                _ => self.portals.fail(self.portal, now),
+            }
         }
         self.events.drain(..).for_each(|event| report(event, into));
     }

@@ -19,11 +19,10 @@ use std::os::fd::BorrowedFd;
 
 use twinrail_datapath::Nanos;
 use twinrail_datapath_sys::begin_connection;
-use twinrail_proto::domain::Wwn;
 
 use super::portals::Portals;
-use crate::san::{NotTaken, Refused, Report, Session, SessionEnd, Tag};
-use crate::scsi::{Command, Response, SenseCode, SenseKey, TaskManagement};
+use crate::san::{NotTaken, Refused, Report, Session, SessionEnd, SessionId, Tag};
+use crate::scsi::{Command, Lun, Opcode, Response, SenseCode, SenseKey, TaskManagement};
 use groups::{Cost, cost};
 use survey::{LATER, SOON, Survey};
 
@@ -36,12 +35,13 @@ const CONNECTS_WITHIN: Nanos = 400 * MILLISECOND;
 const LOOK_EVERY: Nanos = 5 * MILLISECOND;
 /// A portal where a session failed is not worth a working session for so long: it may refuse this vHBA for good.
 const SHUNNED_FOR: Nanos = 600_000 * MILLISECOND;
-/// The same while a LUN is blocked.
-const SHUNNED_IN_NEED: Nanos = 5_000 * MILLISECOND;
+/// The same while some LUNs are blocked, and while all are.
+const SHUNNED_IF_SOME: Nanos = 60_000 * MILLISECOND;
+const SHUNNED_IF_ALL: Nanos = 5_000 * MILLISECOND;
 
 /// Whose session it is, and where.
 pub struct Place {
-    pub wwpn: Wwn,
+    pub vhba: SessionId,
     pub portal: SocketAddr,
     /// The director's further portals.
     pub others: Vec<SocketAddr>,
@@ -54,6 +54,8 @@ pub struct AluaSession {
     survey: Survey,
     /// Of the question that is under way; answers to older ones are dropped.
     tag: Tag,
+    /// The LUN of the last task management function.
+    managed: Option<Lun>,
     better: Option<Better>,
     /// It has reported its end. The connection is cut when the session is dropped.
     has_left: bool,
@@ -64,15 +66,23 @@ pub struct AluaSession {
 /// Connections to better portals, the best first. A portal that is not reached must not cost a session.
 struct Better {
     connections: Vec<(SocketAddr, TcpStream)>,
+    /// Of the session's own portal.
     cost: Cost,
+    is_offline: bool,
     look_at: Nanos,
     until: Nanos,
 }
 
 impl AluaSession {
-    pub fn new(session: Box<dyn Session>, place: Place) -> Self {
-        let (survey, tag) = (Survey::default(), Tag(FIRST_TAG));
-        Self { session, place, survey, tag, better: None, has_left: false, reports: Vec::new() }
+    pub fn new(session: Box<dyn Session>, place: Place, now: Nanos) -> Self {
+        let (survey, tag) = (Survey::new(place.portals.luns_of(place.vhba), now), Tag(FIRST_TAG));
+        Self { session, place, survey, tag, managed: None, better: None, has_left: false, reports: Vec::new() }
+    }
+
+    fn sent(&mut self, lun: Lun, opcode: Opcode, now: Nanos) {
+        if self.survey.sent(lun, opcode, now) {
+            self.ask(now);
+        }
     }
 
     /// Sends the next question, or judges what the round has found.
@@ -98,23 +108,36 @@ impl AluaSession {
     }
 
     fn judge(&mut self, now: Nanos) {
-        let (Place { wwpn, portal, others, portals }, survey) = (&self.place, &mut self.survey);
-        portals.learn_groups(*wwpn, *portal, &survey.membership);
-        let own = cost(&survey.states, &survey.membership, &survey.membership);
-        let shunned_for = if own.blocked > 0 { SHUNNED_IN_NEED } else { SHUNNED_FOR };
-        let tried = others.iter().filter(|it| !portals.has_failed(**it, shunned_for, now));
-        let priced = tried.map(|it| (cost(&survey.states, &portals.groups_of(*wwpn, *it), &survey.membership), *it));
-        let mut better: Vec<(Cost, SocketAddr)> = priced.filter(|it| it.0 < own).collect();
-        better.sort_by_key(|it| it.0);
-        let connect = |(_, portal)| Some((portal, begin_connection(None, portal).ok()?));
-        let connections: Vec<_> = better.into_iter().filter_map(connect).collect();
-        let until = now + CONNECTS_WITHIN;
-        self.better = (!connections.is_empty()).then_some(Better { connections, cost: own, look_at: now, until });
-        survey.rest_until(match own {
+        let (Place { vhba, portal, portals, .. }, survey) = (&self.place, &self.survey);
+        portals.learn_groups(*vhba, *portal, &survey.membership);
+        let mut own = cost(&survey.states, &survey.membership, &survey.membership);
+        own.blocked += survey.offline;
+        let connect = |portal| Some((portal, begin_connection(None, portal).ok()?));
+        let connections: Vec<_> = self.better_portals(own, now).into_iter().filter_map(connect).collect();
+        let (is_offline, until) = (survey.offline > 0, now + CONNECTS_WITHIN);
+        let better = Better { connections, cost: own, is_offline, look_at: now, until };
+        self.better = Some(better).filter(|it| !it.connections.is_empty());
+        self.survey.rest_until(match own {
             _ if own.blocked > 0 || survey.incomplete => now + SOON,
             Cost { non_optimized: 1.., .. } => now + LATER,
             _ => Nanos::MAX,
         });
+    }
+
+    /// Those that are worth this session, the best first.
+    fn better_portals(&self, own: Cost, now: Nanos) -> Vec<SocketAddr> {
+        let (Place { vhba, others, portals, .. }, survey) = (&self.place, &self.survey);
+        let shunned_for = match own.blocked {
+            0 if now < survey.young_until => return Vec::new(),
+            0 => SHUNNED_FOR,
+            some if some < survey.states.len() + survey.offline => SHUNNED_IF_SOME,
+            _ => SHUNNED_IF_ALL,
+        };
+        let tried = others.iter().filter(|it| !portals.has_failed(*vhba, **it, shunned_for, now));
+        let priced = tried.map(|it| (cost(&survey.states, &portals.groups_of(*vhba, *it), &survey.membership), *it));
+        let mut better: Vec<(Cost, SocketAddr)> = priced.filter(|it| it.0 < own).collect();
+        better.sort_by_key(|it| it.0);
+        better.into_iter().map(|it| it.1).collect()
     }
 
     /// Ends the session once the best portal has taken a connection, or any other one when the time is over.
@@ -127,7 +150,11 @@ impl AluaSession {
             self.better = Some(better).filter(|_| !is_over);
             return None;
         };
-        self.place.portals.prefer(self.place.wwpn, *portal);
+        self.place.portals.prefer(self.place.vhba, *portal);
+        if better.is_offline {
+            // No state says so elsewhere.
+            self.place.portals.refuse(self.place.vhba, self.place.portal, now);
+        }
         self.has_left = true;
         let state = if better.cost.blocked > 0 { "on standby" } else { "not optimised" };
         let from = self.place.portal;
@@ -142,13 +169,12 @@ impl Session for AluaSession {
         }
         let (lun, opcode) = (command.lun, command.cdb.opcode());
         self.session.submit(tag, command, now)?;
-        if self.survey.sent(lun, opcode, now) {
-            self.ask(now);
-        }
+        self.sent(lun, opcode, now);
         Ok(())
     }
 
     fn manage(&mut self, tag: Tag, request: TaskManagement, now: Nanos) -> Result<(), NotTaken> {
+        self.managed = Some(request.lun);
         if self.has_left { Err(NotTaken::NotOpen) } else { self.session.manage(tag, request, now) }
     }
 
@@ -166,6 +192,10 @@ impl Session for AluaSession {
                     continue;
                 }
                 Report::Completed { response, .. } => self.survey.heard(response),
+                // A portal on standby may reject the fence's reset again and again, and then no command ever comes.
+                Report::Managed { answer, .. } if !answer.is_complete() => {
+                    self.managed.into_iter().for_each(|lun| self.sent(lun, Opcode::TEST_UNIT_READY, now));
+                }
                 // It may have ended the question without a word.
                 Report::Managed { .. } if self.survey.is_asking() => self.survey.rest_until(now),
                 _ => {}

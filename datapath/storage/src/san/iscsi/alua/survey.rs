@@ -22,7 +22,8 @@ const ROOM: u16 = 4096;
 
 /// A takeover sends these before its LUN RESET, which would end a question.
 const OF_THE_FENCE: [Opcode; 2] = [Opcode::TEST_UNIT_READY, Opcode::REPORT_LUNS];
-const CHANGES: [SenseCode; 4] = [
+const CHANGES: [SenseCode; 5] = [
+    SenseCode::OFFLINE,
     SenseCode::ACCESS_STATE_CHANGED,
     SenseCode::PORT_IN_TRANSITION,
     SenseCode::PORT_ON_STANDBY,
@@ -37,6 +38,12 @@ pub struct Survey {
     pub states: States,
     /// A LUN did not answer in the last round.
     pub incomplete: bool,
+    /// So many said in the last round that the portal is offline. They answer no question there.
+    pub offline: usize,
+    /// Until then the session may not have seen all its LUNs.
+    pub young_until: Nanos,
+    /// The LUNs of earlier sessions. They count while this one is young.
+    expected: BTreeSet<Lun>,
     used: BTreeSet<Lun>,
     /// What is left of this round. The first one is being asked.
     round: VecDeque<Lun>,
@@ -51,6 +58,10 @@ pub struct Survey {
 }
 
 impl Survey {
+    pub fn new(expected: BTreeSet<Lun>, now: Nanos) -> Self {
+        Self { expected, young_until: now + LATER, ..Self::default() }
+    }
+
     /// A command has gone out. True: a round begins, and questions of the former one count no more.
     pub fn sent(&mut self, lun: Lun, opcode: Opcode, now: Nanos) -> bool {
         if OF_THE_FENCE.contains(&opcode) && !(self.doubted && opcode == Opcode::TEST_UNIT_READY) {
@@ -58,15 +69,19 @@ impl Survey {
         }
         let is_new = self.used.insert(lun);
         if !self.round.is_empty() && now < self.due {
-            self.round.extend(is_new.then_some(lun));
+            self.round.extend((is_new && !self.expected.contains(&lun)).then_some(lun));
             return false;
         }
         if !is_new && now < self.due && !(self.changed && now >= self.began + SHORTEST_REST) {
             return false;
         }
-        self.round = self.used.iter().copied().collect();
+        if now >= self.young_until {
+            self.expected.clear();
+        }
+        self.round = self.used.union(&self.expected).copied().collect();
+        self.states.clear();
         (self.began, self.due, self.attentions) = (now, now + LATER, 0);
-        (self.changed, self.incomplete) = (false, false);
+        (self.changed, self.incomplete, self.offline) = (false, false, 0);
         true
     }
 
@@ -97,6 +112,7 @@ impl Survey {
         }
         self.states.remove(&lun);
         match self.membership.get(&lun) {
+            _ if response.sense_code() == Some(SenseCode::OFFLINE) => self.offline += 1,
             _ if !response.is_good() => self.incomplete |= key != Some(SenseKey::IllegalRequest),
             Some(own) => {
                 let states = parse_states(&response.data_in);

@@ -6,11 +6,14 @@ use proptest::prelude::*;
 
 use super::groups::{parse_group, parse_states};
 use super::*;
-use crate::scsi::{Cdb, Lun, Opcode, Sense};
+use crate::scsi::{Cdb, Sense, TaskAnswer, TaskFunction};
 
 const OPTIMIZED: u8 = 0;
 const NON_OPTIMIZED: u8 = 1;
 const STANDBY: u8 = 2;
+const OFFLINE: u8 = 0x0e;
+
+const VHBA: SessionId = SessionId([1; 6]);
 
 /// An array whose portal N is in the group N.
 #[derive(Default)]
@@ -34,6 +37,9 @@ impl Array {
         self.questions += usize::from(opcode != Opcode::READ_16);
         let data = |octets: Vec<u8>| Response::data(octets.into(), command);
         match opcode {
+            _ if states.get(usize::from(group)) == Some(&OFFLINE) => {
+                Response::check_condition(Sense::new(SenseKey::NotReady, SenseCode::OFFLINE))
+            }
             Opcode::INQUIRY if states.is_empty() => data(vec![0, 0x83, 0, 0]),
             Opcode::INQUIRY => data(vec![0, 0x83, 0, 8, 0x51, 0x95, 0, 4, 0, 0, 0, group]),
             Opcode::MAINTENANCE_IN if self.attention.is_some() => {
@@ -58,8 +64,9 @@ impl Session for Connected {
         Ok(())
     }
 
-    fn manage(&mut self, _tag: Tag, _request: TaskManagement, _now: Nanos) -> Result<(), NotTaken> {
-        Err(NotTaken::Full)
+    fn manage(&mut self, tag: Tag, _request: TaskManagement, _now: Nanos) -> Result<(), NotTaken> {
+        self.reports.push(Report::Managed { tag, answer: TaskAnswer::Rejected });
+        Ok(())
     }
 
     fn poll(&mut self, _now: Nanos, into: &mut Vec<Report>) {
@@ -102,19 +109,22 @@ impl World {
         self.array.lock().unwrap().states = (0..).zip(luns.iter().map(|it| it.to_vec())).collect();
     }
 
-    /// Reads each LUN ten times a second. Returns the portals at which it logged in meanwhile.
+    /// Reads each LUN ten times a second, one after the other, beginning with another one at each portal. Returns the portals at which it logged in meanwhile.
     fn read_for(&mut self, seconds: u64) -> Vec<u8> {
         let (mut logins, luns) = (Vec::new(), self.array.lock().unwrap().states.len() as u16);
         for _ in 0..10 * seconds {
             self.now += 100 * MILLISECOND;
             let mut session = self.session.take().unwrap_or_else(|| self.log_in(&mut logins));
             let mut reports = Vec::new();
-            for lun in 0..luns {
+            let first = self.addresses.iter().position(|it| *it == session.place.portal).unwrap() as u16;
+            for lun in (0..luns).map(|it| (first + it) % luns) {
                 let read = Command::reading(Lun::new(lun).unwrap(), Cdb::read_16(0, 1), 512);
-                session.submit(Tag(lun.into()), read, self.now).unwrap();
+                let taken = session.submit(Tag(lun.into()), read, self.now).is_ok();
+                let before = reports.len();
+                (0..4 * luns).for_each(|_| session.poll(self.now, &mut reports));
+                let answers = reports[before..].iter().filter(|it| matches!(it, Report::Completed { .. }));
+                assert_eq!(answers.count(), usize::from(taken));
             }
-            (0..4 * luns).for_each(|_| session.poll(self.now, &mut reports));
-            assert_eq!(reports.iter().filter(|it| matches!(it, Report::Completed { .. })).count(), usize::from(luns));
             self.rescans += reports.iter().filter(|it| **it == Report::LunsChanged).count();
             self.session = Some(session).filter(|_| !matches!(reports.last(), Some(Report::Ended(_))));
         }
@@ -122,13 +132,13 @@ impl World {
     }
 
     fn log_in(&self, logins: &mut Vec<u8>) -> AluaSession {
-        let wwpn = "5001438000000001".parse().unwrap();
-        let portal = self.portals.next_of(wwpn, &self.addresses, self.now).unwrap();
+        let portal = self.portals.next_of(VHBA, &self.addresses, self.now).unwrap();
         let group = self.addresses.iter().position(|it| *it == portal).unwrap() as u8;
         logins.push(group);
         let others = self.addresses.iter().copied().filter(|it| *it != portal).collect();
         let connected = Connected { array: self.array.clone(), group, reports: Vec::new() };
-        AluaSession::new(Box::new(connected), Place { wwpn, portal, others, portals: self.portals.clone() })
+        let place = Place { vhba: VHBA, portal, others, portals: self.portals.clone() };
+        AluaSession::new(Box::new(connected), place, self.now)
     }
 }
 
@@ -139,7 +149,7 @@ fn a_vhba_follows_the_optimised_group() {
     world.set(&[&[NON_OPTIMIZED, STANDBY, STANDBY]]);
     assert_eq!(world.read_for(1), [0]);
     world.set(&[&[NON_OPTIMIZED, STANDBY, OPTIMIZED]]);
-    assert_eq!(world.read_for(11), [2], "also where the array does not tell of the change");
+    assert_eq!(world.read_for(21), [2], "also where the array does not tell of the change");
     world.session = None;
     assert_eq!(world.read_for(1), [2], "after a loss it begins where it was");
 }
@@ -159,7 +169,24 @@ fn luns_of_two_controllers_settle_where_none_is_blocked() {
     assert_eq!(World::new(2, &[&first, &second]).read_for(30), [0]);
     assert_eq!(World::new(2, &[&first, &second, &second]).read_for(30), [0, 1]);
     assert_eq!(World::new(2, &[&first, &first, &[STANDBY, NON_OPTIMIZED]]).read_for(30), [0, 1]);
-    assert_eq!(World::new(2, &[&[OPTIMIZED, STANDBY], &[STANDBY, OPTIMIZED]]).read_for(30), [0]);
+    assert_eq!(World::new(2, &[&second, &first, &first]).read_for(30), [0], "it waits for all its LUNs");
+    assert_eq!(World::new(2, &[&[STANDBY, OPTIMIZED], &[OPTIMIZED, STANDBY]]).read_for(30).len(), 2);
+}
+
+#[test]
+fn an_offline_portal_is_left_and_a_lun_that_is_offline_everywhere_costs_a_session_a_minute() {
+    assert_eq!(World::new(2, &[&[OFFLINE, NON_OPTIMIZED]]).read_for(30), [0, 1]);
+    assert_eq!(World::new(2, &[&[OPTIMIZED; 2], &[OFFLINE; 2]]).read_for(50), [0, 1]);
+}
+
+#[test]
+fn a_portal_on_standby_that_rejects_the_fence_is_left() {
+    let world = World::new(2, &[&[STANDBY, OPTIMIZED]]);
+    let (mut session, mut reports) = (world.log_in(&mut Vec::new()), Vec::new());
+    session.submit(Tag(1), Command::without_data(Lun::ZERO, Cdb::test_unit_ready()), 1).unwrap();
+    session.manage(Tag(2), TaskManagement { lun: Lun::ZERO, function: TaskFunction::LunReset }, 1).unwrap();
+    (0..5).for_each(|_| session.poll(1, &mut reports));
+    assert!(matches!(reports.last(), Some(Report::Ended(_))), "{reports:?}");
 }
 
 #[test]
