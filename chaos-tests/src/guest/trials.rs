@@ -41,7 +41,7 @@ const TRIALS: [Trial; 8] = [
     trial("lab", "rdma_cluster::", "AB", 900),
     trial("lab", "rdma_cluster::", "A", 900),
     trial("lab", "vhba_check::nothing_acknowledged", "AB", 900),
-    trial("lab", "lio::", "", 1200),
+    trial("lab", "lio::", "", 1800),
 ];
 
 /// What is run.

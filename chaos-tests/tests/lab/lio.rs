@@ -16,7 +16,7 @@ use crate::harness::in_lab;
 use crate::vhba_check::{needs_the_fence, stays_consistent};
 
 const FOLLOWED_WITHIN: Duration = Duration::from_secs(20);
-const TAKEOVERS: usize = 12;
+const TAKEOVERS: usize = 6;
 
 #[test]
 #[ignore = "needs LIO: `make test-guest` runs it"]

@@ -6,10 +6,11 @@ use anyhow::{Context, Result, ensure};
 use twinrail_chaos_tests::consistency::load::{Load, Shared};
 use twinrail_chaos_tests::consistency::nbd::NbdDisk;
 use twinrail_chaos_tests::consistency::running::BLOCKS;
+use twinrail_chaos_tests::lab::files::FileWriter;
 use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
 use twinrail_chaos_tests::lab::scenario::wait_until;
 use twinrail_chaos_tests::lab::storage::{SAN, Storage, TARGET, VHBA};
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::san_service_client::SanServiceClient;
 
@@ -173,6 +174,26 @@ fn io_waits_for_an_array_that_is_gone_and_fails_only_when_its_time_is_out() -> R
         ensure!(patient.errors == 0, "I/O failed that should have waited: {} errors", patient.errors);
         ensure!(patient.violations.is_empty() && impatient.violations.is_empty(), "{patient:?}, {impatient:?}");
         all_run(storage)
+    })
+}
+
+#[test]
+#[ignore = "takes a minute and a half: `make test-long` runs it"]
+fn a_mounted_disk_outlasts_an_array_that_is_off_for_75_seconds() -> Result<()> {
+    let _place = remnants::place()?;
+    let layout = Layout { server_extra: "[vhba]\ndevice_nodes = true".parse()?, ..Layout::with_servers(1) };
+    Storage::deployed(layout, None, &[(1, 128)])?.check(|storage| {
+        let device = storage.cli()?.wait_for_device_node(1, SAID_WITHIN)?;
+        let mut writer = FileWriter::start(&storage.lab, "s1", &device)?;
+        writer.wait_for_files(8)?;
+        storage.array.power_cut()?;
+        std::thread::sleep(Duration::from_secs(75));
+        storage.array.power_on()?;
+        let back = Instant::now();
+        writer.wait_for_files(1)?;
+        println!("writes went on {:?} after the array was back", back.elapsed());
+        writer.wait_for_files(8)?;
+        writer.finish().map(drop)
     })
 }
 

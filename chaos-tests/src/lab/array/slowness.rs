@@ -29,9 +29,9 @@ impl Slowness {
         Self { seed, per_100_000: 2_000, shortest: Duration::from_millis(150), longest: Duration::from_millis(900) }
     }
 
-    /// Two percent take 1 to 4 s: longer than a takeover on an emulated machine.
+    /// One percent takes 4 to 10 s: on an emulated machine a takeover, and then another write to the same block, take seconds.
     pub fn for_the_guest(seed: u64) -> Self {
-        Self { seed, per_100_000: 2_000, shortest: Duration::from_secs(1), longest: Duration::from_secs(4) }
+        Self { seed, per_100_000: 1_000, shortest: Duration::from_secs(4), longest: Duration::from_secs(10) }
     }
 
     /// Makes the writes of a program slow.
