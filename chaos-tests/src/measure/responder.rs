@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::Args;
+use rustix::net::sockopt::{set_socket_recv_buffer_size, set_socket_recv_buffer_size_force};
 use tokio::signal::unix::{SignalKind, signal};
 
 use super::pattern::{BLOCK, Checker};
@@ -56,10 +57,16 @@ pub fn stop_flag() -> Result<StopFlag> {
     Ok(flag)
 }
 
+/// Octets of the kernel's memory: a second of probes from ten cards.
+const WAITING_PROBES: usize = 8 << 20;
+
 pub fn run(options: &ResponderOptions) -> Result<()> {
     let stop = stop_flag()?;
     let address = options.listen;
     let socket = UdpSocket::bind(address).with_context(|| format!("could not listen on UDP {address}"))?;
+    // While this process waits for a processor the usual buffer overflows, and the loss would count against Twinrail.
+    let enlarged = set_socket_recv_buffer_size_force(&socket, WAITING_PROBES);
+    enlarged.or_else(|_| set_socket_recv_buffer_size(&socket, WAITING_PROBES)).context("could not enlarge a buffer")?;
     let listener = TcpListener::bind(address).with_context(|| format!("could not listen on TCP {address}"))?;
     let accept = move || accept_streams(&listener);
     // Ends with the process: accept() blocks.

@@ -39,7 +39,9 @@ pub fn stays_consistent(array: Make, slowness: Slowness, takeovers: usize) -> Re
     let verdict = run(&options)?;
     println!("{verdict}");
     ensure!(verdict.is_clean(), "{verdict}");
-    ensure!(verdict.gaps.len() == takeovers && verdict.writes > 1_000, "the check did too little: {verdict}");
+    // At LIO writes wait for seconds.
+    let least = if array == Make::Lio { 300 } else { 1_000 };
+    ensure!(verdict.gaps.len() == takeovers && verdict.writes > least, "the check did too little: {verdict}");
     Ok(())
 }
 
