@@ -7,9 +7,10 @@
 #define CELLS 32768
 #include "common.h"
 
-// The control word of a vNIC: what its server said last. It has the rails, CHOSEN and the epoch; 0: the server has not
-// said that it uses the tunnel.
-enum { FOLLOWING };
+// The control words of a vNIC: see src/director/following.rs. FOLLOWING is what its server said last. It has the rails,
+// CHOSEN and the epoch; 0: the server has not said that it uses the tunnel. LEFT_IN is the epoch of its farewell.
+enum { FOLLOWING, LAST_CHOICE, LEFT_IN };
+#define FAREWELL (FIRST_BEACON + 3)
 #define CHOSEN 4
 #define EPOCH_SHIFT 8
 #define FOLLOWED_EPOCH(following) ((following) >> EPOCH_SHIFT)
@@ -162,8 +163,9 @@ static __always_inline bool is_announcement(struct __sk_buff *skb)
 
 static __always_inline bool address_server(struct __sk_buff *skb, struct found *it)
 {
+	__u64 followed = FOLLOWED_EPOCH(it->following), left_in = it->cell->control[LEFT_IN];
 	struct departure to = { it->vnic->adapter, it->vnic->server, it->following & RAILS,
-				FOLLOWED_EPOCH(it->following) };
+				left_in > followed ? left_in : followed };
 	return address(skb, it->cell, TO_SERVER, to);
 }
 
@@ -273,17 +275,34 @@ static __always_inline enum cause admit(struct found *it, struct arrival *arriva
 	return it->vnic->flags & CARRY ? CAUSES : RELEASED;
 }
 
-// The whole epoch of an admitted frame. If the server has gone on to it, the answers have it too: they would be refused
-// until the director's process has read the server's word. A word that it writes meanwhile stays.
-static __always_inline __u64 follow(struct found *it, struct arrival *arrival)
+static __always_inline __u64 whole_epoch(struct found *it, struct arrival *arrival)
 {
 	if (!epochs_ahead(arrival->epoch, epoch_in_use(it)))
 		return epoch_in_use(it);
-	__u64 epoch = it->vnic->epoch + epochs_ahead(arrival->epoch, it->vnic->epoch);
-	if (it->following)
-		__sync_val_compare_and_swap(&it->cell->control[FOLLOWING], it->following,
-					    epoch << EPOCH_SHIFT | (__u8)it->following);
-	return epoch;
+	return it->vnic->epoch + epochs_ahead(arrival->epoch, it->vnic->epoch);
+}
+
+// An admitted frame says what the server's next word will say: it has chosen this director, in this epoch. The answers
+// must not wait until the director's process has read that word. A word that it writes meanwhile stays.
+static __always_inline void follow(struct found *it, __u64 epoch)
+{
+	__u64 word = epoch << EPOCH_SHIFT | (__u8)it->following | CHOSEN;
+	if (it->following && it->following != word)
+		__sync_val_compare_and_swap(&it->cell->control[FOLLOWING], it->following, word);
+}
+
+// The server has gone to another director: see src/kernel/beacon.rs.
+static __always_inline int hear_farewell(struct __sk_buff *skb, struct arrival *arrival)
+{
+	__be32 said[2];
+	struct found it;
+	if (!arrival->path || bpf_skb_load_bytes(skb, ETH_HLEN, said, sizeof said) ||
+	    !find(labelled(arrival->path / 2, bpf_ntohl(said[0])), &it))
+		return TC_ACT_SHOT;
+	arrival->epoch = (__u16)bpf_ntohl(said[1]);
+	if (admit(&it, arrival) == CAUSES)
+		it.cell->control[LEFT_IN] = whole_epoch(&it, arrival);
+	return TC_ACT_SHOT;
 }
 
 // Why the vNIC may not send this frame; CAUSES if it may. A tag of VLAN 0 gives a priority alone (IEEE 802.1Q, 9.6).
@@ -329,7 +348,7 @@ SEC("classifier") int from_tunnel(struct __sk_buff *skb)
 	if (!arrived(skb, &arrival))
 		return skb->mark & FLOODED ? flood_batch(skb) : TC_ACT_SHOT;
 	if (arrival.label >= FIRST_BEACON)
-		return TC_ACT_UNSPEC;
+		return arrival.label == FAREWELL ? hear_farewell(skb, &arrival) : TC_ACT_UNSPEC;
 	if (!arrival.path)
 		return drop(0, UNKNOWN_PEER);
 	__u64 now = bpf_ktime_get_boot_ns();
@@ -342,7 +361,8 @@ SEC("classifier") int from_tunnel(struct __sk_buff *skb)
 		cause = bpf_skb_load_bytes(skb, 0, &ethernet, ETH_HLEN) ? RAIL_REFUSED : check(skb, &ethernet, &it);
 	if (cause != CAUSES)
 		return drop(it.cell, cause);
-	__u64 epoch = follow(&it, &arrival);
+	__u64 epoch = whole_epoch(&it, &arrival);
+	follow(&it, epoch);
 	count(it.cell, FROM_SERVER, frame_length(skb));
 	if (!tag_for_lan(skb, it.vnic))
 		return drop(it.cell, WRONG_VLAN);
@@ -399,11 +419,15 @@ SEC("classifier") int from_port(struct __sk_buff *skb)
 	}
 	if (is_bridge_local(ethernet.h_dest))
 		return pass(BRIDGE_LOCAL);
+	__u32 sender = 0;
 	if (find(station(port, vlan, ethernet.h_source), &it) && is_here(&it)) {
-		if (!(it.vnic->flags & LEARNS))
+		if (it.vnic->flags & LEARNS)
+			learn(source, ELSEWHERE);
+		else if (it.cell->control[LEFT_IN])
+			sender = it.slot;
+		else
 			return pass(LOOPED);
-		learn(source, ELSEWHERE);
 	}
-	start_flood(skb, port, 0);
+	start_flood(skb, port, sender);
 	return TC_ACT_UNSPEC;
 }

@@ -193,12 +193,17 @@ fn leave(options: &cli::Options) -> anyhow::Result<()> {
         "`server leave` has no dry run; it removes the devices `twr_…` of `ip link`, and ends the process `twinrail-disks`"
     );
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    match runtime.block_on(agent::stop_holders())? {
-        0 => {}
-        1 => println!("the disks of 1 vHBA were removed from this machine"),
-        vhbas => println!("the disks of {vhbas} vHBAs were removed from this machine"),
+    let vhbas = runtime.block_on(agent::stop_holders())?;
+    let for_people = options.format() == cli::Format::Table;
+    match vhbas {
+        1 if for_people => println!("the disks of 1 vHBA were removed from this machine"),
+        2.. if for_people => println!("the disks of {vhbas} vHBAs were removed from this machine"),
+        _ => {}
     }
     match remove_remnants(Role::Server) {
+        Ok(vnics) if !for_people => {
+            println!("{:#}", serde_json::json!({ "removedVnics": vnics, "removedVhbas": vhbas }))
+        }
         Ok(1) => println!("1 vNIC was removed from this machine"),
         Ok(vnics) => println!("{vnics} vNICs were removed from this machine"),
         Err(error @ KernelError::Claimed(_)) => anyhow::bail!("{error}; stop it first"),

@@ -1,6 +1,7 @@
 //! The `twinrail` command line, run on a machine of the lab as an operator would.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -37,11 +38,23 @@ impl Cli {
 
     /// Runs a command line and gives what it printed.
     pub fn run(&self, line: &str) -> Result<String> {
+        shell::run(&mut self.command(line))
+    }
+
+    /// Runs a command line and gives what it printed on standard error.
+    pub fn remarks(&self, line: &str) -> Result<String> {
+        let output = self.command(line).output()?;
+        let said = String::from_utf8_lossy(&output.stderr).into_owned();
+        ensure!(output.status.success(), "`twinrail {line}` failed: {said}");
+        Ok(said)
+    }
+
+    fn command(&self, line: &str) -> Command {
         let mut words: Vec<&str> = line.split_whitespace().collect();
         if let Some(endpoint) = &self.endpoint {
             words.extend(["--endpoint", endpoint]);
         }
-        shell::run(&mut self.namespace.command(&self.program, &words))
+        self.namespace.command(&self.program, &words)
     }
 
     /// Runs command lines one after the other.

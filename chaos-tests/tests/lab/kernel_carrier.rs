@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
+use twinrail_chaos_tests::lab::layout::LAN_HOST_NAME;
 use twinrail_chaos_tests::lab::scenario::{Scenario, flowed_on, longest_gap_ms, wait_until};
 use twinrail_chaos_tests::lab::traffic::ping;
 use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
@@ -83,6 +84,23 @@ fn a_profile_leaves_a_dead_agent_whose_kernel_still_sends() -> Result<()> {
 }
 
 #[test]
+fn a_drain_names_the_vnics_of_a_dead_agent_and_goes_on_carrying_them() -> Result<()> {
+    with_cards(Layout::with_servers(1).calm(), &["s1"], |lab, cards| {
+        lab.wait_for_kernel("web-1")?;
+        let cli = lab.any_cli()?;
+        let home = cli.vnic("web-1", "eth0")?.home().to_owned();
+        lab.kill("s1")?;
+        cli.wait_until("vnic show web-1/eth0", DONE_WITHIN, |it| it["device"]["state"] == "DEVICE_STATE_PENDING")?;
+        let said = cli.remarks(&format!("director drain {home}"))?;
+        ensure!(said.contains("no agent is heard for web-1/eth0"), "{said}");
+        // Longer than a home waits for a server's word.
+        std::thread::sleep(Duration::from_millis(300));
+        let address = cards[0].address.to_string();
+        lab.namespace(LAN_HOST_NAME)?.output("ping", &["-c", "1", "-W", "5", &address]).map(drop)
+    })
+}
+
+#[test]
 fn leave_removes_what_a_stopped_agent_has_left() -> Result<()> {
     with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
         let cli = lab.cli("s1")?;
@@ -92,6 +110,7 @@ fn leave_removes_what_a_stopped_agent_has_left() -> Result<()> {
         ensure!(cli.run("server leave")?.contains("2 vNICs were removed"), "it does not say what it removed");
         let left = lab.namespace("s1")?.script("ls /sys/class/net")?;
         ensure!(!left.contains("twr_") && !left.contains("eth"), "devices are left: {left}");
+        ensure!(cli.json("server leave")?["removedVnics"] == 0, "it removes something again");
         Ok(())
     })
 }

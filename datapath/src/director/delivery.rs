@@ -40,7 +40,7 @@ impl Delivery<'_> {
             return;
         }
         let length = frame.view.body_length(tag.is_some());
-        let record = RecordHeader::of_frame(adapter.id, adapter.epoch_in_use());
+        let record = RecordHeader::of_frame(adapter.id, adapter.epoch_to_server());
         let head = frame.view.head(Head::EMPTY.with(&record.encode(length)), tag);
         let sent = self.send(adapter, frame.flow, head, Some(frame.view.payload));
         self.count(adapter, sent, frame.view.frame_length(tag.is_some()));

@@ -3,7 +3,11 @@
 //!
 //! The server is the only source of the vNIC's frames, so a director follows it. The director goes on with the former
 //! epoch until the server names the new one, and takes the next epoch if the server learns of a commit first. A frame
-//! in the tunnel names its epoch too, and the programs write that one here.
+//! in the tunnel names its epoch and shows the choice too, and the programs write both here.
+//!
+//! A director that the server has left serves the vNIC until it hears the next one's announcement: until then the LAN's
+//! switch sends the vNIC's frames here, and takes none for it from here. The server's farewell gives those frames the
+//! epoch that the server takes.
 
 use std::sync::atomic::Ordering;
 
@@ -16,6 +20,7 @@ use crate::kernel::Cell;
 const FOLLOWING: usize = 0;
 /// The programs do not look at this word.
 const LAST_CHOICE: usize = 1;
+const LEFT_IN: usize = 2;
 const RAILS: u64 = 3;
 const CHOSEN: u64 = 4;
 const NUMBER_SHIFT: u32 = 4;
@@ -43,6 +48,12 @@ impl Following {
                 | u64::from(choice.rails | choice.number << NUMBER_SHIFT)
         });
         cell.word(FOLLOWING).store(word, Ordering::Release);
+        cell.word(LEFT_IN).store(0, Ordering::Release);
+    }
+
+    /// The epoch of the server's farewell; 0 if it has said a word since.
+    pub fn left_in(cell: &Cell) -> Epoch {
+        Epoch(cell.word(LEFT_IN).load(Ordering::Acquire))
     }
 
     /// Notes which choice of which agent the server's word was about. Returns whether the one before was another one.
@@ -56,9 +67,11 @@ impl Following {
         cell.word(FOLLOWING).fetch_and(!CHOSEN, Ordering::AcqRel);
     }
 
-    /// The table has this epoch from now on. Only a director that carries the former epoch remembers it.
-    pub fn forget_before(cell: &Cell, epoch: Epoch) {
-        let is_over = |word: u64| word & CHOSEN == 0 && word >> EPOCH_SHIFT < epoch.0;
-        _ = cell.word(FOLLOWING).fetch_update(Ordering::AcqRel, Ordering::Acquire, |it| is_over(it).then_some(0));
+    /// The table has this epoch from now on. Only a director that carries the former epoch goes on with it. Another one
+    /// stays unchosen, also as the new home: a server without its agent goes on by the former one.
+    pub fn advance_to(cell: &Cell, epoch: Epoch) {
+        let is_over = |word: u64| word != 0 && word & CHOSEN == 0 && word >> EPOCH_SHIFT < epoch.0;
+        let advanced = |word: u64| is_over(word).then_some(epoch.0 << EPOCH_SHIFT | u64::from(word as u8));
+        _ = cell.word(FOLLOWING).fetch_update(Ordering::AcqRel, Ordering::Acquire, advanced);
     }
 }

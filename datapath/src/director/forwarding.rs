@@ -138,9 +138,13 @@ impl Adapter {
         self.cell.as_ref().and_then(Following::read)
     }
 
-    /// The epoch of the frames to its server.
+    /// The oldest epoch that its server may send in.
     pub fn epoch_in_use(&self) -> Epoch {
         self.following().map_or(self.epoch, |it| it.epoch)
+    }
+
+    pub fn epoch_to_server(&self) -> Epoch {
+        self.epoch_in_use().max(self.cell.as_ref().map_or(Epoch(0), Following::left_in))
     }
 
     /// Whether it is reached through this director now.

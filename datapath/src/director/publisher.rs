@@ -201,7 +201,7 @@ impl Builder {
         match known.and_then(|it| Some((it, it.cell.as_ref()?))) {
             Some((known, cell)) if goes_on && epoch >= known.epoch => {
                 if epoch > known.epoch {
-                    Following::forget_before(cell, epoch);
+                    Following::advance_to(cell, epoch);
                 }
                 return Some(cell.clone());
             }

@@ -3,13 +3,17 @@
 //! A director sends one every [`BEACON_EVERY`] to a multicast group of each rail, so many servers cost it what one does.
 //! A server sends a few each second to every director. They show that the tunnel works in that direction too, and they
 //! ask for unicast where the group's beacons do not arrive.
+//!
+//! A *farewell* tells a director that a vNIC has left it, and in which epoch. The director's program reads it, so it is in
+//! force before that director's process has run.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6, UdpSocket};
 
 use twinrail_datapath_sys::{device_of_address, interface_index};
-use twinrail_proto::domain::{Rail, RailAddresses};
+use twinrail_proto::domain::{AdapterId, Epoch, Rail, RailAddresses};
 use twinrail_proto::rail::{ClusterTag, TUNNEL_PORT};
 
+use super::label;
 use crate::rail::Nanos;
 
 /// Between two beacons of a director, whatever the cluster's timing is.
@@ -20,6 +24,9 @@ pub(crate) const LATELY: Nanos = 1_000_000_000;
 
 /// The network identifiers of VXLAN from here on are beacons.
 pub(crate) const FIRST_BEACON: u32 = 0xff_fff0;
+
+/// A director that knows no farewells takes one for a wish for unicast.
+const FAREWELL: u32 = FIRST_BEACON + 3;
 
 /// How a director's beacon travels. In a server's beacon: how the server wants the director's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +60,15 @@ impl BeaconSockets {
     /// `to`: None for the group. A beacon that cannot be sent is a beacon that is lost.
     pub fn send(&self, rail: Rail, to: Option<IpAddr>, kind: Beacon) {
         if let Some((socket, group)) = &self.open[rail.index()] {
-            _ = socket.send_to(&datagram(kind), to.map_or(*group, |it| SocketAddr::new(it, TUNNEL_PORT)));
+            let to = to.map_or(*group, |it| SocketAddr::new(it, TUNNEL_PORT));
+            _ = socket.send_to(&datagram(FIRST_BEACON + kind as u32), to);
+        }
+    }
+
+    pub fn send_farewell(&self, rail: Rail, to: IpAddr, adapter: AdapterId, epoch: Epoch) {
+        if let Some((socket, _)) = &self.open[rail.index()] {
+            let parts = [&datagram(FAREWELL)[..], &label(adapter).to_be_bytes(), &(epoch.0 as u32).to_be_bytes()];
+            _ = socket.send_to(&parts.concat(), (to, TUNNEL_PORT));
         }
     }
 }
@@ -81,7 +96,7 @@ fn open(own: IpAddr, cluster: ClusterTag) -> std::io::Result<(UdpSocket, SocketA
 }
 
 /// A VXLAN header (RFC 7348), and an Ethernet header of a type for experiments (IEEE 802, 9.2.3).
-fn datagram(kind: Beacon) -> [u8; 22] {
-    let [_, high, middle, low] = (FIRST_BEACON + kind as u32).to_be_bytes();
+fn datagram(identifier: u32) -> [u8; 22] {
+    let [_, high, middle, low] = identifier.to_be_bytes();
     [8, 0, 0, 0, high, middle, low, 0, 255, 255, 255, 255, 255, 255, 2, 0, 0, 0, 0, 0, 0x88, 0xb5]
 }

@@ -124,13 +124,16 @@ impl Steering {
         adapter.candidates().find(|&it| Some(slot(table, it)) == chosen).or(adapter.home)
     }
 
-    /// What each candidate is told. One without a tunnel hears only that it is chosen.
+    /// What each candidate is told. One without a tunnel hears only that it is chosen. The one that was just left hears
+    /// nothing, so that it serves the vNIC until the next one has announced it.
     pub fn words(&self, table: &Forwarding, adapter: &Adapter) -> Words {
         let sent_by = self.director(table, adapter);
-        let number = self.courses.get(&adapter.id.0).map_or(0, |it| it.number);
+        let course = self.courses.get(&adapter.id.0);
+        let (number, left) = (course.map_or(0, |it| it.number), course.and_then(|it| it.before).map(|it| it.0));
         let word = |director| {
             let chosen = Some(director) == sent_by;
             match self.way(adapter, slot(table, director)) {
+                Way::Tunnel(_) if !chosen && left == Some(slot(table, director)) => None,
                 Way::Tunnel(rails) => Some(Word { director, choice: Some(Choice { chosen, rails, number }) }),
                 Way::UserSpace => chosen.then_some(Word { director, choice: None }),
             }
@@ -196,7 +199,20 @@ impl Steering {
         }
         let rails = if let Way::Tunnel(rails) = self.way(adapter, chosen) { rails } else { 0 };
         let directors = (chosen, course.before.map_or(0, |it| it.0));
-        WayWord::new(epoch, directors, rails, adapter.paused).write(cell, epoch)
+        let changed = WayWord::new(epoch, directors, rails, adapter.paused).write(cell, epoch);
+        let is_heard = self.hearings.get(&former.chosen).is_some_and(|it| it.heard_for(now).is_some());
+        if chosen != former.chosen && (hands_over || is_heard) {
+            self.say_farewell(table, adapter, former.chosen);
+        }
+        changed
+    }
+
+    fn say_farewell(&self, table: &Forwarding, adapter: &Adapter, director: u32) {
+        let addresses = table.peers.cells().find(|(cell, _)| cell.slot() == director).map(|it| it.1);
+        let (Way::Tunnel(rails), Some(addresses)) = (self.way(adapter, director), addresses) else { return };
+        for rail in Rail::ALL.into_iter().filter(|it| rails & 1 << it.index() != 0) {
+            self.sockets.send_farewell(rail, addresses.on(rail), adapter.id, adapter.epoch);
+        }
     }
 
     /// Only directors with a tunnel stand by. A home without one is not left: it would not announce the vNIC's return.

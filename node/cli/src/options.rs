@@ -39,6 +39,10 @@ impl Options {
     pub fn dry_run(&self) -> bool {
         self.dry_run
     }
+
+    pub fn format(&self) -> Format {
+        self.output
+    }
 }
 
 /// Only verbs that change something that is there have it: what is new has no etag, and neither has the cluster.

@@ -89,9 +89,11 @@ impl Failover {
         let (shown, has_entry) = (state.shown(director), self.has_entry(state, director));
         let moves = shown.server != before.server || shown.releasing_to.is_some();
         let it = state.director_mut(director);
-        let overtaken = |it: &mut Following| shown.epoch != before.epoch && shown.epoch > it.epoch && !it.chosen;
         if !(moves && self.without(Rule::FollowingEnds)) {
-            it.following.take_if(|it| moves || !has_entry || overtaken(it));
+            it.following.take_if(|_| moves || !has_entry);
+            if let Some(following) = it.following.as_mut().filter(|it| shown.epoch != before.epoch && !it.chosen) {
+                following.epoch = following.epoch.max(shown.epoch);
+            }
         }
         let is_home = shown.home == director && has_entry;
         let may = it.following.map_or(is_home, |it| it.chosen);

@@ -48,6 +48,9 @@ impl Failover {
             self.violate(state, Property::LanOrder);
         }
         self.check_carrier(state, director, server, epoch);
+        if let Some(following) = &mut state.director_mut(director).following {
+            (following.epoch, following.chosen) = (following.epoch.max(epoch), true);
+        }
     }
 
     fn note_passed(&self, state: &State, frame: Up) {

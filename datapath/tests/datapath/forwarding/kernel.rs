@@ -10,7 +10,7 @@ use super::lab::{Machine, eventually, is_emulated};
 use super::{KERNEL, MAC_1, Site, number_after};
 
 impl Site {
-    fn pings(&self, from: &str, to: &str) -> bool {
+    pub(super) fn pings(&self, from: &str, to: &str) -> bool {
         self.lab.try_run(from, &format!("ping -c 1 -W 1 {to}")).status.success()
     }
 
@@ -19,7 +19,7 @@ impl Site {
     }
 
     /// A second director on the LAN, which stands by for adapter 1.
-    fn add_successor(&mut self) -> Machine {
+    pub(super) fn add_successor(&mut self) -> Machine {
         self.lab.add_machine("d2", 2, 65_535);
         self.lab.plug("d2", "lan0", "d2-lan", "lan", 1500);
         let mut director = self.lab.machine("director", "d2", 2, KERNEL);

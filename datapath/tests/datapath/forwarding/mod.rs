@@ -5,6 +5,7 @@ mod both_carriers;
 mod further_macs;
 mod kernel;
 mod lab;
+mod moves;
 
 use lab::{Lab, Machine, eventually, text};
 use twinrail_datapath::{Recorded, read_flight_records};

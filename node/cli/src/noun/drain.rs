@@ -34,8 +34,12 @@ pub(crate) async fn before(session: &Session, director: &str) -> Result<Before, 
     Ok(Before { homes: homes(session).await?, led: leader == director })
 }
 
+async fn vnics(session: &Session) -> Result<Vec<v1::Vnic>, Failure> {
+    Ok(list_all!(session, vnics.list_vnics(ListVnicsRequest { parent: ALL_PROFILES.into() }), vnics))
+}
+
 pub(crate) async fn homes(session: &Session) -> Result<Homes, Failure> {
-    let vnics = list_all!(session, vnics.list_vnics(ListVnicsRequest { parent: ALL_PROFILES.into() }), vnics);
+    let vnics = vnics(session).await?;
     let vhbas = list_all!(session, vhbas.list_vhbas(ListVhbasRequest { parent: ALL_PROFILES.into() }), vhbas);
     let vnics = vnics.into_iter().map(|it| (it.name, it.home));
     let homes = vnics
@@ -63,6 +67,7 @@ pub(crate) async fn until_empty(session: &Session, director: &str, before: Befor
             moved(&had, &now).iter().for_each(|line| eprintln!("{line}"));
             let left: BTreeSet<String> = now.into_iter().filter(|(_, home)| home == director).map(|it| it.0).collect();
             if left.is_empty() && !leads {
+                without_agent(director, &had, &vnics(session).await?).iter().for_each(|it| eprintln!("{it}"));
                 return Ok(());
             }
             let could_go = could_go(session, director, &left).await?;
@@ -85,6 +90,18 @@ pub fn moved(before: &Homes, now: &Homes) -> Vec<String> {
     let both = before.iter().filter_map(|(name, had)| Some((name, had, now.get(name)?)));
     let moved = both.filter(|(_, had, home)| had != home);
     moved.map(|(name, had, home)| format!("{}: {} > {}", short(name), short(had), short(home))).collect()
+}
+
+/// A server's kernel goes on without its agent, by the home that it had.
+fn without_agent(director: &str, had: &Homes, vnics: &[v1::Vnic]) -> Option<String> {
+    let is_unheard = |it: &v1::Device| it.state() == v1::DeviceState::Pending && it.carrier.is_none();
+    let unheard = vnics.iter().filter(|it| had.contains_key(&it.name) && it.device.as_ref().is_some_and(is_unheard));
+    let names: Vec<String> = unheard.map(|it| short(&it.name)).collect();
+    let (names, director) = ((!names.is_empty()).then(|| names.join(", "))?, short(director));
+    Some(format!(
+        "warning: no agent is heard for {names}. A server that runs without its agent goes on using {director}: start the \
+         agent before you stop {director}"
+    ))
 }
 
 /// Which of these another director could take now, by the leader's own plan.
