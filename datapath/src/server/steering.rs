@@ -197,19 +197,21 @@ impl Steering {
         } else if epoch != former.epoch || before != former.before || course.before.is_none() {
             end_handover(cell);
         }
+        let is_heard = || self.hearings.get(&former.chosen).is_some_and(|it| it.heard_for(now).is_some());
+        if chosen != former.chosen && (hands_over || is_heard()) {
+            self.say_farewell(table, (adapter, cell), former.chosen);
+        }
         let rails = if let Way::Tunnel(rails) = self.way(adapter, chosen) { rails } else { 0 };
         let directors = (chosen, course.before.map_or(0, |it| it.0));
-        let changed = WayWord::new(epoch, directors, rails, adapter.paused).write(cell, epoch);
-        let is_heard = self.hearings.get(&former.chosen).is_some_and(|it| it.heard_for(now).is_some());
-        if chosen != former.chosen && (hands_over || is_heard) {
-            self.say_farewell(table, adapter, former.chosen);
-        }
-        changed
+        WayWord::new(epoch, directors, rails, adapter.paused).write(cell, epoch)
     }
 
-    fn say_farewell(&self, table: &Forwarding, adapter: &Adapter, director: u32) {
+    /// The vNIC enters its epoch at the director that it leaves. Otherwise a frame of the next director could end the
+    /// former epoch before that one has the farewell.
+    fn say_farewell(&self, table: &Forwarding, (adapter, cell): (&Adapter, &Cell), director: u32) {
         let addresses = table.peers.cells().find(|(cell, _)| cell.slot() == director).map(|it| it.1);
         let (Way::Tunnel(rails), Some(addresses)) = (self.way(adapter, director), addresses) else { return };
+        WayWord::new(adapter.epoch, (director, director), rails, adapter.paused).write(cell, adapter.epoch);
         for rail in Rail::ALL.into_iter().filter(|it| rails & 1 << it.index() != 0) {
             self.sockets.send_farewell(rail, addresses.on(rail), adapter.id, adapter.epoch);
         }
