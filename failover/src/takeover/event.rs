@@ -113,7 +113,8 @@ pub enum Heard {
     RegistrationRefused(Lun),
     /// Everything that the last [`super::Effect::Replay`] named was answered or given back.
     Replayed,
-    /// Nothing that was sent in this session is unanswered; said after a hold.
+    /// Nothing that was sent in this session is unanswered; said after a hold, and before the end of a session
+    /// that the array asked for.
     Drained,
 }
 

@@ -10,6 +10,8 @@ use crate::Moment;
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Fence {
     fenced_by: FencedBy,
+    /// Nothing is left to end at these.
+    spared: BTreeSet<Lun>,
     phase: Phase,
     /// A list has come.
     listed: bool,
@@ -50,9 +52,10 @@ pub(super) struct Context<'a> {
 }
 
 impl Fence {
-    pub fn new(fenced_by: FencedBy) -> Self {
+    pub fn new(fenced_by: FencedBy, spared: BTreeSet<Lun>) -> Self {
         Self {
             fenced_by,
+            spared,
             phase: Phase::UnitAttentions,
             listed: false,
             past_first: false,
@@ -73,6 +76,10 @@ impl Fence {
     /// Whether new commands go out to some LUN.
     pub fn carries(&self) -> bool {
         !self.admitted.is_empty()
+    }
+
+    pub fn admitted(&self) -> &BTreeSet<Lun> {
+        &self.admitted
     }
 
     /// Whether commands of the initiator may be in flight.
@@ -271,8 +278,11 @@ impl Fence {
         match phase {
             Phase::UnitAttentions => self.begin_batch(context),
             Phase::Reset if self.needs_reset() => {
-                self.batch.values_mut().for_each(|step| *step = Step::Reset);
-                context.effects.extend(self.batch.keys().map(|&lun| Effect::ResetLun(lun)));
+                let spared = std::mem::take(&mut self.spared);
+                for (&lun, step) in self.batch.iter_mut().filter(|(lun, _)| !spared.contains(lun)) {
+                    *step = Step::Reset;
+                    context.effects.push(Effect::ResetLun(lun));
+                }
             }
             Phase::Reservations => self.batch.iter_mut().for_each(|(&lun, step)| *step = register(lun, context)),
             Phase::Replay => context.effects.push(Effect::Replay(self.batch.keys().copied().collect())),

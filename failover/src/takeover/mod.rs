@@ -49,7 +49,7 @@
 //! | Open | lost | Report, Hold, Confirm | Away |
 //! | UnitAttentions | first list | TestUnitReady each | |
 //! | UnitAttentions, Reset, Reservations | one busy for long | Report; it is one of those not seen before | |
-//! | UnitAttentions | all ready | ResetLun each | Reset |
+//! | UnitAttentions | all ready | ResetLun each, but for those that a clean logout spares | Reset |
 //! | Reset | one complete | TestUnitReady | |
 //! | Reset | one rejected | Report, and ResetLun after RETRY_RESET | |
 //! | Reset | one unanswered in time | Report | |
@@ -65,7 +65,8 @@
 //! Guarantees (rule 6):
 //! * No command of the initiator goes out before every command of earlier homes is dead at the target. Either LUN RESET
 //!   has been answered in *this* session for each admitted LUN, or the SAN is declared to fence by its login and showed
-//!   the LUN from the beginning.
+//!   the LUN from the beginning, or this director had fenced it for its last session, left that with nothing unanswered,
+//!   and no other one can have been the home since. A reset ends other hosts' commands, so it is spared where it can be.
 //! * An array that blocks the login until old commands have ended is waited for, and fenced like any other: what blocks
 //!   today may not tomorrow. A slow array is reported and waited for. No phase is skipped because it takes long.
 //! * **A replaced home that does not know it yet does no harm.** Its login may arrive late and end the *successor's*
@@ -86,6 +87,7 @@ mod replay;
 mod session;
 mod times;
 
+use std::collections::BTreeSet;
 use std::hash::{Hash, Hasher};
 use std::time::Duration;
 
@@ -141,7 +143,18 @@ pub struct Takeover {
     /// Of the last question. Answers to earlier ones say too little.
     confirmation: u64,
     state: State,
+    /// What the last session has admitted.
+    fenced: Fenced,
+    /// That session has nothing unanswered, and sends nothing more.
+    drained: bool,
     times: Times,
+}
+
+/// LUNs at which no command of an epoch before this one is alive.
+#[derive(Clone, Debug, Default, Hash)]
+struct Fenced {
+    epoch: Epoch,
+    luns: BTreeSet<Lun>,
 }
 
 #[derive(Clone, Debug, Default, Hash)]
@@ -178,8 +191,10 @@ enum Then {
 /// All but the times, which decide nothing: machines that differ only in those do the same from here on.
 impl Hash for Takeover {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
-        let Self { newest, assignment, lease, login, confirmation, state, times: _ } = self;
-        (newest, assignment, lease, login, confirmation, state).hash(hasher);
+        let Self { newest, assignment, lease, login, confirmation, state, fenced, drained, times: _ } = self;
+        let fenced =
+            (*drained || matches!(state, State::Finishing { .. } | State::LoggingOut { .. })).then_some(fenced);
+        (newest, assignment, lease, login, confirmation, state, fenced, drained).hash(hasher);
     }
 }
 

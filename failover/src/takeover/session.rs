@@ -1,15 +1,18 @@
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::fence::{Context, Fence};
 use super::{
-    Assignment, Effect, Heard, LOG_OUT_WITHIN, LoginRefusal, MAX_RETRY, Phase, RETRY_DENIED, RETRY_LOGIN, Report,
-    State, Takeover, Then,
+    Assignment, Effect, Fenced, Heard, LOG_OUT_WITHIN, LoginRefusal, Lun, MAX_RETRY, Phase, RETRY_DENIED, RETRY_LOGIN,
+    Report, State, Takeover, Then,
 };
 use crate::Moment;
 
 /// How sessions begin and end.
 impl Takeover {
     pub(super) fn on_heard(&mut self, heard: Heard, now: Moment, effects: &mut Vec<Effect>) {
+        let has_session = matches!(self.state, State::Open(_) | State::Finishing { .. } | State::LoggingOut { .. });
+        self.drained |= heard == Heard::Drained && has_session;
         match self.state {
             State::Idle | State::Lapsed | State::Away { .. } => {}
             State::LoggingIn => self.on_login_heard(heard, now, effects),
@@ -27,7 +30,7 @@ impl Takeover {
         match heard {
             Heard::LoggedIn => {
                 self.confirm(effects);
-                self.state = State::Open(Fence::new(self.assignment().fenced_by));
+                self.state = State::Open(Fence::new(self.assignment().fenced_by, self.take_spared()));
                 self.in_fence(now, effects, |fence, context| fence.begin(context));
             }
             Heard::LoginRefused { cause, retry_after } => {
@@ -41,6 +44,13 @@ impl Takeover {
             }
             _ => {}
         }
+    }
+
+    /// The LUNs that need no reset. Epochs grow by one, so no other home was between.
+    fn take_spared(&mut self) -> BTreeSet<Lun> {
+        let Fenced { epoch, luns } = std::mem::take(&mut self.fenced);
+        let is_clean = std::mem::take(&mut self.drained) && self.assigned() <= epoch.next();
+        if is_clean { luns } else { BTreeSet::new() }
     }
 
     /// A session that carried is missed at once; one that broke on the way there may break again.
@@ -61,6 +71,7 @@ impl Takeover {
         if let (State::Open(fence), Some(assignment)) = (&mut self.state, &mut self.assignment) {
             let registrations = &mut assignment.registrations;
             step(fence, &mut Context { registrations, times: &mut self.times, effects, now });
+            self.fenced = Fenced { epoch: assignment.epoch, luns: fence.admitted().clone() };
         }
     }
 

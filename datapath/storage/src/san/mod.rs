@@ -148,6 +148,8 @@ pub enum Report {
     },
     /// Other LUNs may be shown now than at the last REPORT LUNS.
     LunsChanged,
+    /// A command of the session's own met this unit attention, which is told no second time.
+    Attention(SenseCode),
     /// The last report. What was in flight has an unknown outcome.
     Ended(SessionEnd),
 }
@@ -157,6 +159,8 @@ pub enum Report {
 pub enum SessionEnd {
     #[error("logged out")]
     LoggedOut,
+    #[error("the target asked for a logout")]
+    SentAway,
     /// The same identity logged in elsewhere.
     #[error("replaced by a new login of the same identity")]
     Replaced,

@@ -262,6 +262,44 @@ fn a_planned_move_finishes_logs_out_and_releases_in_this_order() {
     assert_eq!(short(&again), "released 5", "the word may have been lost");
 }
 
+/// What the next session does when its LUNs are ready. The former one had 1 and 2.
+fn resets_of(mut takeover: Takeover) -> String {
+    heard(&mut takeover, Heard::LoggedIn);
+    heard(&mut takeover, Heard::LunsReported(luns(&[1, 2, 3])));
+    ready(&mut takeover, &[1, 2]);
+    hear(&mut takeover, Heard::Ready(lun(3)), 1100)
+}
+
+#[test]
+fn no_lun_is_reset_after_a_clean_logout_unless_another_home_may_have_been_between() {
+    let all = "reset 1, reset 2, reset 3";
+    for (drained, epoch, resets) in [(true, EPOCH + 1, "reset 3"), (true, EPOCH + 2, all), (false, EPOCH + 1, all)] {
+        let mut takeover = on_the_way("Finishing");
+        match drained {
+            true => heard(&mut takeover, Heard::Drained),
+            false => _ = takeover.on_event(Event::Tick, at(REACHED) + FINISH_WITHIN),
+        }
+        heard(&mut takeover, Heard::LoggedOut);
+        told(&mut takeover, assigned(epoch));
+        assert_eq!(resets_of(takeover), resets, "drained: {drained}, epoch {epoch}");
+    }
+}
+
+#[test]
+fn a_clean_logout_that_the_array_asked_for_spares_one_session_its_resets() {
+    let lose = |takeover: &mut Takeover| {
+        heard(takeover, Heard::Lost);
+        confirm(takeover, 2000);
+    };
+    let mut takeover = on_the_way("Admitted");
+    heard(&mut takeover, Heard::Drained);
+    lose(&mut takeover);
+    assert_eq!(resets_of(takeover.clone()), "reset 3");
+    heard(&mut takeover, Heard::LoggedIn);
+    lose(&mut takeover);
+    assert_eq!(resets_of(takeover), "reset 1, reset 2, reset 3");
+}
+
 #[test]
 fn a_move_does_not_wait_for_ever() {
     let mut takeover = on_the_way("Finishing");

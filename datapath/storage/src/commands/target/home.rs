@@ -228,6 +228,10 @@ impl Target {
     }
 
     pub(super) fn session_ended(&mut self, end: SessionEnd) {
+        if end == SessionEnd::SentAway {
+            self.admission.hold();
+            self.tell_if_drained();
+        }
         self.give_up();
         self.stop(RefusalCause::Fencing);
         // What the array still has to say is not heard, and wakes nobody.

@@ -116,7 +116,7 @@ pub enum News {
         answer: TaskAnswer,
     },
     ResetUnanswered(Lun),
-    /// After a hold: nothing of the agent is at the SAN.
+    /// After a hold, or a logout that the array asked for: nothing of the agent is at the SAN.
     Drained,
     /// The SAN's session is over, and with it this target: log in again, and make another one.
     Ended(SessionEnd),
@@ -415,6 +415,7 @@ impl Target {
             Report::Completed { tag, response } => self.completed(tag, response, now),
             Report::Managed { tag, answer } => self.managed(tag, answer, now),
             Report::LunsChanged => self.luns_changed(),
+            Report::Attention(code) => self.attention(code, now),
             Report::Ended(end) => self.session_ended(end),
         }
         self.tell_if_drained();

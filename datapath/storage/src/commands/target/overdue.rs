@@ -8,6 +8,8 @@
 //!       └── none ──▶ the session ends; after the next fence everything is sent again
 //! ```
 
+use std::collections::BTreeSet;
+
 use twinrail_datapath::Nanos;
 
 use super::fence_commands::RETRY;
@@ -54,6 +56,15 @@ impl Target {
             flight.due = flight.due.min(now + SUSPECT_WITHIN);
             self.none_due_before = self.none_due_before.min(flight.due);
         }
+    }
+
+    /// It is not known which LUN said it.
+    pub(super) fn attention(&mut self, code: SenseCode, now: Nanos) {
+        if says_that_commands_ended(code) {
+            let luns: BTreeSet<Lun> = self.tags.values().map(|it| it.lun).collect();
+            luns.into_iter().for_each(|lun| self.doubt_older(Tag(u64::MAX), lun, now));
+        }
+        self.luns_changed();
     }
 
     /// Has the array end what has taken too long.

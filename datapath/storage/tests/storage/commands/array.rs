@@ -90,16 +90,20 @@ impl Array {
 
     /// Shows others, and says so in the first login.
     pub fn change_luns(&self, shown: BTreeSet<Lun>) {
-        let mut state = self.lock();
-        state.shown = shown;
-        state.logins.get_mut(&1).expect("a login").reports.push((0, Report::LunsChanged));
+        self.lock().shown = shown;
+        self.report(Report::LunsChanged);
+    }
+
+    /// In the first login.
+    pub fn report(&self, report: Report) {
+        self.lock().logins.get_mut(&1).expect("a login").reports.push((0, report));
     }
 
     /// The array ends the login.
-    pub fn end(&self, number: u64) {
+    pub fn end(&self, number: u64, end: SessionEnd) {
         let mut state = self.lock();
         let login = state.logins.get_mut(&number).expect("a login");
-        login.reports.push((0, Report::Ended(SessionEnd::Closed)));
+        login.reports.push((0, Report::Ended(end)));
         login.flying.clear();
     }
 }

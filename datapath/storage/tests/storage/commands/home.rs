@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use twinrail_proto::rail::command::{Body, CommandNumber, Notice, RefusalCause};
 use twinrail_storage::commands::initiator::outcome_unknown;
 use twinrail_storage::commands::target::{LIST_AGAIN, News, TargetConfig};
+use twinrail_storage::san::SessionEnd;
 use twinrail_storage::scsi::{Cdb, Command, Lun, SenseCode, Status, TaskAnswer, TaskFunction, TaskManagement};
 
 use super::pair::{Pair, write};
@@ -205,6 +206,21 @@ fn a_home_that_may_not_carry_has_no_deadline_for_what_waits() {
     pair.target.pause(RefusalCause::NoLease);
     pair.pass(10 * SECOND);
     assert!(pair.target.next_deadline().is_none_or(|it| it > pair.now), "its thread would never sleep");
+}
+
+#[test]
+fn a_logout_that_the_array_asked_for_is_clean_only_if_nothing_is_unanswered() {
+    for (end, busy, clean) in
+        [(SessionEnd::SentAway, false, true), (SessionEnd::SentAway, true, false), (SessionEnd::Closed, false, false)]
+    {
+        let mut pair = Pair::with_longest(0);
+        pair.array.lock().forgets = busy;
+        pair.submit(write(1));
+        pair.pass(MS);
+        pair.array.end(1, end);
+        pair.pass(MS);
+        assert_eq!(pair.news.contains(&News::Drained), clean, "{:?}", pair.news);
+    }
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use twinrail_proto::rail::command::{CommandNumber, RefusalCause};
 use twinrail_storage::commands::initiator::{Effect, other_array, outcome_unknown};
 use twinrail_storage::commands::target::TargetConfig;
+use twinrail_storage::san::SessionEnd;
 use twinrail_storage::scsi::{Lun, TaskAnswer, TaskFunction, TaskManagement};
 
 use super::pair::{Pair, compare_and_write, serving, write};
@@ -126,7 +127,7 @@ fn a_lapsed_lease_loses_nothing_when_it_comes_back_with_the_same_epoch() {
 fn a_session_that_ends_ends_the_target() {
     let mut pair = Pair::with_longest(10 * SECOND);
     pair.submit(write(1));
-    pair.array.end(1);
+    pair.array.end(1, SessionEnd::Closed);
     pair.pass(SECOND);
     assert_eq!(pair.ended, 1);
     pair.submit(write(2));

@@ -3,6 +3,7 @@
 use twinrail_proto::rail::command::{Body, Credits, MAX_DATA, Notice, RefusalCause};
 use twinrail_storage::commands::initiator::{NotTaken, Timeouts, nobody_took_it, outcome_unknown, timed_out};
 use twinrail_storage::commands::target::SLOW;
+use twinrail_storage::san::Report;
 use twinrail_storage::scsi::{Command, Lun, SenseCode};
 
 use super::pair::{Pair, write};
@@ -114,6 +115,17 @@ fn after_the_reset_of_another_host_what_the_array_forgot_ends_soon() {
         assert!(pair.answers().contains(&told.0) && pair.answers().contains(&4), "{code}");
         assert!(!pair.answers().contains(&elsewhere.0), "{code}: the other LUN was not reset");
     }
+}
+
+#[test]
+fn the_same_when_a_question_of_the_session_has_met_the_unit_attention() {
+    let mut pair = Pair::with_longest(0);
+    pair.array.lock().forgets = true;
+    let lost = pair.submit(write(1));
+    pair.array.lock().forgets = false;
+    pair.array.report(Report::Attention(SenseCode::DEVICE_RESET));
+    pair.pass_steps(7, SECOND);
+    assert!(pair.completed.contains(&(lost, outcome_unknown())));
 }
 
 #[test]

@@ -96,11 +96,8 @@ impl AluaSession {
     }
 
     fn answered(&mut self, tag: Tag, response: &Response, now: Nanos, into: &mut Vec<Report>) {
-        // What the unit had to tell is told no second time: the layers above look at their LUNs again.
-        let attention = response.sense.filter(|it| it.key == SenseKey::UnitAttention);
-        if attention.is_some_and(|it| it.code != SenseCode::ACCESS_STATE_CHANGED) {
-            into.push(Report::LunsChanged);
-        }
+        let attention = response.sense.filter(|it| it.key == SenseKey::UnitAttention).map(|it| it.code);
+        into.extend(attention.filter(|it| *it != SenseCode::ACCESS_STATE_CHANGED).map(Report::Attention));
         if tag == self.tag && self.survey.is_asking() {
             self.survey.answered(response);
             self.ask(now);

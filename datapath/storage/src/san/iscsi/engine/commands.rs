@@ -8,7 +8,9 @@ use crate::san::iscsi::pdu::{
     DataOut, FromInitiator, NO_TAG, NopIn, NopOut, ReadyToTransfer, ScsiCommand, Serial, TaskManagementRequest,
 };
 use crate::san::{NotTaken, Refused, Tag};
-use crate::scsi::{Command, Response, Sense, SenseCode, TaskAnswer, TaskAttribute, TaskFunction, TaskManagement};
+use crate::scsi::{
+    Command, Response, Sense, SenseCode, TaskAnswer, TaskAttribute, TaskFunction, TaskManagement, Transfer,
+};
 
 /// The longest data of one command, in octets, either way. Longer than what any initiator of ours sends, and short enough
 /// that one command cannot take a director's memory.
@@ -59,11 +61,13 @@ impl Engine {
             received: 0,
             data_sn: Serial(0),
         }));
+        // Without a direction a target would not say how much data had no room.
+        let named = command.cdb.transfer(1).filter(|_| length == 0 && command.data_in_length == 0);
         let header = FromInitiator::ScsiCommand(ScsiCommand {
             immediate: false,
             last: unsolicited == immediate,
-            read: command.data_in_length > 0,
-            write: length > 0,
+            read: command.data_in_length > 0 || matches!(named, Some(Transfer::In(1..))),
+            write: length > 0 || matches!(named, Some(Transfer::Out(1..))),
             attribute: attribute(command.attribute),
             lun: command.lun.octets(),
             task_tag,

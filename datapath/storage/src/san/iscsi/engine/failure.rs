@@ -101,6 +101,7 @@ impl From<Failure> for SessionEnd {
             Failure::Silent(time) => Self::Silent(time),
             Failure::Closed => Self::Closed,
             Failure::Connection { operation, reason } => Self::Connection { operation, reason },
+            Failure::SentAway(1 | 4) => Self::SentAway,
             Failure::SentAway(_) | Failure::Moved { .. } => Self::Unavailable(failure.to_string()),
         }
     }

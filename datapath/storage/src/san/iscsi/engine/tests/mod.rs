@@ -435,7 +435,7 @@ fn asynchronous_messages_are_obeyed() {
     converse(&mut engine, &mut peer, 4096);
     assert!(matches!(peer.seen.last(), Some(FromInitiator::Logout(_))));
     let [Event::Ended(end)] = &events(&mut engine)[..] else { panic!("it was sent away") };
-    assert!(matches!(SessionEnd::from(end.clone()), SessionEnd::Unavailable(_)));
+    assert_eq!(SessionEnd::from(end.clone()), SessionEnd::SentAway);
 }
 
 /// EqualLogic's arrays say then that there is no such unit.
