@@ -26,7 +26,7 @@ pub struct Command {
     /// another pool than the template draws from now, a vHBA that changes its SAN is another adapter, and a director and a
     /// server get no address in common; from 3 on a vHBA that is made again on another SAN is another adapter, too; from 4 on an
     /// adapter that is made again, or was never carried, is newer than all that servers have followed, and a timing is set only where the
-    /// cluster has the one of which it was made; from 5 on a binding has the revision at which it began.
+    /// cluster has the one of which it was made; from 5 on a binding has the revision at which it began; from 6 on the vHBAs of a profile may share a WWNN.
     #[serde(default, skip_serializing_if = "is_first")]
     pub rules: u8,
     pub operation: Operation,
@@ -337,12 +337,15 @@ impl Vocabulary {
     pub const RULES_5: Self = Self(9);
     /// SANs have mutual CHAP, and CHAP for each vHBA.
     pub const MORE_CHAP: Self = Self(10);
-    pub const NEWEST: Self = Self::MORE_CHAP;
+    /// The rules 6.
+    pub const RULES_6: Self = Self(11);
+    pub const NEWEST: Self = Self::RULES_6;
 }
 
 impl Command {
     /// The newest first, with what a director must know for them.
-    pub const RULES: [(Vocabulary, u8); 6] = [
+    pub const RULES: [(Vocabulary, u8); 7] = [
+        (Vocabulary::RULES_6, 6),
         (Vocabulary::RULES_5, 5),
         (Vocabulary::RESTS, 4),
         (Vocabulary::RULES_3, 3),

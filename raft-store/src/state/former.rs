@@ -25,6 +25,9 @@ impl State {
             macs.extend(of_profile(&self.record.former_macs, profile, &adapter, &named_macs));
             wwns.extend(of_profile(&self.record.former_wwns, profile, &adapter, &named_wwns));
         }
+        for (profile, adapter, wwnn) in named_wwnns(&operation) {
+            wwns.extend(of_profile(&self.record.former_wwns, profile, &adapter, &[wwnn]));
+        }
         if macs.is_empty() && wwns.is_empty() {
             return operation;
         }
@@ -74,6 +77,17 @@ fn named(operation: &Operation) -> Option<(&Name, String, Vec<MacAddress>, Vec<W
         }
         _ => None,
     }
+}
+
+/// The same of the WWNNs of a new profile. One that was shared is remembered for only one of its vHBAs.
+fn named_wwnns(operation: &Operation) -> Vec<(&Name, String, Wwn)> {
+    let Operation::CreateProfile { name, spec } = operation else { return Vec::new() };
+    let fixed = spec.vhbas.iter().filter_map(|(vhba, it)| match it.wwn {
+        WwnSource::Fixed { wwnn, .. } => Some((vhba, wwnn)),
+        WwnSource::Pool(_) => None,
+    });
+    let all = fixed.chain(spec.template_wwns.iter().map(|(vhba, it)| (vhba, it.1)));
+    all.map(|(vhba, wwnn)| (name, adapter_path(name, AdapterKind::Vhba, vhba), wwnn)).collect()
 }
 
 /// Those that another adapter of the profile had: they are given to this one.

@@ -54,7 +54,7 @@ pub struct VhbaContent {
     /// Give it this port name.
     #[arg(long, requires = "wwnn")]
     wwpn: Option<String>,
-    /// Give it this node name.
+    /// Give it this node name; vHBAs of one profile may share one.
     #[arg(long, requires = "wwpn")]
     wwnn: Option<String>,
     /// The QoS policy; an empty one takes it away.

@@ -124,7 +124,8 @@ impl Draft<'_> {
             };
             for (node, wwn) in [(false, vhba.wwpn), (true, vhba.wwnn)] {
                 let kept = after.is_some_and(|after| after.vhbas.values().any(|it| [it.wwpn, it.wwnn].contains(&wwn)));
-                if !kept {
+                // A shared WWNN returns to the vHBA that drew it.
+                if !kept && (pool.is_some() || !released.wwns.contains_key(&wwn)) {
                     let adapter = adapter_path(&before.name, AdapterKind::Vhba, &vhba.name);
                     let san = (self.rules > 2).then(|| vhba.san.clone());
                     let former = Former { adapter, id: vhba.id, node, san };

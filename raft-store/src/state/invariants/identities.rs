@@ -1,6 +1,7 @@
-//! Invariant (rule 1): no two adapters hold the same MAC or WWN, and no adapter holds one that is in quarantine.
+//! Invariant (rule 1): no two adapters hold the same MAC or WWN, and no adapter holds one that is in quarantine. The
+//! exception is the WWNN that vHBAs of one profile share.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{MacSource, WwnSource};
 
@@ -21,8 +22,9 @@ pub(super) fn check(state: &State) -> Vec<String> {
                 problems.push(format!("adapter {} has another MAC than it was given", vnic.id));
             }
         }
+        let mut nodes = BTreeSet::new();
         for vhba in profile.vhbas.values() {
-            for wwn in [vhba.wwpn, vhba.wwnn] {
+            for wwn in [Some(vhba.wwpn), nodes.insert(vhba.wwnn).then_some(vhba.wwnn)].into_iter().flatten() {
                 if let Some(other) = wwns.insert(wwn, vhba.id) {
                     problems.push(format!("{wwn} is held by adapters {other} and {}", vhba.id));
                 }

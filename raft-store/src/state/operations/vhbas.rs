@@ -1,4 +1,5 @@
-//! vHBAs of a profile. Both world-wide names come from one source.
+//! vHBAs of a profile. Both world-wide names come from one source. The vHBAs of a profile may share a WWNN, as the
+//! ports of one card do: they are always on one server.
 
 use twinrail_proto::domain::{
     AdapterId, AdapterKind, Home, Name, Profile, Revision, Vhba, VhbaTemplate, Wwn, WwnSource,
@@ -27,7 +28,7 @@ pub(super) fn update(
     let present = (before.wwpn, before.wwnn);
     let (wwpn, wwnn) = match &spec.wwn {
         unchanged if *unchanged == before.wwn_source => present,
-        other => obtain(draft, other, Some(present), ("vhba", &path))?,
+        other => obtain(draft, other, (Some(present), &shared_wwnns(draft, profile, name)?), ("vhba", &path))?,
     };
     let (id, home) = match spec.san == before.san {
         true => (before.id, before.home),
@@ -79,17 +80,20 @@ pub(super) fn add(
     }
     check_vhba(draft, field, spec)?;
     let VhbaSpec { san, qos, wwn: mut wwn_source, luns } = spec.clone();
+    let shared = shared_wwnns(draft, profile, name)?;
     let (wwpn, wwnn) = match (wanted, &mut wwn_source) {
         (Some((wwpn, wwnn)), WwnSource::Pool(pool)) => {
             *pool = pool_holding(draft, pool, wwpn);
             for (part, wwn) in [("wwpn", wwpn), ("wwnn", wwnn)] {
                 let field = &format!("template_wwns[{name}].{part}");
                 check_of_pool(draft, pool, wwn, field)?;
-                draft.claim_wwn(wwn, Taker { field, adapter: &path })?;
+                if part == "wwpn" || !shared.contains(&wwn) {
+                    draft.claim_wwn(wwn, Taker { field, adapter: &path })?;
+                }
             }
             (wwpn, wwnn)
         }
-        (_, source) => obtain(draft, source, None, (field, &path))?,
+        (_, source) => obtain(draft, source, (None, &shared), (field, &path))?,
     };
     let (id, home) = draft.start_adapter(draft.former_of_wwn(wwpn, &san))?;
     let vhba = Vhba { name: name.clone(), id, wwpn, wwnn, wwn_source, san, qos, luns, home };
@@ -97,11 +101,17 @@ pub(super) fn add(
     Ok(())
 }
 
-/// WWPN and WWNN. Of fixed ones, what the adapter has already (`present`) need not be free.
+/// Those of the profile's other vHBAs.
+fn shared_wwnns(draft: &Draft<'_>, profile: &Name, name: &Name) -> Result<Vec<Wwn>, Rejection> {
+    let others = draft.require::<Profile>(profile)?.vhbas.values().filter(|it| draft.rules > 5 && it.name != *name);
+    Ok(others.map(|it| it.wwnn).collect())
+}
+
+/// WWPN and WWNN. Of fixed ones, what the adapter has already (`present`) need not be free, nor a WWNN that is `shared`.
 fn obtain(
     draft: &mut Draft<'_>,
     source: &WwnSource,
-    present: Option<(Wwn, Wwn)>,
+    (present, shared): (Option<(Wwn, Wwn)>, &[Wwn]),
     (field, adapter): (&str, &str),
 ) -> Result<(Wwn, Wwn), Rejection> {
     match source {
@@ -114,7 +124,8 @@ fn obtain(
             format!("{wwpn} is given as WWPN and as WWNN; port and node need one each"),
         )),
         WwnSource::Fixed { wwpn, wwnn } => {
-            let held = |wwn: Wwn| present.is_some_and(|(port, node)| [port, node].contains(&wwn));
+            let own = |wwn: Wwn| present.is_some_and(|(port, node)| [port, node].contains(&wwn));
+            let held = |wwn: Wwn| if shared.contains(&wwn) { wwn == *wwnn } else { own(wwn) };
             for (part, wwn) in [("wwpn", *wwpn), ("wwnn", *wwnn)].into_iter().filter(|&(_, wwn)| !held(wwn)) {
                 draft.claim_wwn(wwn, Taker { field: &format!("{field}.fixed_wwns.{part}"), adapter })?;
             }
