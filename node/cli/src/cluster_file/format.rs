@@ -80,8 +80,19 @@ pub fn parse(octets: &[u8], source: &str) -> Result<ClusterFile, String> {
     }
     toml::from_str(&text).map_err(|error| {
         let meant = meant(error.message()).map(|meant| format!("did you mean `{meant}`?\n")).unwrap_or_default();
-        format!("{source} is not valid:\n{error}{meant}").trim_end().to_owned()
+        format!("{source} is not valid:\n{}{meant}", without_secrets(&error, &text)).trim_end().to_owned()
     })
+}
+
+/// The error quotes its line, unless somebody may have typed a secret into that.
+fn without_secrets(error: &toml::de::Error, text: &str) -> String {
+    let line = error.span().and_then(|it| text.get(..it.start)).map_or(0, |it| it.matches('\n').count());
+    let quoted = text.lines().nth(line).unwrap_or_default().to_lowercase().replace("secret_file", "");
+    let is_key = |rest: &str| rest.trim_start_matches(['"', '\'', ' ', '\t']).starts_with('=');
+    match ["secret", "password"].iter().any(|word| quoted.split(word).skip(1).any(is_key)) {
+        true => format!("line {}: {}\nsecrets stand in files of their own\n", line + 1, error.message()),
+        false => error.to_string(),
+    }
 }
 
 /// Editors save UTF-8 with a byte-order mark or without, and some UTF-16, which has one always.
@@ -111,4 +122,20 @@ fn meant(message: &str) -> Option<String> {
     let mut quoted = names.split('`').skip(1).step_by(2).map(str::to_owned);
     let unknown = quoted.next()?;
     closest(&unknown, &quoted.collect::<Vec<_>>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_that_was_typed_is_not_repeated() {
+        for line in
+            ["chap_secret = \"hunter2\"", "target_chap = { user = \"a\", Secret=\"hunter2\" }", "password = hunter2"]
+        {
+            let said = parse(format!("[san.array]\n{line}\n").as_bytes(), "file").unwrap_err();
+            assert!(said.contains("line 2") && !said.contains("hunter2"), "{said}");
+        }
+        assert!(parse(b"[san.array]\nchap_secret_file = 7\n", "file").unwrap_err().contains("chap_secret_file = 7"));
+    }
 }

@@ -7,7 +7,7 @@ use twinrail_proto::domain::Wwn;
 use twinrail_proto::grpc::v1;
 
 use crate::failure::Failure;
-use crate::spec::Words;
+use crate::spec::{Words, each};
 use crate::text::read_secret;
 
 #[derive(Args, Debug, Default)]
@@ -31,8 +31,8 @@ pub struct ChapSettings {
     #[arg(long, conflicts_with = "target_chap_user")]
     no_target_chap: bool,
     /// iSCSI: a vHBA's own CHAP user, as 50:01:43:80:00:00:00:01,user=db,secret-file=db.secret; may be repeated.
-    #[arg(long, value_name = "WWPN,user=USER,secret-file=FILE", value_parser = vhba_chap)]
-    vhba_chap: Vec<(Wwn, String, PathBuf)>,
+    #[arg(long, value_name = "WWPN,user=USER,secret-file=FILE")]
+    vhba_chap: Vec<String>,
     /// iSCSI: that vHBA logs in as the SAN's user again.
     #[arg(long, value_name = "WWPN")]
     remove_vhba_chap: Vec<Wwn>,
@@ -58,7 +58,7 @@ impl ChapSettings {
                 return Err(Failure::Usage(format!("--remove-vhba-chap {wwpn}: it has no CHAP user of its own")));
             }
         }
-        for (wwpn, user, file) in self.vhba_chap {
+        for (wwpn, user, file) in each(&self.vhba_chap, |it| vhba_chap(it))? {
             san.vhba_chap.insert(wwpn.to_string(), read_chap("--vhba-chap", user, &file)?);
         }
         Ok(())
@@ -70,11 +70,27 @@ pub fn read_chap(option: &str, user: String, file: &Path) -> Result<v1::Chap, Fa
     Ok(v1::Chap { user, secret })
 }
 
-/// For clap.
+/// No message repeats the text: somebody may have typed the secret into it.
 fn vhba_chap(text: &str) -> Result<(Wwn, String, PathBuf), String> {
-    let mut parts = text.split(',');
-    let words = Words::new(parts.next().unwrap_or_default(), parts, &["user", "secret-file"])?;
-    let user = words.get("user").ok_or("user= is missing")?.to_owned();
-    let file = words.get("secret-file").ok_or("secret-file= is missing")?.into();
-    Ok((words.name.parse().map_err(|error| format!("{error}"))?, user, file))
+    let read = || {
+        let mut parts = text.split(',');
+        let words = Words::new(parts.next()?, parts, &["user", "secret-file"]).ok()?;
+        Some((words.get("user")?.to_owned(), words.get("secret-file")?.into(), words.name))
+    };
+    let form = "--vhba-chap takes WWPN,user=USER,secret-file=FILE; the secret is the first line of that file";
+    let (user, file, wwpn) = read().ok_or(form)?;
+    Ok((wwpn.parse().map_err(|error| format!("--vhba-chap: {error}"))?, user, file))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_secret_that_was_typed_is_not_repeated() {
+        for text in ["user=db,secret=hunter2hunter2", "user=db,hunter2hunter2", "hunter2=hunter2"] {
+            let said = vhba_chap(&format!("50:01:43:80:00:00:00:01,{text}")).unwrap_err();
+            assert!(said.contains("secret-file=FILE") && !said.contains("hunter2"), "{said}");
+        }
+    }
 }
