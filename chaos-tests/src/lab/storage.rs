@@ -28,6 +28,7 @@ const MEBIBYTE: u64 = 1 << 20;
 pub struct Vhba {
     /// `profiles/{profile}/vhbas/{vhba}`
     pub name: String,
+    pub adapter_id: u32,
     pub wwpn: String,
     pub home: Home,
     pub session: Option<Session>,

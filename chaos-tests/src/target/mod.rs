@@ -1,4 +1,5 @@
-//! An iSCSI target (RFC 7143) in front of any [`San`], so that third-party initiators can test the SAN of files.
+//! An iSCSI target (RFC 7143) in front of any [`San`], so that third-party initiators can test the SAN of files,
+//! and a server's [`Vhbas`].
 //!
 //! ```text
 //!   iscsi-test-cu, libiscsi ── TCP ──▶ connection: PDUs, numbers ── login: who, and how
@@ -13,6 +14,7 @@
 mod connection;
 mod login;
 mod tasks;
+mod vhbas;
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -20,6 +22,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU16, Ordering};
 
 use twinrail_storage::san::San;
+pub use vhbas::Vhbas;
 
 /// A target and the SAN behind it.
 pub struct Target {

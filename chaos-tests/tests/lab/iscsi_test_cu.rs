@@ -1,14 +1,20 @@
-//! libiscsi's test suite against the SAN of files, which is offered as an iSCSI target for it. Needs Debian's libiscsi-bin.
+//! libiscsi's test suite against the SAN of files and through vHBAs, which are offered as iSCSI targets for it. Needs Debian's libiscsi-bin.
 
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, TcpListener};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
+use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::target::Target;
+use twinrail_chaos_tests::lab::array::{Array, initiator};
+use twinrail_chaos_tests::lab::storage::{self, PROFILE, SAN, VHBA, add_array};
+use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_chaos_tests::target::{Target, Vhbas};
 use twinrail_proto::domain::Wwn;
 use twinrail_storage::san::file::{DiskConfig, FileSan, FileSanConfig};
+
+use crate::harness::in_lab;
 
 const TARGET: &str = "iqn.2026-01.io.twinrail:files";
 const FIRST: u64 = 0x5001_4380_0000_0001;
@@ -38,6 +44,9 @@ const EXPLAINED: [(&str, &str); 10] = [
     ),
 ];
 
+/// They want RESERVE(6) to end with the initiator's connection. A vHBA's session at the array outlives agents, on purpose.
+const NEED_A_LOGOUT: [&str; 2] = ["Reserve6.ITNexusLoss", "Reserve6.Logout"];
+
 #[test]
 fn libiscsis_suite_agrees_with_the_san_of_files() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -51,23 +60,12 @@ fn libiscsis_suite_agrees_with_the_san_of_files() -> Result<()> {
     let masks = [FIRST, SECOND].map(|wwpn| Ok((Wwn::new(wwpn)?, mask.clone())));
     let masks = masks.into_iter().collect::<Result<_>>()?;
     let san = FileSan::open(&FileSanConfig { disks: vec![disk("a")], masks })?;
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-    let portal = listener.local_addr()?;
-    let target = Target::new(TARGET, Arc::new(san));
-    std::thread::spawn(move || target.serve(&listener));
+    let portal = serve(Target::new(TARGET, Arc::new(san)))?;
 
-    let name = |wwpn: u64| format!("naa.{wwpn:016x}");
-    let output = Command::new("timeout")
-        .args([SUITE_SECONDS, "iscsi-test-cu", "--dataloss", "--ignore", "--verbose", "--test=ALL"])
-        .args(["--initiator-name", &name(FIRST), "--initiator-name-2", &name(SECOND)])
-        .arg(format!("iscsi://{portal}/{TARGET}/1"))
-        .output()
-        .context("cannot run iscsi-test-cu (Debian's libiscsi-bin)")?;
-    let text = String::from_utf8_lossy(&output.stdout);
-    let outcomes = outcomes(&text);
-    let failed: Vec<&str> = outcomes.iter().filter(|(_, passed)| !**passed).map(|(name, _)| name.as_str()).collect();
+    let names = [FIRST, SECOND].map(|wwpn| format!("naa.{wwpn:016x}"));
+    let (outcomes, text) = run_suite(Command::new("timeout"), &names, &format!("{portal}/{TARGET}"))?;
+    let failed = failed(&outcomes);
     println!("{} tests of libiscsi's suite, failed: {failed:?}", outcomes.len());
-    ensure!(text.contains("Run Summary"), "the suite did not come to its end:\n{text}");
     let unexplained: Vec<&str> =
         failed.iter().filter(|name| !EXPLAINED.iter().any(|(it, _)| it == *name)).copied().collect();
     ensure!(unexplained.is_empty(), "no reason is known why these fail: {unexplained:?}\n{text}");
@@ -77,6 +75,61 @@ fn libiscsis_suite_agrees_with_the_san_of_files() -> Result<()> {
     let mended: Vec<&str> = EXPLAINED.iter().map(|(name, _)| *name).filter(|name| !failed.contains(name)).collect();
     ensure!(mended.is_empty(), "these do not fail any more: {mended:?}");
     Ok(())
+}
+
+#[test]
+#[ignore = "takes minutes: `make test-long` runs it"]
+fn what_passes_straight_at_the_array_passes_through_a_vhba() -> Result<()> {
+    in_lab(Layout { san: true, ..Layout::with_servers(1) }, |lab| {
+        let cli = lab.start_cluster()?;
+        let mut array = add_array(lab, &cli, None, &[(1, 64)])?;
+        cli.run(&format!("vhba create {PROFILE}/hba1 --san {SAN} --wwn-pool wwns"))?;
+        array.add_target("twin", &[(1, 64 << 20)])?;
+        let vhbas = || Ok::<_, anyhow::Error>([cli.vhba(VHBA)?, cli.vhba(&format!("{PROFILE}/hba1"))?]);
+        let wwpns = vhbas()?.map(|it| it.wwpn);
+        [(storage::TARGET, 1), ("twin", 0), ("twin", 1)].iter().try_for_each(|it| array.admit(it.0, &wwpns[it.1]))?;
+        let names = wwpns.map(|it| initiator(&it));
+        let on = |lab: &Lab, machine| lab.namespace(machine).map(|it| it.command(Path::new("timeout"), &[]));
+        let twin = format!("{}/{}", array.portal(), Array::target_name("twin"));
+        let (straight, _) = run_suite(on(lab, "d1")?, &names, &twin)?;
+
+        cli.run(&format!("profile deploy {PROFILE} --server s1"))?;
+        let target = Target::new(TARGET, Arc::new(Vhbas::new(lab, "s1", &vhbas()?)?));
+        lab.stop("s1")?;
+        lab.cli("s1")?.run("server leave")?;
+        let portal = lab.namespace("s1")?.run(|| serve(target))?;
+        let (through, text) = run_suite(on(lab, "s1")?, &names, &format!("{portal}/{TARGET}"))?;
+        let (all, straight, through) = (straight.len(), failed(&straight), failed(&through));
+        println!("of {all} tests, failed straight: {straight:?}; through a vHBA: {through:?}");
+        let only_through: Vec<&str> = through.iter().filter(|it| !straight.contains(it)).copied().collect();
+        ensure!(only_through == NEED_A_LOGOUT, "these fail only through a vHBA: {only_through:?}\n{text}");
+        Ok(())
+    })
+}
+
+/// Returns its portal.
+fn serve(target: Arc<Target>) -> Result<SocketAddr> {
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+    let portal = listener.local_addr()?;
+    std::thread::spawn(move || target.serve(&listener));
+    Ok(portal)
+}
+
+/// Runs it on LUN 1 of `PORTAL/TARGET`, by the program `timeout`. Returns the outcomes and all that it said.
+fn run_suite(mut timeout: Command, names: &[String; 2], target: &str) -> Result<(BTreeMap<String, bool>, String)> {
+    let output = timeout
+        .args([SUITE_SECONDS, "iscsi-test-cu", "--dataloss", "--ignore", "--verbose", "--test=ALL"])
+        .args(["--initiator-name", &names[0], "--initiator-name-2", &names[1]])
+        .arg(format!("iscsi://{target}/1"))
+        .output()
+        .context("cannot run iscsi-test-cu (Debian's libiscsi-bin)")?;
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    ensure!(text.contains("Run Summary"), "the suite did not come to its end:\n{text}");
+    Ok((outcomes(&text), text))
+}
+
+fn failed(outcomes: &BTreeMap<String, bool>) -> Vec<&str> {
+    outcomes.iter().filter(|(_, passed)| !**passed).map(|(name, _)| name.as_str()).collect()
 }
 
 /// Of each `Suite.Test` whether it passed. CUnit counts a test that was skipped as passed.
