@@ -193,14 +193,15 @@ fn leave(options: &cli::Options) -> anyhow::Result<()> {
         "`server leave` has no dry run; it removes the devices `twr_…` of `ip link`, and ends the process `twinrail-disks`"
     );
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let vhbas = runtime.block_on(agent::stop_holders())?;
+    let held = runtime.block_on(agent::stop_holders())?;
+    let vhbas = held.vhbas;
     let for_people = options.format() == cli::Format::Table;
     match vhbas {
         1 if for_people => println!("the disks of 1 vHBA were removed from this machine"),
         2.. if for_people => println!("the disks of {vhbas} vHBAs were removed from this machine"),
         _ => {}
     }
-    match remove_remnants(Role::Server) {
+    match remove_remnants(Role::Server).map(|it| it + held.vnics as usize) {
         Ok(vnics) if !for_people => {
             println!("{:#}", serde_json::json!({ "removedVnics": vnics, "removedVhbas": vhbas }))
         }

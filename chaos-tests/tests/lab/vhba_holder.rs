@@ -1,55 +1,123 @@
-//! A server's disks outlive its agent: a second process holds them, and the next agent takes that over.
+//! A server's disks and TAP devices outlive its agent: a second process holds them, and the next agent takes that over.
 
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use rustix::process::{Signal, kill_process};
+use twinrail_chaos_tests::lab::card::Watched;
 use twinrail_chaos_tests::lab::files::FileWriter;
 use twinrail_chaos_tests::lab::fio::Fio;
+use twinrail_chaos_tests::lab::layout::LAN_HOST;
 use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
-use twinrail_chaos_tests::lab::scenario::wait_until;
+use twinrail_chaos_tests::lab::scenario::{deploy_lines, network_lines, wait_until};
 use twinrail_chaos_tests::lab::storage::{PROFILE, Storage, VHBA};
 use twinrail_chaos_tests::lab::{Lab, Layout, Process, remnants};
 
-use crate::harness::with_disk;
+use crate::harness::{with_cards, with_disk};
 
 const DONE_WITHIN: Duration = Duration::from_secs(20);
 const TAKEN_OVER: &str = "a holder has the disks";
 
 #[test]
 fn programs_do_not_notice_restarts_of_the_agent() -> Result<()> {
-    restart_under_load(4)
+    restart_under_load(Layout::with_servers(1), 4)
+}
+
+#[test]
+fn tap_devices_outlive_the_agent_too() -> Result<()> {
+    restart_under_load(Layout::with_servers(1).in_user_space(), 2)
 }
 
 #[test]
 #[ignore = "the same, more often: `make test-long` runs it"]
 fn programs_do_not_notice_twenty_restarts_of_the_agent() -> Result<()> {
-    restart_under_load(20)
+    restart_under_load(Layout::with_servers(1), 20)?;
+    restart_under_load(Layout::with_servers(1).in_user_space(), 20)
 }
 
-fn restart_under_load(times: usize) -> Result<()> {
+fn restart_under_load(mut layout: Layout, times: usize) -> Result<()> {
     let _place = remnants::place()?;
-    let server_extra = "[vhba]\ndevice_nodes = true".parse().context("what this test adds is not TOML")?;
-    let layout = Layout { server_extra, ..Layout::with_servers(1) };
+    layout.server_extra.extend("[vhba]\ndevice_nodes = true".parse::<toml::Table>()?);
     Storage::deployed(layout, None, &[(1, 128), (2, 32)])?.check(|storage| {
         let (cli, lab) = (storage.cli()?, &mut storage.lab);
         let device = cli.wait_for_device_node(1, DONE_WITHIN)?;
         let mut writer = FileWriter::start(lab, "s1", &device)?;
         let mut fio = Fio::start(lab, "s1", &lab.export(&cli, 2)?)?;
+        cli.run_all(network_lines().into_iter().chain(deploy_lines("web-1", "s1")))?;
+        let mut traffic = Watched::start(lab, lab.address_cards("web-1", "s1")?.remove(0))?;
+        let before = cards(lab)?;
+        let is_connected =
+            || Ok(lab.namespace("s1")?.script("ss -Htn state established")?.contains(&LAN_HOST.to_string()));
+        wait_until(DONE_WITHIN, "the TCP connection", is_connected)?;
         for time in 0..times {
+            traffic.wait_for_answers()?;
             if time % 2 == 0 { lab.kill("s1") } else { lab.stop("s1") }?;
+            ensure!(cards(lab)? == before, "the cards were {before}");
             writer.wait_for_files(8)?;
             start_agent(lab)?;
             writer.wait_for_files(8)?;
             fio.check()?;
         }
         println!("{times} restarts: the longest request took {:?}", fio.finish()?);
+        let transfer = traffic.finish()?.transfer;
+        println!("{transfer:?}");
+        ensure!(transfer.lived && cards(lab)? == before, "the cards were {before}: {transfer:?}");
         // The last agent steers the holder that the first one started.
         let home = cli.vhba(VHBA)?.home().to_owned();
         lab.power_cut(&home)?;
         writer.wait_for_files(8)?;
         ensure!(lab.any_cli()?.wait_for_device_node(1, DONE_WITHIN)? == device, "the device node is another one");
         writer.finish().map(drop)
+    })
+}
+
+fn cards(lab: &Lab) -> Result<String> {
+    lab.namespace("s1")?
+        .script("ip -o -4 address; ip route; cat /sys/class/net/eth?/ifindex /sys/class/net/eth?/carrier")
+}
+
+#[test]
+fn tap_devices_go_with_their_profile_at_leave_and_when_the_kernel_carries() -> Result<()> {
+    with_cards(Layout::with_servers(1).in_user_space(), &["s1"], |lab, _| {
+        let cli = lab.any_cli()?;
+        let stop = |lab: &mut Lab| {
+            wait_until(DONE_WITHIN, "a holder of both", || Ok(taps_of_holder(lab) == 2))?;
+            lab.stop("s1")
+        };
+        stop(lab)?;
+        cli.run("profile undeploy web-1")?;
+        cli.run_all(deploy_lines("web-2", "s1").map(|it| it.replace("--server s1", "--server s1 --no-wait")))?;
+        start_agent(lab)?;
+        let card = cli.vnic("web-2", "eth0")?;
+        wait_until(DONE_WITHIN, "the card of the next profile", || Ok(lab.check_mac("s1", &card).is_ok()))?;
+        stop(lab)?;
+        ensure!(lab.cli("s1")?.json("server leave")?["removedVnics"] == 2, "it does not say what it removed");
+        ensure!(lab.mac_of("s1", "eth0").is_err(), "a device is left");
+        start_agent(lab)?;
+        stop(lab)?;
+        lab.start_with("s1", |file| _ = file.insert("carrier".into(), "auto".into()))?;
+        wait_until(DONE_WITHIN, "a holder without devices", || Ok(taps_of_holder(lab) == 0))?;
+        wait_until(DONE_WITHIN, "the veth pair", || Ok(lab.check_mac("s1", &card).is_ok()))
+    })
+}
+
+fn taps_of_holder(lab: &Lab) -> usize {
+    let Ok(Some(pid)) = lab.holder("s1") else { return 0 };
+    let fds = std::fs::read_dir(format!("/proc/{}/fd", pid.as_raw_nonzero())).into_iter().flatten().flatten();
+    fds.filter(|it| it.path().read_link().is_ok_and(|it| it == Path::new("/dev/net/tun"))).count()
+}
+
+#[test]
+fn a_holder_that_hangs_is_named() -> Result<()> {
+    with_disk(Layout::with_servers(1), |storage| {
+        let (cli, holder) = (storage.cli()?, storage.lab.holder("s1")?.context("no holder runs")?);
+        for (signal, hangs) in [(Signal::STOP, true), (Signal::CONT, false)] {
+            kill_process(holder, signal)?;
+            let says_so = || Ok(cli.run(&format!("vhba show {VHBA}"))?.contains("does not answer") == hangs);
+            wait_until(DONE_WITHIN, "the state of the holder", says_so)?;
+        }
+        Ok(())
     })
 }
 

@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use twinrail_datapath::edge::kernel::KernelDevices;
+use twinrail_datapath::edge::tap::{OpenTaps, TapDevices};
 use twinrail_datapath::{
     Carried, CarrierChoice, Carry, Counters, DirectorAdapter, DirectorConfig, DirectorDatapath, DirectorTable, Event,
     Grant, LanPort, PathState, Peer, RailsConfig, ServerAdapter, ServerConfig, ServerDatapath, ServerTable,
@@ -83,7 +83,8 @@ fn main() -> Result<(), Failure> {
         "server" => {
             let choose =
                 |current, heard: &[Option<Duration>]| heard.iter().position(Option::is_some).unwrap_or(current);
-            let (config, devices) = (ServerConfig { rails, choose, recorder }, Box::new(KernelDevices));
+            let (config, devices) =
+                (ServerConfig { rails, choose, recorder }, Box::new(TapDevices::new(OpenTaps::new(), |_| {})));
             Machine::Server(Box::new(ServerDatapath::start(config, devices, Box::new(note_event))?))
         }
         other => return Err(format!("no machine is a {other:?}").into()),

@@ -1,18 +1,16 @@
-//! Edges of the kernel: AF_PACKET sockets on LAN ports, TAP devices for adapters.
+//! Edges of the kernel: AF_PACKET sockets on LAN ports, and the settings of an adapter's device.
 
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use twinrail_datapath_sys::{
-    LinkSettings, PacketSocket, ReceiveQueue, SendQueue, StrippedTag, Tap, configure_link, interface_flags,
-    interface_index,
+    LinkSettings, PacketSocket, ReceiveQueue, SendQueue, StrippedTag, configure_link, interface_flags, interface_index,
 };
 use twinrail_proto::domain::UplinkState;
 use twinrail_proto::rail::VlanTag;
 
-use super::{Arrival, ArrivalTag, Device, DeviceSpec, Devices, Ports, Uplink, UplinkFrame};
+use super::{Arrival, ArrivalTag, DeviceSpec, Ports, Uplink, UplinkFrame};
 use crate::Cause;
 use crate::arena::{Arena, Lent};
 use crate::error::EdgeError;
@@ -24,27 +22,15 @@ const LONGEST_NAME: usize = 15;
 /// Frames that may wait in a device: the kernel drops more. Enough for a burst while the thread is away for some ms.
 const DEVICE_QUEUE: u32 = 2000;
 
-/// The largest super-frame that a device gives us. With all headers it must fit into one datagram of a rail with the
-/// largest MTU, or else every one would go in two pieces.
-const LARGEST_PACKET: u32 = 60_000;
-
 /// Tries of one send: the first may only report that the port had been down before.
 const SEND_TRIES: usize = 2;
 
 /// The LAN ports of this machine. Where the kernel carries, their sockets get only what its program hands over.
 pub(crate) struct KernelPorts(pub Option<Arc<KernelCarrier>>);
 
-/// TAP devices in the network namespace of the calling thread.
-pub struct KernelDevices;
-
 struct KernelUplink {
     socket: PacketSocket,
     index: i32,
-}
-
-struct KernelDevice {
-    tap: Tap,
-    gone: AtomicBool,
 }
 
 impl Ports for KernelPorts {
@@ -148,20 +134,6 @@ fn arrival_tag(tag: StrippedTag) -> ArrivalTag {
     }
 }
 
-impl Devices for KernelDevices {
-    fn create(&self, spec: &DeviceSpec) -> Result<Arc<dyn Device>, EdgeError> {
-        let name = &spec.name;
-        check_name(name)?;
-        let tap = Tap::create(name).map_err(|source| EdgeError::MakeDevice { name: name.clone(), source })?;
-        self.change(spec)?;
-        Ok(Arc::new(KernelDevice { tap, gone: AtomicBool::new(false) }))
-    }
-
-    fn change(&self, spec: &DeviceSpec) -> Result<(), EdgeError> {
-        configure(spec, LARGEST_PACKET)
-    }
-}
-
 /// Whether a new device can have this name.
 pub(super) fn check_name(name: &str) -> Result<(), EdgeError> {
     match name.len() {
@@ -175,26 +147,4 @@ pub(super) fn configure(spec: &DeviceSpec, largest_packet: u32) -> Result<(), Ed
     let (mac, mtu) = (spec.mac.octets(), u32::from(spec.mtu.get()));
     let settings = LinkSettings { mac, mtu, queue: DEVICE_QUEUE, largest_packet };
     configure_link(&spec.name, &settings).map_err(|source| EdgeError::Configure { name: spec.name.clone(), source })
-}
-
-impl Device for KernelDevice {
-    fn read(&self, buffer: &mut [u8]) -> io::Result<usize> {
-        let result = self.tap.read(buffer);
-        if result.as_ref().is_err_and(|it| it.kind() != io::ErrorKind::WouldBlock) {
-            self.gone.store(true, Ordering::Relaxed);
-        }
-        result
-    }
-
-    fn write(&self, frame: &[u8]) -> io::Result<()> {
-        self.tap.write(frame).map(drop)
-    }
-
-    fn fd(&self) -> Option<BorrowedFd<'_>> {
-        Some(self.tap.as_fd())
-    }
-
-    fn is_gone(&self) -> bool {
-        self.gone.load(Ordering::Relaxed)
-    }
 }

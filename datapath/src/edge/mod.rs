@@ -1,5 +1,5 @@
 //! The edges: where frames leave and enter the datapath. An [`Uplink`] is a director's port on a LAN, a [`Device`] an
-//! adapter's network device on a server. Twins: `kernel` (AF_PACKET, TAP), `pair` (veth, where the kernel carries) and
+//! adapter's network device on a server. Twins: `kernel` (AF_PACKET), `tap`, `pair` (veth, where the kernel carries) and
 //! `memory` (queues, for tests and simulation).
 
 use std::io;
@@ -18,6 +18,7 @@ use crate::head::Head;
 pub mod kernel;
 pub mod memory;
 pub(crate) mod pair;
+pub mod tap;
 
 /// A frame for the LAN: offload header and frame, first the head, then the body.
 #[derive(Clone, Copy)]
@@ -100,4 +101,7 @@ pub trait Devices: Send + Sync {
     fn create(&self, spec: &DeviceSpec) -> Result<Arc<dyn Device>, EdgeError>;
     /// Changes address and MTU of one that is there.
     fn change(&self, spec: &DeviceSpec) -> Result<(), EdgeError>;
+    /// Removes the devices of an earlier process that are not among these, or that were made for another name. Where a
+    /// device is now does not matter: it may have been renamed, or given to a container.
+    fn keep_only(&self, _wanted: &[&DeviceSpec]) {}
 }

@@ -56,19 +56,6 @@ impl Pairs {
         self.taken_over.load(Ordering::Acquire)
     }
 
-    /// Removes the inherited pairs that are not among these, or that were made for another name. Where the other end is
-    /// now does not matter: it may have been renamed, or given to a container.
-    pub fn keep_only<'a>(&self, wanted: impl Iterator<Item = &'a DeviceSpec> + Clone) {
-        lock(&self.inherited).retain(|adapter, &mut end| {
-            let spec = wanted.clone().find(|it| it.adapter == *adapter);
-            let keep = spec.is_some_and(|spec| link_facts(end).is_ok_and(|it| it.alias == spec.name));
-            if !keep && let Err(error) = remove_link(end) {
-                tracing::warn!(%error, adapter = adapter.0, "cannot remove the device of a former vNIC");
-            }
-            keep
-        });
-    }
-
     /// Replaces the earlier process's programs. The maps of this one are filled, so no frame is lost. Returns whether all
     /// are replaced; a later call tries the others again.
     pub fn take_over(&self) -> bool {
@@ -125,6 +112,17 @@ impl Devices for Arc<Pairs> {
     fn change(&self, spec: &DeviceSpec) -> Result<(), EdgeError> {
         card(spec).map_err(|source| EdgeError::Configure { name: spec.name.clone(), source })?;
         configure(spec, LARGEST_PACKET)
+    }
+
+    fn keep_only(&self, wanted: &[&DeviceSpec]) {
+        lock(&self.inherited).retain(|adapter, &mut end| {
+            let spec = wanted.iter().find(|it| it.adapter == *adapter);
+            let keep = spec.is_some_and(|spec| link_facts(end).is_ok_and(|it| it.alias == spec.name));
+            if !keep && let Err(error) = remove_link(end) {
+                tracing::warn!(%error, adapter = adapter.0, "cannot remove the device of a former vNIC");
+            }
+            keep
+        });
     }
 }
 

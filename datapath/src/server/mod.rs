@@ -60,8 +60,8 @@ use kernel_tables::KernelTables;
 use publisher::Publisher;
 use steering::Steering;
 
-/// A running datapath. Dropping it says goodbye to the directors, stops and joins the threads, and removes the devices.
-/// Where the kernel carries, the devices stay, and their frames go on.
+/// A running datapath. Dropping it says goodbye to the directors, and stops and joins the threads. The devices stay if
+/// they can; where the kernel carries, their frames go on.
 pub struct ServerDatapath {
     /// First, so that the threads end before what they use goes.
     threads: Threads<Forwarding>,
@@ -86,6 +86,9 @@ impl ServerDatapath {
         let sockets = BeaconSockets::new(config.rails.addresses, parts.shared.header.cluster);
         let steering =
             kernel.as_ref().map(|it| Steering::new(config.choose, sockets, Arc::clone(&it.pairs), monotonic_ns()));
+        if kernel.is_some() {
+            devices.keep_only(&[]);
+        }
         let devices = kernel.as_ref().map_or(devices, |it| Box::new(Arc::clone(&it.pairs)));
         let Assembly { from_rails, from_devices, publisher } =
             assemble(parts, devices, kernel.zip(steering), Some(Arc::clone(&edges)))?;

@@ -81,8 +81,8 @@ impl Publisher {
             drop(former);
             self.remove(&entries, kernel, problems);
         }
-        if let Some(kernel) = kernel.as_ref().filter(|_| assigned) {
-            kernel.pairs.keep_only(entries.iter().map(|it| &it.spec));
+        if assigned {
+            self.devices.keep_only(&entries.iter().map(|it| &it.spec).collect::<Vec<_>>());
         }
         let mut new_devices = Vec::new();
         if entries.iter().any(|it| it.device.is_none()) {

@@ -1,14 +1,14 @@
 use std::ffi::{c_int, c_uint};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Write};
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::OpenOptionsExt;
 
 use crate::check;
 use crate::interface::request_for;
 
 /// A TAP device of ours. Each read gives and each write takes one frame with an offload header of 10 octets before it.
-/// The device goes away with the value.
+/// The device goes away with the last descriptor of it.
 #[derive(Debug)]
 pub struct Tap {
     file: File,
@@ -42,6 +42,15 @@ impl Tap {
         Ok(tap)
     }
 
+    /// Its present name, in whichever namespace it is. Fails when somebody has removed it.
+    pub fn name(&self) -> io::Result<String> {
+        let mut request = request_for(b"").ok_or(io::ErrorKind::InvalidInput)?;
+        // SAFETY: TUNGETIFF writes an ifreq, and `request` is one.
+        check(unsafe { libc::ioctl(self.file.as_raw_fd(), libc::TUNGETIFF, &raw mut request) })?;
+        let name: Vec<u8> = request.ifr_name.iter().map(|it| it.to_ne_bytes()[0]).take_while(|it| *it != 0).collect();
+        Ok(String::from_utf8_lossy(&name).into_owned())
+    }
+
     fn set_header(&self) -> io::Result<()> {
         for (what, value) in [(libc::TUNSETVNETHDRSZ, 10 as c_int), (libc::TUNSETVNETLE, 1)] {
             // SAFETY: both calls read an int, and `value` is one.
@@ -65,6 +74,13 @@ impl Tap {
 
     pub fn write(&self, frame: &[u8]) -> io::Result<usize> {
         (&self.file).write(frame)
+    }
+}
+
+/// Of a device that another process has made.
+impl From<OwnedFd> for Tap {
+    fn from(fd: OwnedFd) -> Self {
+        Self { file: fd.into() }
     }
 }
 

@@ -9,7 +9,6 @@ use futures::future::LocalBoxFuture;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 use twinrail_datapath::edge::Devices;
-use twinrail_datapath::edge::kernel::KernelDevices;
 use twinrail_datapath::{Event, Machine, Problem, PublishReport, ServerConfig as DatapathConfig, ServerDatapath};
 use twinrail_failover::agent::{Agent, Assignment, Effect, Refusal, Route};
 use twinrail_failover::ahead;
@@ -80,21 +79,20 @@ struct Runner {
     releasing: BTreeMap<Name, Revision>,
 }
 
-/// Runs until a signal asks to stop; then the devices go away, unless the kernel carries their frames. The disks stay with
-/// their holder. `text` is that of the configuration.
+/// Runs until a signal asks to stop. Devices and disks stay for the next agent. `text` is that of the configuration.
 pub fn run(config: ServerConfig, text: String) -> LocalBoxFuture<'static, Result<(), AgentError>> {
     let launch = Launch { config: config.clone(), text };
-    Box::pin(run_until_told(config, Box::new(KernelDevices), Some(launch)))
+    Box::pin(run_until_told(config, None, Some(launch)))
 }
 
 /// The same on other devices than the kernel's, and without a holder.
 pub fn run_on(config: ServerConfig, devices: Box<dyn Devices>) -> LocalBoxFuture<'static, Result<(), AgentError>> {
-    Box::pin(run_until_told(ServerConfig { carrier: CarrierSetting::User, ..config }, devices, None))
+    Box::pin(run_until_told(ServerConfig { carrier: CarrierSetting::User, ..config }, Some(devices), None))
 }
 
 async fn run_until_told(
     config: ServerConfig,
-    devices: Box<dyn Devices>,
+    devices: Option<Box<dyn Devices>>,
     launch: Option<Launch>,
 ) -> Result<(), AgentError> {
     let machine_id = machine_id(&config.state_dir)?;
@@ -104,7 +102,8 @@ async fn run_until_told(
     let agent = Agent::new(memory::read(&config.state_dir)?);
     let (keeper, mut durable) = Keeper::start(config.state_dir.clone());
     let vhba_news = Arc::new(Notify::new());
-    let holder = Holder::start(Common::open(&config, machine_id.clone())?, launch, vhba_news.clone());
+    let holder = Holder::start(Common::open(&config, machine_id.clone())?, launch, vhba_news.clone()).await;
+    let devices = devices.unwrap_or_else(|| Box::new(holder.tap_devices()));
     let mut runner = Runner::start(&config, devices, (agent, keeper, holder), machine_id, news, heard_sender)?;
     runner.publish();
     tracing::info!(server = %config.name, cluster = %config.cluster, "running");

@@ -9,11 +9,13 @@ use std::time::Duration;
 use futures::future::LocalBoxFuture;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
+use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
+use twinrail_datapath::edge::tap::OpenTaps;
 use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderReport};
 
 use super::channels::Channels;
-use super::socket::{Address, Connection};
+use super::socket::{ANSWERS_WITHIN, Address, Connection};
 use crate::agent::vhba::Common;
 use crate::config::{ServerConfig, parse_server};
 
@@ -22,8 +24,8 @@ const TRY_AGAIN: Duration = Duration::from_millis(10);
 /// After the end of a holder: one that always fails must not keep the machine busy.
 const START_AGAIN: Duration = Duration::from_millis(500);
 
-/// A holder that takes longer is named in the log, and asked again.
-const GREETS_WITHIN: Duration = Duration::from_secs(5);
+/// So often it is seen whether the holder hangs.
+const ASK_EVERY: Duration = Duration::from_secs(2);
 
 /// What a holder is started with.
 pub struct Launch {
@@ -32,8 +34,20 @@ pub struct Launch {
     pub text: String,
 }
 
-/// Keeps a holder for as long as there are vHBAs. Returns when none runs, and none is wanted or can be had.
-pub(super) async fn keep(launch: &Launch, common: &Common, channels: &mut Channels) -> io::Result<()> {
+/// What holders had.
+#[derive(Debug, Default)]
+pub struct Held {
+    pub vhbas: u32,
+    pub vnics: u32,
+}
+
+/// Keeps a holder for as long as there are vHBAs or TAP devices. Returns when none runs, and none is wanted or can be had.
+pub(super) async fn keep(
+    launch: &Launch,
+    common: &Common,
+    channels: &mut Channels,
+    mut taps: watch::Receiver<OpenTaps>,
+) -> io::Result<()> {
     let address = Address::of(&launch.config.state_dir)?;
     let mut starting: Option<Child> = None;
     loop {
@@ -64,7 +78,10 @@ pub(super) async fn keep(launch: &Launch, common: &Common, channels: &mut Channe
                 Some(None) => sleep(TRY_AGAIN).await,
                 None => {
                     if common.memory.read_all().is_empty() {
-                        wait_for_a_vhba(channels).await;
+                        tokio::select! {
+                            () = wait_for_a_vhba(channels) => {}
+                            true = async { taps.wait_for(|it| !it.is_empty()).await.is_ok() } => {}
+                        }
                     }
                     starting = Some(launch.start().await?);
                 }
@@ -73,10 +90,10 @@ pub(super) async fn keep(launch: &Launch, common: &Common, channels: &mut Channe
     }
 }
 
-/// Ends the holders of this network namespace, and returns how many vHBAs they had. Fails while an agent has one.
-pub fn stop_holders() -> LocalBoxFuture<'static, io::Result<u32>> {
+/// Ends the holders of this network namespace. Fails while an agent has one.
+pub fn stop_holders() -> LocalBoxFuture<'static, io::Result<Held>> {
     Box::pin(async {
-        let mut vhbas = 0;
+        let mut held = Held::default();
         for address in Address::all()? {
             let Some((connection, greeting)) = greet(&address).await? else { continue };
             if greeting.busy {
@@ -85,11 +102,19 @@ pub fn stop_holders() -> LocalBoxFuture<'static, io::Result<u32>> {
                     "an agent is running on this machine; stop it first",
                 ));
             }
-            vhbas += greeting.vhbas;
+            held = Held { vhbas: held.vhbas + greeting.vhbas, vnics: held.vnics + greeting.vnics };
             stop(connection).await;
         }
-        Ok(vhbas)
+        Ok(held)
     })
+}
+
+/// Notes whether the holder answers. One that has its agent says that it is busy.
+pub(super) async fn watch_over(address: Address, hangs: impl Fn(bool)) {
+    loop {
+        sleep(ASK_EVERY).await;
+        hangs(greet(&address).await.is_err());
+    }
 }
 
 impl Launch {
@@ -114,10 +139,10 @@ impl Launch {
 
 /// None: no holder runs, or it is just ending.
 async fn greet(address: &Address) -> io::Result<Option<(Connection, HolderGreeting)>> {
-    let Some(mut connection) = address.connect().await? else { return Ok(None) };
+    let Some(mut connection) = address.connect().await?.map(Connection::new) else { return Ok(None) };
     let silent =
         |_| io::Error::new(ErrorKind::TimedOut, "the process `twinrail-disks` does not answer: is it stopped?");
-    Ok(timeout(GREETS_WITHIN, connection.receive()).await.map_err(silent)?.ok().map(|greeting| (connection, greeting)))
+    Ok(timeout(ANSWERS_WITHIN, connection.receive()).await.map_err(silent)?.ok().map(|greeting| (connection, greeting)))
 }
 
 /// When it returns, the disks are closed.

@@ -1,5 +1,5 @@
 //! The holder: a second process on a server that has the vHBAs, with their sockets, device nodes and commands. It goes on
-//! while the agent is killed, restarted or upgraded, so programs do not notice that.
+//! while the agent is killed, restarted or upgraded, so programs do not notice that. It also keeps the agent's TAP devices.
 //!
 //! ```text
 //!   agent: run ── Holder ── link ══ unix socket ══ process ── hold ── Vhbas ══ rails ══ home
@@ -8,8 +8,8 @@
 //!
 //! * **The agent decides, the holder carries.** Without an agent it keeps each vHBA's last home. Directors refuse an old
 //!   epoch from it as from anybody.
-//! * **It runs only where there are vHBAs.** The agent starts it for the first one, and it ends when it has neither a
-//!   vHBA nor an agent.
+//! * **It runs only where there are vHBAs or TAP devices.** The agent starts it for the first one, and it ends when it
+//!   has neither one of them nor an agent.
 //! * Where no second process is wanted or can be had, `hold` runs in the agent.
 
 mod channels;
@@ -18,11 +18,14 @@ mod link;
 mod order;
 mod process;
 mod socket;
+mod taps;
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
+use twinrail_datapath::edge::tap::{OpenTaps, TapDevices};
 use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::internal::v1::{HolderOrder, HolderReport, device_report};
 
@@ -31,29 +34,48 @@ use channels::Channels;
 pub use link::{Launch, stop_holders};
 pub use order::{Order, Wanted};
 pub use process::run_holder;
+use socket::Address;
+
+const HANGS: &str = "the process `twinrail-disks` on its server does not answer; if it is not just stopped, kill it";
 
 /// The agent's end.
 pub struct Holder {
     orders: watch::Sender<HolderOrder>,
     reports: watch::Receiver<HolderReport>,
-    _task: JoinSet<()>,
+    taps: watch::Sender<OpenTaps>,
+    hangs: Arc<AtomicBool>,
+    _tasks: JoinSet<()>,
 }
 
 impl Holder {
     /// `launch`: None if the vHBAs stay in this process. `news` is told of each new report.
-    pub fn start(common: Common, launch: Option<Launch>, news: Arc<Notify>) -> Self {
+    pub async fn start(common: Common, launch: Option<Launch>, news: Arc<Notify>) -> Self {
         let ((orders, ordered), (reported, reports)) = (watch::channel(<_>::default()), watch::channel(<_>::default()));
-        let mut channels = Channels { orders: ordered, reports: reported, news };
-        let mut task = JoinSet::new();
-        task.spawn(async move {
+        let (taps, hangs, mut tasks) = (watch::Sender::default(), Arc::<AtomicBool>::default(), JoinSet::new());
+        if let Some(address) = launch.as_ref().and_then(|it| Address::of(&it.config.state_dir).ok()) {
+            match taps::inherit(&address.of_taps()).await {
+                Ok(inherited) => _ = taps.send_replace(inherited),
+                Err(error) => tracing::warn!(%error, "the holder does not hand the former agent's devices over"),
+            }
+            tasks.spawn(taps::share(address.of_taps(), taps.subscribe()));
+            tasks.spawn(link::watch_over(address, note(Arc::clone(&hangs), Arc::clone(&news))));
+        }
+        let (mut channels, wanted) = (Channels { orders: ordered, reports: reported, news }, taps.subscribe());
+        tasks.spawn(async move {
             if let Some(launch) = launch
-                && let Err(error) = link::keep(&launch, &common, &mut channels).await
+                && let Err(error) = link::keep(&launch, &common, &mut channels, wanted).await
             {
                 tracing::warn!(%error, "no process holds the disks: they will go when this agent ends");
             }
             hold::hold(common, channels).await;
         });
-        Self { orders, reports, _task: task }
+        Self { orders, reports, taps, hangs, _tasks: tasks }
+    }
+
+    /// They begin with those that the holder had.
+    pub fn tap_devices(&self) -> TapDevices {
+        let (inherited, taps) = (self.taps.borrow().clone(), self.taps.clone());
+        TapDevices::new(inherited, move |all| _ = taps.send_replace(all.clone()))
     }
 
     pub fn order(&self, order: Order) {
@@ -73,6 +95,19 @@ impl Holder {
     }
 
     pub fn reports(&self) -> Vec<device_report::Device> {
-        self.reports.borrow().vhbas.clone()
+        let mut vhbas = self.reports.borrow().vhbas.clone();
+        if self.hangs.load(Ordering::Relaxed) {
+            vhbas.iter_mut().for_each(|it| HANGS.clone_into(&mut it.problem));
+        }
+        vhbas
+    }
+}
+
+fn note(hangs: Arc<AtomicBool>, news: Arc<Notify>) -> impl Fn(bool) {
+    move |now| {
+        if hangs.swap(now, Ordering::Relaxed) != now {
+            tracing::warn!("the holder of the disks {}", if now { "does not answer" } else { "answers again" });
+            news.notify_one();
+        }
     }
 }

@@ -8,12 +8,14 @@ use futures::future::LocalBoxFuture;
 use tokio::net::UnixListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
+use twinrail_datapath::edge::tap::OpenTaps;
 use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderReport};
 
 use super::channels::Channels;
 use super::hold::hold;
-use super::socket::{Address, Connection};
+use super::socket::{Address, Connection, accept};
+use super::taps;
 use crate::agent::AgentError;
 use crate::agent::state_dir::machine_id;
 use crate::agent::vhba::Common;
@@ -32,6 +34,7 @@ struct Process {
     greeting: HolderGreeting,
     orders: watch::Sender<HolderOrder>,
     reports: watch::Receiver<HolderReport>,
+    taps: watch::Receiver<OpenTaps>,
 }
 
 /// Runs until a signal or an agent asks it to stop, or until it is not needed. `text` is that of the configuration.
@@ -41,14 +44,17 @@ pub fn run_holder(config: ServerConfig, text: String) -> LocalBoxFuture<'static,
         // The kernel sends SIGHUP to a stopped process whose agent dies.
         let _hangup = signal(SignalKind::hangup()).map_err(AgentError::Holder)?;
         let common = Common::open(&config, machine_id(&config.state_dir)?)?;
-        let listener = Address::of(&config.state_dir).and_then(|it| it.listen()).map_err(AgentError::Holder)?;
+        let listen = |it: Address| Ok((it.listen()?, it.of_taps().listen()?));
+        let (listener, for_taps) = Address::of(&config.state_dir).and_then(listen).map_err(AgentError::Holder)?;
+        let (stored, taps) = watch::channel(OpenTaps::new());
         let ((orders, ordered), (reported, reports)) = (watch::channel(<_>::default()), watch::channel(<_>::default()));
         let greeting = HolderGreeting { configuration: text, machine_id: common.machine_id.clone(), ..<_>::default() };
-        let mut process = Process { listener, greeting, orders, reports };
+        let mut process = Process { listener, greeting, orders, reports, taps };
         tracing::info!(pid = std::process::id(), "a process holds the disks");
         // The disks are closed before the sockets: whoever stops it knows from the end of the connection that they are gone.
         let _stopper = tokio::select! {
             () = hold(common, Channels { orders: ordered, reports: reported, news: <_>::default() }) => None,
+            never = taps::store(for_taps, stored) => match never {},
             stopper = process.serve(&config) => stopper,
             _ = stop::signal() => None,
         };
@@ -64,14 +70,14 @@ impl Process {
         let folder = || config.state_dir.metadata().map(|it| (it.dev(), it.ino())).ok();
         let (own_folder, mut patience) = (folder(), FIRST_AGENT_WITHIN);
         loop {
-            if let Ok(mut connection) = timeout(patience, accept(&self.listener)).await {
+            if let Ok(mut connection) = timeout(patience, accept(&self.listener)).await.map(Connection::new) {
                 match self.relay(&mut connection).await {
                     Ok(()) => return Some(connection),
                     Err(_) => tracing::info!(vhbas = self.vhbas(), "the agent has gone; the disks go on"),
                 }
             }
             // No agent can come for a state folder that was removed or replaced.
-            if self.vhbas() == 0 || folder() != own_folder {
+            if self.vhbas() + self.vnics() == 0 || folder() != own_folder {
                 return None;
             }
             patience = LOOK_EVERY;
@@ -84,7 +90,7 @@ impl Process {
         self.orders.send_replace(HolderOrder::default());
         self.reports.wait_for(|it| it.order == 0).await.map_err(io::Error::other)?;
         self.reports.mark_changed();
-        connection.send(&HolderGreeting { vhbas: self.vhbas(), ..self.greeting.clone() }).await?;
+        connection.send(&HolderGreeting { vhbas: self.vhbas(), vnics: self.vnics(), ..self.greeting.clone() }).await?;
         loop {
             tokio::select! {
                 biased;
@@ -96,26 +102,18 @@ impl Process {
                     let report = self.reports.borrow_and_update().clone();
                     connection.send(&report).await?;
                 }
-                mut other = accept(&self.listener) => {
-                    _ = other.send(&HolderGreeting { busy: true, ..HolderGreeting::default() }).await;
+                other = accept(&self.listener) => {
+                    _ = Connection::new(other).send(&HolderGreeting { busy: true, ..HolderGreeting::default() }).await;
                 }
             }
         }
     }
 
+    fn vnics(&self) -> u32 {
+        self.taps.borrow().len() as u32
+    }
+
     fn vhbas(&self) -> u32 {
         self.reports.borrow().vhbas.len() as u32
-    }
-}
-
-/// Passes over other users.
-async fn accept(listener: &UnixListener) -> Connection {
-    loop {
-        match listener.accept().await.map(|(stream, _)| Connection::new(stream)) {
-            Ok(Ok(connection)) => return connection,
-            Ok(Err(error)) => tracing::debug!(%error, "a connection is refused"),
-            // It is out of descriptors.
-            Err(_) => sleep(LOOK_EVERY).await,
-        }
     }
 }

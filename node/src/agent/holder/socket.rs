@@ -1,17 +1,24 @@
-//! The socket between an agent and its holder.
+//! The sockets between an agent and its holder.
 //!
-//! It has an abstract name (unix(7)), so it goes with its process and `server leave` finds it without a configuration.
+//! They have abstract names (unix(7)), so they go with their process and `server leave` finds them without a configuration.
 //! Such a socket has no permissions: each end checks that the other one is of its own user.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
+use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use prost::Message;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{UnixListener, UnixStream};
 
+/// A holder that takes longer hangs.
+pub(super) const ANSWERS_WITHIN: Duration = Duration::from_secs(5);
+/// After the process was out of descriptors.
+const ACCEPT_AGAIN: Duration = Duration::from_millis(50);
+
 const PREFIX: &str = "twr_disks:";
+const PREFIX_OF_TAPS: &str = "twr_taps:";
 /// Of the state folder's path, whose end is kept. The kernel has room for 107 octets.
 const LONGEST_PATH: usize = 96;
 /// A longer message ends the connection. The report of a thousand LUNs has a fiftieth of it.
@@ -32,6 +39,11 @@ impl Address {
         Ok(Self(format!("{PREFIX}{}", &path[path.len().saturating_sub(LONGEST_PATH)..])))
     }
 
+    /// The same holder's socket for [`super::taps`].
+    pub fn of_taps(&self) -> Self {
+        Self(self.0.replacen(PREFIX, PREFIX_OF_TAPS, 1))
+    }
+
     /// Of all holders in this network namespace.
     pub fn all() -> io::Result<Vec<Self>> {
         let sockets = std::fs::read("/proc/thread-self/net/unix")?;
@@ -48,22 +60,37 @@ impl Address {
     }
 
     /// None: no holder runs.
-    pub async fn connect(&self) -> io::Result<Option<Connection>> {
+    pub async fn connect(&self) -> io::Result<Option<UnixStream>> {
         match UnixStream::connect(format!("\0{}", self.0)).await {
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => Ok(None),
-            stream => Connection::new(stream?).map(Some),
+            stream => of_own_user(stream?).map(Some),
         }
     }
 }
 
-impl Connection {
-    pub fn new(stream: UnixStream) -> io::Result<Self> {
-        let user = stream.peer_cred()?.uid();
-        if user != rustix::process::geteuid().as_raw() {
-            let problem = format!("the other end of the holder's socket belongs to user {user}");
-            return Err(io::Error::new(ErrorKind::PermissionDenied, problem));
+/// Passes over other users.
+pub(super) async fn accept(listener: &UnixListener) -> UnixStream {
+    loop {
+        match listener.accept().await.map(|(stream, _)| of_own_user(stream)) {
+            Ok(Ok(stream)) => return stream,
+            Ok(Err(error)) => tracing::debug!(%error, "a connection is refused"),
+            Err(_) => tokio::time::sleep(ACCEPT_AGAIN).await,
         }
-        Ok(Self { stream, received: BytesMut::new() })
+    }
+}
+
+fn of_own_user(stream: UnixStream) -> io::Result<UnixStream> {
+    let user = stream.peer_cred()?.uid();
+    if user != rustix::process::geteuid().as_raw() {
+        let problem = format!("the other end of the holder's socket belongs to user {user}");
+        return Err(io::Error::new(ErrorKind::PermissionDenied, problem));
+    }
+    Ok(stream)
+}
+
+impl Connection {
+    pub fn new(stream: UnixStream) -> Self {
+        Self { stream, received: BytesMut::new() }
     }
 
     pub async fn send(&mut self, message: &impl Message) -> io::Result<()> {

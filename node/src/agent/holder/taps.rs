@@ -1,0 +1,117 @@
+//! The holder keeps the descriptors of the agent's TAP devices open, so that the devices outlive the agent.
+//!
+//! They pass by a socket of their own. The holder begins each connection with the set that it has; then the agent sends
+//! the whole set whenever it changes. A set is one record for each device, with its descriptor, and one without.
+
+use std::convert::Infallible;
+use std::io::{self, IoSlice, IoSliceMut};
+use std::mem::MaybeUninit;
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::time::Duration;
+
+use rustix::net::{
+    RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage, SendFlags,
+    recvmsg, sendmsg,
+};
+use tokio::io::Interest;
+use tokio::net::{UnixListener, UnixStream};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+use twinrail_datapath::edge::tap::{OpenTap, OpenTaps};
+use twinrail_proto::domain::AdapterId;
+
+use super::socket::{ANSWERS_WITHIN, Address, accept};
+
+/// While the holder starts.
+const TRY_AGAIN: Duration = Duration::from_millis(100);
+
+/// The adapter's number, and the device's name padded with zeros.
+type Record = [u8; 20];
+
+/// The holder's side.
+pub(super) async fn store(listener: UnixListener, held: watch::Sender<OpenTaps>) -> Infallible {
+    loop {
+        let (stream, taps) = (accept(&listener).await, held.borrow().clone());
+        if send_set(&stream, taps).await.is_ok() {
+            while let Ok(taps) = receive_set(&stream).await {
+                held.send_replace(taps);
+            }
+        }
+    }
+}
+
+/// What the holder has of an earlier agent.
+pub(super) async fn inherit(address: &Address) -> io::Result<OpenTaps> {
+    let Some(stream) = address.connect().await? else { return Ok(OpenTaps::new()) };
+    timeout(ANSWERS_WITHIN, receive_set(&stream)).await?
+}
+
+/// Keeps the holder's set like the agent's, also when that is another holder.
+pub(super) async fn share(address: Address, mut taps: watch::Receiver<OpenTaps>) {
+    loop {
+        if let Ok(Some(stream)) = address.connect().await {
+            _ = send_changes(&stream, &mut taps).await;
+        }
+        sleep(TRY_AGAIN).await;
+        if taps.borrow_and_update().is_empty() && taps.changed().await.is_err() {
+            return;
+        }
+    }
+}
+
+async fn send_changes(stream: &UnixStream, taps: &mut watch::Receiver<OpenTaps>) -> io::Result<Infallible> {
+    receive_set(stream).await?;
+    loop {
+        let set = taps.borrow_and_update().clone();
+        send_set(stream, set).await?;
+        tokio::select! {
+            changed = taps.changed() => changed.map_err(io::Error::other)?,
+            // The holder sends nothing more.
+            ended = receive(stream) => drop(ended?),
+        }
+    }
+}
+
+async fn send_set(stream: &UnixStream, taps: OpenTaps) -> io::Result<()> {
+    for (adapter, tap) in &taps {
+        let mut record = Record::default();
+        let octets = adapter.0.to_be_bytes().into_iter().chain(tap.name.bytes());
+        record.iter_mut().zip(octets).for_each(|(place, octet)| *place = octet);
+        send(stream, &record, &[tap.as_fd()]).await?;
+    }
+    send(stream, &Record::default(), &[]).await
+}
+
+async fn receive_set(stream: &UnixStream) -> io::Result<OpenTaps> {
+    let mut taps = OpenTaps::new();
+    while let ([a, b, c, d, name @ ..], Some(fd)) = receive(stream).await? {
+        let name = String::from_utf8_lossy(&name).trim_end_matches('\0').to_owned();
+        taps.insert(AdapterId(u32::from_be_bytes([a, b, c, d])), OpenTap::new(name, fd));
+    }
+    Ok(taps)
+}
+
+/// The kernel takes so short a message whole or not at all.
+async fn send(stream: &UnixStream, record: &Record, fds: &[BorrowedFd<'_>]) -> io::Result<()> {
+    let send = || {
+        let mut room = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
+        let mut control = SendAncillaryBuffer::new(&mut room);
+        control.push(SendAncillaryMessage::ScmRights(fds));
+        Ok(sendmsg(stream, &[IoSlice::new(record)], &mut control, SendFlags::NOSIGNAL)?)
+    };
+    stream.async_io(Interest::WRITABLE, send).await.map(drop)
+}
+
+async fn receive(stream: &UnixStream) -> io::Result<(Record, Option<OwnedFd>)> {
+    let receive = || {
+        let (mut record, mut room) = (Record::default(), [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))]);
+        let mut control = RecvAncillaryBuffer::new(&mut room);
+        let received = recvmsg(stream, &mut [IoSliceMut::new(&mut record)], &mut control, RecvFlags::CMSG_CLOEXEC)?;
+        let fd = control.drain().find_map(|it| match it {
+            RecvAncillaryMessage::ScmRights(mut fds) => fds.next(),
+            _ => None,
+        });
+        if received.bytes == record.len() { Ok((record, fd)) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
+    };
+    stream.async_io(Interest::READABLE, receive).await
+}
