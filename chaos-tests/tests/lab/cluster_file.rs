@@ -24,6 +24,8 @@ const LIFE: &[&str] = &[
     "template update db --vnic eth1,lan=backup,mac-pool=macs,vlan=10 --vhba hba1,san=array,wwn-pool=wwns",
     "vnic update web-1/eth0 --trunk 10,20 --mtu 9000",
     "vnic delete web-1/eth1",
+    // With the WWNN of hba0.
+    "vhba create db-1/fc --san array --wwpn 50:01:43:80:00:01:00:00 --wwnn 50:01:43:80:00:00:00:01",
     "profile create web-3 --template web",
 ];
 

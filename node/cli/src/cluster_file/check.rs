@@ -91,8 +91,11 @@ fn twice<A: Adapter>(file: &ClusterFile, described: &ClusterFile) -> Vec<String>
     let given: BTreeMap<_, _> = given.collect();
     let others = adapters_of::<A>(described).filter(|(place, _)| !given.contains_key(place));
     for (place, adapter) in others.chain(given.clone()) {
-        for address in adapter.addresses() {
-            if let Some(other) = holders.insert(address.clone(), place.clone()) {
+        for (number, address) in adapter.addresses().into_iter().enumerate() {
+            // The second one is a WWNN, which the vHBAs of a profile may share.
+            let sharers = place.split_once(':').filter(|_| number == 1).map(|(profile, _)| profile.to_owned());
+            let before = holders.insert(address.clone(), (place.clone(), sharers.clone()));
+            if let Some((other, _)) = before.filter(|it| sharers.is_none() || it.1 != sharers) {
                 problems.push(format!("{place}: {other} has {address} too; every adapter needs its own"));
             }
         }
