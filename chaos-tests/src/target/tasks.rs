@@ -165,7 +165,7 @@ impl Tasks {
                 }
                 Report::Managed { tag, answer } => managed(tag.0 as u32, answer, wire)?,
                 Report::Ended(end) => bail!("{end}"),
-                Report::LoggedIn | Report::LunsChanged | Report::Attention(_) => {}
+                Report::LoggedIn | Report::LunsChanged | Report::Attention(..) => {}
             }
         }
         Ok(())

@@ -10,7 +10,7 @@ use crate::Moment;
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Fence {
     fenced_by: FencedBy,
-    /// Nothing is left to end at these.
+    /// Nothing is left to end at these, in the first batch.
     spared: BTreeSet<Lun>,
     phase: Phase,
     /// A list has come.
@@ -278,8 +278,8 @@ impl Fence {
         match phase {
             Phase::UnitAttentions => self.begin_batch(context),
             Phase::Reset if self.needs_reset() => {
-                let spared = std::mem::take(&mut self.spared);
-                for (&lun, step) in self.batch.iter_mut().filter(|(lun, _)| !spared.contains(lun)) {
+                let spared = |lun: &Lun| !self.past_first && self.spared.contains(lun);
+                for (&lun, step) in self.batch.iter_mut().filter(|(lun, _)| !spared(lun)) {
                     *step = Step::Reset;
                     context.effects.push(Effect::ResetLun(lun));
                 }

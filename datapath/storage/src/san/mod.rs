@@ -34,7 +34,7 @@ use std::os::fd::BorrowedFd;
 use twinrail_datapath::Nanos;
 use twinrail_proto::domain::{AdapterId, Wwn};
 
-use crate::scsi::{Command, Response, SenseCode, TaskAnswer, TaskManagement};
+use crate::scsi::{Command, Lun, Response, SenseCode, TaskAnswer, TaskManagement};
 
 /// Names a command or a task management function in one session, until it is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -149,7 +149,7 @@ pub enum Report {
     /// Other LUNs may be shown now than at the last REPORT LUNS.
     LunsChanged,
     /// A command of the session's own met this unit attention, which is told no second time.
-    Attention(SenseCode),
+    Attention(Lun, SenseCode),
     /// The last report. What was in flight has an unknown outcome.
     Ended(SessionEnd),
 }

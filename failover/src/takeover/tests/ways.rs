@@ -301,6 +301,22 @@ fn a_clean_logout_that_the_array_asked_for_spares_one_session_its_resets() {
 }
 
 #[test]
+fn a_lun_that_was_spared_is_reset_when_it_is_shown_anew() {
+    let mut takeover = on_the_way("Finishing");
+    heard(&mut takeover, Heard::Drained);
+    heard(&mut takeover, Heard::LoggedOut);
+    let plain = Assignment { registrations: Default::default(), ..assignment(EPOCH + 1, FencedBy::Login) };
+    told(&mut takeover, Event::Assigned(plain));
+    heard(&mut takeover, Heard::LoggedIn);
+    heard(&mut takeover, Heard::LunsReported(luns(&[1, 2])));
+    ready(&mut takeover, &[1, 2]);
+    confirm(&mut takeover, 1100);
+    assert_eq!(hear(&mut takeover, Heard::Replayed, 1100), "admit 1+2");
+    [&[1][..], &[1, 2]].into_iter().for_each(|shown| heard(&mut takeover, Heard::LunsReported(luns(shown))));
+    assert_eq!(hear(&mut takeover, Heard::Ready(lun(2)), 1100), "reset 2");
+}
+
+#[test]
 fn a_move_does_not_wait_for_ever() {
     let mut takeover = on_the_way("Finishing");
     let late = at(REACHED) + FINISH_WITHIN;

@@ -415,7 +415,7 @@ impl Target {
             Report::Completed { tag, response } => self.completed(tag, response, now),
             Report::Managed { tag, answer } => self.managed(tag, answer, now),
             Report::LunsChanged => self.luns_changed(),
-            Report::Attention(code) => self.attention(code, now),
+            Report::Attention(lun, code) => self.attention(lun, code, now),
             Report::Ended(end) => self.session_ended(end),
         }
         self.tell_if_drained();

@@ -8,8 +8,6 @@
 //!       └── none ──▶ the session ends; after the next fence everything is sent again
 //! ```
 
-use std::collections::BTreeSet;
-
 use twinrail_datapath::Nanos;
 
 use super::fence_commands::RETRY;
@@ -58,11 +56,9 @@ impl Target {
         }
     }
 
-    /// It is not known which LUN said it.
-    pub(super) fn attention(&mut self, code: SenseCode, now: Nanos) {
+    pub(super) fn attention(&mut self, lun: Lun, code: SenseCode, now: Nanos) {
         if says_that_commands_ended(code) {
-            let luns: BTreeSet<Lun> = self.tags.values().map(|it| it.lun).collect();
-            luns.into_iter().for_each(|lun| self.doubt_older(Tag(u64::MAX), lun, now));
+            self.doubt_older(Tag(u64::MAX), lun, now);
         }
         self.luns_changed();
     }

@@ -125,7 +125,7 @@ impl Session for FileSession {
                 Report::Completed { tag, .. } | Report::Managed { tag, .. } => {
                     self.in_flight.remove(tag);
                 }
-                Report::LunsChanged | Report::Attention(_) | Report::Ended(_) => {}
+                Report::LunsChanged | Report::Attention(..) | Report::Ended(_) => {}
             }
         }
     }

@@ -123,7 +123,7 @@ fn the_same_when_a_question_of_the_session_has_met_the_unit_attention() {
     pair.array.lock().forgets = true;
     let lost = pair.submit(write(1));
     pair.array.lock().forgets = false;
-    pair.array.report(Report::Attention(SenseCode::DEVICE_RESET));
+    pair.array.report(Report::Attention(write(1).lun, SenseCode::DEVICE_RESET));
     pair.pass_steps(7, SECOND);
     assert!(pair.completed.contains(&(lost, outcome_unknown())));
 }

@@ -96,7 +96,7 @@ impl Client {
                     assert!(self.completed.insert(tag, response).is_none(), "{tag:?} is completed once");
                 }
                 Report::Managed { tag, answer } => assert!(self.managed.insert(tag, answer).is_none()),
-                Report::LunsChanged | Report::Attention(_) => {}
+                Report::LunsChanged | Report::Attention(..) => {}
                 Report::Ended(end) => self.end = Some(end),
             }
         }

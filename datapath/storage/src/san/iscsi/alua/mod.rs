@@ -54,6 +54,8 @@ pub struct AluaSession {
     survey: Survey,
     /// Of the question that is under way; answers to older ones are dropped.
     tag: Tag,
+    /// The LUN of the last question.
+    asked: Lun,
     /// The LUN of the last task management function.
     managed: Option<Lun>,
     better: Option<Better>,
@@ -76,7 +78,17 @@ struct Better {
 impl AluaSession {
     pub fn new(session: Box<dyn Session>, place: Place, now: Nanos) -> Self {
         let (survey, tag) = (Survey::new(place.portals.luns_of(place.vhba), now), Tag(FIRST_TAG));
-        Self { session, place, survey, tag, managed: None, better: None, has_left: false, reports: Vec::new() }
+        Self {
+            session,
+            place,
+            survey,
+            tag,
+            asked: Lun::ZERO,
+            managed: None,
+            better: None,
+            has_left: false,
+            reports: Vec::new(),
+        }
     }
 
     fn sent(&mut self, lun: Lun, opcode: Opcode, now: Nanos) {
@@ -88,7 +100,8 @@ impl AluaSession {
     /// Sends the next question, or judges what the round has found.
     fn ask(&mut self, now: Nanos) {
         self.tag.0 += 1;
-        match self.survey.question().map(|it| self.session.submit(self.tag, it, now)) {
+        match self.survey.question().inspect(|it| self.asked = it.lun).map(|it| self.session.submit(self.tag, it, now))
+        {
             Some(Ok(())) => {}
             Some(Err(_)) => self.survey.rest_until(now + SOON),
             None => self.judge(now),
@@ -97,7 +110,9 @@ impl AluaSession {
 
     fn answered(&mut self, tag: Tag, response: &Response, now: Nanos, into: &mut Vec<Report>) {
         let attention = response.sense.filter(|it| it.key == SenseKey::UnitAttention).map(|it| it.code);
-        into.extend(attention.filter(|it| *it != SenseCode::ACCESS_STATE_CHANGED).map(Report::Attention));
+        into.extend(
+            attention.filter(|it| *it != SenseCode::ACCESS_STATE_CHANGED).map(|it| Report::Attention(self.asked, it)),
+        );
         if tag == self.tag && self.survey.is_asking() {
             self.survey.answered(response);
             self.ask(now);

@@ -125,7 +125,7 @@ impl World {
                 let answers = reports[before..].iter().filter(|it| matches!(it, Report::Completed { .. }));
                 assert_eq!(answers.count(), usize::from(taken));
             }
-            self.rescans += reports.iter().filter(|it| matches!(it, Report::Attention(_))).count();
+            self.rescans += reports.iter().filter(|it| matches!(it, Report::Attention(..))).count();
             self.session = Some(session).filter(|_| !matches!(reports.last(), Some(Report::Ended(_))));
         }
         logins
