@@ -400,7 +400,8 @@ impl Runner {
     }
 
     fn machine_problems(&self) -> Vec<String> {
-        self.rails.iter().cloned().chain(self.timing.overruled()).chain(self.unwritten.clone()).collect()
+        let others = [self.unwritten.clone(), self.holder.problem()].into_iter().flatten();
+        self.rails.iter().cloned().chain(self.timing.overruled()).chain(others).collect()
     }
 
     fn say(&self) {

@@ -47,11 +47,14 @@ pub(super) async fn keep(
     common: &Common,
     channels: &mut Channels,
     mut taps: watch::Receiver<OpenTaps>,
+    hangs: impl Fn(bool),
 ) -> io::Result<()> {
     let address = Address::of(&launch.config.state_dir)?;
     let mut starting: Option<Child> = None;
     loop {
-        let greeted = match greet(&address).await {
+        let greeted = greet(&address).await;
+        hangs(greeted.as_ref().is_err_and(|it| it.kind() != ErrorKind::PermissionDenied));
+        let greeted = match greeted {
             Err(error) if error.kind() != ErrorKind::PermissionDenied => {
                 tracing::warn!(%error, "the holder of the disks cannot be asked");
                 sleep(START_AGAIN).await;
@@ -67,7 +70,10 @@ pub(super) async fn keep(
             }
             Some((connection, greeting)) => {
                 tracing::info!(vhbas = greeting.vhbas, inherited = starting.take().is_none(), "a holder has the disks");
-                let Err(error) = relay(connection, channels).await;
+                let Err(error) = tokio::select! {
+                    ended = relay(connection, channels) => ended,
+                    never = watch_over(&address, &hangs) => match never {},
+                };
                 tracing::error!(%error, "the holder of the disks has ended, and programs have lost them; another one starts");
                 channels.report(HolderReport::default());
                 sleep(START_AGAIN).await;
@@ -110,10 +116,10 @@ pub fn stop_holders() -> LocalBoxFuture<'static, io::Result<Held>> {
 }
 
 /// Notes whether the holder answers. One that has its agent says that it is busy.
-pub(super) async fn watch_over(address: Address, hangs: impl Fn(bool)) {
+async fn watch_over(address: &Address, hangs: impl Fn(bool)) -> Infallible {
     loop {
         sleep(ASK_EVERY).await;
-        hangs(greet(&address).await.is_err());
+        hangs(greet(address).await.is_err());
     }
 }
 

@@ -36,7 +36,7 @@ pub use order::{Order, Wanted};
 pub use process::run_holder;
 use socket::Address;
 
-const HANGS: &str = "the process `twinrail-disks` on its server does not answer; if it is not just stopped, kill it";
+const HANGS: &str = "the process `twinrail-disks` on the server does not answer; if it is not just stopped, kill it";
 
 /// The agent's end.
 pub struct Holder {
@@ -58,12 +58,12 @@ impl Holder {
                 Err(error) => tracing::warn!(%error, "the holder does not hand the former agent's devices over"),
             }
             tasks.spawn(taps::share(address.of_taps(), taps.subscribe()));
-            tasks.spawn(link::watch_over(address, note(Arc::clone(&hangs), Arc::clone(&news))));
         }
+        let note = note(Arc::clone(&hangs), Arc::clone(&news));
         let (mut channels, wanted) = (Channels { orders: ordered, reports: reported, news }, taps.subscribe());
         tasks.spawn(async move {
             if let Some(launch) = launch
-                && let Err(error) = link::keep(&launch, &common, &mut channels, wanted).await
+                && let Err(error) = link::keep(&launch, &common, &mut channels, wanted, note).await
             {
                 tracing::warn!(%error, "no process holds the disks: they will go when this agent ends");
             }
@@ -96,10 +96,14 @@ impl Holder {
 
     pub fn reports(&self) -> Vec<device_report::Device> {
         let mut vhbas = self.reports.borrow().vhbas.clone();
-        if self.hangs.load(Ordering::Relaxed) {
-            vhbas.iter_mut().for_each(|it| HANGS.clone_into(&mut it.problem));
+        if let Some(problem) = self.problem() {
+            vhbas.iter_mut().for_each(|it| it.problem.clone_from(&problem));
         }
         vhbas
+    }
+
+    pub fn problem(&self) -> Option<String> {
+        self.hangs.load(Ordering::Relaxed).then(|| HANGS.to_owned())
     }
 }
 

@@ -22,8 +22,9 @@ use twinrail_proto::domain::AdapterId;
 
 use super::socket::{ANSWERS_WITHIN, Address, accept};
 
-/// While the holder starts.
-const TRY_AGAIN: Duration = Duration::from_millis(100);
+/// While the holder starts. The pause grows, because a holder of an older release never listens.
+const TRY_AGAIN: Duration = Duration::from_millis(20);
+const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
 /// The adapter's number, and the device's name padded with zeros.
 type Record = [u8; 20];
@@ -48,11 +49,14 @@ pub(super) async fn inherit(address: &Address) -> io::Result<OpenTaps> {
 
 /// Keeps the holder's set like the agent's, also when that is another holder.
 pub(super) async fn share(address: Address, mut taps: watch::Receiver<OpenTaps>) {
+    let mut pause = TRY_AGAIN;
     loop {
         if let Ok(Some(stream)) = address.connect().await {
             _ = send_changes(&stream, &mut taps).await;
+            pause = TRY_AGAIN;
         }
-        sleep(TRY_AGAIN).await;
+        sleep(pause).await;
+        pause = (pause * 2).min(LONGEST_PAUSE);
         if taps.borrow_and_update().is_empty() && taps.changed().await.is_err() {
             return;
         }
