@@ -1,6 +1,8 @@
 //! A file system on a vHBA's device node lives through takeovers under load: no error, a clean check, and every file as it
 //! was written.
 
+use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -9,7 +11,7 @@ use twinrail_chaos_tests::consistency::faults::{series, take_over};
 use twinrail_chaos_tests::lab::array::Slowness;
 use twinrail_chaos_tests::lab::files::FileWriter;
 use twinrail_chaos_tests::lab::storage::Storage;
-use twinrail_chaos_tests::lab::{Layout, remnants};
+use twinrail_chaos_tests::lab::{Layout, remnants, shell};
 
 const TAKEOVERS: usize = 3;
 const MANY_TAKEOVERS: usize = 10;
@@ -42,6 +44,16 @@ fn needs_no_disk(pid: Pid) -> Result<()> {
     Ok(())
 }
 
+/// The sample's rule runs with a `/dev` and a `/run` of its own.
+fn has_a_link_by_id(device: &Path) -> Result<()> {
+    let script = "mount -t tmpfs none /run; mkdir -p /run/udev/rules.d /run/dev; cp $0 /run/udev/rules.d; cp -a $1 /dev/null /run/dev
+                  mount --bind /run/dev /dev; udevadm test /sys/block/${1#/dev/} >&2; readlink -e /dev/disk/by-id/twinrail-db-1-hba0-lun1";
+    let rules = concat!(env!("CARGO_MANIFEST_DIR"), "/../node/samples/60-twinrail.rules");
+    let target = shell::run(Command::new("unshare").args(["--mount", "sh", "-euc", script, rules]).arg(device))?;
+    ensure!(Path::new(target.trim()) == device, "the link leads to {target}");
+    Ok(())
+}
+
 fn lives_through(takeovers: usize) -> Result<()> {
     let _place = remnants::place()?;
     let server_extra = "[vhba]\ndevice_nodes = true".parse().context("what this test adds is not TOML")?;
@@ -51,6 +63,7 @@ fn lives_through(takeovers: usize) -> Result<()> {
         if !storage.lab.log("s1")?.contains(REFUSED) {
             needs_no_disk(storage.lab.holder("s1")?.context("no process holds the disks")?)?;
         }
+        has_a_link_by_id(&device)?;
         let mut writer = FileWriter::start(&storage.lab, "s1", &device)?;
         writer.wait_for_files(1)?;
         for plan in series(SEED).take(takeovers) {
