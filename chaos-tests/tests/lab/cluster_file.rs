@@ -54,6 +54,19 @@ fn a_cluster_founded_anew_gets_all_that_was_exported() -> Result<()> {
     })
 }
 
+#[test]
+fn a_portal_may_be_a_host_name() -> Result<()> {
+    in_lab(Layout::with_servers(0), |lab| {
+        let (cli, port) = (lab.start_cluster()?, "iscsi://localhost/iqn.2026-11.net.example:array");
+        cli.run(&format!("san create array --port {port}"))?;
+        ensure!(cli.run("san show array")?.contains("iscsi://127.0.0.1:3260"), "the address is not kept");
+        let told = apply(lab, &cli, &format!("[san.array]\nport = \"{port}\""), "")?;
+        ensure!(told.contains("nothing changed"), "{told}");
+        cli.must_fail("san discover localhost", "127.0.0.1:3260")?;
+        cli.must_fail("san update array --port iscsi://array.invalid/iqn.a", "name").map(drop)
+    })
+}
+
 /// Two files that are wrong: of one that can be known before, of the other only when its pool is there.
 #[test]
 fn a_file_that_is_wrong_changes_nothing_or_goes_on_when_it_is_right() -> Result<()> {

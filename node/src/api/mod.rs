@@ -27,6 +27,7 @@ mod adapter;
 mod call;
 mod device;
 mod event;
+mod host_names;
 mod input;
 mod overview;
 mod page;

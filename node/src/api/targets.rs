@@ -13,6 +13,7 @@ use twinrail_storage::san::iscsi::engine::Failure;
 use twinrail_storage::san::iscsi::login::{Chap, Secret};
 use twinrail_storage::san::iscsi::{DiscoveryError, FoundTarget, discover};
 
+use super::host_names::look_up_portal;
 use super::resource::checked;
 use super::status;
 
@@ -26,6 +27,7 @@ const LONGEST_NAME: usize = 223;
 pub async fn list_targets(request: v1::ListTargetsRequest) -> Result<v1::ListTargetsResponse, Status> {
     let v1::ListTargetsRequest { portal, initiator, chap } = request;
     let initiator = if initiator.is_empty() { NOBODY.to_owned() } else { initiator };
+    let portal = look_up_portal(portal).await?;
     let portal = checked(|problems| {
         let known = ["iqn.", "eui.", "naa."].iter().any(|it| initiator.starts_with(it));
         if !known || initiator.len() > LONGEST_NAME || initiator.contains(|it: char| !it.is_ascii_graphic()) {
@@ -36,8 +38,10 @@ pub async fn list_targets(request: v1::ListTargetsRequest) -> Result<v1::ListTar
         }
         let read = read_portal(&portal);
         if read.is_none() {
-            problems
-                .add(&Path::Root("portal"), format!("{portal:?} is not an address; write 192.0.2.7 or 192.0.2.7:3260"));
+            problems.add(
+                &Path::Root("portal"),
+                format!("{portal:?} is not a portal; write 192.0.2.7, array.example or either with :3260"),
+            );
         }
         read
     })?;
@@ -58,7 +62,7 @@ fn is_refused(error: &DiscoveryError) -> bool {
 fn target(asked: SocketAddr, found: &FoundTarget) -> Target {
     let mut groups: BTreeMap<Option<u16>, Vec<SocketAddr>> = BTreeMap::new();
     for address in &found.addresses {
-        // Names are not looked up.
+        // An array's own names for its portals are not looked up.
         if let Some(portal) = address.socket_address() {
             groups.entry(address.group).or_default().push(portal);
         }
@@ -90,7 +94,7 @@ mod tests {
 
     #[tokio::test]
     async fn what_is_no_portal_is_refused_at_once() {
-        for (portal, initiator) in [("array", ""), ("", ""), ("192.0.2.7:0", ""), ("127.0.0.1:1", "anna")] {
+        for (portal, initiator) in [("an array", ""), ("", ""), ("192.0.2.7:0", ""), ("127.0.0.1:1", "anna")] {
             let request = v1::ListTargetsRequest { portal: portal.into(), initiator: initiator.into(), chap: None };
             assert_eq!(list_targets(request).await.unwrap_err().code(), tonic::Code::InvalidArgument, "{portal}");
         }

@@ -87,12 +87,13 @@ pub fn parse(octets: &[u8], source: &str) -> Result<ClusterFile, String> {
 /// The error quotes its line, unless somebody may have typed a secret into that.
 fn without_secrets(error: &toml::de::Error, text: &str) -> String {
     let line = error.span().and_then(|it| text.get(..it.start)).map_or(0, |it| it.matches('\n').count());
-    let quoted = text.lines().nth(line).unwrap_or_default().to_lowercase().replace("secret_file", "");
-    let is_key = |rest: &str| rest.trim_start_matches(['"', '\'', ' ', '\t']).starts_with('=');
-    match ["secret", "password"].iter().any(|word| quoted.split(word).skip(1).any(is_key)) {
-        true => format!("line {}: {}\nsecrets stand in files of their own\n", line + 1, error.message()),
-        false => error.to_string(),
+    let quoted = text.lines().nth(line).unwrap_or_default().to_lowercase();
+    let is_no_toml = !text.contains(['=', '[']);
+    if !is_no_toml && !["chap", "secret", "password", "@"].iter().any(|it| quoted.contains(it)) {
+        return error.to_string();
     }
+    let without_values: Vec<&str> = error.message().split('"').step_by(2).collect();
+    format!("line {}: {}\n", line + 1, without_values.join("…"))
 }
 
 /// Editors save UTF-8 with a byte-order mark or without, and some UTF-16, which has one always.
@@ -130,12 +131,17 @@ mod tests {
 
     #[test]
     fn a_secret_that_was_typed_is_not_repeated() {
-        for line in
-            ["chap_secret = \"hunter2\"", "target_chap = { user = \"a\", Secret=\"hunter2\" }", "password = hunter2"]
-        {
+        for line in [
+            "chap_secret = \"hunter2\"",
+            "target_chap = { user = \"a\", Secret=\"hunter2\" }",
+            "password = hunter2",
+            "target_chap = \"hunter2\"",
+            "port = \"iscsi://u%hunter2@192.0.2.7/iqn.a\"",
+        ] {
             let said = parse(format!("[san.array]\n{line}\n").as_bytes(), "file").unwrap_err();
             assert!(said.contains("line 2") && !said.contains("hunter2"), "{said}");
         }
-        assert!(parse(b"[san.array]\nchap_secret_file = 7\n", "file").unwrap_err().contains("chap_secret_file = 7"));
+        assert!(!parse(b"hunter2\n", "file").unwrap_err().contains("hunter2"), "a secret's own file");
+        assert!(parse(b"[san.array]\nfence = 7\n", "file").unwrap_err().contains("fence = 7"));
     }
 }

@@ -7,6 +7,7 @@ use twinrail_raft_store::state::Operation;
 
 use super::standard::standard_service;
 use crate::api::call::{Head, Reply};
+use crate::api::host_names::look_up_ports;
 use crate::api::page::Page;
 use crate::api::resource::addressed;
 use crate::api::targets::list_targets;
@@ -44,7 +45,7 @@ standard_service! {
 }
 
 standard_service! {
-    san_service_server::SanService of San:
+    san_service_server::SanService of San [look_up_ports]:
     list_sans, ListSansRequest, ListSansResponse { sans };
     get_san, GetSanRequest, San;
     create_san, CreateSanRequest { san_id, san }, CreateSanResponse;

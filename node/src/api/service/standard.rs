@@ -2,10 +2,10 @@
 //! what the responding director adds to the replicated state.
 
 /// Implements a service whose resource has the standard methods. `Message + method`: that method of `Api` adds to each message that
-/// is read. What follows `also` is put into the same `impl`.
+/// is read. `[function]` prepares each message that is written. What follows `also` is put into the same `impl`.
 macro_rules! standard_service {
     (
-        $module:ident::$service:ident of $type:ident:
+        $module:ident::$service:ident of $type:ident $([$prepare:ident])?:
         $list:ident, $ListRequest:ident, $ListResponse:ident { $many:ident };
         $get:ident, $GetRequest:ident, $Message:ident $(+ $add:ident)?;
         $create:ident, $CreateRequest:ident { $id:ident, $one:ident }, $CreateResponse:ident;
@@ -34,6 +34,7 @@ macro_rules! standard_service {
             async fn $create(&self, request: Request<v1::$CreateRequest>) -> Reply<v1::$CreateResponse> {
                 let (head, v1::$CreateRequest { $id, $one, request_id, validate_only }) = Head::split(request);
                 let head = head.change(request_id, validate_only);
+                $(let $one = $prepare($one).await?;)?
                 let ($one, outcome) = self.create::<$type>(&head, &$id, $one).await?;
                 Ok(Response::new(v1::$CreateResponse { $one, outcome: Some(outcome) }))
             }
@@ -41,6 +42,7 @@ macro_rules! standard_service {
             async fn $update(&self, request: Request<v1::$UpdateRequest>) -> Reply<v1::$UpdateResponse> {
                 let (head, v1::$UpdateRequest { $one, update_mask, request_id, validate_only }) = Head::split(request);
                 let head = head.change(request_id, validate_only);
+                $(let $one = $prepare($one).await?;)?
                 let ($one, outcome) = self.update::<$type>(&head, $one, update_mask.as_ref()).await?;
                 Ok(Response::new(v1::$UpdateResponse { $one, outcome: Some(outcome) }))
             }

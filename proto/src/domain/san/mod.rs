@@ -2,6 +2,7 @@
 //!
 //! A [`San`] cannot mix the settings of two kinds. Clients write a flat [`SanSpec`], which can; commands and records keep that form.
 
+mod host_names;
 mod lun;
 mod port;
 mod spec;
@@ -12,6 +13,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+pub use host_names::{port_with_addresses, portal_with_addresses};
 pub use lun::{LunChoice, LunNumber, MAX_LUNS};
 pub use port::{IscsiPort, MAX_PORTALS, SanPort, join_portals, read_portal};
 pub use spec::{MAX_MASKED_WWPNS, MAX_SAN_DISKS, SanProblem, SanSpec};
@@ -102,6 +104,10 @@ pub enum SanError {
         "{0:?} is not a port of a SAN; write iscsi://ADDRESS/TARGET-NAME, with more addresses after commas, or file:/FOLDER"
     )]
     Port(String),
+    #[error("a port has no user and no secret; give them by --chap-user and --chap-secret-file")]
+    PortWithSecret,
+    #[error("the host name {name:?} has no address: {reason}")]
+    HostName { name: String, reason: String },
     #[error("LUN {0} is out of range; 0 to 16383 are allowed (SAM-5, 4.7.7.5)")]
     Lun(u32),
     #[error("{0} LUNs; at most {MAX_LUNS} are allowed")]

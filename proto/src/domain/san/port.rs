@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::SanError;
 
 /// The TCP port of an array where none is named.
-const ISCSI_PORT: u16 = 3260;
+pub(super) const ISCSI_PORT: u16 = 3260;
 /// Portals by which one director reaches a target: each is tried in turn.
 pub const MAX_PORTALS: usize = 8;
 /// The longest iSCSI name (RFC 7143, section 4.2.7.1).

@@ -1,10 +1,11 @@
 //! `[lan.NAME]` and `[san.NAME]`.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::ToSocketAddrs;
 use std::path::PathBuf;
 
-use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{LunNumber, Name, ResourceKind, SanFence, SanPort, Wwn};
+use serde::{Deserialize, Deserializer, Serialize};
+use twinrail_proto::domain::{LunNumber, Name, ResourceKind, SanError, SanFence, SanPort, Wwn, port_with_addresses};
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::v1;
 
@@ -40,9 +41,9 @@ impl Lan {
 #[serde(deny_unknown_fields, default)]
 pub struct San {
     /// As of a LAN.
-    #[serde(skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default", deserialize_with = "port")]
     pub port: Option<SanPort>,
-    #[serde(skip_serializing_if = "is_default")]
+    #[serde(skip_serializing_if = "is_default", deserialize_with = "uplinks")]
     pub uplink: BTreeMap<Name, SanPort>,
     #[serde(skip_serializing_if = "is_default", with = "fence")]
     pub fence: SanFence,
@@ -90,6 +91,27 @@ pub struct Secrets {
     pub common: String,
     pub target: String,
     pub vhbas: BTreeMap<Wwn, String>,
+}
+
+/// A port that may have host names. They are looked up here, so that the file can be compared with the cluster.
+#[derive(Deserialize)]
+#[serde(try_from = "String")]
+struct TypedPort(SanPort);
+
+impl TryFrom<String> for TypedPort {
+    type Error = SanError;
+
+    fn try_from(text: String) -> Result<Self, SanError> {
+        port_with_addresses(&text, |it| it.to_socket_addrs())?.parse().map(Self)
+    }
+}
+
+fn port<'de, D: Deserializer<'de>>(from: D) -> Result<Option<SanPort>, D::Error> {
+    TypedPort::deserialize(from).map(|it| Some(it.0))
+}
+
+fn uplinks<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<Name, SanPort>, D::Error> {
+    Ok(BTreeMap::<Name, TypedPort>::deserialize(from)?.into_iter().map(|(name, it)| (name, it.0)).collect())
 }
 
 impl San {
