@@ -91,6 +91,7 @@ fn a_drain_names_the_vnics_of_a_dead_agent_and_goes_on_carrying_them() -> Result
         let home = cli.vnic("web-1", "eth0")?.home().to_owned();
         lab.kill("s1")?;
         cli.wait_until("vnic show web-1/eth0", DONE_WITHIN, |it| it["device"]["state"] == "DEVICE_STATE_PENDING")?;
+        cli.run(&format!("vnic move web-1/eth0 --to {}", lab.layout.another_director(&home)?))?;
         let said = cli.remarks(&format!("director drain {home}"))?;
         ensure!(said.contains("no agent is heard for web-1/eth0"), "{said}");
         // Longer than a home waits for a server's word.

@@ -67,7 +67,7 @@ pub(crate) async fn until_empty(session: &Session, director: &str, before: Befor
             moved(&had, &now).iter().for_each(|line| eprintln!("{line}"));
             let left: BTreeSet<String> = now.into_iter().filter(|(_, home)| home == director).map(|it| it.0).collect();
             if left.is_empty() && !leads {
-                without_agent(director, &had, &vnics(session).await?).iter().for_each(|it| eprintln!("{it}"));
+                without_agent(director, &vnics(session).await?).iter().for_each(|it| eprintln!("{it}"));
                 return Ok(());
             }
             let could_go = could_go(session, director, &left).await?;
@@ -92,14 +92,14 @@ pub fn moved(before: &Homes, now: &Homes) -> Vec<String> {
     moved.map(|(name, had, home)| format!("{}: {} > {}", short(name), short(had), short(home))).collect()
 }
 
-/// A server's kernel goes on without its agent, by the home that it had.
-fn without_agent(director: &str, had: &Homes, vnics: &[v1::Vnic]) -> Option<String> {
+/// A server's kernel goes on without its agent, by the home that it had then. That may be long before the drain.
+fn without_agent(director: &str, vnics: &[v1::Vnic]) -> Option<String> {
     let is_unheard = |it: &v1::Device| it.state() == v1::DeviceState::Pending && it.carrier.is_none();
-    let unheard = vnics.iter().filter(|it| had.contains_key(&it.name) && it.device.as_ref().is_some_and(is_unheard));
+    let unheard = vnics.iter().filter(|it| it.device.as_ref().is_some_and(is_unheard));
     let names: Vec<String> = unheard.map(|it| short(&it.name)).collect();
     let (names, director) = ((!names.is_empty()).then(|| names.join(", "))?, short(director));
     Some(format!(
-        "warning: no agent is heard for {names}. A server that runs without its agent goes on using {director}: start the \
+        "warning: no agent is heard for {names}. A server that runs without its agent keeps the director that it had: start the \
          agent before you stop {director}"
     ))
 }
