@@ -10,6 +10,7 @@ use super::running::RunningLoad;
 use super::verdict::Verdict;
 use crate::lab::array::{Istgt, Lio, Make, Slowness};
 use crate::lab::layout::ARRAY;
+use crate::lab::scenario::RETURNS_WITHIN;
 use crate::lab::setting::load_rest;
 use crate::lab::storage::{PROFILE, VHBA, add_array, plan_disk, port};
 use crate::lab::{Cli, Lab, Layout};
@@ -91,7 +92,7 @@ fn take_over_each(lab: &mut Lab, load: &RunningLoad, options: &CheckOptions) -> 
         };
         load.shared.set_epoch(done.epoch);
         let (took, violations) = (milliseconds(done.to - done.from), load.shared.violations());
-        let fence = lab.any_cli()?.vhba(VHBA)?.fence();
+        let fence = lab.any_cli()?.wait_for_vhba(VHBA, RETURNS_WITHIN, |_| true)?.fence();
         println!(
             "  {number:>3}  {fault:?}: answers after {took} ms (fence, ms: {fence}); {violations} violations so far"
         );

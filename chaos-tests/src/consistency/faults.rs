@@ -73,7 +73,7 @@ pub struct Takeover {
 /// disk answers when `progress` changes. None: the home woke up before anybody had taken its place, and went on.
 pub fn take_over(lab: &mut Lab, plan: Plan, mut progress: impl FnMut() -> Result<u64>) -> Result<Option<Takeover>> {
     std::thread::sleep(plan.rest);
-    let before = lab.any_cli()?.vhba(VHBA)?;
+    let before = lab.any_cli()?.wait_for_vhba(VHBA, RETURNS_WITHIN, |_| true)?;
     let home = before.home().to_owned();
     ensure!(!home.is_empty(), "{VHBA} has no home");
     let other = lab.layout.another_director(&home)?;
