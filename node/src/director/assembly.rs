@@ -117,6 +117,7 @@ impl Director {
         };
         let control = Control::new(own.name.clone(), &store.view.read(), config.timing.values(), clock::both());
         let lease = control.timing().own(clock::now()).lease();
+        let failure = store.log.failure();
         let raft = raft::start(&config, lease, (own.id, settings), network, store.log, store.machine).await?;
         let ((control, inbox), (tables, to_publish)) = (SharedControl::new(control), watch::channel(0));
         let core = Arc::new(Core {
@@ -145,6 +146,7 @@ impl Director {
         });
         core.peers.history.stays.store(stays, Ordering::Relaxed);
         let mut director = Self { core: core.clone(), parts: JoinSet::new() };
+        director.parts.spawn(async { format!("its store: {}", failure.await) });
         director.spawn("paths", pump(core.clone(), news, path_table));
         director.spawn("control", drive(core.clone(), inbox, tables));
         director.spawn("tables", publish(core.clone(), to_publish));

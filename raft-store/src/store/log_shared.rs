@@ -1,8 +1,9 @@
 //! The state that the log's handles, its readers and the flusher share.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio::sync::watch;
 
 use super::disk::Disk;
 use super::log_view::LogView;
@@ -16,20 +17,22 @@ pub struct Shared {
     pub disk: Arc<dyn Disk>,
     pub counters: Arc<Counters>,
     pub workers: Workers,
-    failure: OnceLock<String>,
+    /// The first one.
+    pub failure: watch::Sender<Option<String>>,
 }
 
 impl Shared {
     pub fn new(view: LogView, disk: Arc<dyn Disk>, counters: Arc<Counters>, workers: Workers) -> Self {
-        Self { view: Mutex::new(view), queue: Queue::new(), disk, counters, workers, failure: OnceLock::new() }
+        Self { view: Mutex::new(view), queue: Queue::new(), disk, counters, workers, failure: watch::Sender::new(None) }
     }
 
     pub fn refuse_after_failure(&self) -> Result<(), StoreError> {
-        self.failure.get().map_or(Ok(()), |first| Err(StoreError::Stopped { first: first.clone() }))
+        self.failure.borrow().clone().map_or(Ok(()), |first| Err(StoreError::Stopped { first }))
     }
 
     pub fn fail(&self, error: &StoreError) {
-        if self.failure.set(error.to_string()).is_ok() {
+        if self.failure.borrow().is_none() {
+            self.failure.send_replace(Some(error.to_string()));
             tracing::error!(%error, path = %self.disk.location().display(), "the store stopped");
         }
     }

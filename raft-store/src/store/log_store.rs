@@ -66,6 +66,15 @@ impl LogStore {
         self.write(Request::Barrier).await
     }
 
+    /// Resolves with the first write that failed, whether or not Raft waits for that write.
+    pub fn failure(&self) -> impl Future<Output = String> + use<> {
+        let mut failure = self.shared.failure.subscribe();
+        async move {
+            let first = failure.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
+            first.unwrap_or_else(|| "Raft has closed it".to_owned())
+        }
+    }
+
     pub(super) async fn vote(&self, vote: Vote) -> Result<(), StoreError> {
         self.write(|done| Request::Vote { vote, done }).await
     }

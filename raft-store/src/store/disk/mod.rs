@@ -17,6 +17,7 @@
 
 mod chaos;
 pub(super) mod durable;
+mod error_watch;
 mod mark;
 mod sled_disk;
 

@@ -13,6 +13,7 @@
 //! * sled writes full buffers and shortens its file in a pool of seven threads for the whole process. Where all seven wait
 //!   for the lock of one that waits for the eighth task, it stands still for ever (seen in 4 of 53 runs of `sled_disk`'s
 //!   tests). So each piece of a commit is flushed before the next: there is never a row of full buffers.
+//! * Where a write fails in that pool, sled may not wake a waiting `flush`: see [`ErrorWatch`].
 //! * Damaged files make sled return errors, panic, or open with less in it. The first two become
 //!   [`StoreError::Damaged`] here; the third is found out by the mark.
 
@@ -26,6 +27,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 
 use super::durable::{self, io_error};
+use super::error_watch::ErrorWatch;
 use super::mark::Mark;
 use super::{Change, Disk, RESERVED_KEYS, Record};
 use crate::store::StoreError;
@@ -52,6 +54,7 @@ const WRITTEN_MEANWHILE: u64 = 1 << 20;
 
 pub struct SledDisk {
     // In this order they are dropped: the lock goes last.
+    _errors: ErrorWatch,
     writer: Mutex<Writer>,
     tree: sled::Tree,
     database: sled::Db,
@@ -86,7 +89,8 @@ impl SledDisk {
         let sled = path.join("sled");
         durable::create_directory(&sled)?;
         remove_unfinished(&sled, is_unfinished_snapshot)?;
-        let (database, tree) = guarded(path, "open", || open_database(&sled))?;
+        let config = configuration(&sled);
+        let (database, tree) = guarded(path, "open", || open_database(&config))?;
         durable::sync_tree(&path.join("sled"))?;
         durable::sync_directory(path)?;
         let number = guarded(path, "read", || read_number(&tree))?;
@@ -99,7 +103,8 @@ impl SledDisk {
         let database_path = path.join("sled/db");
         let database_file = File::open(&database_path).map_err(io_error("open", &database_path))?;
         let writer = Mutex::new(Writer { number, mark, further_parts });
-        Ok(Self { writer, tree, database, database_file, files, path: path.to_owned(), _lock: lock })
+        let _errors = ErrorWatch::start(config, database.clone()).map_err(StoreError::Thread)?;
+        Ok(Self { _errors, writer, tree, database, database_file, files, path: path.to_owned(), _lock: lock })
     }
 
     /// How many bytes the database has on the disk, for telemetry.
@@ -242,12 +247,15 @@ fn part_key(key: &[u8], part: u16) -> Vec<u8> {
     [&[PART_PREFIX], key, &part.to_be_bytes()].concat()
 }
 
-fn open_database(path: &Path) -> sled::Result<(sled::Db, sled::Tree)> {
-    let config = sled::Config::new()
+fn configuration(path: &Path) -> sled::Config {
+    sled::Config::new()
         .path(path)
         .cache_capacity(CACHE_BYTES)
         .mode(sled::Mode::HighThroughput)
-        .flush_every_ms(Some(TIDY_INTERVAL_MS));
+        .flush_every_ms(Some(TIDY_INTERVAL_MS))
+}
+
+fn open_database(config: &sled::Config) -> sled::Result<(sled::Db, sled::Tree)> {
     let started = Instant::now();
     loop {
         match config.open() {
