@@ -5,10 +5,13 @@ use std::net::UdpSocket;
 use std::time::Duration;
 
 use super::lab::{Machine, eventually};
-use super::{KERNEL, MAC_1, MAC_2, Site};
+use super::{MAC_1, MAC_2, Site};
 
 /// Its kernel goes on when its process is killed, as it does while the process waits for a processor.
 const LONG_LEASE: &[&str] = &["--carrier", "kernel", "--lease-ms", "60000"];
+
+/// On a busy machine a server must not leave its home before the test says so.
+const PATIENT: &[&str] = &["--carrier", "kernel", "--lease-ms", "3000", "--missed-hellos", "200"];
 
 /// Adapter 1 at d1 with d2 as its successor. It gets datagrams, and sends nothing.
 struct Move {
@@ -21,8 +24,12 @@ struct Move {
 
 impl Move {
     fn new() -> Self {
-        let mut site = Site::with_options(65_535, [LONG_LEASE, KERNEL]);
-        let next = site.add_successor();
+        let mut site = Site::with_options(65_535, [LONG_LEASE, PATIENT]);
+        let mut next = site.add_successor();
+        let server = &mut site.servers[0];
+        eventually("the server and its successor hear each other", || {
+            server.tell("paths") == "d1/A=up d1/B=up d2/A=up d2/B=up" && next.tell("paths") == "s1/A=up s1/B=up"
+        });
         site.wait_until_tunnelled();
         for sender in ["host", "s2"] {
             site.lab.run(sender, &format!("ip neigh replace 10.9.0.11 lladdr {MAC_1} dev eth0"));
@@ -89,6 +96,7 @@ fn a_server_without_its_agent_is_reached_by_the_old_home_after_a_move() {
     it.tell_new_home();
     // Longer than a home waits for a server's word.
     std::thread::sleep(Duration::from_millis(300));
+    it.receiver.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
     assert!(it.arrives(&it.host), "from the LAN");
     assert!(it.arrives(&it.neighbour), "from a neighbour at the old home");
     it.site.director.obey(&format!("adapter 2 2 {MAC_2} prod native s2 standby\npublish"));
