@@ -11,7 +11,7 @@ use serde::Deserialize;
 const LONGEST_FILE: usize = 500;
 
 /// The workspace crates that each crate may import. An unlisted crate may import no workspace crate.
-const OURS: [(&str, &[&str]); 14] = [
+const OURS: [(&str, &[&str]); 15] = [
     ("twinrail-proto", &[]),
     ("twinrail-failover", &["twinrail-proto"]),
     ("twinrail-raft-store", &["twinrail-proto"]),
@@ -19,7 +19,8 @@ const OURS: [(&str, &[&str]); 14] = [
     ("twinrail-storage", &["twinrail-proto", "twinrail-datapath", "twinrail-datapath-sys"]),
     ("twinrail-datapath-sys", &["ibverbs-sys"]),
     ("ibverbs-sys", &[]),
-    ("twinrail-cli", &["twinrail-proto"]),
+    ("twinrail-security", &["twinrail-proto"]),
+    ("twinrail-cli", &["twinrail-proto", "twinrail-security"]),
     ("twinrail-control", &["twinrail-proto", "twinrail-failover", "twinrail-raft-store"]),
     (
         "twinrail",
@@ -30,10 +31,14 @@ const OURS: [(&str, &[&str]); 14] = [
             "twinrail-datapath",
             "twinrail-storage",
             "twinrail-cli",
+            "twinrail-security",
             "twinrail-control",
         ],
     ),
-    ("twinrail-chaos-tests", &["twinrail-proto", "twinrail-datapath", "twinrail-datapath-sys", "twinrail-storage"]),
+    (
+        "twinrail-chaos-tests",
+        &["twinrail-proto", "twinrail-datapath", "twinrail-datapath-sys", "twinrail-storage", "twinrail-security"],
+    ),
     (
         "twinrail-sim",
         &[

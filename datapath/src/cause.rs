@@ -40,6 +40,14 @@ causes! {
     OtherCluster => "other_cluster",
     /// No known peer has this address on this rail.
     UnknownPeer => "unknown_peer",
+    /// It has no seal, and this machine demands one.
+    Unsealed => "unsealed",
+    /// Its seal is wrong: it was altered, or made with another key.
+    Forged => "forged",
+    /// It came before, or is too old to tell.
+    Replayed => "replayed",
+    /// Of a session that has not begun or is over: the first hellos after a start, or a recording from before it.
+    OtherSession => "other_session",
     /// Frames from a director at a director, or from a server at a server.
     WrongRole => "wrong_role",
     /// Nothing is known of this adapter here.

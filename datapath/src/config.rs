@@ -6,6 +6,7 @@ use twinrail_proto::rail::UDP_RAIL_PORT;
 
 use crate::rail::RailKind;
 use crate::rail::chaos::Faults;
+use crate::seal::Keyring;
 use crate::tempo::Tempo;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +41,7 @@ pub struct RailsConfig {
     pub kinds: [RailKind; 2],
     pub carrier: CarrierChoice,
     pub tempo: Tempo,
+    pub keyring: Keyring,
     /// Faults to inject, for tests of a real process.
     pub faults: Option<Faults>,
 }
@@ -53,6 +55,7 @@ impl RailsConfig {
             kinds: Default::default(),
             carrier: CarrierChoice::User,
             tempo: Tempo::default(),
+            keyring: Keyring::default(),
             faults: None,
         }
     }

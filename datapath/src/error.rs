@@ -30,6 +30,8 @@ pub enum StartError {
 pub enum KernelError {
     #[error("`carrier` is \"user\"")]
     Configured,
+    #[error("`protect` is \"frames\"")]
+    Protected,
     #[error("a rail uses RDMA")]
     Verbs,
     #[error("a rail is on the loopback device")]

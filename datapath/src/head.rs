@@ -1,5 +1,5 @@
-/// Enough for a rail header, a record header, an offload header, addresses and a tag, and for a whole announcement.
-const ROOM: usize = 96;
+/// Enough for a rail header, a record header, an offload header, addresses and a tag, for a whole announcement, and for a sealed hello.
+const ROOM: usize = 126;
 
 /// The first octets of a message or frame, put together anew, while the rest stays where it was received.
 #[derive(Clone, Copy, Debug)]

@@ -12,6 +12,7 @@
 //! * Where it can, the kernel carries in their place, by their tables: see `kernel`.
 //! * Decisions are separate from I/O: [`liveness`], `lease`, `director::switch`, `director::hold` and [`Pace`] use no
 //!   socket and no clock.
+//! * In a secure cluster messages have [`seal`]s.
 //! * Every drop has a [`Cause`], and is counted.
 //!
 //! Disks have their own crate, `twinrail-storage`, which takes time, priorities and RDMA rails from this one.
@@ -47,6 +48,7 @@ mod prober;
 pub mod rail;
 mod rail_side;
 mod recorder;
+pub mod seal;
 mod server;
 mod tempo;
 mod waiter;

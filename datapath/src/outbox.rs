@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use twinrail_proto::domain::Rail;
-use twinrail_proto::rail::{HEADER_LENGTH, Header, Kind, MAX_MESSAGE};
+use twinrail_proto::rail::{HEADER_LENGTH, Header, Kind, MAX_MESSAGE, RECORD_HEADER_LENGTH, SEAL_LENGTH};
 
 use crate::Cause;
 use crate::arena::{Arena, Piece, Slot};
@@ -18,6 +18,7 @@ use crate::counters::MachineTally;
 use crate::head::Head;
 use crate::peer::PeerTable;
 use crate::rail::{Nanos, Outgoing, RailSender, SendReport};
+use crate::seal::Keyring;
 
 /// Records up to this size are copied into a common message: copying costs less than a datagram of their own.
 const PACK_LIMIT: usize = 4096;
@@ -28,6 +29,8 @@ const PACKED_MESSAGE: usize = 16 << 10;
 
 pub(crate) struct Outbox {
     header: [u8; HEADER_LENGTH],
+    sealed_header: [u8; HEADER_LENGTH],
+    keyring: Keyring,
     senders: [Box<dyn RailSender>; 2],
     /// By peer and rail.
     open: Vec<Option<OpenMessage>>,
@@ -42,13 +45,15 @@ struct OpenMessage {
     length: usize,
     to: IpAddr,
     limit: u32,
+    /// It has a record without a frame: a server's choice.
+    control: bool,
 }
 
 impl Outbox {
     /// `header`: as every message of this machine starts.
-    pub fn new(header: Header, senders: [Box<dyn RailSender>; 2], tally: Arc<MachineTally>) -> Self {
-        let header = Header { kind: Kind::Frames, ..header }.encode();
-        Self { header, senders, open: Vec::new(), opened: Vec::new(), tally }
+    pub fn new(header: Header, senders: [Box<dyn RailSender>; 2], tally: Arc<MachineTally>, keyring: Keyring) -> Self {
+        let [header, sealed_header] = [Kind::Frames, Kind::Sealed].map(|kind| Header { kind, ..header }.encode());
+        Self { header, sealed_header, keyring, senders, open: Vec::new(), opened: Vec::new(), tally }
     }
 
     /// Makes room for the peers of a new table. Everything was flushed before.
@@ -71,16 +76,17 @@ impl Outbox {
         let entry = peers.entry(peer);
         let (to, limit) = (entry.addresses.on(rail), entry.paths[rail.index()].limit());
         let length = record.len() + rest.map_or(0, Piece::len);
-        if HEADER_LENGTH + length > MAX_MESSAGE {
+        if HEADER_LENGTH + SEAL_LENGTH + length > MAX_MESSAGE {
             return Err(Cause::TooLarge);
         }
         if length > PACK_LIMIT {
             self.close(arena, path, rail);
-            let head = Head::EMPTY.with(&self.header).with(record.bytes());
+            let sealed = self.sealed(to, false, [record.bytes(), rest.map_or(&[], |it| arena.piece(it))]);
+            let head = sealed.unwrap_or_else(|| Head::EMPTY.with(&self.header)).with(record.bytes());
             self.senders[rail.index()].post(arena, Outgoing { to, limit, head, body: rest });
             return Ok(());
         }
-        if self.open[path].is_some_and(|it| it.length + length > PACKED_MESSAGE.min(limit as usize)) {
+        if self.open[path].is_some_and(|it| it.length + SEAL_LENGTH + length > PACKED_MESSAGE.min(limit as usize)) {
             self.close(arena, path, rail);
         }
         let mut message = self.open_message(arena, path, to, limit)?;
@@ -89,6 +95,7 @@ impl Outbox {
             arena.copy(rest, message.slot, message.length + record.len());
         }
         message.length += length;
+        message.control |= record.len() == RECORD_HEADER_LENGTH && rest.is_none();
         self.open[path] = Some(message);
         Ok(())
     }
@@ -121,13 +128,23 @@ impl Outbox {
         let slot = arena.take().ok_or(Cause::NoBuffer)?;
         arena.bytes_mut(slot)[..HEADER_LENGTH].copy_from_slice(&self.header);
         self.opened.push(path);
-        Ok(OpenMessage { slot, length: HEADER_LENGTH, to, limit })
+        Ok(OpenMessage { slot, length: HEADER_LENGTH, to, limit, control: false })
     }
 
     fn close(&mut self, arena: &mut Arena, path: usize, rail: Rail) {
-        let Some(OpenMessage { slot, length, to, limit }) = self.open[path].take() else { return };
-        let body = Some(Piece::new(slot, 0..length));
-        self.senders[rail.index()].post(arena, Outgoing { to, limit, head: Head::EMPTY, body });
+        let Some(OpenMessage { slot, length, to, limit, control }) = self.open[path].take() else { return };
+        let records = Piece::new(slot, HEADER_LENGTH..length);
+        let (head, body) = match self.sealed(to, control, [arena.piece(records), &[]]) {
+            Some(head) => (head, records),
+            None => (Head::EMPTY, Piece::new(slot, 0..length)),
+        };
+        self.senders[rail.index()].post(arena, Outgoing { to, limit, head, body: Some(body) });
         arena.release(slot);
+    }
+
+    /// The header and the seal, where these records need one.
+    fn sealed(&self, to: IpAddr, control: bool, records: [&[u8]; 2]) -> Option<Head> {
+        let seal = self.keyring.seal_records(to, control, &self.sealed_header, records)?;
+        Some(Head::EMPTY.with(&self.sealed_header).with(&seal))
     }
 }

@@ -17,6 +17,7 @@ use crate::outbox::Outbox;
 use crate::rail::{RailEnds, Rails};
 use crate::rail_side::RailSide;
 use crate::recorder::{Pen, Recorded, Recorder};
+use crate::seal::Keyring;
 use crate::tempo::SharedTempo;
 
 pub(crate) struct Parts {
@@ -40,6 +41,7 @@ pub(crate) struct Shared {
     pub events: Arc<Events>,
     pub tally: Arc<MachineTally>,
     pub tempo: Arc<SharedTempo>,
+    pub keyring: Keyring,
 }
 
 impl Parts {
@@ -61,7 +63,7 @@ impl Parts {
 
     fn new(role: Role, Rails { ends, arenas: [arena0, arena1] }: Rails, shared: Shared) -> Self {
         let [RailEnds { receiver: a, senders: [a0, a1] }, RailEnds { receiver: b, senders: [b0, b1] }] = ends;
-        let outbox = |senders| Outbox::new(shared.header, senders, Arc::clone(&shared.tally));
+        let outbox = |senders| Outbox::new(shared.header, senders, Arc::clone(&shared.tally), shared.keyring.clone());
         let side = RailSide::new(role, arena0, outbox([a0, b0]), [a, b], &shared);
         Self { side, arena: arena1, outbox: outbox([a1, b1]), shared }
     }
@@ -110,6 +112,7 @@ impl Shared {
             events: Arc::new(events),
             tally: Arc::default(),
             tempo: Arc::new(SharedTempo::new(config.tempo)),
+            keyring: config.keyring.clone(),
         }
     }
 }

@@ -16,6 +16,7 @@ use crate::outbox::Outbox;
 use crate::parts::Shared;
 use crate::peer::{PathCell, PeerEntry, PeerTable, TUNNEL_HEADER, TunnelState};
 use crate::rail::{Nanos, Outgoing};
+use crate::seal::Keyring;
 use crate::tempo::SharedTempo;
 
 /// Hellos are never fragmented: they fit every datagram.
@@ -27,10 +28,14 @@ const HOLDS_ANY_FRAME: u32 = 9018 + TUNNEL_HEADER;
 /// How often the rails' MTUs are looked at where the kernel carries: an operator who sees fragments raises them.
 const MTU_EVERY: Nanos = 1_000_000_000;
 
+/// Frames without a seal show that a path lives for so long after its last sealed message: hellos get lost under load.
+const FRAMES_COUNT_FOR: Nanos = 1_000_000_000;
+
 pub(crate) struct Prober {
     header: Header,
     role: Role,
     tempo: Arc<SharedTempo>,
+    keyring: Keyring,
     sequence: u64,
     peers: Vec<Peer>,
     entries: Vec<Arc<PeerEntry>>,
@@ -45,6 +50,8 @@ struct Peer {
     paths: [Liveness; 2],
     /// Which process spoke last, on either path.
     process: Option<Incarnation>,
+    /// When each path last brought a message that is trusted.
+    trusted_at: [Nanos; 2],
 }
 
 impl Prober {
@@ -56,6 +63,7 @@ impl Prober {
             header,
             role,
             tempo,
+            keyring: shared.keyring.clone(),
             sequence: 0,
             peers: Vec::new(),
             entries: Vec::new(),
@@ -76,15 +84,25 @@ impl Prober {
         let known = std::mem::take(&mut self.entries).into_iter().zip(std::mem::take(&mut self.peers));
         let mut known: BTreeMap<*const [PathCell; 2], Peer> =
             known.map(|(entry, peer)| (Arc::as_ptr(&entry.paths), peer)).collect();
-        let new = || Peer { paths: [self.new_path(), self.new_path()], process: None };
+        let new = || Peer { paths: [self.new_path(), self.new_path()], process: None, trusted_at: [0; 2] };
         self.peers =
             peers.entries().iter().map(|it| known.remove(&Arc::as_ptr(&it.paths)).unwrap_or_else(new)).collect();
         self.entries = peers.entries().to_vec();
     }
 
-    /// Any message came.
+    /// Frames came that anybody may have sent.
+    pub fn on_frames(&mut self, peer: u32, rail: Rail, from: Incarnation, now: Nanos) {
+        let known = &mut self.peers[peer as usize];
+        let path = &mut known.paths[rail.index()];
+        if path.hears() == Some(from) && now < known.trusted_at[rail.index()] + FRAMES_COUNT_FOR {
+            path.on_message(from, now);
+        }
+    }
+
+    /// Any other message came.
     pub fn on_message(&mut self, peer: u32, rail: Rail, from: Incarnation, now: Nanos) {
         let known = &mut self.peers[peer as usize];
+        known.trusted_at[rail.index()] = now;
         if known.process.replace(from).is_some_and(|it| it != from) {
             (self.events)(Event::Restarted { peer: self.entries[peer as usize].machine.clone() });
         }
@@ -189,7 +207,9 @@ impl Prober {
         };
         let head = Head::EMPTY.with(&self.header.encode()).with(&hello.encode());
         let to = self.entries[peer as usize].addresses.on(rail);
-        outbox.sender(rail).post(arena, Outgoing { to, limit: HELLO_LIMIT, head, body: None });
+        if let Some(head) = self.keyring.seal_greeting(to, head) {
+            outbox.sender(rail).post(arena, Outgoing { to, limit: HELLO_LIMIT, head, body: None });
+        }
     }
 
     fn publish(&self, peer: u32, rail: Rail) {

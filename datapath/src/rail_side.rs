@@ -8,7 +8,9 @@ use std::sync::Arc;
 
 use twinrail_datapath_sys::{Epoll, Readiness};
 use twinrail_proto::domain::Rail;
-use twinrail_proto::rail::{HEADER_LENGTH, Header, Incarnation, Message, RecordHeader, next_record, parse};
+use twinrail_proto::rail::{
+    HEADER_LENGTH, HELLO_LENGTH, Header, Incarnation, Message, RecordHeader, next_record, parse,
+};
 
 use crate::Cause;
 use crate::arena::{Arena, Piece};
@@ -21,6 +23,7 @@ use crate::parts::Shared;
 use crate::peer::PeerTable;
 use crate::prober::Prober;
 use crate::rail::{Incoming, Nanos, RailReceiver};
+use crate::seal::{Keyring, Proof};
 
 /// Machines of another cluster say hello a hundred times a second: it is told once in so long.
 const OTHER_CLUSTER_EVERY: Nanos = 10_000_000_000;
@@ -33,6 +36,7 @@ pub(crate) struct RailSide {
     receivers: [Box<dyn RailReceiver>; 2],
     prober: Prober,
     header: Header,
+    keyring: Keyring,
     incoming: Vec<Incoming>,
     records: VecDeque<RecordsFrom>,
     tally: Arc<MachineTally>,
@@ -50,6 +54,7 @@ pub(crate) struct RailSide {
 struct RecordsFrom {
     peer: u32,
     records: Piece,
+    proof: Proof,
     /// Where the next record starts.
     at: usize,
 }
@@ -68,6 +73,7 @@ impl RailSide {
             receivers,
             prober: Prober::new(role, shared),
             header: shared.header,
+            keyring: shared.keyring.clone(),
             incoming: Vec::with_capacity(256),
             records: VecDeque::with_capacity(256),
             tally: Arc::clone(&shared.tally),
@@ -130,10 +136,14 @@ impl RailSide {
 
     /// The next record that was received: the peer, the header and the body. The body is valid until the next call.
     pub fn next_record(&mut self) -> Option<(u32, RecordHeader, Piece)> {
-        while let Some(RecordsFrom { peer, records, at }) = self.records.front_mut() {
+        while let Some(RecordsFrom { peer, records, proof, at }) = self.records.front_mut() {
             match next_record(self.arena.piece(*records), *at) {
                 Some(Ok(record)) => {
                     *at = record.body.end;
+                    if record.header.ready && *proof == Proof::FramesOnly {
+                        self.tally.drops.add(Cause::Unsealed, 1);
+                        continue;
+                    }
                     let start = records.start as usize;
                     let body = Piece::new(records.slot, start + record.body.start..start + record.body.end);
                     return Some((*peer, record.header, body));
@@ -217,10 +227,11 @@ impl RailSide {
         now: Nanos,
     ) -> Result<Option<RecordsFrom>, (Cause, bool)> {
         let refused = |cause| (cause, false);
-        let (header, parsed) = parse(self.arena.piece(message)).map_err(|error| refused(error.into()))?;
-        let hello = match parsed {
-            Message::Hello(hello) => Some(hello),
-            Message::Frames(_) => None,
+        let octets = self.arena.piece(message);
+        let (header, parsed) = parse(octets).map_err(|error| refused(error.into()))?;
+        let (hello, records) = match parsed {
+            Message::Hello(hello) => (Some(hello), 0),
+            Message::Frames(records) | Message::Sealed(records) => (None, records.len()),
             // The rail puts fragments together; one that comes here was inside of another.
             Message::Fragment(_) => return Err(refused(Cause::BadFragment)),
             // A peer that takes this rail for one over verbs.
@@ -231,12 +242,20 @@ impl RailSide {
         }
         let director = hello.is_some_and(|it| it.director);
         let peer = peers.at(rail, from).ok_or((Cause::UnknownPeer, director))?;
-        self.prober.on_message(peer, rail, header.incarnation, now);
+        let proof = match hello {
+            Some(_) => self.keyring.open_greeting(from, octets, HEADER_LENGTH + HELLO_LENGTH),
+            None => self.keyring.open_records(from, octets, matches!(parsed, Message::Sealed(_))),
+        };
+        let proof = proof.map_err(refused)?;
+        match proof {
+            Proof::Trusted => self.prober.on_message(peer, rail, header.incarnation, now),
+            Proof::FramesOnly => self.prober.on_frames(peer, rail, header.incarnation, now),
+        }
         if let Some(hello) = hello {
             self.prober.on_hello(peer, rail, &hello, &mut self.outbox, now);
             return Ok(None);
         }
-        let records = Piece { start: message.start + HEADER_LENGTH as u32, ..message };
-        Ok(Some(RecordsFrom { peer, records, at: 0 }))
+        let records = Piece { start: message.end - records as u32, ..message };
+        Ok(Some(RecordsFrom { peer, records, proof, at: 0 }))
     }
 }

@@ -9,6 +9,7 @@ mod carrier;
 pub mod clock;
 pub mod config;
 pub mod director;
+pub mod join;
 pub mod link;
 mod log_throttle;
 mod metrics;

@@ -9,7 +9,7 @@ use futures::future::LocalBoxFuture;
 use rustix::process::{Resource, Rlimit, configure_io_flusher_behavior, getrlimit, setrlimit};
 use twinrail::config::{DirectorConfig, ServerConfig};
 use twinrail::director::Consent;
-use twinrail::{agent, config, director, telemetry};
+use twinrail::{agent, config, director, join, telemetry};
 use twinrail_cli as cli;
 use twinrail_datapath::{KernelError, Priority, Role, remove_remnants};
 use twinrail_raft_store::store::disk::damage_behind_panic;
@@ -45,7 +45,21 @@ struct DirectorArguments {
     #[arg(long, value_name = "FILE", required = true)]
     config: Option<PathBuf>,
     #[command(subcommand)]
-    command: Option<cli::DirectorCommand>,
+    command: Option<DirectorVerb>,
+}
+
+#[derive(Subcommand)]
+enum DirectorVerb {
+    #[command(flatten)]
+    Client(cli::DirectorCommand),
+    /// Fetches the cluster's CA for this machine's director, with a token.
+    Join(join::DirectorJoin),
+    /// Makes a CA for a cluster that has been open. A new cluster makes its own.
+    CreateCa {
+        /// The director's configuration.
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+    },
 }
 
 #[derive(Args)]
@@ -62,6 +76,8 @@ struct ServerArguments {
 enum ServerVerb {
     #[command(flatten)]
     Client(cli::ServerCommand),
+    /// Makes this machine a server of a secure cluster, with a token: writes its keys and its configuration, and starts its agent.
+    Join(join::ServerJoin),
     /// Removes the network cards, the disks and the kernel's programs that a stopped agent has left on this machine.
     Leave,
     /// Holds the disks of the agent that starts it, with the configuration from standard input.
@@ -74,7 +90,16 @@ fn main() -> ExitCode {
     match command {
         Command::Director(DirectorArguments { config: Some(config), .. }) => exit_code(run_director(&config)),
         Command::Server(ServerArguments { config: Some(config), .. }) => exit_code(run_server(&config, agent::run)),
-        Command::Director(DirectorArguments { command: Some(command), .. }) => {
+        Command::Director(DirectorArguments { command: Some(DirectorVerb::Join(arguments)), .. }) => {
+            exit_code(get_keys(&options, join::join_director(arguments)))
+        }
+        Command::Director(DirectorArguments { command: Some(DirectorVerb::CreateCa { config }), .. }) => {
+            exit_code(get_keys(&options, Box::pin(async move { join::create_ca(&config) })))
+        }
+        Command::Server(ServerArguments { command: Some(ServerVerb::Join(arguments)), .. }) => {
+            exit_code(get_keys(&options, join::join_server(arguments)))
+        }
+        Command::Director(DirectorArguments { command: Some(DirectorVerb::Client(command)), .. }) => {
             run_client(options, cli::Request::Director(command))
         }
         Command::Server(ServerArguments { command: Some(ServerVerb::Leave), .. }) => exit_code(leave(&options)),
@@ -87,11 +112,11 @@ fn main() -> ExitCode {
         Command::Client(cli::Client::Cluster(cli::ClusterCommand::Recover { config, yes })) => {
             exit_code(on_this_machine(&config, |config| director::recover(config, consent(&options, yes))))
         }
-        Command::Client(cli::Client::Cluster(cli::ClusterCommand::Backup { file, config })) => {
-            exit_code(on_this_machine(&config, |config| director::back_up(config, &file, options.dry_run())))
+        Command::Client(cli::Client::Cluster(cli::ClusterCommand::Backup { file, config, ca })) => {
+            exit_code(on_this_machine(&config, |config| director::back_up(config, &file, ca, options.dry_run())))
         }
-        Command::Client(cli::Client::Cluster(cli::ClusterCommand::Restore { file, config, yes })) => {
-            exit_code(on_this_machine(&config, |config| director::restore(config, &file, consent(&options, yes))))
+        Command::Client(cli::Client::Cluster(cli::ClusterCommand::Restore { file, config, ca, yes })) => {
+            exit_code(on_this_machine(&config, |config| director::restore(config, &file, ca, consent(&options, yes))))
         }
         Command::Client(command) => run_client(options, cli::Request::Client(command)),
         Command::Director(_) | Command::Server(_) => unreachable!("clap asks for --config or a verb"),
@@ -137,7 +162,7 @@ fn run_client(options: cli::Options, request: cli::Request) -> ExitCode {
 
 fn run_director(path: &Path) -> anyhow::Result<()> {
     say_damage();
-    let config: DirectorConfig = config::load(path)?;
+    let config = config::load_director(path)?;
     runtime()?.block_on(async {
         let _telemetry = telemetry::start(&config.telemetry, "twinrail-director", config.name.as_str())?;
         Ok(director::run(config).await?)
@@ -153,11 +178,24 @@ where
     E: std::error::Error + Send + Sync + 'static,
 {
     say_damage();
-    let config: DirectorConfig = config::load(path)?;
+    let config = config::load_director(path)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let done = runtime.block_on(work(config))?;
     if !done.is_empty() {
         println!("{done}");
+    }
+    Ok(())
+}
+
+fn get_keys(
+    options: &cli::Options,
+    work: LocalBoxFuture<'static, Result<String, join::JoinError>>,
+) -> anyhow::Result<()> {
+    anyhow::ensure!(!options.dry_run(), "this command has no dry run: it writes keys, and a token works only once");
+    let done = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work)?;
+    match options.format() {
+        cli::Format::Table => println!("{done}"),
+        cli::Format::Json => println!("{:#}", serde_json::json!({ "done": done })),
     }
     Ok(())
 }

@@ -9,6 +9,7 @@ use clap::Args;
 use serde::Deserialize;
 use twinrail::config::ServerConfig;
 use twinrail::{agent, telemetry};
+use twinrail_chaos_tests::lab::security::certify_server;
 use twinrail_datapath::edge::memory::MemoryEdges;
 use twinrail_proto::domain::Rail;
 
@@ -79,6 +80,7 @@ fn config(common: &toml::Table, folder: &Path, server: usize) -> Result<ServerCo
     table.insert("rails".to_owned(), toml::Table::from_iter(Rail::ALL.map(rail)).into());
     table.insert("vhba".to_owned(), vhba.into());
     table.insert("telemetry".to_owned(), toml::Table::from_iter([("log".to_owned(), "warn".into())]).into());
+    certify_server(folder.parent().context("the folder is not in a lab's")?, &table)?;
     ServerConfig::deserialize(table).context("the configuration is not that of a server")
 }
 

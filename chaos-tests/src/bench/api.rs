@@ -7,11 +7,13 @@
 
 use std::time::Duration;
 
+use std::net::SocketAddr;
+use std::path::Path;
+
 use anyhow::{Context, Result};
 use prost::Message;
 use tokio::runtime::{Builder, Runtime};
-use tonic::transport::{Channel, Endpoint};
-use twinrail_proto::domain::Rail;
+use tonic::transport::Channel;
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::template_service_client::TemplateServiceClient;
 
@@ -19,7 +21,7 @@ use super::Sides;
 use super::load::{LoadReport, closed_loop};
 use super::table::{ratio, table};
 use crate::baseline::etcd::{EtcdClient, EtcdCluster};
-use crate::lab::config::API_PORT;
+use crate::lab::api;
 use crate::lab::scenario::network_lines;
 use crate::lab::{Lab, Layout};
 use crate::measure::clock::{milliseconds, nanos};
@@ -81,17 +83,17 @@ fn measure_twinrail() -> Result<Vec<LoadReport>> {
         let cli = lab.start_directors()?;
         cli.run_all(network_lines())?;
         let names = lab.layout.director_names();
-        let endpoints = names.iter().map(|name| Ok(format!("http://{}:{API_PORT}", lab.rail_address(name, Rail::A)?)));
-        let endpoints = endpoints.collect::<Result<Vec<_>>>()?;
+        let endpoints = names.iter().map(|name| lab.api_address(name)).collect::<Result<Vec<_>>>()?;
+        let user = lab.layout.secure.then(|| lab.create_user(&names[0], "bench", "server-admin")).transpose()?;
         let namespace = lab.namespace(LOAD_MACHINE)?;
-        CLIENTS.iter().map(|clients| namespace.run(|| measure_updates(&endpoints, *clients))).collect()
+        CLIENTS.iter().map(|clients| namespace.run(|| measure_updates(&endpoints, user.as_deref(), *clients))).collect()
     })
 }
 
 /// Every client changes a template of its own, through one of the directors in turn.
-fn measure_updates(endpoints: &[String], clients: usize) -> Result<LoadReport> {
+fn measure_updates(endpoints: &[SocketAddr], user: Option<&Path>, clients: usize) -> Result<LoadReport> {
     let runtime = runtime()?;
-    let connect = |index: usize| runtime.block_on(connect(&endpoints[index % endpoints.len()], index));
+    let connect = |index: usize| runtime.block_on(connect(endpoints[index % endpoints.len()], user, index));
     let connected: Vec<TemplateServiceClient<Channel>> = (0..clients).map(connect).collect::<Result<_>>()?;
     let writer = |(index, mut client): (usize, TemplateServiceClient<Channel>)| {
         async move |number: u64| {
@@ -104,9 +106,8 @@ fn measure_updates(endpoints: &[String], clients: usize) -> Result<LoadReport> {
 }
 
 /// Connects, and makes the client's template unless an earlier run has.
-async fn connect(endpoint: &str, index: usize) -> Result<TemplateServiceClient<Channel>> {
-    let endpoint = Endpoint::from_shared(endpoint.to_owned()).context("not an endpoint")?.tcp_nodelay(true);
-    let mut client = TemplateServiceClient::new(endpoint.connect().await.context("could not connect to a director")?);
+async fn connect(endpoint: SocketAddr, user: Option<&Path>, index: usize) -> Result<TemplateServiceClient<Channel>> {
+    let mut client = TemplateServiceClient::new(api::connect(endpoint, user).await?);
     let template_id = format!("bench-{index}");
     let request =
         v1::CreateTemplateRequest { template_id, template: Some(template(index, 1_400)), ..Default::default() };

@@ -43,9 +43,13 @@ pub fn run(sides: Sides) -> Result<()> {
     if sides.others {
         ways.extend([(&kernel, vxlan::pair(&kernel)?), (&kernel, vxlan::tunnel(&kernel)?)]);
     }
-    let carriers = [("twinrail", one_director()), ("twinrail, user space", one_director().in_user_space())];
+    let carriers = [
+        ("twinrail", one_director()),
+        ("twinrail, user space", one_director().in_user_space()),
+        ("twinrail, sealed frames", one_director().with_sealed_frames()),
+    ];
     // Another build may not know the setting.
-    let carriers = carriers.into_iter().take(if std::env::var_os("TWINRAIL_BIN").is_some() { 1 } else { 2 });
+    let carriers = carriers.into_iter().take(if std::env::var_os("TWINRAIL_BIN").is_some() { 1 } else { 3 });
     let twinrail = carriers.filter(|_| sides.twinrail).map(twinrail).collect::<Result<Vec<_>>>()?;
     ways.extend(twinrail.iter().map(|(scenario, way)| (&scenario.lab, way.clone())));
     let mut rounds: Vec<Vec<Figures>> = vec![Vec::new(); ways.len()];

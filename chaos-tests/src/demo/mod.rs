@@ -45,7 +45,7 @@ pub fn run(stay: bool) -> ExitCode {
 fn layout() -> Result<Layout> {
     let nodes = format!("[vhba]\ndevice_nodes = {}", disk::has_device_nodes());
     let server_extra = nodes.parse().context("what the demo adds to servers is not TOML")?;
-    Ok(Layout { san: true, server_extra, ..Layout::default() })
+    Ok(Layout { san: true, secure: true, server_extra, ..Layout::default() })
 }
 
 fn tell(narrator: &mut Narrator, stay: bool) -> Result<()> {

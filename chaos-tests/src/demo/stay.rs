@@ -9,13 +9,15 @@ pub fn print(lab: &Lab) -> Result<()> {
     let server = lab.namespace("s1")?.name();
     let twinrail = lab.programs.twinrail()?.display();
     println!("\nThe lab stays up until Ctrl-C. In another terminal, as root:\n");
-    println!("  the command line      ip netns exec {director} {twinrail} cluster show");
-    println!("                        ip netns exec {director} {twinrail} vnic list");
-    println!("                        ip netns exec {director} {twinrail} failover list");
-    println!("                        ip netns exec {director} {twinrail} director drain d2");
-    println!("  the API               ip netns exec {director} target/tools/grpcurl -plaintext 127.0.0.1:7400 list");
-    println!("                        ip netns exec {director} target/tools/grpcurl -plaintext 127.0.0.1:7400 \\");
-    println!("                            twinrail.v1.ProfileService/ListProfiles");
+    println!("  first                 export {}", lab.cli("d1")?.environment());
+    println!("  the command line      {twinrail} cluster show");
+    println!("                        {twinrail} vnic list");
+    println!("                        {twinrail} failover list");
+    println!("                        {twinrail} director drain d2");
+    println!("  the API               target/tools/grpcurl -plaintext $TWINRAIL_ENDPOINT list");
+    println!(
+        "                        target/tools/grpcurl -plaintext $TWINRAIL_ENDPOINT twinrail.v1.ProfileService/ListProfiles"
+    );
     println!("  inside server s1      ip netns exec {server} bash");
     println!("                        ip netns exec {server} ping -I eth0 10.70.0.1");
     println!("  metrics               ip netns exec {director} curl -s 127.0.0.1:7401/metrics");

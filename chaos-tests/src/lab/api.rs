@@ -1,14 +1,16 @@
 //! The public API by its typed clients, from inside a machine of the lab.
 
 use std::io::{Read, Write};
-use std::net::{Ipv4Addr, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 use tonic::transport::{Channel, Endpoint};
+use twinrail_proto::domain::Rail;
 
 use super::config::{API_PORT, METRICS_PORT};
-use super::{Lab, Namespace};
+use super::{Lab, Namespace, security};
 
 /// A call takes no longer, an election included.
 const CALL_WITHIN: Duration = Duration::from_secs(10);
@@ -34,9 +36,34 @@ impl Api {
     }
 }
 
+/// From the namespace of the calling thread; over TLS with a folder of credentials.
+pub async fn connect(address: SocketAddr, credentials: Option<&Path>) -> Result<Channel> {
+    let endpoint = Endpoint::from_shared(format!("http://{address}"))?.tcp_nodelay(true);
+    let channel = match credentials {
+        Some(folder) => endpoint.connect_with_connector(security::connector(folder)?).await,
+        None => endpoint.connect().await,
+    };
+    channel.with_context(|| format!("could not connect to {address}"))
+}
+
 impl Lab {
     pub fn api(&self, director: &str) -> Result<Api> {
-        Ok(Api { namespace: self.namespace(director)?.clone(), uri: format!("http://127.0.0.1:{API_PORT}") })
+        let uri = match self.layout.secure {
+            true => format!("unix://{}", security::socket(self.run_dir(), director).display()),
+            false => format!("http://127.0.0.1:{API_PORT}"),
+        };
+        Ok(Api { namespace: self.namespace(director)?.clone(), uri })
+    }
+
+    /// Where other machines reach a director's API.
+    pub fn api_address(&self, director: &str) -> Result<SocketAddr> {
+        let address = self.layout.rail_address(self.machine(director)?.kind, Rail::A);
+        Ok((address.with_context(|| format!("{director} is not on the rails"))?, API_PORT).into())
+    }
+
+    /// The same for `--endpoint`.
+    pub fn endpoint(&self, director: &str) -> Result<String> {
+        Ok(format!("http{}://{}", if self.layout.secure { "s" } else { "" }, self.api_address(director)?))
     }
 
     /// What a machine tells Prometheus.

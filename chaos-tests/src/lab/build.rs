@@ -34,6 +34,9 @@ pub fn build(layout: Layout) -> Result<Lab> {
     let registration = Registration::start(&id, programs.lab(), &run_dir)?;
     let fabric = Namespace::create(id.namespace("fabric"))?;
     let machines = create_machines(&id, &layout)?;
+    if layout.secure {
+        super::security::prepare(&run_dir)?;
+    }
     mount_small_disk(&layout, &run_dir)?;
     build_fabric(&fabric, &layout)?;
     for machine in machines.values() {
@@ -50,7 +53,8 @@ pub fn build(layout: Layout) -> Result<Lab> {
 
 fn create_machines(id: &LabId, layout: &Layout) -> Result<BTreeMap<String, Machine>> {
     let create = |(name, kind): (String, MachineKind)| {
-        let namespace = Namespace::create(id.namespace(&name))?;
+        let mut namespace = Namespace::create(id.namespace(&name))?;
+        namespace.variables = super::security::variables(layout, &id.run_dir(), &name, kind);
         Ok((name.clone(), Machine { name, kind, namespace, process: None, launch: Launch::default() }))
     };
     layout.machines().into_iter().map(create).collect()

@@ -30,6 +30,11 @@ impl Cli {
         Self { endpoint: Some(endpoint.to_owned()), ..self }
     }
 
+    /// The environment that makes a command in a shell do the same: `NAME=value …`.
+    pub fn environment(&self) -> String {
+        self.namespace.variables.iter().map(|(name, value)| format!("{name}={} ", value.display())).collect()
+    }
+
     /// Runs a command line (words separated by spaces) and gives its JSON.
     pub fn json(&self, line: &str) -> Result<Value> {
         let text = self.run(&format!("{line} --output json"))?;

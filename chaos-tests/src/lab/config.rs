@@ -11,7 +11,7 @@ use twinrail_proto::domain::{DirectorRole, Rail};
 use super::layout::{Layout, MachineKind};
 use super::rdma;
 use super::remnants::LabId;
-use super::setting;
+use super::{security, setting};
 
 /// The name of every lab's cluster.
 pub const CLUSTER: &str = "lab";
@@ -32,7 +32,7 @@ struct MachineFile<'a> {
     data_dir: Option<PathBuf>,
     /// The data folder of a server.
     state_dir: Option<PathBuf>,
-    rails: PerRail<IpAddr>,
+    rails: Rails,
     /// What carries frames on each rail; not said where both are UDP.
     rail: Option<PerRail<&'static str>>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -41,6 +41,13 @@ struct MachineFile<'a> {
     trial: Option<Trial>,
     #[serde(flatten)]
     extra: toml::Table,
+}
+
+#[derive(Serialize)]
+struct Rails {
+    #[serde(flatten)]
+    addresses: PerRail<IpAddr>,
+    protect: Option<&'static str>,
 }
 
 #[derive(Serialize)]
@@ -94,13 +101,19 @@ fn render(layout: &Layout, id: &LabId, name: &str, kind: MachineKind) -> Result<
     let run_dir = id.run_dir();
     let data = run_dir.join(name);
     let is_director = matches!(kind, MachineKind::Director { .. });
-    let extra = if is_director { layout.director_extra.clone() } else { server_extra(layout, &data) };
+    let mut extra = if is_director { layout.director_extra.clone() } else { server_extra(layout, &data) };
+    if layout.secure && is_director {
+        set_default(&mut extra, "security", "dir", &security::ca_folder(&run_dir));
+        set_default(&mut extra, "listen", "socket", &security::socket(&run_dir, name));
+    } else if layout.secure {
+        extra.entry("security").or_insert_with(|| toml::Table::new().into());
+    }
     let file = MachineFile {
         cluster: CLUSTER,
         name,
         data_dir: is_director.then(|| data.clone()),
         state_dir: (!is_director).then_some(data),
-        rails: rails(layout, kind)?,
+        rails: Rails { addresses: rails(layout, kind)?, protect: layout.seals_frames.then_some("frames") },
         rail: carriers(layout),
         verbs: verbs(layout, id, name),
         directors: directors(layout, is_director)?,
@@ -141,11 +154,14 @@ fn with_timing(mut extra: toml::Table) -> toml::Table {
 fn server_extra(layout: &Layout, data: &Path) -> toml::Table {
     let mut extra = layout.server_extra.clone();
     if layout.san {
-        let vhba = extra.entry("vhba").or_insert_with(|| toml::Table::new().into());
-        let folder = data.join(DISKS_FOLDER).display().to_string();
-        vhba.as_table_mut().map(|it| it.entry("run_dir").or_insert(folder.into()));
+        set_default(&mut extra, "vhba", "run_dir", &data.join(DISKS_FOLDER));
     }
     extra
+}
+
+fn set_default(file: &mut toml::Table, section: &str, key: &str, path: &Path) {
+    let section = file.entry(section).or_insert_with(|| toml::Table::new().into());
+    section.as_table_mut().map(|it| it.entry(key).or_insert(path.display().to_string().into()));
 }
 
 fn directors(layout: &Layout, for_director: bool) -> Result<Vec<Director>> {

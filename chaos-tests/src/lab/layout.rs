@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use anyhow::{Context, Result};
 use twinrail_proto::domain::{DirectorRole, Rail};
 
-use super::setting::{FORGIVING, setting, timing_table};
+use super::setting::{FORGIVING, OPEN_VARIABLE, setting, timing_table};
 
 /// The kernel's largest MTU for a veth: super-frames of 64 KiB travel whole.
 pub const LARGEST_RAIL_MTU: u32 = 65_535;
@@ -140,6 +140,9 @@ pub struct Layout {
     pub small_disk: Option<(String, u64)>,
     /// Every machine records which frames of which epoch went where (see [`super::flight`]).
     pub flight_recorder: bool,
+    /// Every machine has `[security]`, with the keys of [`super::security`].
+    pub secure: bool,
+    pub seals_frames: bool,
     /// Sections and keys added to every director's configuration file.
     pub director_extra: toml::Table,
     /// The same for the servers.
@@ -173,8 +176,10 @@ impl Layout {
             san: false,
             small_disk: None,
             flight_recorder: true,
+            secure: std::env::var_os(OPEN_VARIABLE).is_none(),
             director_extra: toml::Table::new(),
             server_extra: toml::Table::new(),
+            seals_frames: false,
         }
     }
 
@@ -184,6 +189,11 @@ impl Layout {
             extra.insert("carrier".to_owned(), "user".into());
         }
         self
+    }
+
+    /// `protect = "frames"` on every machine.
+    pub fn with_sealed_frames(self) -> Self {
+        Self { secure: true, seals_frames: true, ..self }
     }
 
     /// For tests in which nobody may be missed by mistake, however slow the machine is.

@@ -48,6 +48,7 @@ pub mod rdma;
 pub mod remnants;
 pub mod requirements;
 pub mod scenario;
+pub mod security;
 pub mod setting;
 pub mod shell;
 pub mod sick;

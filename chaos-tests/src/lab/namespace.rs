@@ -1,5 +1,6 @@
 //! One network namespace, by name.
 
+use std::ffi::OsString;
 use std::fs::File;
 use std::os::fd::AsFd;
 use std::path::Path;
@@ -18,6 +19,8 @@ pub const FOLDER: &str = "/run/netns";
 #[derive(Clone, Debug)]
 pub struct Namespace {
     name: String,
+    /// What its commands have in their environment.
+    pub(super) variables: Vec<(&'static str, OsString)>,
 }
 
 /// Set when the process ends by a signal, while another of its threads may be setting a lab up.
@@ -33,7 +36,7 @@ impl Namespace {
         let no_more = NO_MORE.lock().unwrap_or_else(PoisonError::into_inner);
         ensure!(!*no_more, "it was told to end: no namespace is made any more");
         shell::run(Command::new("ip").args(["netns", "add", &name]))?;
-        Ok(Self { name })
+        Ok(Self { name, variables: Vec::new() })
     }
 
     pub fn name(&self) -> &str {
@@ -44,7 +47,7 @@ impl Namespace {
     /// replace themselves by it), so its pid can be signalled.
     pub fn command(&self, program: &Path, arguments: &[&str]) -> Command {
         let mut command = Command::new("ip");
-        command.args(["netns", "exec", &self.name]).arg(program).args(arguments);
+        command.args(["netns", "exec", &self.name]).arg(program).args(arguments).envs(self.variables.clone());
         command
     }
 

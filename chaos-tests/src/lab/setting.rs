@@ -13,6 +13,8 @@ use twinrail_proto::domain::Rail;
 pub const VERBS_VARIABLE: &str = "TWINRAIL_LAB_VERBS";
 /// Set to anything where the machine is emulated.
 pub const EMULATED_VARIABLE: &str = "TWINRAIL_LAB_EMULATED";
+/// Set to anything for labs without `[security]`: releases before it need that.
+pub const OPEN_VARIABLE: &str = "TWINRAIL_LAB_OPEN";
 
 /// Waits end after so many times what a quiet machine needs at most: what has not come by then hangs.
 const PATIENCE: u32 = 6;

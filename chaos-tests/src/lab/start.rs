@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 
 use super::layout::MachineKind;
-use super::{Lab, Process, config};
+use super::{Lab, Process, config, security};
 
 /// Overrides for starting a machine's `twinrail`. They apply to every later start of that machine.
 #[derive(Clone, Debug, Default)]
@@ -44,6 +44,11 @@ impl Lab {
 
     /// Starts `twinrail <role> --config <file>` on a machine, whatever the machine is.
     pub fn start_as(&mut self, name: &str, role: &str, file: &Path) -> Result<()> {
+        if let Some(table) =
+            std::fs::read_to_string(file).ok().and_then(|it| it.parse().ok()).filter(|_| self.layout.secure)
+        {
+            security::certify_server(self.run_dir(), &table)?;
+        }
         let launch = self.machine(name)?.launch.clone();
         let program = launch.program.map_or_else(|| self.programs.twinrail().map(Path::to_owned), Ok)?;
         let arguments = [role, "--config", file.to_str().context("the file's path is not UTF-8")?];

@@ -23,7 +23,8 @@ pub fn run(options: &UpOptions) -> Result<()> {
     lab.stay();
     println!("lab {} is up; logs and configuration: {}", lab.id(), lab.run_dir().display());
     for (name, _) in lab.layout.machines() {
-        println!("  {name:<10} ip netns exec {} bash", lab.namespace(&name)?.name());
+        let environment = lab.cli(&name).map(|it| it.environment()).unwrap_or_default();
+        println!("  {name:<10} {environment}ip netns exec {} bash", lab.namespace(&name)?.name());
     }
     println!("Ctrl-C removes it");
     wait_for_signal()

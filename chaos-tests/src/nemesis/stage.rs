@@ -48,8 +48,10 @@ pub struct Stage {
 
 impl Stage {
     pub fn set(plan: &Plan) -> Result<Self> {
-        let layout =
-            Layout { san: true, small_disk: Some((SMALL_DISK.0.to_owned(), SMALL_DISK.1)), ..layout(plan.directors) };
+        let usual = layout(plan.directors);
+        // An older build may not know `[security]`.
+        let secure = usual.secure && plan.old_program.is_none();
+        let layout = Layout { san: true, secure, small_disk: Some((SMALL_DISK.0.to_owned(), SMALL_DISK.1)), ..usual };
         let mut lab = Lab::build(layout)?;
         match Self::set_in(&mut lab, plan) {
             Ok(set) => Ok(set.with(lab, plan)),

@@ -5,6 +5,7 @@ use std::os::fd::BorrowedFd;
 
 use anyhow::{Context, Result};
 use twinrail_datapath::Nanos;
+use twinrail_datapath::seal::{Keyring, RailKey};
 use twinrail_proto::domain::{AdapterId, DirectorId, Epoch, Name, Rail, RailAddresses, Wwn};
 use twinrail_proto::rail::command::COMMAND_PORT;
 use twinrail_proto::rail::{ClusterTag, Incarnation};
@@ -49,8 +50,15 @@ impl Vhbas {
             directors.insert(home.director, rails(vhba.home())?);
             homes.insert(vhba.wwpn.parse()?, (AdapterId(vhba.adapter_id), home));
         }
+        let keyring = Keyring::default();
+        if lab.layout.secure {
+            let key =
+                std::fs::read(lab.run_dir().join(server).join("security").join(twinrail_security::files::RAIL_KEY))?;
+            let key = RailKey(key[..].try_into().context("the server's key for the rails is damaged")?);
+            keyring.set(rails(server)?, directors.values().map(|it| (*it, key)));
+        }
         let addresses =
-            AgentAddresses { own: rails(server)?, directors, port: COMMAND_PORT, data: DataPorts::default() };
+            AgentAddresses { own: rails(server)?, directors, port: COMMAND_PORT, data: DataPorts::default(), keyring };
         Ok(Self { server: Name::new(server)?, addresses, homes })
     }
 }

@@ -70,7 +70,8 @@ fn a_director_that_was_replaced_after_the_backup_is_replaced_once_more() -> Resu
         replace(lab, &cli, "d2", 4)?;
         names.iter().try_for_each(|name| lose_store(lab, name))?;
         let program = cli.program().display();
-        lab.namespace("d1")?.script(&format!("cat {file} | {program} cluster restore - --yes --config {config}"))?;
+        lab.namespace("d1")?
+            .script(&format!("cat {file} | {program} cluster restore - --yes --ca-file {file}.ca --config {config}"))?;
         names.iter().try_for_each(|name| lab.start(name))?;
         says(lab, "d1", "here is director 4")?;
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| cluster.is_alive("d1") && cluster.is_alive("d3"))?;

@@ -70,7 +70,7 @@ fn a_machine_that_was_replaced_does_not_take_the_name_again() -> Result<()> {
         lab.kill(COPY)?;
         cli.run("server delete s2")?;
         cli.run("server update s1 --forget-machine")?;
-        says(lab, "s1", "was server 's1' until that was given to another one")?;
+        says(lab, "s1", "key was revoked")?;
         lab.kill("s1")?;
         lab.start("s1")?;
         let file = configuration(lab, "s1", &lab.run_dir().join("new"))?;

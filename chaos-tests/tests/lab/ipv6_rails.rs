@@ -20,7 +20,7 @@ fn traffic_over_ipv6_rails_survives_a_director_and_a_rail() -> Result<()> {
     with_traffic(layout, &["s1", "s2"], |scenario| {
         let kind = scenario.lab.machine("d1")?.kind;
         let address = scenario.lab.layout.rail_address(kind, Rail::A).context("d1 is not on rail A")?;
-        let from_afar = scenario.lab.cli("s3")?.with_endpoint(&format!("http://[{address}]:{API_PORT}"));
+        let from_afar = scenario.lab.cli("s3")?.with_endpoint(&format!("https://[{address}]:{API_PORT}"));
         ensure!(from_afar.cluster()?.directors.len() == 3, "the API does not answer on {address}");
 
         let lost = scenario.first_home()?;

@@ -51,7 +51,8 @@ fn a_director_that_was_set_back_is_caught_up_and_may_lead() -> Result<()> {
 /// The machine goes on as it was then, and its process does. Here it is a peer that remembers more than was said to it.
 #[test]
 fn a_director_whose_memory_was_set_back_starts_anew() -> Result<()> {
-    with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
+    // Open, because the test forges a hello.
+    with_traffic(Layout { secure: false, ..Layout::with_servers(1) }, &["s1"], |scenario| {
         let lab = &mut scenario.lab;
         let (cli, victim) = bystander(lab)?;
         let (leader, names) = (cli.leader()?, lab.layout.director_names());

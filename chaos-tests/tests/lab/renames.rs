@@ -84,6 +84,7 @@ fn a_renamed_server_is_the_same_machine_whatever_its_configuration_calls_it() ->
         lab.start("s1")?;
         lab.kill("s2")?;
         cli.run("server delete s2")?;
+        std::fs::remove_dir_all(lab.run_dir().join("s2/security"))?;
         lab.start_with("s2", |file| file["name"] = "s1".into())?;
         lab.wait_for_device("s1", "eth0")?;
         says(lab, "s2", "server 'web' has the name 's1' in its configuration still")?;

@@ -71,6 +71,7 @@ fn configuration(lab: &Lab, address: Option<u8>, edit: impl FnOnce(&mut toml::Ta
     let text = std::fs::read_to_string(lab.run_dir().join(format!("{VICTIM}.toml")))?;
     let mut table: toml::Table = text.parse().context("the configuration is not TOML")?;
     table.remove("trial");
+    table["listen"]["socket"] = lab.run_dir().join("stranger.sock").display().to_string().into();
     table.insert("data_dir".to_owned(), lab.run_dir().join("stranger").display().to_string().into());
     let [a, b] = rails(lab, address)?;
     table["rails"] =

@@ -14,7 +14,7 @@ fn traffic_goes_on_while_directors_and_then_servers_are_upgraded() -> Result<()>
     let _turn = remnants::turn()?;
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/first-release");
     let first_release = PathBuf::from(shell::run(&mut Command::new(script))?.trim());
-    let mut lab = Lab::build(Layout::with_servers(2).calm())?;
+    let mut lab = Lab::build(Layout { secure: false, ..Layout::with_servers(2).calm() })?;
     for machine in lab.layout.directors_and_servers() {
         lab.launch(&machine)?.program = Some(first_release.clone());
     }

@@ -9,10 +9,8 @@ use tokio::task::JoinSet;
 use tonic::transport::Channel;
 use tonic::{Code, Status, Streaming};
 use tonic_types::StatusExt;
-use twinrail_chaos_tests::lab::config::API_PORT;
 use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Lab, Layout};
-use twinrail_proto::domain::Rail;
+use twinrail_chaos_tests::lab::{Lab, Layout, api};
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::director_service_client::DirectorServiceClient;
 use twinrail_proto::grpc::v1::event_service_client::EventServiceClient;
@@ -66,7 +64,7 @@ fn the_command_goes_on_with_another_director_when_its_own_loses_power() -> Resul
         let leader = lab.any_cli()?.leader()?;
         let watched = lab.layout.another_director(&leader)?;
         // It knows the others from that one.
-        let endpoint = endpoint(lab, &watched)?;
+        let endpoint = lab.endpoint(&watched)?;
         let arguments = ["event", "watch", "--resource", "lans/", "--output", "json", "--endpoint", &endpoint];
         let watch = lab.spawn("s1", "watch", lab.programs.twinrail()?, &arguments)?;
         let told = |names: &[&str]| {
@@ -91,7 +89,7 @@ fn the_command_goes_on_with_another_director_when_its_own_loses_power() -> Resul
 fn a_director_forgets_a_client_without_power() -> Result<()> {
     in_lab(Layout::with_servers(2), |lab| {
         lab.start_cluster()?;
-        let endpoint = endpoint(lab, "d1")?;
+        let endpoint = lab.endpoint("d1")?;
         let _watch =
             lab.spawn("s2", "watch", lab.programs.twinrail()?, &["event", "watch", "--endpoint", &endpoint])?;
         let connections = |lab: &Lab| -> Result<usize> {
@@ -113,10 +111,6 @@ fn told(log: &str) -> Result<Vec<String>> {
         names.extend(events.into_iter().flatten().filter_map(|it| it["resource"].as_str().map(str::to_owned)));
     }
     Ok(names)
-}
-
-fn endpoint(lab: &Lab, director: &str) -> Result<String> {
-    Ok(format!("http://{}:{API_PORT}", lab.rail_address(director, Rail::A)?))
 }
 
 #[test]
@@ -158,9 +152,9 @@ fn on_a_follower(calls: impl AsyncFnOnce(Channel, Channel) -> Result<()> + Send)
         lab.start_cluster()?;
         let leader = lab.any_cli()?.leader()?;
         let follower = lab.layout.another_director(&leader)?;
-        let uri = endpoint(lab, &leader)?;
+        let (address, operator) = (lab.api_address(&leader)?, lab.layout.secure.then(|| lab.operator()));
         lab.api(&follower)?.run(async |channel| {
-            let leader = tonic::transport::Endpoint::from_shared(uri)?.connect().await?;
+            let leader = api::connect(address, operator.as_deref()).await?;
             calls(channel, leader).await
         })
     })

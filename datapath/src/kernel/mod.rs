@@ -85,6 +85,7 @@ impl KernelCarrier {
         }
         let wanted = match config.carrier {
             CarrierChoice::User => Err(KernelError::Configured),
+            _ if config.keyring.demands() == crate::seal::Demands::Frames => Err(KernelError::Protected),
             _ if config.kinds.iter().any(|it| *it != RailKind::Udp) => Err(KernelError::Verbs),
             _ if has_its_own_clock() => Err(KernelError::TimeNamespace),
             _ => Ok(()),

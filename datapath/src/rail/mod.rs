@@ -146,7 +146,9 @@ impl Rails {
             let (address, port) = (config.addresses.on(rail), config.port);
             let ends = match &config.kinds[rail.index()] {
                 RailKind::Udp => udp::open(address, port, header, &mut memory)?,
-                RailKind::Verbs(verbs) => verbs::open(address, port, header, verbs, &mut memory)?,
+                RailKind::Verbs(verbs) => {
+                    verbs::open(address, port, (header, config.keyring.clone()), verbs, &mut memory)?
+                }
             };
             Ok(match &config.faults {
                 Some(faults) => faults.wrap(rail, ends),

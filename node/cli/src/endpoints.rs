@@ -19,12 +19,13 @@ use axum::body::Bytes;
 use futures::future::BoxFuture;
 use http::{HeaderValue, Request, Response};
 use parking_lot::Mutex;
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::{Instant, timeout_at};
 use tonic::body::Body;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 use tonic::{Code, Status};
 use tower::{Service, ServiceExt};
-use twinrail_proto::domain::api_address;
+
+use crate::connect::{Found, connect, deepest, no_answer_within};
 
 /// How long one endpoint may take to accept a connection before the next is tried. A director that is up answers within
 /// milliseconds; one without power never does.
@@ -32,10 +33,6 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long one endpoint may take for its first answer before the next is asked: longer than an election or a transfer of
 /// the leadership. The last endpoint has all the time that is left.
 const FIRST_ANSWER: Duration = Duration::from_secs(3);
-/// A director of which nothing is heard for so long on a stream is asked whether it is there,
-const PING_EVERY: Duration = Duration::from_secs(1);
-/// and must answer within this. Together with the way to the next one this is less than five seconds.
-const PONG_WITHIN: Duration = Duration::from_secs(2);
 /// Most octets of a request: what the directors take. A larger one fails before it is sent.
 const MAX_REQUEST: usize = 4 << 20;
 /// Methods that start so change nothing.
@@ -47,6 +44,7 @@ pub struct Endpoints(Arc<Shared>);
 
 struct Shared {
     timeout: Duration,
+    credentials: Found,
     all: Vec<Known>,
     /// The one that is asked first: it answered last.
     first: AtomicUsize,
@@ -91,10 +89,11 @@ impl NoAnswer {
 }
 
 impl Endpoints {
-    pub fn new(texts: &[String], timeout: Duration) -> Self {
+    pub fn new(texts: &[String], timeout: Duration, credentials: Found) -> Self {
         let all = texts.iter().map(|text| Known { text: text.clone(), channel: Mutex::default() });
         Self(Arc::new(Shared {
             timeout,
+            credentials,
             all: all.collect(),
             first: AtomicUsize::new(0),
             changing: AtomicBool::new(false),
@@ -104,11 +103,12 @@ impl Endpoints {
 
     /// These and more, with the connections that there are.
     pub fn and(&self, texts: &[String]) -> Self {
-        let Shared { timeout, all, first, changing, pinging } = &*self.0;
+        let Shared { timeout, credentials, all, first, changing, pinging } = &*self.0;
         let known = |it: &Known| Known { text: it.text.clone(), channel: Mutex::new(it.channel.lock().take()) };
         let more = texts.iter().map(|text| Known { text: text.clone(), channel: Mutex::default() });
         Self(Arc::new(Shared {
             timeout: *timeout,
+            credentials: credentials.clone(),
             all: all.iter().map(known).chain(more).collect(),
             first: AtomicUsize::new(first.load(Ordering::Relaxed)),
             changing: AtomicBool::new(changing.load(Ordering::Relaxed)),
@@ -120,6 +120,15 @@ impl Endpoints {
     /// changes, which may take longer on a director that is slow just then.
     pub fn ping(&self) {
         self.0.pinging.store(true, Ordering::Relaxed);
+    }
+
+    pub fn credentials(&self) -> &Found {
+        &self.0.credentials
+    }
+
+    /// The next call makes a new connection.
+    pub fn disconnect(&self) {
+        self.0.all.iter().for_each(|it| _ = it.channel.lock().take());
     }
 
     /// The next one is asked first: the one that answered last is gone.
@@ -184,7 +193,7 @@ impl Shared {
             let pinging = self.pinging.load(Ordering::Relaxed);
             let patience = if pinging { FIRST_ANSWER / 2 } else { FIRST_ANSWER };
             let share = if others == 0 { left } else { patience.min(left / (others as u32 + 1)) };
-            match self.all[at].ask(call, share, others == 0, pinging).await {
+            match self.all[at].ask(call, &self.credentials, share, others == 0, pinging).await {
                 Ok(answer) => {
                     self.first.store(at, Ordering::Relaxed);
                     return Ok(answer);
@@ -201,10 +210,19 @@ impl Shared {
 
 impl Known {
     /// The answer, whatever it is if nobody else is there to be asked.
-    async fn ask(&self, call: &Call, share: Duration, last: bool, ping: bool) -> Result<Response<Body>, Silence> {
+    async fn ask(
+        &self,
+        call: &Call,
+        credentials: &Found,
+        share: Duration,
+        last: bool,
+        ping: bool,
+    ) -> Result<Response<Body>, Silence> {
         let end = Instant::now() + share;
-        let channel =
-            self.channel(CONNECT_TIMEOUT.min(share), ping).await.map_err(|reason| Silence { reason, sent: false });
+        let channel = self
+            .channel(credentials, CONNECT_TIMEOUT.min(share), ping)
+            .await
+            .map_err(|reason| Silence { reason, sent: false });
         let request = call.request(end.saturating_duration_since(Instant::now()));
         let answer = timeout_at(end, channel?.oneshot(request)).await;
         let silent = |reason| Silence { reason, sent: true };
@@ -224,12 +242,12 @@ impl Known {
         }
     }
 
-    async fn channel(&self, limit: Duration, ping: bool) -> Result<Channel, String> {
+    async fn channel(&self, credentials: &Found, limit: Duration, ping: bool) -> Result<Channel, String> {
         let known = self.channel.lock().clone();
         if let Some(channel) = known {
             return Ok(channel);
         }
-        let channel = connect(&self.text, limit, ping).await?;
+        let channel = connect(&self.text, credentials, limit, ping).await?;
         Ok(self.channel.lock().insert(channel).clone())
     }
 }
@@ -256,48 +274,10 @@ fn refusal(answer: &Response<Body>) -> Option<Silence> {
     elsewhere.then(|| Silence { reason: status.message().to_owned(), sent })
 }
 
-/// By the API's port where none is named; where nobody is there, by that of the URL's scheme, as a proxy may have it.
-async fn connect(text: &str, limit: Duration, ping: bool) -> Result<Channel, String> {
-    let url = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
-    let whole = api_address::with_port(&url).map_or_else(|| url.clone(), |it| format!("http://{it}"));
-    if url.starts_with("https://") || whole == url.trim_end_matches('/') {
-        return connect_to(url, limit, ping).await;
-    }
-    match connect_to(whole.clone(), limit, ping).await {
-        Ok(channel) => Ok(channel),
-        Err(reason) => connect_to(url, limit, ping).await.map_err(|_| format!("{reason} ({whole})")),
-    }
-}
-
-async fn connect_to(url: String, limit: Duration, ping: bool) -> Result<Channel, String> {
-    let mut endpoint = Endpoint::from_shared(url).map_err(|error| deepest(&error))?.connect_timeout(limit);
-    if ping {
-        endpoint = endpoint.http2_keep_alive_interval(PING_EVERY).keep_alive_timeout(PONG_WITHIN);
-    }
-    match timeout(limit, endpoint.connect()).await {
-        Ok(channel) => channel.map_err(|error| deepest(&error)),
-        Err(_) => Err(no_answer_within(limit)),
-    }
-}
-
-fn no_answer_within(time: Duration) -> String {
-    let millis = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-    format!("no answer within {}", humantime::format_duration(Duration::from_millis(millis)))
-}
-
 /// tonic's own clock for the call counts whole milliseconds, and may be a little earlier than ours.
 fn timed_out(error: &(dyn Error + 'static)) -> bool {
     let mut causes = std::iter::successors(Some(error), |&it| it.source());
     causes.any(|it| it.is::<tonic::TimeoutExpired>())
-}
-
-/// The root of an error: "transport error" alone helps nobody.
-fn deepest(error: &dyn Error) -> String {
-    let mut deepest = error;
-    while let Some(source) = deepest.source() {
-        deepest = source;
-    }
-    deepest.to_string()
 }
 
 #[cfg(test)]
@@ -335,7 +315,7 @@ mod tests {
     #[tokio::test]
     async fn a_hung_endpoint_costs_its_share_of_the_time_once() {
         let (hung, _listener) = hung().await;
-        let endpoints = Endpoints::new(&[hung, alive().await], Duration::from_secs(4));
+        let endpoints = Endpoints::new(&[hung, alive().await], Duration::from_secs(4), None);
         let started = Instant::now();
         check(&endpoints).await.unwrap();
         let took = started.elapsed();
@@ -347,7 +327,7 @@ mod tests {
     #[tokio::test]
     async fn who_is_left_is_asked_last() {
         let (hung, _listener) = hung().await;
-        let endpoints = Endpoints::new(&[hung.clone(), alive().await], Duration::from_secs(20));
+        let endpoints = Endpoints::new(&[hung.clone(), alive().await], Duration::from_secs(20), None);
         assert_eq!(endpoints.current(), hung);
         endpoints.leave();
         check(&endpoints).await.unwrap();
@@ -359,14 +339,14 @@ mod tests {
     #[tokio::test]
     async fn who_was_tried_is_told_and_whether_something_was_sent() {
         let (hung, listener) = hung().await;
-        let endpoints = Endpoints::new(std::slice::from_ref(&hung), Duration::from_secs(2));
+        let endpoints = Endpoints::new(std::slice::from_ref(&hung), Duration::from_secs(2), None);
         let status = check(&endpoints).await.unwrap_err();
         let none = NoAnswer::of(&status).expect("nobody answered");
         assert!(none.sent);
         assert_eq!((none.tried[0].0.as_str(), none.tried.len()), (hung.as_str(), 1));
         assert!(none.tried[0].1.starts_with("no answer within"), "{}", none.tried[0].1);
         drop(listener);
-        let endpoints = Endpoints::new(&[hung], Duration::from_millis(500));
+        let endpoints = Endpoints::new(&[hung], Duration::from_millis(500), None);
         let status = check(&endpoints).await.unwrap_err();
         assert!(!NoAnswer::of(&status).expect("nobody answered").sent);
     }

@@ -138,6 +138,7 @@ async fn names_beside(session: &Session, resource: &str) -> Result<Vec<String>, 
         ["qosPolicies", _] => names!(qos_policies.list_qos_policies(ListQosPoliciesRequest {}), qos_policies),
         ["templates", _] => names!(templates.list_templates(ListTemplatesRequest {}), templates),
         ["profiles", _] => names!(profiles.list_profiles(ListProfilesRequest {}), profiles),
+        ["users", _] => names!(users.list_users(ListUsersRequest {}), users),
         ["failovers", _] => names!(failovers.list_failovers(ListFailoversRequest {}), failovers),
         ["profiles", profile, "vnics", _] => {
             let parent = format!("profiles/{profile}");

@@ -6,6 +6,7 @@
 //!               ▼
 //!            session      deadline, request id and actor of every call
 //!            endpoints    the directors that may be asked, one after the other until one answers
+//!            connect      one connection: with the user's `credentials`, open, or by the socket
 //!            output       tables for people, JSON (Protobuf's mapping) for programs, plans for --dry-run
 //!            confirm      what is asked before traffic is cut, where somebody can answer
 //!            failure      what went wrong, in words, with what was probably meant
@@ -22,6 +23,8 @@
 
 mod cluster_file;
 mod confirm;
+mod connect;
+mod credentials;
 mod endpoints;
 mod failure;
 mod noun;
@@ -38,10 +41,14 @@ use futures::future::LocalBoxFuture;
 use twinrail_proto::grpc::v1;
 
 pub use noun::{ClusterCommand, DirectorCommand, ServerCommand};
-pub use options::{Consent, Format, Options, Precondition};
+pub use options::{CaFile, Consent, Format, Options, Precondition};
+pub use text::read_secret;
 
 use failure::Failure;
-use noun::{EventCommand, FailoverCommand, ProfileCommand, SanCommand, Verb, VhbaCommand, VnicCommand};
+use noun::{
+    EventCommand, FailoverCommand, ProfileCommand, SanCommand, TokenCommand, UserCommand, Verb, VhbaCommand,
+    VnicCommand,
+};
 use session::Session;
 
 /// The nouns that only clients have. `director` and `server` are programs too: their verbs are apart.
@@ -71,6 +78,12 @@ pub enum Client {
     /// Virtual Fibre Channel host bus adapters: PROFILE/VHBA.
     #[command(subcommand)]
     Vhba(VhbaCommand),
+    /// Who may call the API of a secure cluster, and in which roles.
+    #[command(subcommand)]
+    User(UserCommand),
+    /// What a machine joins a secure cluster with.
+    #[command(subcommand)]
+    Token(TokenCommand),
     /// The cluster as a whole.
     #[command(subcommand)]
     Cluster(ClusterCommand),
@@ -106,6 +119,7 @@ async fn answer(options: Options, request: Request, program: clap::Command) -> E
         return complete(*shell, program);
     }
     let session = Session::new(options);
+    noun::renew_if_due(&session).await;
     match dispatch(&session, request).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
@@ -127,6 +141,8 @@ async fn dispatch(session: &Session, request: Request) -> Result<(), Failure> {
         Request::Client(Client::Profile(command)) => command.run(session).await,
         Request::Client(Client::Vnic(command)) => noun::run_vnic(command, session).await,
         Request::Client(Client::Vhba(command)) => command.run(session).await,
+        Request::Client(Client::User(command)) => command.run(session).await,
+        Request::Client(Client::Token(command)) => command.run(session).await,
         Request::Client(Client::Cluster(command)) => command.run(session).await,
         Request::Client(Client::Failover(command)) => command.run(session).await,
         Request::Client(Client::Event(command)) => command.run(session).await,

@@ -1,5 +1,6 @@
 //! The options that many commands have.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::builder::NonEmptyStringValueParser;
@@ -10,17 +11,20 @@ use clap::{Args, ValueEnum};
 #[command(next_help_heading = "Client options")]
 pub struct Options {
     /// Where a director's API is; repeat it or separate by commas: the next is asked when one does not answer
-    /// [env: TWINRAIL_ENDPOINT] [default: http://127.0.0.1:7400]
+    /// (https://HOST, http://HOST, unix://PATH) [env: TWINRAIL_ENDPOINT] [default: the director of this machine]
     // clap would take what comes from the environment for an argument, and show no help where there is no other.
     #[arg(long, global = true, value_name = "URL", value_delimiter = ',')]
     pub(crate) endpoint: Vec<String>,
+    /// The folder with your key and certificate, for https [env: TWINRAIL_CREDENTIALS] [default: ~/.config/twinrail]
+    #[arg(long, global = true, value_name = "FOLDER")]
+    pub(crate) credentials: Option<PathBuf>,
     /// How long a call may take, an election included.
     #[arg(long, global = true, value_name = "TIME", default_value = "10s", value_parser = humantime::parse_duration)]
     pub(crate) timeout: Duration,
     /// The id under which a change acts once, however often it is sent. A new one when not given.
     #[arg(long, global = true, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) request_id: Option<String>,
-    /// Who the audit trail names; you and this machine when not given [env: TWINRAIL_ACTOR]
+    /// Who the audit trail names, behind a verified name; you and this machine when not given [env: TWINRAIL_ACTOR]
     #[arg(long, global = true, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) actor: Option<String>,
     /// Only say what a change would do.
@@ -63,6 +67,17 @@ impl Precondition {
     pub(crate) fn or(self, read: String) -> String {
         self.if_match.unwrap_or(read)
     }
+}
+
+/// The second file of a secure cluster's backup, which has the CA's key.
+#[derive(Args, Debug)]
+pub struct CaFile {
+    /// Of a secure cluster: a file whose first line is the passphrase for the CA's key [env: TWINRAIL_PASSPHRASE_FILE]
+    #[arg(long, value_name = "FILE")]
+    pub passphrase_file: Option<PathBuf>,
+    /// Of a secure cluster: the file with the CA's key [default: the backup's name with .ca added]
+    #[arg(long, value_name = "FILE")]
+    pub ca_file: Option<PathBuf>,
 }
 
 /// Of verbs that may cut the traffic of deployed adapters.

@@ -4,9 +4,12 @@ use std::os::unix::fs::MetadataExt;
 use std::time::Duration;
 
 use tonic::Request;
-use twinrail_proto::domain::api_address::API_PORT;
+use twinrail_proto::domain::api_address::{API_PORT, API_SOCKET};
 use twinrail_proto::grpc::v1;
+use twinrail_security::Credentials;
 
+use super::connect::uses_tls;
+use super::credentials;
 use super::endpoints::Endpoints;
 use super::{Format, Options};
 
@@ -46,13 +49,19 @@ clients! {
     vnics: vnic_service_client::VnicServiceClient;
     vhbas: vhba_service_client::VhbaServiceClient;
     failovers: failover_service_client::FailoverServiceClient;
+    users: user_service_client::UserServiceClient;
+    tokens: token_service_client::TokenServiceClient;
     events: event_service_client::EventServiceClient;
 }
 
 impl Session {
     pub fn new(options: Options) -> Self {
         let request_id = options.request_id.clone().unwrap_or_else(|| uuid::Uuid::new_v4().to_string());
-        let endpoints = Endpoints::new(&endpoints(&options.endpoint), options.timeout);
+        let endpoints = Endpoints::new(
+            &endpoints(&options.endpoint),
+            options.timeout,
+            credentials::find(options.credentials.as_deref()),
+        );
         let named = options.actor.clone().or_else(|| std::env::var("TWINRAIL_ACTOR").ok());
         let actor = named.filter(|it| !it.trim().is_empty()).unwrap_or_else(actor);
         Self { options, request_id, actor, endpoints }
@@ -62,11 +71,17 @@ impl Session {
     pub async fn with_all_directors(&self) -> Self {
         let request = v1::ListDirectorsRequest { page_size: PAGE_SIZE, stale_ok: true, ..Default::default() };
         let mut others = Vec::new();
+        // Root at the socket is nobody at other directors.
+        let is_known_elsewhere = !self.endpoint().starts_with("unix:") || self.endpoints.credentials().is_some();
         if endpoints(&self.options.endpoint).len() == 1
+            && is_known_elsewhere
             && let Ok(answer) = self.directors().list_directors(self.ask(request)).await
         {
             let addresses = answer.into_inner().directors.into_iter().map(|it| it.api_address);
-            others.extend(addresses.filter(|it| !it.is_empty()));
+            let is_open = self.endpoint().starts_with("http://");
+            others.extend(
+                addresses.filter(|it| !it.is_empty()).map(|it| if is_open { format!("http://{it}") } else { it }),
+            );
         }
         Self {
             options: self.options.clone(),
@@ -74,6 +89,12 @@ impl Session {
             actor: self.actor.clone(),
             endpoints: self.endpoints.and(&others),
         }
+    }
+
+    /// None: the endpoint is called without a certificate.
+    pub fn credentials_in_use(&self) -> Option<&Credentials> {
+        let found = self.endpoints.credentials();
+        found.as_ref().filter(|_| uses_tls(self.endpoint(), found))?.as_deref().ok()
     }
 
     /// Where the last answer came from.
@@ -139,7 +160,16 @@ fn endpoints(given: &[String]) -> Vec<String> {
     }
     let texts = std::env::var("TWINRAIL_ENDPOINT").unwrap_or_default();
     let named: Vec<String> = texts.split(',').map(str::trim).filter(|it| !it.is_empty()).map(str::to_owned).collect();
-    if named.is_empty() { vec![format!("http://127.0.0.1:{API_PORT}")] } else { named }
+    if named.is_empty() { vec![own_director()] } else { named }
+}
+
+/// A secure director has a socket. Who may not use it needs a certificate.
+fn own_director() -> String {
+    match std::os::unix::net::UnixStream::connect(API_SOCKET) {
+        Ok(_) => format!("unix://{API_SOCKET}"),
+        Err(error) if error.kind() == std::io::ErrorKind::PermissionDenied => format!("https://127.0.0.1:{API_PORT}"),
+        Err(_) => format!("http://127.0.0.1:{API_PORT}"),
+    }
 }
 
 /// Who the audit trail names where nobody is named: `cli:anna@admin-1`.

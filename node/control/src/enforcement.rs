@@ -133,7 +133,14 @@ impl Enforcement {
                 self.reports.expect(receipt, &self.own);
                 self.touch([]);
             }
-            (ResourceKind::Failover | ResourceKind::Pool | ResourceKind::QosPolicy | ResourceKind::Template, _) => {}
+            (
+                ResourceKind::Failover
+                | ResourceKind::Pool
+                | ResourceKind::QosPolicy
+                | ResourceKind::Template
+                | ResourceKind::User,
+                _,
+            ) => {}
         }
     }
 

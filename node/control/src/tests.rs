@@ -80,8 +80,16 @@ impl Bench {
         let (machine_id, rails, forgotten_machines) =
             (Some("machine".to_owned()), Some(rails(101)), Default::default());
         let (name_, renamed_from) = (name("s1"), None);
-        let server =
-            Server { name: name_, machine_id, rails, spare: false, max_adapters: 8, forgotten_machines, renamed_from };
+        let server = Server {
+            name: name_,
+            machine_id,
+            rails,
+            spare: false,
+            max_adapters: 8,
+            forgotten_machines,
+            renamed_from,
+            key: None,
+        };
         apply(&mut state, Operation::CreateServer(server));
         let vnic = VnicSpec {
             settings: VnicSettings::on(name("prod")),

@@ -53,7 +53,17 @@ pub enum WordError {
 }
 
 pub fn read(message: wire::DirectorMessage) -> Result<Heard, WordError> {
-    let wire::DirectorMessage { director, revision, directors, profiles, founded, timing } = message;
+    let wire::DirectorMessage {
+        director,
+        revision,
+        directors,
+        profiles,
+        founded,
+        timing,
+        rail_key: _,
+        certificate: _,
+        clock: _,
+    } = message;
     let (mut devices, mut vhbas) = (BTreeMap::new(), BTreeMap::new());
     let profiles = profiles.into_iter().map(|it| profile(it, &mut devices, &mut vhbas)).collect::<Result<_, _>>()?;
     let (mut addresses, mut director_ids) = (BTreeMap::new(), BTreeMap::new());

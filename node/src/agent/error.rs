@@ -11,6 +11,12 @@ pub enum AgentError {
     LunMemory(#[from] LunMemoryError),
     #[error("the datapath cannot start: {0}")]
     Datapath(#[from] twinrail_datapath::StartError),
+    #[error(
+        "{folder} has no key: this server has not joined. Run `twinrail token create --server {server}` on a director, and `twinrail server join --config FILE` here"
+    )]
+    NotJoined { folder: std::path::PathBuf, server: twinrail_proto::domain::Name },
+    #[error(transparent)]
+    Keys(#[from] twinrail_security::SecurityError),
     #[error("the cluster's name cannot be sent in a header")]
     ClusterName,
     #[error("the holder of the disks cannot start: {0}")]

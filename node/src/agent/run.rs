@@ -26,13 +26,14 @@ use super::copy::CopyMark;
 use super::error::AgentError;
 use super::holder::{Holder, Launch, Order, Wanted};
 use super::keeper::{Durable, Keeper};
+use super::keys::Keys;
 use super::memory;
 use super::state_dir::{LINGERS, StateError, lock, machine_id};
 use super::table::server_table;
 use super::timing::AgentTiming;
 use super::vhba::{Assigned, Common};
 use crate::config::{CarrierSetting, ServerConfig, rail_kinds, rails_config};
-use crate::link::{Identity, Links, PathTable, dial_tcp};
+use crate::link::{Identity, Links, PathTable};
 use crate::problems::Problems;
 use crate::telemetry::error_text;
 use crate::ways::{self, Ways};
@@ -50,6 +51,7 @@ const MAX_RELEASED: usize = 256;
 struct Runner {
     agent: Agent,
     keeper: Keeper,
+    keys: Keys,
     datapath: ServerDatapath,
     path_table: watch::Sender<Arc<PathTable>>,
     said: watch::Sender<Arc<Vec<AgentMessage>>>,
@@ -95,6 +97,7 @@ async fn run_until_told(
     devices: Option<Box<dyn Devices>>,
     launch: Option<Launch>,
 ) -> Result<(), AgentError> {
+    let keys = Keys::read(&config)?;
     let machine_id = machine_id(&config.state_dir)?;
     let _lock = lock(&config.state_dir, LINGERS).await?;
     let (news, mut events) = mpsc::channel(DATAPATH_NEWS);
@@ -104,7 +107,7 @@ async fn run_until_told(
     let vhba_news = Arc::new(Notify::new());
     let holder = Holder::start(Common::open(&config, machine_id.clone())?, launch, vhba_news.clone()).await;
     let devices = devices.unwrap_or_else(|| Box::new(holder.tap_devices()));
-    let mut runner = Runner::start(&config, devices, (agent, keeper, holder), machine_id, news, heard_sender)?;
+    let mut runner = Runner::start(&config, devices, (agent, keeper, holder, keys), machine_id, news, heard_sender)?;
     runner.publish();
     tracing::info!(server = %config.name, cluster = %config.cluster, "running");
     let mut refresh = tokio::time::interval(REFRESH_PATHS);
@@ -159,14 +162,17 @@ impl Runner {
     fn start(
         config: &ServerConfig,
         devices: Box<dyn Devices>,
-        (agent, keeper, holder): (Agent, Keeper, Holder),
+        (agent, keeper, holder, keys): (Agent, Keeper, Holder, Keys),
         machine_id: String,
         news: mpsc::Sender<Event>,
         heard: mpsc::Sender<DirectorMessage>,
     ) -> Result<Self, AgentError> {
         let (rails, kinds) = (config.rails.addresses(), rail_kinds(config.rail, &config.verbs));
         let datapath_config = DatapathConfig {
-            rails: rails_config(&config.cluster, rails, kinds, config.carrier, &config.timing.values()),
+            rails: twinrail_datapath::RailsConfig {
+                keyring: keys.keyring.clone(),
+                ..rails_config(&config.cluster, rails, kinds, config.carrier, &config.timing.values())
+            },
             choose: ahead::choose,
             recorder: config.trial.flight_recorder.clone(),
         };
@@ -174,7 +180,7 @@ impl Runner {
         let datapath = ServerDatapath::start(datapath_config, devices, events)?;
         let (path_table, paths) = watch::channel(Arc::new(PathTable::default()));
         let (said, hears) = watch::channel(Arc::new(Vec::new()));
-        let links = Links::new(paths, Rail::A, dial_tcp);
+        let links = Links::new(paths, Rail::A, keys.dial.clone());
         let identity = Identity::agent(&config.cluster).ok_or(AgentError::ClusterName)?;
         let request = AttachRequest {
             server: config.name.to_string(),
@@ -199,6 +205,7 @@ impl Runner {
         Ok(Self {
             agent,
             keeper,
+            keys,
             datapath,
             path_table,
             said,
@@ -224,7 +231,7 @@ impl Runner {
     }
 
     fn hear(&mut self, message: DirectorMessage) {
-        let has = convert::held(&message);
+        let (has, new_key) = (convert::held(&message), self.keys.hear(&message));
         let heard = match convert::read(message) {
             Ok(heard) => heard,
             Err(error) => {
@@ -236,7 +243,7 @@ impl Runner {
         let effects = self.agent.on_assignment(&heard.assignment, clock::now());
         self.attacher.bound_to.store(self.agent.memory().bound_to(), Ordering::Relaxed);
         self.attacher.remembers.store(self.agent.memory().founded, Ordering::Relaxed);
-        let mut changed = !self.agent.waiting().eq(waiting) || successors != self.successors();
+        let mut changed = new_key || !self.agent.waiting().eq(waiting) || successors != self.successors();
         let refused =
             |it: &Effect| matches!(it, Effect::Refuse(Refusal::OldRevision { .. } | Refusal::OtherCluster { .. }));
         let Assignment { from, revision, .. } = &heard.assignment;
@@ -298,7 +305,11 @@ impl Runner {
         let director = |(&id, name): (_, &Name)| Some((id, (name.clone(), *self.directors.get(name)?)));
         let vhba = |(id, route)| Some((id, self.wanted(assigned.get(&id)?.clone(), route)));
         let directors = self.director_ids.iter().filter_map(director).collect();
-        self.holder.order(Order { directors, vhbas: self.agent.newest_routes().filter_map(vhba).collect() });
+        self.holder.order(Order {
+            directors,
+            rail_key: self.keys.rail_key,
+            vhbas: self.agent.newest_routes().filter_map(vhba).collect(),
+        });
     }
 
     fn wanted(&self, assigned: Assigned, route: &Route) -> Wanted {
@@ -381,6 +392,7 @@ impl Runner {
     fn publish(&mut self) {
         let table = server_table(&self.agent, &self.directors, &self.devices, self.assigned_vhbas.is_some());
         let mut devices: BTreeMap<AdapterId, String> = table.adapters.iter().map(|it| (it.id, String::new())).collect();
+        self.keys.set_directors(&self.directors);
         let report = self.datapath.publish(table);
         self.problems.tell(&report.problems, "the assignment");
         devices.extend(device_problems(report));
@@ -400,7 +412,9 @@ impl Runner {
     }
 
     fn machine_problems(&self) -> Vec<String> {
-        let others = [self.unwritten.clone(), self.holder.problem()].into_iter().flatten();
+        let others = [self.unwritten.clone(), self.holder.problem(), self.holder.too_old(), self.keys.problem()]
+            .into_iter()
+            .flatten();
         self.rails.iter().cloned().chain(self.timing.overruled()).chain(others).collect()
     }
 

@@ -76,6 +76,11 @@ pub async fn lock(folder: &Path, patience: Duration) -> Result<File, StateError>
     }
 }
 
+/// Whether an agent has this folder.
+pub fn is_running(folder: &Path) -> bool {
+    File::open(folder.join(LOCK)).is_ok_and(|it| it.try_lock().is_err())
+}
+
 /// Replaces a file as a whole: it holds the old text or the new one, whatever happens, and the new one when this returns.
 pub fn replace(folder: &Path, name: &str, text: &[u8]) -> Result<(), FileError> {
     let (path, temporary) = (folder.join(name), folder.join(format!("{name}.new")));

@@ -9,8 +9,9 @@ use twinrail_proto::grpc::convert::clip;
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Applied, Change, Effect, RequestId, State};
 
+use super::gate::Admitted;
 use super::{Api, status};
-use crate::director::{Intent, LeaderRequest, StateRef, new_request_id};
+use crate::director::{Caller, Intent, LeaderRequest, Permit, StateRef, new_request_id};
 
 /// The default deadline of a call: longer than an election, short enough that nobody waits for ever.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -30,6 +31,7 @@ pub type Reply<M> = Result<Response<M>, Status>;
 #[derive(Clone, Debug)]
 pub struct Head {
     actor: String,
+    permit: Option<Permit>,
     deadline: Instant,
 }
 
@@ -51,7 +53,17 @@ impl Head {
     fn of<T>(request: &Request<T>) -> Self {
         let timeout = grpc_timeout(request.metadata()).unwrap_or(DEFAULT_TIMEOUT).min(MAX_TIMEOUT);
         let margin = (timeout / 10).min(MAX_MARGIN);
-        Self { actor: actor(request), deadline: Instant::now() + (timeout - margin) }
+        let Admitted { name, permit } = request.extensions().get().cloned().unwrap_or_default();
+        Self { actor: actor(request, name), permit, deadline: Instant::now() + (timeout - margin) }
+    }
+
+    pub fn actor(&self) -> &str {
+        &self.actor
+    }
+
+    /// None: the caller needs no role.
+    pub fn permit(&self) -> Option<&Permit> {
+        self.permit.as_ref()
     }
 
     pub fn change(self, request_id: String, validate_only: bool) -> ChangeHead {
@@ -62,13 +74,15 @@ impl Head {
 impl Api {
     /// The state, as new as the caller wants it. To be used before the next await.
     pub(crate) async fn read(&self, head: &Head, stale_ok: bool) -> Result<StateRef<'_>, Status> {
-        self.cluster.read(stale_ok, head.deadline).await.map_err(status::of_call)
+        let state = self.cluster.read(stale_ok, head.deadline).await.map_err(status::of_call)?;
+        let denial = head.permit.as_ref().and_then(|it| it.check(&state).err());
+        denial.map_or(Ok(state), |it| Err(status::denied(it.to_string())))
     }
 
     pub(crate) async fn change(&self, head: &ChangeHead, intent: Intent) -> Result<Applied, Status> {
-        let ChangeHead { head: Head { actor, deadline }, request_id, validate_only, asked } = head.clone();
+        let ChangeHead { head: Head { actor, permit, deadline }, request_id, validate_only, asked } = head.clone();
         let request_id = if request_id.is_empty() { new_request_id() } else { RequestId(request_id) };
-        let request = LeaderRequest { intent, request_id, actor, validate_only, asked };
+        let request = LeaderRequest { intent, request_id, actor, validate_only, asked, permit };
         self.cluster.call(request, deadline).await.map_err(status::of_call)
     }
 }
@@ -118,13 +132,16 @@ pub fn change_type(change: Change) -> v1::ChangeType {
     }
 }
 
-fn actor<T>(request: &Request<T>) -> String {
-    let given =
-        request.metadata().get("x-twinrail-actor").map(|value| String::from_utf8_lossy(value.as_encoded_bytes()));
-    match given {
-        Some(given) if !given.is_empty() => clip(given.into_owned(), MAX_ACTOR),
-        _ => request.remote_addr().map_or_else(|| "unknown".to_owned(), |address| address.ip().to_string()),
-    }
+/// What is proved comes first, then what the caller says of itself.
+fn actor<T>(request: &Request<T>, proved: Option<String>) -> String {
+    let given = request.metadata().get("x-twinrail-actor").map(|it| String::from_utf8_lossy(it.as_encoded_bytes()));
+    let address =
+        || Caller::of(request.extensions()).from.map_or_else(|| "unknown".to_owned(), |it| it.ip().to_string());
+    let actor = match (proved, given.filter(|it| !it.is_empty())) {
+        (Some(proved), Some(given)) => format!("{proved} ({given})"),
+        (proved, given) => proved.or(given.map(String::from)).unwrap_or_else(address),
+    };
+    clip(actor, MAX_ACTOR)
 }
 
 /// The `grpc-timeout` header: one to eight digits and a unit (gRPC over HTTP/2, "Requests"). None: missing or

@@ -1,7 +1,10 @@
 //! The public API: gRPC services of package `twinrail.v1`, reflection, and `grpc.health.v1`.
 //!
 //! ```text
-//!   request ──▶ service/*      one file a service: names the fields of its messages, nothing more
+//!   request ──▶ gate           who may call, by the table in `permissions`
+//!                  │
+//!                  ▼
+//!               service/*      one file a service: names the fields of its messages, nothing more
 //!                  │
 //!                  ▼
 //!               resource       list, get, create, update, delete, once for all kinds
@@ -27,10 +30,12 @@ mod adapter;
 mod call;
 mod device;
 mod event;
+mod gate;
 mod host_names;
 mod input;
 mod overview;
 mod page;
+mod permissions;
 mod resource;
 mod service;
 mod status;
@@ -55,7 +60,7 @@ struct Api {
 
 /// Everything that the public port serves, and the handle by which the director tells its health.
 pub fn router(cluster: Cluster) -> (Routes, HealthReporter) {
-    let api = Api { cluster };
+    let (api, gate) = (Api { cluster: cluster.clone() }, axum::middleware::from_fn_with_state(cluster, gate::gate));
     let (reporter, health) = health_reporter();
     let mut routes = Routes::builder();
     routes
@@ -71,10 +76,12 @@ pub fn router(cluster: Cluster) -> (Routes, HealthReporter) {
         .add_service(v1::vnic_service_server::VnicServiceServer::new(api.clone()))
         .add_service(v1::vhba_service_server::VhbaServiceServer::new(api.clone()))
         .add_service(v1::failover_service_server::FailoverServiceServer::new(api.clone()))
+        .add_service(v1::user_service_server::UserServiceServer::new(api.clone()))
+        .add_service(v1::token_service_server::TokenServiceServer::new(api.clone()))
         .add_service(v1::event_service_server::EventServiceServer::new(api))
         .add_service(health);
     add_reflection(&mut routes);
-    (routes.routes(), reporter)
+    (routes.routes().into_axum_router().layer(gate).into(), reporter)
 }
 
 /// Both versions of the protocol: grpcurl asks for v1 first, older tools know only v1alpha.

@@ -49,8 +49,19 @@ fn write_director(
     paths: &[PathStatus],
     own: &str,
 ) -> v1::DirectorStatus {
-    let DirectorStatus { name, alive, lease_left, adapters, voter, vote, disk_used, stands_still, uplinks, carrier } =
-        director;
+    let DirectorStatus {
+        name,
+        alive,
+        lease_left,
+        adapters,
+        voter,
+        vote,
+        disk_used,
+        stands_still,
+        uplinks,
+        carrier,
+        security,
+    } = director;
     let resource = resource_name(ResourceKind::Director, name);
     let known = state.directors().get(name).map(|found| &found.value);
     let uplinks_of = |kind| uplinks.iter().filter(|it| it.network.kind == kind).map(write_uplink).collect();
@@ -62,6 +73,7 @@ fn write_director(
         disk_used_percent: *disk_used,
         stands_still: *stands_still,
         carrier: carrier.clone(),
+        security: (*security).into(),
         vote: write_vote(vote).into(),
         vote_problem: if let Vote::Refused(problem) = vote { problem.clone() } else { String::new() },
         leader,

@@ -6,12 +6,12 @@ use prost_types::FieldMask;
 use tonic::Status;
 use twinrail_proto::domain::{
     Director, FailoverReceipt, Lan, Name, Pool, Profile, QosPolicy, Resource, ResourceKey, ResourceKind, Revision, San,
-    SanSpec, Server, Template,
+    SanSpec, Server, Template, User,
 };
 use twinrail_proto::grpc::convert::{
     Path, Problems, Stamp, parse_etag, parse_name, parse_reference, read_director, read_lan, read_pool,
-    read_qos_policy, read_san, read_server, read_template, resource_name, write_director, write_failover, write_lan,
-    write_pool, write_profile, write_qos_policy, write_san, write_server, write_template,
+    read_qos_policy, read_san, read_server, read_template, read_user, resource_name, write_director, write_failover,
+    write_lan, write_pool, write_profile, write_qos_policy, write_san, write_server, write_template, write_user,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Applied, Operation, State, Versioned};
@@ -80,6 +80,7 @@ readable! {
     Template, Template, templates, write_template;
     Profile, Profile, profiles, write_profile;
     FailoverReceipt, Failover, failovers, write_failover;
+    User, User, users, write_user;
 }
 
 macro_rules! writable {
@@ -116,6 +117,7 @@ writable! {
     Pool, Pool, "pool", "pool_id", read_pool, CreatePool, UpdatePool { pool };
     QosPolicy, QosPolicy, "qos_policy", "qos_policy_id", read_qos_policy, CreateQosPolicy, UpdateQosPolicy { policy };
     Template, Template, "template", "template_id", read_template, CreateTemplate, UpdateTemplate { template };
+    User, User, "user", "user_id", read_user, CreateUser, UpdateUser { user };
 }
 
 /// The message of a resource, and what was done.

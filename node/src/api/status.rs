@@ -34,11 +34,24 @@ pub fn of_call(error: CallError) -> Status {
             details.add_precondition_failure_violation("INVALID_TARGET", "", clip(problem, MAX_MESSAGE));
             status(Code::FailedPrecondition, message, details)
         }
+        CallError::Denied(_) => denied(message),
         CallError::Claim(_) => status(Code::AlreadyExists, message, info("SERVER_ELSEWHERE", None)),
         CallError::Parted => status(Code::Unavailable, message, info("STORE_PARTED", None)),
         CallError::HomeSilent { .. } => status(Code::Unavailable, message, info("HOME_UNREACHED", None)),
         CallError::Storage(_) => status(Code::Internal, message, info("STORE_FAILED", None)),
     }
+}
+
+pub fn unauthenticated(problem: String) -> Status {
+    status(Code::Unauthenticated, problem, info("UNAUTHENTICATED", None))
+}
+
+pub fn denied(problem: String) -> Status {
+    status(Code::PermissionDenied, problem, info("PERMISSION_DENIED", None))
+}
+
+pub fn internal(problem: String) -> Status {
+    status(Code::Internal, problem, info("INTERNAL", None))
 }
 
 fn of_rejection(rejection: &Rejection) -> Status {

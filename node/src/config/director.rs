@@ -4,10 +4,11 @@ use std::path::PathBuf;
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
-use twinrail_proto::domain::api_address::{self, API_PORT};
+use twinrail_proto::domain::api_address::{self, API_PORT, API_SOCKET};
 use twinrail_proto::domain::{Director, DirectorRole, Name, RailAddresses};
 
 use super::rail::check_rails;
+use super::security::{DirectorSecurity, Mode, folder};
 use super::{
     CarrierSetting, Check, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, check_cluster,
     check_directors,
@@ -38,6 +39,8 @@ pub struct DirectorConfig {
     pub join: bool,
     #[serde(default)]
     pub listen: Listen,
+    /// None: the director is open.
+    pub security: Option<DirectorSecurity>,
     #[serde(default)]
     pub timing: TimingSettings,
     #[serde(default)]
@@ -74,13 +77,15 @@ impl InitialDirector {
     }
 }
 
-#[derive(Clone, Copy, Debug, Deserialize)]
+#[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Listen {
     #[serde(deserialize_with = "read_api_listener")]
     pub api: SocketAddr,
     #[serde(deserialize_with = "read_metrics_listener")]
     pub metrics: SocketAddr,
+    /// See [`DirectorConfig::socket`].
+    pub socket: Option<PathBuf>,
 }
 
 const METRICS_PORT: u16 = 7401;
@@ -102,11 +107,29 @@ fn read_listener<E: Error>(text: &str, port: u16) -> Result<SocketAddr, E> {
 
 impl Default for Listen {
     fn default() -> Self {
-        Self { api: ([0, 0, 0, 0], API_PORT).into(), metrics: ([0, 0, 0, 0], METRICS_PORT).into() }
+        Self { api: ([0, 0, 0, 0], API_PORT).into(), metrics: ([0, 0, 0, 0], METRICS_PORT).into(), socket: None }
     }
 }
 
 impl DirectorConfig {
+    pub fn mode(&self) -> Mode {
+        match &self.security {
+            None => Mode::Open,
+            Some(it) if it.insecure => Mode::OpenOnPurpose,
+            Some(it) if it.accept_open => Mode::AcceptsOpen,
+            Some(_) => Mode::Secure,
+        }
+    }
+
+    pub fn security_dir(&self) -> PathBuf {
+        folder(self.security.as_ref().and_then(|it| it.dir.as_ref()), &self.data_dir)
+    }
+
+    /// Where root on this machine reaches the API. An open director has a socket only if its configuration names one.
+    pub fn socket(&self) -> Option<PathBuf> {
+        self.listen.socket.clone().or_else(|| self.mode().has_keys().then(|| API_SOCKET.into()))
+    }
+
     /// This director's own entry.
     pub fn own(&self) -> Option<&InitialDirector> {
         self.directors.iter().find(|it| it.name == self.name)
@@ -146,6 +169,7 @@ impl Check for DirectorConfig {
         if !self.join && self.directors.iter().all(|it| it.role == DirectorRole::Witness) {
             return Err(Problem::new("directors.role", "all are witnesses: nobody would carry adapters"));
         }
+        self.mode().check(self.rails.protect, self.carrier)?;
         self.timing.check()
     }
 }

@@ -3,6 +3,7 @@
 
 mod director;
 mod rail;
+mod security;
 mod server;
 
 use std::net::IpAddr;
@@ -16,6 +17,7 @@ use twinrail_proto::domain::{MAX_DIRECTORS, Name, RailAddresses, Timing};
 
 pub use director::{DirectorConfig, InitialDirector, Listen};
 pub use rail::{CarrierSetting, RailChoice, Transport, Verbs, VerbsRail, rail_kinds};
+pub use security::{DirectorSecurity, Mode, Protect, ServerSecurity};
 pub use server::{KnownDirector, ServerConfig, SocketMode, VhbaSettings};
 
 /// The TCP port on which directors serve each other and the agents, on both rails.
@@ -62,6 +64,11 @@ pub fn parse_server(path: &Path, text: &str) -> Result<ServerConfig, ConfigError
     parse(path, text)
 }
 
+/// See [`parse_server`].
+pub fn load_director(path: &Path) -> Result<DirectorConfig, ConfigError> {
+    load(path)
+}
+
 fn parse<T: DeserializeOwned + Check>(path: &Path, text: &str) -> Result<T, ConfigError> {
     let config: T = toml::from_str(text)
         .map_err(|source| ConfigError::Parse { path: path.to_owned(), source: Box::new(source) })?;
@@ -79,6 +86,8 @@ fn parse<T: DeserializeOwned + Check>(path: &Path, text: &str) -> Result<T, Conf
 pub struct Rails {
     pub a: IpAddr,
     pub b: IpAddr,
+    #[serde(default)]
+    pub protect: Protect,
 }
 
 impl Rails {

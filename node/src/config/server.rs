@@ -5,6 +5,7 @@ use serde::Deserialize;
 use twinrail_proto::domain::{Name, RailAddresses};
 
 use super::rail::check_rails;
+use super::security::{Mode, ServerSecurity, folder};
 use super::{
     CarrierSetting, Check, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, check_cluster,
     check_directors,
@@ -29,6 +30,8 @@ pub struct ServerConfig {
     pub carrier: CarrierSetting,
     /// Directors to start with; the agent learns of the others from them.
     pub directors: Vec<KnownDirector>,
+    /// None: the server is open.
+    pub security: Option<ServerSecurity>,
     #[serde(default)]
     pub timing: TimingSettings,
     #[serde(default)]
@@ -123,11 +126,22 @@ impl KnownDirector {
     }
 }
 
+impl ServerConfig {
+    pub fn mode(&self) -> Mode {
+        self.security.as_ref().map_or(Mode::Open, |it| if it.insecure { Mode::OpenOnPurpose } else { Mode::Secure })
+    }
+
+    pub fn security_dir(&self) -> PathBuf {
+        folder(self.security.as_ref().and_then(|it| it.dir.as_ref()), &self.state_dir)
+    }
+}
+
 impl Check for ServerConfig {
     fn check(&self) -> Result<(), Problem> {
         check_cluster(&self.cluster)?;
         check_rails(self.rail, &self.verbs)?;
         check_directors(self.directors.iter().map(|it| (&it.name, None, it.rail_a, it.rail_b)))?;
+        self.mode().check(self.rails.protect, self.carrier)?;
         self.vhba.check()?;
         self.timing.check()
     }

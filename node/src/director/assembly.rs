@@ -21,9 +21,13 @@ use twinrail_proto::domain::Rail;
 use twinrail_proto::grpc::internal::v1::agent_service_server::AgentServiceServer;
 use twinrail_proto::grpc::internal::v1::backup_service_server::BackupServiceServer;
 use twinrail_proto::grpc::internal::v1::home_service_server::HomeServiceServer;
+use twinrail_proto::grpc::internal::v1::join_service_server::JoinServiceServer;
 use twinrail_proto::grpc::internal::v1::leader_service_server::LeaderServiceServer;
 use twinrail_raft_store::store::{StateView, Store};
+use twinrail_security::Kind;
 
+use super::access::join::JoinEndpoint;
+use super::access::security::Security;
 use super::calls::cluster::Cluster;
 use super::calls::leader::LeaderEndpoint;
 use super::calls::lines::Lines;
@@ -73,6 +77,7 @@ pub struct Environment {
     pub vhbas: Vhbas,
     /// How other directors are reached.
     pub dial: Dial,
+    pub security: Security,
     pub raft: RaftSettings,
     /// Its store has changes that another cluster of its name lacks, which has gone on: it does not join that one.
     pub stays: bool,
@@ -94,7 +99,7 @@ impl Director {
     }
 
     async fn build(config: DirectorConfig, environment: Environment) -> Result<Self, DirectorError> {
-        let Environment { store, frames, news, vhbas, dial, raft: settings, stays } = environment;
+        let Environment { store, frames, news, vhbas, dial, security, raft: settings, stays } = environment;
         let own = config.own().expect("the configuration was checked").clone();
         let store_id = store.identity.store_id.clone();
         let identity = Identity::director(&config.cluster, own.id, &store_id).ok_or(DirectorError::Identity)?;
@@ -128,6 +133,8 @@ impl Director {
             state: store.view,
             store: store.counters,
             identity,
+            security,
+            refused: Default::default(),
             members,
             links,
             lines: Lines::default(),
@@ -183,7 +190,7 @@ impl Director {
     {
         let core = self.core.clone();
         self.spawn("internal API", async move {
-            let peer_check = PeerCheck::new(&core.config.cluster, core.own_id, core.state.clone());
+            let peer_check = PeerCheck::new(&core, Kind::Director);
             let raft = RaftEndpoint::service(core.clone());
             let leader = LeaderServiceServer::new(LeaderEndpoint { core: core.clone() })
                 .max_decoding_message_size(raft::MAX_MESSAGE)
@@ -195,8 +202,9 @@ impl Director {
                 .add_service(InterceptedService::new(raft, peer_check.clone()))
                 .add_service(InterceptedService::new(leader, peer_check.clone()))
                 .add_service(InterceptedService::new(homes, peer_check.clone()))
-                .add_service(InterceptedService::new(backups, peer_check.clone()))
-                .add_service(InterceptedService::new(agents, peer_check))
+                .add_service(InterceptedService::new(backups, peer_check))
+                .add_service(InterceptedService::new(agents, PeerCheck::new(&core, Kind::Server)))
+                .add_service(JoinServiceServer::new(JoinEndpoint { cluster: Cluster::new(core.clone()) }))
                 .serve_with_incoming(incoming);
             if let Err(error) = served.await {
                 tracing::error!(%error, "the internal API ended");

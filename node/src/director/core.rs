@@ -8,6 +8,7 @@ use twinrail_proto::domain::{Name, Revision, UnixMillis};
 use twinrail_raft_store::raft::{Raft, Vote};
 use twinrail_raft_store::store::{Counters, StateView};
 
+use super::access::security::Security;
 use super::calls::lines::Lines;
 use super::carrying::frame_path::FramePath;
 use super::control::shared::SharedControl;
@@ -20,6 +21,7 @@ use super::vhba::Vhbas;
 pub use crate::clock::unix_millis;
 use crate::config::DirectorConfig;
 use crate::link::{Identity, Links};
+use crate::log_throttle::LogThrottle;
 
 pub type SharedCore = Arc<Core>;
 
@@ -32,6 +34,9 @@ pub struct Core {
     pub state: StateView,
     pub store: Arc<Counters>,
     pub identity: Identity,
+    pub security: Security,
+    /// Which refused calls were noted lately.
+    pub refused: LogThrottle,
     pub members: Members,
     pub links: Links,
     /// To the leaders that this director asks.

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use twinrail_proto::domain::Name;
 use twinrail_raft_store::store::StoreError;
 
+use super::access::start::KeysError;
 use super::founding::backup::TakeError;
 use super::founding::bootstrap::BootstrapError;
 use super::raft::RaftSetupError;
@@ -24,6 +25,12 @@ pub enum DirectorError {
     Raft(#[from] RaftSetupError),
     #[error("cannot listen for {what} on {address}: {source}; {hint}")]
     Listen { what: &'static str, address: SocketAddr, source: std::io::Error, hint: &'static str },
+    #[error(
+        "cannot listen on the socket {path}: {source}; does another director run here? `socket` in [listen] names another one"
+    )]
+    Socket { path: std::path::PathBuf, source: std::io::Error },
+    #[error(transparent)]
+    Keys(#[from] KeysError),
     /// Handled by starting anew.
     #[error("the other directors have gone on without this one")]
     OtherBranch,

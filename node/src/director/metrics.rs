@@ -6,11 +6,13 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use twinrail_datapath::{Counters, PathState};
 use twinrail_proto::domain::{ResourceKind, UplinkState};
+use twinrail_security::now;
 
 use super::core::{Core, SharedCore};
 use super::raft::peers::Vote;
 use super::status::{AdapterCounts, peer_name};
 use super::vhba::Facts;
+use crate::config::Mode;
 use crate::metrics::{Families, Labels};
 
 pub struct DirectorMetrics {
@@ -27,6 +29,7 @@ impl Collector for DirectorMetrics {
     fn encode(&self, encoder: DescriptorEncoder) -> fmt::Result {
         let mut families = Families(encoder);
         director(&self.core, &mut families)?;
+        security(&self.core, &mut families)?;
         datapath(&self.core, &mut families)?;
         vhbas(&self.core, &mut families)
     }
@@ -88,6 +91,29 @@ fn director(core: &Core, families: &mut Families<'_>) -> fmt::Result {
     ];
     let store = store.map(|(what, count)| (vec![("what", what.to_owned())], count));
     families.counters("store", "What the store has written and read", store)
+}
+
+fn security(core: &Core, families: &mut Families<'_>) -> fmt::Result {
+    let security = &core.security;
+    let open =
+        [(Mode::Open, "no_security_section"), (Mode::OpenOnPurpose, "on_purpose"), (Mode::AcceptsOpen, "accept_open")];
+    let open = open.map(|(mode, why)| (vec![("why", why.to_owned())], f64::from(u8::from(mode == security.mode))));
+    families.gauges("insecure", "1 where this director answers everybody, by the reason", open)?;
+    let own = security.keys.iter().flat_map(|keys| {
+        let own = keys.own.certificate().map(|it| (format!("directors/{}", core.own), it.not_after));
+        own.into_iter().chain([("ca".to_owned(), keys.authority.not_after)])
+    });
+    let servers = core.agents.certificates().into_iter().map(|(server, ends)| (format!("servers/{server}"), ends));
+    let left = own.chain(servers).map(|(holder, ends)| (vec![("holder", holder)], ends as f64 - now() as f64));
+    families.gauges("certificate_seconds_left", "Of the CA, this director and the attached servers", left)?;
+    let by_cause = |(cause, count): (&str, u64)| (vec![("cause", cause.to_owned())], count);
+    families.counters(
+        "callers_refused",
+        "Connections and calls refused, by cause",
+        security.refusals().map(by_cause),
+    )?;
+    let streams = core.vhbas.refusals.counts().map(by_cause);
+    families.counters("command_streams_refused", "Connections of vHBAs refused or ended, by cause", streams)
 }
 
 /// Drops by cause, traffic by adapter, paths.

@@ -5,6 +5,7 @@
 //!   core               the handles that all parts share
 //!   control            drives the control core, which makes the decisions: start reading at `control::driver`
 //!
+//!   access             who gets in: the CA, listeners, tokens
 //!   founding           founds, recovers, restores or joins a cluster
 //!   raft               consensus: the network, elections, voters
 //!   calls              the API's calls, on their way to the leader
@@ -14,6 +15,7 @@
 //!   vhba               disks: logins at SANs, their fences, and the commands of the servers
 //! ```
 
+mod access;
 mod assembly;
 mod calls;
 mod carrying;
@@ -31,6 +33,9 @@ mod servers;
 mod status;
 mod vhba;
 
+pub use access::caller::{Caller, Certified, Proof};
+pub use access::permit::Permit;
+pub use access::security::{Refusal, Security};
 pub use assembly::{Director, Environment};
 pub use calls::cluster::{Cluster, StateRef};
 pub use calls::feed::Changes;

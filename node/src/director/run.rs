@@ -3,17 +3,20 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
-use futures::Stream;
 use futures::future::LocalBoxFuture;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::TcpListener;
 use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use twinrail_datapath::seal::Keyring;
 use twinrail_datapath::{DirectorDatapath, StartError};
 use twinrail_proto::domain::Rail;
 use twinrail_proto::rail::ClusterTag;
 use twinrail_storage::commands::rdma::DataPorts;
 
+use super::access::listen::{Accepted, Acceptor, bind_socket};
+use super::access::security::Security;
+use super::access::start::{KeysError, wait_for_keys};
 use super::assembly::{Director, Environment};
 use super::carrying::publish::datapath_events;
 use super::core::SharedCore;
@@ -25,15 +28,14 @@ use super::raft::RaftSettings;
 use super::restart;
 use super::vhba::{Setting, Vhbas};
 use crate::config::{DirectorConfig, INTERNAL_PORT, rail_kinds, rails_config};
-use crate::link::dial_tcp;
-use crate::log_throttle::LogThrottle;
 use crate::ways::{self, Ways};
 use crate::{metrics, stop};
 
 /// News from the datapath's threads that wait to be taken: an announcement for each vNIC that a director gets from another one. Of more
 /// the receipt does not say when they were announced; paths are looked at as a whole.
 const DATAPATH_NEWS: usize = 1 << 16;
-const ACCEPT_AGAIN: Duration = Duration::from_millis(500);
+/// Connections that wait for their server; further ones wait in their own tasks.
+const ACCEPTED: usize = 64;
 
 /// Runs until a signal asks to stop, or a part fails.
 pub fn run(config: DirectorConfig) -> LocalBoxFuture<'static, Result<(), DirectorError>> {
@@ -50,21 +52,31 @@ pub fn run(config: DirectorConfig) -> LocalBoxFuture<'static, Result<(), Directo
 
 async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError> {
     let own = config.own().expect("the configuration was checked").clone();
-    let (store, stays) = with_newest_state(&config, own.id, open_store(&config, own.id)?).await?;
+    config.mode().warn();
+    let store = open_store(&config, own.id)?;
+    let is_new = store.last == 0 && store.view.read().cluster().is_none();
+    let security = wait_for_keys(&config, is_new).await?;
+    let dial = security.dial();
+    let (store, stays) = with_newest_state(&config, &dial, own.id, store).await?;
     config.follow_names(store.view.read().directors().values().map(|it| &it.value));
     let internal = listen_internal(&config).await?;
     let public = listen("the API", config.listen.api, "is another program there?").await?;
     let scraped = listen("metrics", config.listen.metrics, "is another program there?").await?;
+    let bind = |path: std::path::PathBuf| bind_socket(&path).map_err(|source| DirectorError::Socket { path, source });
+    let socket = config.socket().map(bind).transpose()?;
+    let ((to_internal, internal_callers), (to_public, public_callers)) = (acceptor(&security)?, acceptor(&security)?);
 
     let (news, heard) = mpsc::channel(DATAPATH_NEWS);
-    let datapath = DirectorDatapath::start(datapath_config(&config), datapath_events(news))?;
-    let vhbas = Vhbas::start(vhba_setting(&config)?).map_err(|source| DirectorError::Vhbas { source })?;
+    let datapath = DirectorDatapath::start(datapath_config(&config, &security.keyring), datapath_events(news))?;
+    let vhbas =
+        Vhbas::start(vhba_setting(&config, &security.keyring)?).map_err(|source| DirectorError::Vhbas { source })?;
     let environment = Environment {
         store,
         frames: Arc::new(datapath),
         news: heard,
         vhbas,
-        dial: dial_tcp,
+        dial,
+        security,
         raft: RaftSettings::default(),
         stays,
     };
@@ -72,9 +84,14 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     director.spawn("metrics", metrics::serve(scraped, DirectorMetrics { core: director.core.clone() }));
     director.spawn("ways", look_at_ways(director.core.clone()));
     for listener in internal {
-        director.serve_internal(incoming(listener));
+        director.spawn("the internal port", to_internal.clone().serve_tcp(listener));
     }
-    director.serve_public(incoming(public));
+    if let Some(socket) = socket {
+        director.spawn("the API's socket", to_public.clone().serve_socket(socket));
+    }
+    director.spawn("the API's port", to_public.serve_tcp(public));
+    director.serve_internal(internal_callers);
+    director.serve_public(public_callers);
     director
         .run(Box::pin(async {
             let signal = stop::signal().await;
@@ -83,24 +100,11 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
         .await
 }
 
-/// Where there are no descriptors left the next try fails at once as well: it waits for some.
-fn incoming(listener: TcpListener) -> impl Stream<Item = io::Result<TcpStream>> {
-    futures::stream::unfold((listener, LogThrottle::default()), async |(listener, throttle)| {
-        loop {
-            match listener.accept().await {
-                Ok((stream, _)) => {
-                    let ready = stream.set_nodelay(true).map(|()| stream);
-                    return Some((ready, (listener, throttle)));
-                }
-                Err(error) => {
-                    if throttle.due(&error.to_string(), Instant::now()) {
-                        tracing::warn!(%error, "no connection can be accepted");
-                    }
-                    tokio::time::sleep(ACCEPT_AGAIN).await;
-                }
-            }
-        }
-    })
+/// What hands connections to a server, and that server's end.
+fn acceptor(security: &Security) -> Result<(Acceptor, ReceiverStream<io::Result<Accepted>>), KeysError> {
+    let tls = security.keys.as_ref().map(|it| twinrail_security::acceptor(it.own.clone())).transpose()?;
+    let (accepted, incoming) = mpsc::channel(ACCEPTED);
+    Ok((Acceptor { security: security.clone(), tls, accepted, throttle: Arc::default() }, incoming.into()))
 }
 
 /// The ways to the other directors, for as long as the task runs.
@@ -113,19 +117,21 @@ async fn look_at_ways(core: SharedCore) {
     }
 }
 
-fn datapath_config(config: &DirectorConfig) -> twinrail_datapath::DirectorConfig {
+fn datapath_config(config: &DirectorConfig, keyring: &Keyring) -> twinrail_datapath::DirectorConfig {
     let kinds = rail_kinds(config.rail, &config.verbs);
     let rails = rails_config(&config.cluster, config.rails.addresses(), kinds, config.carrier, &config.timing.values());
+    let rails = twinrail_datapath::RailsConfig { keyring: keyring.clone(), ..rails };
     twinrail_datapath::DirectorConfig { rails, recorder: config.trial.flight_recorder.clone() }
 }
 
-fn vhba_setting(config: &DirectorConfig) -> Result<Setting, StartError> {
+fn vhba_setting(config: &DirectorConfig, keyring: &Keyring) -> Result<Setting, StartError> {
     let rails = config.rails.addresses();
     Ok(Setting {
         own: config.name.clone(),
         cluster: ClusterTag::of(&config.cluster),
         rails,
         data: DataPorts::open(rails, &rail_kinds(config.rail, &config.verbs))?,
+        keyring: keyring.clone(),
         longest_pause: config.timing.values().longest_pause(),
         skip_fence: config.trial.skip_fence,
     })

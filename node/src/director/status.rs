@@ -5,7 +5,7 @@ use std::time::Duration;
 use twinrail_datapath::Machine;
 use twinrail_failover::{Health, Moment};
 use twinrail_proto::domain::{Name, Rail, ResourceKey, ResourceKind, Revision, Timing, UplinkState, join_portals};
-use twinrail_proto::grpc::v1::Carrier;
+use twinrail_proto::grpc::v1::{Carrier, Security};
 use twinrail_raft_store::state::State;
 
 use super::core::Core;
@@ -58,6 +58,7 @@ pub struct DirectorStatus {
     pub uplinks: Vec<UplinkStatus>,
     /// None: it has not said it.
     pub carrier: Option<Carrier>,
+    pub security: Security,
 }
 
 /// A director's port on a LAN, or the portal by which it reaches a SAN.
@@ -173,6 +174,7 @@ impl Core {
                 },
                 uplinks: uplinks(&it.name),
                 carrier: self.carrier_of(it.id.0).filter(|_| alive(&it.name)),
+                security: self.security_of(it.id.0),
             })
             .collect()
     }

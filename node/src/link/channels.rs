@@ -11,6 +11,7 @@ use tonic::{Code, Request, Status};
 use twinrail_datapath::Machine;
 use twinrail_proto::domain::{Name, Rail, RailAddresses};
 
+use super::dial::Dial;
 use super::paths::{PathWatch, path_lost};
 use crate::config::INTERNAL_PORT;
 use crate::log_throttle::LogThrottle;
@@ -162,7 +163,9 @@ impl Links {
 
     /// The peer does not take this machine for what it says that it is: only an operator can help.
     fn tell_if_unwelcome(&self, peer: &Name, status: &Status) {
-        if status.code() == Code::PermissionDenied && self.inner.throttle.due(status.message(), Instant::now()) {
+        if matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated)
+            && self.inner.throttle.due(status.message(), Instant::now())
+        {
             tracing::error!(%peer, problem = status.message(), "this director is refused");
         }
     }
@@ -181,8 +184,8 @@ impl Links {
         }
     }
 
-    pub fn dial(&self) -> Dial {
-        self.inner.dial
+    pub fn dial(&self) -> &Dial {
+        &self.inner.dial
     }
 
     pub fn paths(&self) -> &PathWatch {
@@ -194,21 +197,13 @@ impl Links {
         let peer = peers.get_mut(name).ok_or_else(|| LinkError::Unknown(name.clone()))?;
         let address = SocketAddr::new(peer.rails.on(rail), INTERNAL_PORT);
         let slot = &mut peer.channels[rail.index()];
-        Ok(slot.get_or_insert_with(|| connect(address, self.inner.dial)).clone())
+        Ok(slot.get_or_insert_with(|| connect(address, &self.inner.dial)).clone())
     }
 }
 
-/// How a channel comes to its connections, each when it is first needed.
-pub type Dial = fn(Endpoint) -> Channel;
-
-/// Over the machine's TCP.
-pub fn dial_tcp(endpoint: Endpoint) -> Channel {
-    endpoint.connect_lazy()
-}
-
-fn connect(address: SocketAddr, dial: Dial) -> Channel {
+fn connect(address: SocketAddr, dial: &Dial) -> Channel {
     let endpoint = Endpoint::from_shared(format!("http://{address}")).expect("a socket address makes a URI");
-    dial(endpoint.connect_timeout(CONNECT_TIMEOUT).tcp_nodelay(true))
+    dial.channel(endpoint.connect_timeout(CONNECT_TIMEOUT).tcp_nodelay(true))
 }
 
 /// The connection failed, not the call: tonic says so by UNAVAILABLE or UNKNOWN with a transport error behind it.
@@ -224,13 +219,13 @@ mod tests {
     use twinrail_datapath::PathState;
 
     use super::*;
-    use crate::link::{PathTable, dial_tcp};
+    use crate::link::PathTable;
 
     /// A leader does not read, and send, a whole snapshot again and again for a director that is away for weeks.
     #[tokio::test]
     async fn another_try_is_worth_it_when_a_path_is_up() {
         let (path_table, paths) = watch::channel(Arc::new(PathTable::default()));
-        let (links, peer) = (Links::new(paths, Rail::A, dial_tcp), Name::new("d2").unwrap());
+        let (links, peer) = (Links::new(paths, Rail::A, Dial::tcp()), Name::new("d2").unwrap());
         let mut again = std::pin::pin!(links.worth_another_try(&peer, Duration::ZERO));
         assert!(tokio::time::timeout(Duration::from_millis(50), &mut again).await.is_err(), "nobody is there");
         let path = PathState {

@@ -2,9 +2,11 @@
 //! while that path is up, thrown away the moment it goes down. No call waits for a TCP connection whose path is dead.
 
 mod channels;
+mod dial;
 mod paths;
 
 pub(crate) use channels::broken_connection;
-pub use channels::{CLUSTER_KEY, DIRECTOR_KEY, Dial, Identity, LinkError, Links, STORE_KEY, TARGET_KEY, dial_tcp};
+pub use channels::{CLUSTER_KEY, DIRECTOR_KEY, Identity, LinkError, Links, STORE_KEY, TARGET_KEY};
+pub use dial::Dial;
 pub use paths::{PathTable, PathWatch};
 pub(crate) use paths::{path_ended, path_lost};

@@ -5,6 +5,9 @@ use std::net::{IpAddr, SocketAddr};
 /// The TCP port of the public API where none is named.
 pub const API_PORT: u16 = 7400;
 
+/// Where a secure director serves the public API to root on its own machine.
+pub const API_SOCKET: &str = "/run/twinrail/api.sock";
+
 /// The address as `host:port`. Accepts a URL and surrounding blanks. None: the text is not an address.
 pub fn with_port(text: &str) -> Option<String> {
     let text = text.trim();

@@ -1,6 +1,7 @@
 //! The domain types: names, identities, numbers and resources. Every value is valid: the constructors check it, also
 //! when it is read from disk or the wire.
 
+mod access;
 mod adapter;
 mod allowed_macs;
 pub mod api_address;
@@ -15,6 +16,7 @@ mod san;
 mod timing;
 mod uplink;
 
+pub use access::{KeyId, Role, User};
 pub use adapter::{
     Adapter, AdapterKind, Binding, BindingPhase, Home, MacSource, Profile, Renamed, TrafficState, Vhba, VhbaTemplate,
     Vnic, VnicSettings, VnicTemplate, WwnSource,

@@ -3,7 +3,7 @@ use std::collections::BTreeMap;
 use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
-use super::{Director, FailoverReceipt, MacAddress, Name, Profile, San, Server, VhbaTemplate, VnicTemplate, Wwn};
+use super::{Director, FailoverReceipt, MacAddress, Name, Profile, San, Server, User, VhbaTemplate, VnicTemplate, Wwn};
 
 /// A network outside. `lans/{name}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -71,6 +71,7 @@ pub enum ResourceKind {
     Template,
     Profile,
     Failover,
+    User,
 }
 
 impl ResourceKind {
@@ -86,6 +87,7 @@ impl ResourceKind {
             Self::Template => "templates",
             Self::Profile => "profiles",
             Self::Failover => "failovers",
+            Self::User => "users",
         }
     }
 
@@ -101,6 +103,7 @@ impl ResourceKind {
             Self::Template => "template",
             Self::Profile => "profile",
             Self::Failover => "failover",
+            Self::User => "user",
         }
     }
 }
@@ -126,6 +129,7 @@ pub enum Resource {
     Template(Template),
     Profile(Box<Profile>),
     Failover(Box<FailoverReceipt>),
+    User(User),
 }
 
 impl Resource {
@@ -140,6 +144,7 @@ impl Resource {
             Self::Template(it) => (ResourceKind::Template, &it.name),
             Self::Profile(it) => (ResourceKind::Profile, &it.name),
             Self::Failover(it) => (ResourceKind::Failover, &it.name),
+            Self::User(it) => (ResourceKind::User, &it.name),
         };
         ResourceKey { kind, name: name.clone() }
     }

@@ -331,7 +331,7 @@ mod tests {
             };
             lines.push(format!("{}: {}\n  never {}", resource.name(), fields(true), fields(false)));
         }
-        assert_eq!(lines.len(), 10);
+        assert_eq!(lines.len(), 11);
         insta::assert_snapshot!(lines.join("\n"));
     }
 

@@ -23,6 +23,8 @@ pub enum Kind {
     Fragment = 3,
     /// Sets up a path by RDMA verbs.
     Connection = 4,
+    /// Frames behind a seal.
+    Sealed = 5,
 }
 
 /// What every message starts with.

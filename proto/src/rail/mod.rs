@@ -5,6 +5,7 @@
 //!   header    | magic 2 | version 1 | kind 1 | cluster tag 4 | incarnation of the sender 8 |
 //!   hello     | sequence 8 | flags 2 | reserved 2 | interval µs 4 | hears 8 | sent 8 | echo 8 | held µs 4 | receives 4 |
 //!   frames    record, record, … to the end of the message
+//!   sealed    | counter 8 | tag 16 | record, record, …          a sealed hello or connect ends with a trailer instead
 //!   record    | epoch 8 | adapter 4 | flags 1 | length 3 | virtio_net_hdr 10 | Ethernet frame |   ("ready": no body)
 //!   connect   | request 1 | MTU 1 | LID 2 | window 2 | reserved 2 | number 8 | GID 16 | twice: queue pair 4, packet 4 |
 //!   fragment  | message 4 | index 2 | count 2 | piece 2 | reserved 2 | a piece of one message |
@@ -13,8 +14,8 @@
 //! Numbers are big-endian, except within `virtio_net_hdr`, which stays as the kernel gives it (little-endian).
 //!
 //! Guarantees: a parser never panics and never reads past the message. A message that is truncated or has a wrong
-//! length is refused with a [`ParseError`] that names the cause. The rail and the source address identify the sender;
-//! the content of a message never does.
+//! length is refused with a [`ParseError`] that names the cause. The rail and the source address identify the sender.
+//! A seal proves that; the datapath makes and checks seals.
 //!
 //! Storage commands have streams of their own: [`command`].
 
@@ -39,9 +40,11 @@ pub use header::{ClusterTag, HEADER_LENGTH, Header, Incarnation, Kind, MAGIC, VE
 pub use hello::{HELLO_LENGTH, Hello, Tunnel};
 pub use offload::{OFFLOAD_LENGTH, OffloadHeader, Segmentation};
 
-/// The largest message: a header and one record of a frame as large as segmentation offload makes it. Messages of many
+/// The largest message: a header, a seal and one record of a frame as large as segmentation offload makes it. Messages of many
 /// small records stay below it too. A larger one is never made, and refused when received.
-pub const MAX_MESSAGE: usize = HEADER_LENGTH + RECORD_HEADER_LENGTH + MAX_BODY;
+pub const MAX_MESSAGE: usize = HEADER_LENGTH + SEAL_LENGTH + RECORD_HEADER_LENGTH + MAX_BODY;
+
+pub const SEAL_LENGTH: usize = 24;
 
 /// The UDP port of the udp rail.
 pub const UDP_RAIL_PORT: u16 = 7403;
@@ -55,6 +58,8 @@ pub enum Message<'a> {
     Hello(Hello),
     /// Walk it with [`next_record`], from offset 0.
     Frames(&'a [u8]),
+    /// The records behind the seal, which is not checked here.
+    Sealed(&'a [u8]),
     Fragment(Fragment<'a>),
     Connection(Connection),
 }
@@ -65,6 +70,7 @@ pub fn parse(message: &[u8]) -> Result<(Header, Message<'_>), ParseError> {
     let parsed = match header.kind {
         Kind::Hello => Message::Hello(Hello::parse(body)?),
         Kind::Frames => Message::Frames(body),
+        Kind::Sealed => Message::Sealed(require("a seal", body, SEAL_LENGTH).map(|()| &body[SEAL_LENGTH..])?),
         Kind::Fragment => Message::Fragment(Fragment::parse(body)?),
         Kind::Connection => Message::Connection(Connection::parse(body)?),
     };

@@ -98,6 +98,7 @@ fn server() {
         spare: true,
         max_adapters: 64,
         forgotten_machines: Vec::new(),
+        key: None,
         renamed_from: None,
     };
     insta::assert_json_snapshot!(to_json(&write_server(&server, STAMP)));

@@ -54,6 +54,7 @@ fn server() -> impl Strategy<Value = Server> {
             spare,
             max_adapters,
             forgotten_machines: Vec::new(),
+            key: None,
             renamed_from: None,
         },
     )

@@ -1,13 +1,14 @@
 //! The only way to change a state: plan on a draft, then commit its changes.
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, VecDeque};
 
 use twinrail_proto::domain::{MacAddress, Profile, Revision, UnixMillis, Wwn};
 
 use super::draft::{Changes, Draft};
 use super::identity::{Identity, Ledger};
 use super::index::indexed_alike;
+use super::limits::{MAX_REVOKED_KEYS, MAX_SPENT_TOKENS};
 use super::outcome::{Applied, Audience, Outcome};
 use super::record::{ClusterTiming, Versioned};
 use super::stored_resource::{StoredResource, for_each_kind};
@@ -59,6 +60,8 @@ impl State {
         record.last_at = changes.at;
         record.last_adapter = changes.last_adapter;
         record.retired_directors.extend(changes.extras.retired_director);
+        push(&mut record.revoked_keys, changes.extras.revoked_key, MAX_REVOKED_KEYS);
+        push(&mut record.spent_tokens, changes.extras.spent_token, MAX_SPENT_TOKENS);
         self.note(command, &changes);
         if changes.extras.cluster.is_some() {
             self.record.cluster = changes.extras.cluster.take();
@@ -155,6 +158,12 @@ impl State {
             },
         )
     }
+}
+
+/// Adds to a ring, which drops its oldest entry.
+fn push<T>(ring: &mut VecDeque<T>, entry: Option<T>, most: usize) {
+    ring.extend(entry);
+    ring.drain(..ring.len().saturating_sub(most));
 }
 
 /// The resting identities of one kind, as they are stored and as they are found.

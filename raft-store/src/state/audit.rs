@@ -1,32 +1,44 @@
 //! The audit trail: who changed what, newest last; the oldest entries are dropped ([`MAX_AUDIT_ENTRIES`]). It omits
 //! commands that changed nothing and the measurements that complete a receipt. It includes changes that no resource
-//! shows: leadership transfers, time corrections, and the quarantine of identities that no adapter had.
+//! shows: leadership transfers, time corrections, tokens, refused calls, and the quarantine of identities that no adapter had.
 
-use twinrail_proto::domain::{AdapterKind, AdminState, Name, ResourceKey, ResourceKind};
+use twinrail_proto::domain::{AdapterKind, AdminState, Name, ResourceKey, ResourceKind, UnixMillis};
 
 use super::draft::{Changes, adapter_path};
-use super::limits::{MAX_AUDIT_ENTRIES, MAX_AUDIT_TEXT};
+use super::limits::{MAX_AUDIT_ENTRIES, MAX_AUDIT_TEXT, MAX_AUDITED_REFUSALS};
 use super::outcome::{Change, Event};
 use super::record::AuditEntry;
 use super::{Command, Operation, State};
 
 /// What is corrected.
 const TIME: &str = "the time";
+/// The outcome of a call that was not allowed.
+const REFUSED: &str = "refused";
+const DAY: UnixMillis = 24 * 3_600 * 1_000;
 
 impl AuditEntry {
     /// After it no entry before it is later than it: see `State::correct_time`.
     pub(super) fn corrects_time(&self) -> bool {
         self.resource == TIME
     }
+
+    pub(super) fn is_refusal(&self) -> bool {
+        self.outcome == REFUSED
+    }
 }
 
 impl State {
     pub(super) fn note(&mut self, command: &Command, changes: &Changes) {
         let measured = matches!(command.operation, Operation::CompleteReceipt { .. });
-        let unseen = matches!(command.operation, Operation::TransferLeadership { .. } | Operation::CorrectTime);
+        let refused = matches!(command.operation, Operation::NoteRefusal { .. });
+        let unseen = refused
+            || matches!(
+                command.operation,
+                Operation::TransferLeadership { .. } | Operation::CorrectTime | Operation::NoteToken { .. }
+            );
         let rested = !(changes.released.macs.is_empty() && changes.released.wwns.is_empty());
         let changed = !changes.events.is_empty() || changes.extras.cluster.is_some() || changes.extras.timing.is_some();
-        if measured || !(changed || unseen || rested) {
+        if measured || refused && self.has_many_refusals(changes.at) || !(changed || unseen || rested) {
             return;
         }
         let (verb, resource, detail) = describe(&command.operation);
@@ -36,11 +48,16 @@ impl State {
             actor: cut(&command.actor),
             summary: format!("{verb} {resource}{detail}"),
             resource,
-            outcome: count(&changes.events),
+            outcome: if refused { REFUSED.to_owned() } else { count(&changes.events) },
         });
         if self.record.audit.len() > MAX_AUDIT_ENTRIES {
             self.record.audit.pop_front();
         }
+    }
+
+    fn has_many_refusals(&self, now: UnixMillis) -> bool {
+        let recent = self.record.audit.iter().rev().take_while(|it| now < it.at.saturating_add(DAY));
+        recent.filter(|it| it.is_refusal()).count() >= MAX_AUDITED_REFUSALS
     }
 }
 
@@ -86,6 +103,12 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         ForgetMachine { server, .. } => on("forget the machine of", ResourceKind::Server, server),
         DeleteServer { name, .. } => on("delete", ResourceKind::Server, name),
         AttachServer { name, .. } => on("attach", ResourceKind::Server, name),
+        JoinServer { name, .. } => on("join", ResourceKind::Server, name),
+        CreateUser(it) => on("create", ResourceKind::User, &it.name),
+        UpdateUser { user, .. } => on("update", ResourceKind::User, &user.name),
+        SetUserKey { user, .. } => on("issue a certificate to", ResourceKind::User, user),
+        NoteToken { machine } => ("make a token for", machine.to_string(), String::new()),
+        NoteRefusal { method } => ("call", cut(method), String::new()),
         CreateLan(it) => on("create", ResourceKind::Lan, &it.name),
         UpdateLan { lan, .. } => on("update", ResourceKind::Lan, &lan.name),
         CreateSan(it) => on("create", ResourceKind::San, &it.name),

@@ -117,7 +117,7 @@ impl State {
     fn is_of_a_machine(&self, entry: &AuditEntry) -> bool {
         let named = |it: &str| Name::new(it).is_ok_and(|it| self.record.directors.contains_key(&it));
         let by_director = entry.actor.strip_prefix("director ").is_some_and(named);
-        by_director || entry.actor.starts_with("server ") && entry.summary.starts_with("attach ")
+        by_director || entry.is_refusal() || entry.actor.starts_with("server ") && entry.summary.starts_with("attach ")
     }
 
     /// Other directors may come back with new stores. And every home is later than any that a lost store could have known: machines refuse

@@ -2,9 +2,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, AdminState, Director, DirectorId, Epoch, FailoverCause, FailoverReceipt, HomeMove, Lan,
-    LunChoice, MacAddress, MacSource, Name, PhaseTime, Pool, PoolRanges, QosPolicy, RailAddresses, ResourceKey,
-    ResourceKind, Revision, SanPort, SanSpec, Server, Template, Timing, UnixMillis, VnicSettings, Wwn, WwnSource,
+    AdapterId, AdapterKind, AdminState, Director, DirectorId, Epoch, FailoverCause, FailoverReceipt, HomeMove, KeyId,
+    Lan, LunChoice, MacAddress, MacSource, Name, PhaseTime, Pool, PoolRanges, QosPolicy, RailAddresses, ResourceKey,
+    ResourceKind, Revision, SanPort, SanSpec, Server, Template, Timing, UnixMillis, User, VnicSettings, Wwn, WwnSource,
 };
 
 use super::{Former, RequestId};
@@ -168,6 +168,34 @@ pub enum Operation {
         name: Name,
         machine_id: String,
         rails: RailAddresses,
+        /// The key that the agent has proved to hold. It becomes the server's, unless that has another one.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        key: Option<KeyId>,
+    },
+    /// A machine has redeemed the token with this id: creates the server if it is not known, and gives it the key.
+    JoinServer {
+        name: Name,
+        key: KeyId,
+        token: u64,
+    },
+
+    CreateUser(User),
+    /// The key stays.
+    UpdateUser {
+        user: User,
+        if_match: Option<Revision>,
+    },
+    SetUserKey {
+        user: Name,
+        key: KeyId,
+    },
+    /// For the audit trail alone: a token was made for this machine.
+    NoteToken {
+        machine: ResourceKey,
+    },
+    /// For the audit trail alone: the actor called this method, and may not.
+    NoteRefusal {
+        method: String,
     },
 
     CreateLan(Lan),
@@ -339,7 +367,9 @@ impl Vocabulary {
     pub const MORE_CHAP: Self = Self(10);
     /// The rules 6.
     pub const RULES_6: Self = Self(11);
-    pub const NEWEST: Self = Self::RULES_6;
+    /// Users, and the keys of servers.
+    pub const ACCESS: Self = Self(12);
+    pub const NEWEST: Self = Self::ACCESS;
 }
 
 impl Command {
@@ -377,6 +407,14 @@ impl Operation {
     /// Directors that know less cannot read it: it is proposed when all know as much.
     pub fn vocabulary(&self) -> Vocabulary {
         match self {
+            Self::AttachServer { key: Some(_), .. }
+            | Self::JoinServer { .. }
+            | Self::CreateUser(_)
+            | Self::UpdateUser { .. }
+            | Self::SetUserKey { .. }
+            | Self::NoteToken { .. }
+            | Self::NoteRefusal { .. } => Vocabulary::ACCESS,
+            Self::Rename { key, .. } | Self::Delete { key, .. } if key.kind == ResourceKind::User => Vocabulary::ACCESS,
             Self::CreateSan(san) | Self::UpdateSan { san, .. } if has_more_chap(san) => Vocabulary::MORE_CHAP,
             _ if self.vnic_settings().iter().any(|it| !it.allowed_macs.is_empty()) => Vocabulary::FURTHER_MACS,
             _ if self.wwns().into_iter().any(|it| !it.is_of_first_release()) => Vocabulary::RESTS,

@@ -20,6 +20,12 @@ pub const MAX_QOS_POLICIES: usize = 256;
 pub const MAX_TEMPLATES: usize = 1_000;
 /// Profiles of a cluster: an updating template may change all of them in one command.
 pub const MAX_PROFILES: usize = 10_000;
+/// Users of a cluster: a caller who was renamed is searched among all of them.
+pub const MAX_USERS: usize = 1_000;
+/// Keys of deleted servers and forgotten machines; the oldest is dropped. Its certificate has ended long before.
+pub const MAX_REVOKED_KEYS: usize = 4_096;
+/// Tokens that were used; the oldest is dropped. A token ends after an hour anyway.
+pub const MAX_SPENT_TOKENS: usize = 4_096;
 /// Director ids ever given: one is never used again, so those of removed directors are kept.
 pub const MAX_DIRECTOR_IDS: usize = 4_096;
 
@@ -29,6 +35,8 @@ pub const MAX_FAILOVERS: usize = 500;
 pub const MAX_PHASES: usize = 16;
 /// Audit entries kept; the oldest is dropped.
 pub const MAX_AUDIT_ENTRIES: usize = 4_096;
+/// Refused calls that are noted there in a day, so that they cannot push the changes out at once. The log has further ones.
+pub const MAX_AUDITED_REFUSALS: usize = 256;
 /// Answers remembered for exactly-once retries; the oldest is forgotten, and a retry that comes later acts again.
 pub const MAX_ANSWERS: usize = 20_000;
 /// Resources that one remembered answer names, the one that was asked for first; a replay leaves out the others.

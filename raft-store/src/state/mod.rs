@@ -40,8 +40,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use twinrail_proto::domain::{
-    Adapter, AdapterId, Director, FailoverReceipt, Lan, MacAddress, Name, Pool, Profile, QosPolicy, Revision, San,
-    Server, Template, Timing, UnixMillis, Wwn,
+    Adapter, AdapterId, Director, FailoverReceipt, KeyId, Lan, MacAddress, Name, Pool, Profile, QosPolicy, Revision,
+    San, Server, Template, Timing, UnixMillis, User, Wwn,
 };
 
 pub use command::{Command, Operation, ProfileSpec, VhbaSpec, VnicSpec, Vocabulary};
@@ -74,7 +74,7 @@ macro_rules! tables {
 impl State {
     tables!(
         directors: Director, servers: Server, lans: Lan, sans: San, pools: Pool, qos_policies: QosPolicy,
-        templates: Template, profiles: Profile, failovers: FailoverReceipt
+        templates: Template, profiles: Profile, failovers: FailoverReceipt, users: User
     );
 
     /// The cluster's name; None before it was founded.
@@ -142,6 +142,17 @@ impl State {
         named
             .or_else(|| self.servers().values().find(|it| it.value.renamed_from.as_ref() == Some(name)))
             .map(|it| &it.value)
+    }
+
+    /// The user who has this key. `name` is what the certificate says: the user may have been renamed since.
+    pub fn user_with(&self, key: KeyId, name: &Name) -> Option<&User> {
+        let named = self.users().get(name).into_iter();
+        named.chain(self.users().values()).map(|it| &it.value).find(|it| it.key == Some(key))
+    }
+
+    /// Whether a server had this key, and was deleted or has forgotten its machine.
+    pub fn is_revoked(&self, key: KeyId) -> bool {
+        self.record.revoked_keys.contains(&key)
     }
 
     /// The profiles bound to this server, also those that it is to let go; not those on their way to it.

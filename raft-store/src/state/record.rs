@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
-    AdapterId, Director, DirectorId, FailoverReceipt, Lan, MacAddress, Name, Pool, Profile, QosPolicy, ResourceKey,
-    Revision, San, Server, Template, Timing, UnixMillis, Wwn,
+    AdapterId, Director, DirectorId, FailoverReceipt, KeyId, Lan, MacAddress, Name, Pool, Profile, QosPolicy,
+    ResourceKey, Revision, San, Server, Template, Timing, UnixMillis, User, Wwn,
 };
 
 use super::Change;
@@ -62,6 +62,14 @@ pub(super) struct Record {
     pub templates: Table<Template>,
     pub profiles: Table<Profile>,
     pub failovers: Table<FailoverReceipt>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub users: Table<User>,
+    /// Of servers, the oldest first.
+    #[serde(skip_serializing_if = "VecDeque::is_empty")]
+    pub revoked_keys: VecDeque<KeyId>,
+    /// Their ids, the oldest first.
+    #[serde(skip_serializing_if = "VecDeque::is_empty")]
+    pub spent_tokens: VecDeque<u64>,
     /// Released identities and when each may be used again.
     pub quarantined_macs: BTreeMap<MacAddress, UnixMillis>,
     pub quarantined_wwns: BTreeMap<Wwn, UnixMillis>,

@@ -1,15 +1,15 @@
-//! The trait of the nine kinds of resource: each has a table in the record and a place in a draft's changes.
+//! The trait of the kinds of resource: each has a table in the record and a place in a draft's changes.
 
 use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
     Director, FailoverReceipt, Lan, MAX_DIRECTORS, Name, Pool, Profile, QosPolicy, Resource, ResourceKey, ResourceKind,
-    San, Server, Template,
+    San, Server, Template, User,
 };
 
 use super::effects::Described;
 use super::limits::{
-    MAX_FAILOVERS, MAX_LANS, MAX_POOLS, MAX_PROFILES, MAX_QOS_POLICIES, MAX_SANS, MAX_SERVERS, MAX_TEMPLATES,
+    MAX_FAILOVERS, MAX_LANS, MAX_POOLS, MAX_PROFILES, MAX_QOS_POLICIES, MAX_SANS, MAX_SERVERS, MAX_TEMPLATES, MAX_USERS,
 };
 use super::record::{Record, Table};
 
@@ -27,6 +27,7 @@ pub(super) struct Overlays {
     templates: Overlay<Template>,
     profiles: Overlay<Profile>,
     failovers: Overlay<FailoverReceipt>,
+    users: Overlay<User>,
 }
 
 pub(super) trait StoredResource: Described + Clone + 'static {
@@ -87,11 +88,12 @@ stored!(QosPolicy, QosPolicy, qos_policies, MAX_QOS_POLICIES, Resource::QosPolic
 stored!(Template, Template, templates, MAX_TEMPLATES, Resource::Template);
 stored!(Profile, Profile, profiles, MAX_PROFILES, |it| Resource::Profile(Box::new(it)));
 stored!(FailoverReceipt, Failover, failovers, MAX_FAILOVERS, |it| Resource::Failover(Box::new(it)));
+stored!(User, User, users, MAX_USERS, Resource::User);
 
 /// Runs a statement once for each kind, in the order of [`ResourceKind`]. `$alias` names the kind's type in it.
 macro_rules! for_each_kind {
     ($alias:ident => $statement:expr) => {
-        for_each_kind!($alias => $statement; Director, Server, Lan, San, Pool, QosPolicy, Template, Profile, FailoverReceipt)
+        for_each_kind!($alias => $statement; Director, Server, Lan, San, Pool, QosPolicy, Template, Profile, FailoverReceipt, User)
     };
     ($alias:ident => $statement:expr; $($type:ident),*) => {{
         $({

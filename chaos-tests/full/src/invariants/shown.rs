@@ -77,6 +77,7 @@ mod tests {
             name: name(director),
             alive: *alive,
             lease_left: Some(Duration::ZERO),
+            security: Default::default(),
             adapters: 0,
             voter: true,
             vote: vote.clone(),

@@ -153,6 +153,19 @@ pub const CALLS: &[Call] = &[
     answers("SanService/DeleteSan", r#"{"name": "sans/array"}"#, &[("/outcome/effects/0/resource", r#""sans/array""#)]),
     answers("PoolService/DeletePool", r#"{"name": "pools/wwns"}"#, &[("/outcome/effects/0/resource", r#""pools/wwns""#)]),
 
+    // Users and tokens.
+    answers("UserService/CreateUser", r#"{"userId": "bert", "user": {"roles": ["ROLE_VIEWER"]}}"#, &[("/user/name", r#""users/bert""#)]),
+    answers("UserService/UpdateUser", r#"{"user": {"name": "users/bert", "roles": ["ROLE_NETWORK_ADMIN"]}}"#, &[("/user/roles", r#"["ROLE_NETWORK_ADMIN"]"#)]),
+    refuses("UserService/IssueCertificate", r#"{"name": "users/bert", "publicKey": "AAAA"}"#, &["public_key"]),
+    answers("UserService/IssueCertificate", r#"{"name": "users/bert", "publicKey": "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEquMl1qoBoZSxPC6hO6RL86dA1Y2QoRnA8cwmlp9Veh7jX5If4Xjb/UJcT2nKvUfUwzcA6oX7fQsCRquQmcqPTA=="}"#, &[]).remembering(&[("certificate", "/certificate/certificate")]),
+    answers("UserService/GetOwnCertificate", "{}", &[]).remembering(&[("certificate", "/certificate")]),
+    answers("UserService/RenameUser", r#"{"name": "users/bert", "newId": "carl"}"#, &[("/user/name", r#""users/carl""#)]),
+    answers("UserService/GetUser", r#"{"name": "users/carl"}"#, &[("/roles/0", r#""ROLE_NETWORK_ADMIN""#)]),
+    answers("UserService/DeleteUser", r#"{"name": "users/carl"}"#, &[("/outcome/effects/0/resource", r#""users/carl""#)]),
+    answers("UserService/ListUsers", "{}", &[("/users/0/name", r#""users/anna""#), ("/totalSize", "1")]),
+    answers("TokenService/CreateServerToken", r#"{"serverId": "s7"}"#, &[]).remembering(&[("token", "/token/secret")]),
+    answers("TokenService/CreateDirectorToken", r#"{"directorId": "d7"}"#, &[]).remembering(&[("token", "/token/secret")]),
+
     // Directors and the cluster.
     answers("DirectorService/ListDirectors", "{}", &[("/directors/2/name", r#""directors/d3""#), ("/totalSize", "3")]),
     answers("DirectorService/CreateDirector", r#"{"directorId": "d9", "director": {"id": "9", "role": "DIRECTOR_ROLE_WITNESS", "rails": {"a": "10.71.1.9", "b": "10.72.1.9"}, "apiAddress": "10.71.1.9:7400"}}"#, &[("/director/id", r#""9""#)]),

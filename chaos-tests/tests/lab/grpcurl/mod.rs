@@ -1,5 +1,6 @@
 //! grpcurl, a generic client, lists and describes every method through reflection on any director. It also calls every
-//! method with real requests on a follower, which must forward leader-only calls.
+//! method with real requests on a follower, which must forward leader-only calls. The first goes through the socket, the
+//! second over TLS as a user.
 //!
 //! `make deps` installs grpcurl by `go install`. Where that failed, this test says so and fails: grpcurl is the first client that the
 //! API is made for, and a test that passes without it would show nothing.
@@ -9,7 +10,7 @@ mod placeholders;
 
 use std::collections::BTreeSet;
 use std::io::BufReader;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -17,6 +18,7 @@ use calls::{CALLS, Call, Expected};
 use placeholders::Placeholders;
 use serde_json::Value;
 use twinrail_chaos_tests::lab::scenario::eventually;
+use twinrail_chaos_tests::lab::security::socket;
 use twinrail_chaos_tests::lab::{Lab, Layout, Namespace};
 
 use crate::harness::with_cards;
@@ -29,6 +31,8 @@ const WATCH_SECONDS: &str = "90";
 struct Grpcurl {
     namespace: Namespace,
     program: PathBuf,
+    /// The flags that say who calls, and last the address.
+    way: Vec<String>,
 }
 
 #[test]
@@ -59,7 +63,7 @@ fn grpcurl_calls_every_method_and_gets_real_answers() -> Result<()> {
         let leader = lab.any_cli()?.leader()?;
         let names = lab.layout.director_names();
         let asked = &lab.layout.another_director(&leader)?;
-        let grpcurl = Grpcurl::on(lab, asked, program)?;
+        let grpcurl = Grpcurl::on(lab, asked, program)?.as_user(&lab.create_user(asked, "anna", "cluster-admin")?);
         let mut words = Placeholders::new(&names);
         words.set("asked", asked);
         let mut called = BTreeSet::from(["EventService/Watch".to_owned()]);
@@ -85,11 +89,19 @@ fn program() -> Result<PathBuf> {
 
 impl Grpcurl {
     fn on(lab: &Lab, director: &str, program: PathBuf) -> Result<Self> {
-        Ok(Self { namespace: lab.namespace(director)?.clone(), program })
+        let way = vec!["-plaintext".to_owned(), format!("unix://{}", socket(lab.run_dir(), director).display())];
+        Ok(Self { namespace: lab.namespace(director)?.clone(), program, way })
+    }
+
+    fn as_user(self, credentials: &Path) -> Self {
+        let files = [("cacert", "ca.crt"), ("cert", "client.crt"), ("key", "client.key")];
+        let flags = files.map(|(flag, file)| format!("-{flag}={}", credentials.join(file).display()));
+        Self { way: flags.into_iter().chain(["127.0.0.1:7400".to_owned()]).collect(), ..self }
     }
 
     fn command(&self, before: &[&str], after: &[&str]) -> Command {
-        self.namespace.command(&self.program, &[&["-plaintext"], before, &["127.0.0.1:7400"], after].concat())
+        let way: Vec<&str> = self.way.iter().map(String::as_str).collect();
+        self.namespace.command(&self.program, &[before, &way, after].concat())
     }
 
     fn output(&self, before: &[&str], after: &[&str]) -> Result<Output> {

@@ -12,14 +12,18 @@ use twinrail_datapath_sys::verbs::{
     AsyncEvent, CompletionQueue, Endpoint, QueuePair, QueuePairEvent, QueuePairSize, SharedReceives,
 };
 use twinrail_datapath_sys::{Epoll, Events, ReceiveQueue, SendQueue, UdpSocket, monotonic_ns};
-use twinrail_proto::rail::{Connection, Header, Kind, Message, Offer, QueuePairOffer, parse};
+use twinrail_proto::rail::{
+    CONNECTION_LENGTH, Connection, HEADER_LENGTH, Header, Kind, Message, Offer, QueuePairOffer, parse,
+};
 
 use super::credits::WINDOW;
 use super::open::{INLINE, REQUESTS};
 use super::path::{Exchange, Path, Request};
 use super::port::{LinkState, LocalPort};
 use crate::Cause;
+use crate::head::Head;
 use crate::rail::Nanos;
+use crate::seal::Keyring;
 
 /// Who knows why a path broke says so within this: an error and what is flushed by it are reported to different threads. And a
 /// queue pair that was broken off has reported all of its work.
@@ -43,6 +47,7 @@ pub(super) struct Connector {
     pub own: IpAddr,
     pub udp_port: u16,
     pub header: Header,
+    pub keyring: Keyring,
     pub socket: UdpSocket,
     pub sending: SendQueue,
     pub local: LocalPort,
@@ -212,6 +217,12 @@ impl Connector {
         if !self.peers.contains_key(&from) {
             return Err(Cause::UnknownPeer);
         }
+        let opened = self.keyring.open_greeting(from, datagram, HEADER_LENGTH + CONNECTION_LENGTH);
+        if opened == Err(Cause::OtherSession) && connection != Connection::Probe {
+            // The peer has started anew, and needs this machine's challenge.
+            self.say(from, Connection::Probe);
+        }
+        opened?;
         match connection {
             Connection::Connect(offer) if from < self.own => self.on_connect(from, offer),
             Connection::Accept(offer) if self.own < from => self.on_accept(from, offer),
@@ -434,11 +445,11 @@ impl Connector {
     /// A datagram that does not go is said again: whoever asks for a path goes on asking.
     fn say(&mut self, to: IpAddr, connection: Connection) {
         let header = Header { kind: Kind::Connection, ..self.header }.encode();
-        let body = connection.encode();
+        let message = Head::EMPTY.with(&header).with(&connection.encode());
+        let Some(message) = self.keyring.seal_greeting(to, message) else { return };
         let mut batch = self.sending.start();
         batch.message(Some(SocketAddr::new(to, self.udp_port)), None);
-        batch.part(&header);
-        batch.part(&body);
+        batch.part(message.bytes());
         for _ in 0..3 {
             match batch.send(&self.socket, 0) {
                 Ok(_) => return,

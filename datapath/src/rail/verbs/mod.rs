@@ -61,7 +61,7 @@ pub use port::{LinkState, LocalPort};
 pub fn open(
     address: std::net::IpAddr,
     _port: u16,
-    _header: twinrail_proto::rail::Header,
+    _speaker: (twinrail_proto::rail::Header, crate::seal::Keyring),
     _config: &VerbsConfig,
     _memory: &mut crate::arena::Memory,
 ) -> Result<super::RailEnds, crate::StartError> {

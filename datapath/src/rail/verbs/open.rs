@@ -18,6 +18,7 @@ use crate::arena::Memory;
 use crate::error::StartError;
 use crate::fast_map::FastMap;
 use crate::rail::{RailEnds, RailReceiver, RailSender};
+use crate::seal::Keyring;
 
 /// Messages of one receive, as on a udp rail.
 const RECEIVE_BATCH: usize = 16;
@@ -35,12 +36,12 @@ pub(super) const INLINE: u32 = 192;
 /// What a queue pair has room for: a window of messages, and what tells the peer how much was taken.
 pub(super) const REQUESTS: usize = (WINDOW + 2 * RESERVE) as usize;
 
-/// Opens a rail on this machine's address on it. `header`: as every message of this machine starts. `memory`: all that this
+/// Opens a rail on this machine's address on it. `speaker`: the start and the seals of its messages. `memory`: all that this
 /// machine's messages are ever in.
 pub fn open(
     address: IpAddr,
     port: u16,
-    header: Header,
+    speaker: (Header, Keyring),
     config: &VerbsConfig,
     memory: &mut Memory,
 ) -> Result<RailEnds, StartError> {
@@ -48,13 +49,13 @@ pub fn open(
     let local = LocalPort::find(address, config).map_err(failed)?;
     let socket = UdpSocket::bind(SocketAddr::new(address, port));
     let socket = socket.map_err(|source| StartError::OpenRail { address, port, source })?;
-    open_port(address, port, header, config, (local, socket), memory).map_err(failed)
+    open_port(address, port, speaker, config, (local, socket), memory).map_err(failed)
 }
 
 fn open_port(
     address: IpAddr,
     udp_port: u16,
-    header: Header,
+    (header, keyring): (Header, Keyring),
     config: &VerbsConfig,
     (local, socket): (LocalPort, UdpSocket),
     memory: &mut Memory,
@@ -100,6 +101,7 @@ fn open_port(
         own: address,
         udp_port,
         header,
+        keyring,
         socket,
         sending: SendQueue::default(),
         local,

@@ -7,12 +7,14 @@
 //!
 //! Data is never gathered: it is written in place, and read into its own buffer, which the receiver passes on. Only
 //! data that arrives in the same read as its head, at most [`ROOM`] octets, is copied once. The parcel after a
-//! [`Place`](twinrail_proto::rail::command::Place) comes without its data.
+//! [`Place`](twinrail_proto::rail::command::Place) comes without its data. In a sealed stream a tag follows each
+//! head; it covers the head and the data in the stream.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice, IoSliceMut, Read, Write};
 
 use bytes::{Buf, Bytes};
+use twinrail_datapath::seal::{PendingTag, StreamSeal, TAG_LENGTH};
 use twinrail_proto::rail::command::{Body, CommandError, Head, MAX_HEAD, PREFIX_LENGTH, Prefix};
 
 use super::Parcel;
@@ -23,7 +25,7 @@ pub const ROOM: usize = 4096;
 /// Slices of one write: heads and data of so many halves of parcels. More gain nothing measurable.
 const SLICES: usize = 64;
 
-const _: () = assert!(ROOM >= MAX_HEAD, "a head must fit");
+const _: () = assert!(ROOM >= MAX_HEAD + TAG_LENGTH, "a head must fit");
 
 /// Puts parcels together again.
 pub struct Inbox {
@@ -33,6 +35,7 @@ pub struct Inbox {
     awaited: Option<Awaited>,
     /// The data of the next parcel are not in the stream.
     apart: bool,
+    pub seal: Option<StreamSeal>,
 }
 
 /// A parcel whose data is not all there. Nothing of a later one is in the room then.
@@ -40,11 +43,12 @@ struct Awaited {
     head: Head,
     data: Vec<u8>,
     filled: usize,
+    tag: Option<PendingTag>,
 }
 
 impl Default for Inbox {
     fn default() -> Self {
-        Self { room: Box::new([0; ROOM]), start: 0, end: 0, awaited: None, apart: false }
+        Self { room: Box::new([0; ROOM]), start: 0, end: 0, awaited: None, apart: false, seal: None }
     }
 }
 
@@ -68,8 +72,13 @@ impl Inbox {
         if self.awaited.is_none() {
             self.awaited = self.begin()?;
         }
-        let whole = self.awaited.take_if(|it| it.filled == it.data.len());
-        Ok(whole.map(|it| Parcel { head: it.head, data: it.data.into() }))
+        let Some(Awaited { head, data, tag, .. }) = self.awaited.take_if(|it| it.filled == it.data.len()) else {
+            return Ok(None);
+        };
+        match tag.is_none_or(|it| it.verifies(&data)) {
+            true => Ok(Some(Parcel { head, data: data.into() })),
+            false => Err(CommandError::Forged),
+        }
     }
 
     /// Takes a head, with what is there of its data.
@@ -81,19 +90,24 @@ impl Inbox {
         let prefix = Prefix::parse(there)?;
         let (_, rest) = there.split_at(PREFIX_LENGTH);
         let Some((body, rest)) = rest.split_at_checked(prefix.body_length) else { return Ok(None) };
+        let (tag, rest) = match (&mut self.seal, rest.split_first_chunk()) {
+            (None, _) => (None, rest),
+            (Some(_), None) => return Ok(None),
+            (Some(seal), Some((tag, rest))) => (Some(seal.open(&there[..PREFIX_LENGTH + body.len()], *tag)), rest),
+        };
         let head = Head::parse(&prefix, body)?;
         let apart = std::mem::replace(&mut self.apart, matches!(head.body, Body::Place(_)));
         let mut data = vec![0; if apart { 0 } else { prefix.data_length }];
         let filled = rest.len().min(data.len());
         data[..filled].copy_from_slice(&rest[..filled]);
-        self.start += PREFIX_LENGTH + body.len() + filled;
-        Ok(Some(Awaited { head, data, filled }))
+        self.start += there.len() - rest.len() + filled;
+        Ok(Some(Awaited { head, data, filled, tag }))
     }
 
     fn make_room(&mut self) {
         if self.start == self.end {
             (self.start, self.end) = (0, 0);
-        } else if ROOM - self.start < MAX_HEAD {
+        } else if ROOM - self.start < MAX_HEAD + TAG_LENGTH {
             self.room.copy_within(self.start..self.end, 0);
             (self.start, self.end) = (0, self.end - self.start);
         }
@@ -104,11 +118,17 @@ impl Inbox {
 #[derive(Default)]
 pub struct Outbox {
     pieces: VecDeque<Bytes>,
+    pub seal: Option<StreamSeal>,
 }
 
 impl Outbox {
     pub fn push(&mut self, parcel: Parcel) {
-        self.pieces.push_back(parcel.head.encode().into());
+        let mut head = parcel.head.encode();
+        if let Some(seal) = &mut self.seal {
+            let tag = seal.seal(&head, &parcel.data);
+            head.extend(tag);
+        }
+        self.pieces.push_back(head.into());
         if !parcel.data.is_empty() {
             self.pieces.push_back(parcel.data);
         }

@@ -59,7 +59,8 @@ impl Machine {
         let config = VerbsConfig { device: Some(device.into()), receives, ..VerbsConfig::default() };
         let mut memory = Memory::new(config.buffers() + 2 * usize::from(slots));
         let RailEnds { receiver, senders } =
-            verbs::open(address(number), PORT, header(Kind::Hello), &config, &mut memory).expect("a rail");
+            verbs::open(address(number), PORT, (header(Kind::Hello), <_>::default()), &config, &mut memory)
+                .expect("a rail");
         Self {
             address: address(number),
             receiver,

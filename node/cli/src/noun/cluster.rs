@@ -9,6 +9,7 @@ use prost_types::FieldMask;
 use twinrail_proto::grpc::v1;
 
 use super::drain::{homes, moved};
+use crate::CaFile;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::{Session, act, list_all, send};
@@ -55,6 +56,8 @@ pub enum ClusterCommand {
         /// The director's configuration.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
+        #[command(flatten)]
+        ca: CaFile,
     },
     /// Makes a cluster of a backup, where all directors have lost their stores. On one of them, while it is stopped.
     Restore {
@@ -62,6 +65,8 @@ pub enum ClusterCommand {
         /// The director's configuration.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
+        #[command(flatten)]
+        ca: CaFile,
         /// Do not ask.
         #[arg(long)]
         yes: bool,
@@ -241,6 +246,25 @@ fn carriers(directors: &[v1::DirectorStatus]) -> impl Iterator<Item = String> {
     carriers.into_iter().map(|(carrier, directors)| format!("{}: {carrier}", directors.join(", ")))
 }
 
+/// One line for each kind, with the directors that are so. Capitals where nobody has said that it is wanted.
+fn security(directors: &[v1::DirectorStatus]) -> impl Iterator<Item = (&'static str, String)> {
+    let kinds = [
+        (v1::Security::Secure, "security", "secure"),
+        (v1::Security::OpenOnPurpose, "security", "open on purpose"),
+        (
+            v1::Security::AcceptsOpen,
+            "INSECURE",
+            "`accept_open` still lets everybody in; take it out when all machines have joined",
+        ),
+        (v1::Security::Open, "INSECURE", "open to everybody who reaches a port; see node/docs/security.md"),
+    ];
+    kinds.into_iter().filter_map(|(kind, label, words)| {
+        let names: Vec<String> =
+            directors.iter().filter(|it| it.security() == kind).map(|it| short(&it.director)).collect();
+        (!names.is_empty()).then(|| (label, format!("{}: {words}", names.join(", "))))
+    })
+}
+
 fn director_row(it: &v1::DirectorStatus) -> Vec<String> {
     let paths: Vec<String> = it.paths.iter().map(|path| format!("{} {}", rail(path), up(path.up))).collect();
     vec![
@@ -286,6 +310,7 @@ impl Readable for v1::Cluster {
         };
         facts.insert(5, lost);
         facts.extend(carriers(&self.directors).map(|it| ("carrier", it)));
+        facts.extend(security(&self.directors));
         let refused = self.directors.iter().filter(|it| !it.vote_problem.is_empty());
         facts.extend(refused.map(|it| ("REFUSED", format!("{}: {}", short(&it.director), it.vote_problem))));
         let full = self.directors.iter().filter(|it| it.disk_used_percent >= NEARLY_FULL);

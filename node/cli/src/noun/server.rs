@@ -38,8 +38,11 @@ impl Noun for v1::Server {
 
     async fn run_delete(session: &Session, name: String, etag: String) -> Result<(), Failure> {
         let runs = !session.dry_run() && answers(session, &name).await?;
+        let has_joined = runs && !verbs::present::<Self>(session, &name).await?.key.is_empty();
         let response = send!(session, servers.delete_server(DeleteServerRequest { name, etag }));
-        if runs {
+        if has_joined {
+            eprintln!("its agent runs, and is refused from now on: stop it, and run `twinrail server leave` there");
+        } else if runs {
             eprintln!(
                 "its agent runs, and makes it known again when it attaches next: stop it, and run `twinrail server leave` there"
             );
@@ -53,7 +56,7 @@ impl Noun for v1::Server {
 pub struct ServerChange {
     #[command(flatten)]
     content: ServerContent,
-    /// Lets another machine attach under this name. The one that has it is refused from then on.
+    /// Lets another machine attach under this name. The one that has it is refused from then on, and its key is revoked.
     #[arg(long)]
     forget_machine: bool,
     #[command(flatten)]
@@ -166,6 +169,7 @@ impl Readable for v1::Server {
             ("spare", yes(self.spare)),
             ("max adapters", self.max_adapters.to_string()),
         ];
+        facts.extend((!self.key.is_empty()).then(|| ("key", self.key.clone())));
         facts.extend(self.problems.iter().map(|it| ("problem", it.clone())));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts

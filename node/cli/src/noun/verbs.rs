@@ -223,6 +223,8 @@ resources! {
     Template template template_id templates: list_templates ListTemplatesRequest, get_template GetTemplateRequest,
         create_template CreateTemplateRequest, update_template UpdateTemplateRequest,
         rename_template RenameTemplateRequest, delete_template DeleteTemplateRequest;
+    User user user_id users: list_users ListUsersRequest, get_user GetUserRequest, create_user CreateUserRequest,
+        update_user UpdateUserRequest, rename_user RenameUserRequest, delete_user DeleteUserRequest;
 }
 
 /// The resource as a quorum has it.

@@ -36,13 +36,18 @@ pub(super) async fn hold(common: Common, mut channels: Channels) {
             _ = refresh.tick() => vhbas.reconcile(),
         }
         let profiles = vhbas.profiles().map(Name::to_string).collect();
-        channels.report(HolderReport { order: followed, profiles, vhbas: vhbas.reports(&names).collect() });
+        channels.report(HolderReport {
+            order: followed,
+            profiles,
+            vhbas: vhbas.reports(&names).collect(),
+            seals: true,
+        });
     }
 }
 
 /// Returns the directors' names.
 fn follow(vhbas: &mut Vhbas, order: Order) -> BTreeMap<DirectorId, Name> {
-    vhbas.set_directors(order.directors.iter().map(|(&id, (_, rails))| (id, *rails)).collect());
+    vhbas.set_directors(order.directors.iter().map(|(&id, (_, rails))| (id, *rails)).collect(), order.rail_key);
     let wanted = order.vhbas.into_iter().map(|(adapter, it)| {
         let way = it.way(vhbas.way(adapter));
         (adapter, (it.assigned, way))

@@ -37,6 +37,8 @@ pub use process::run_holder;
 use socket::Address;
 
 const HANGS: &str = "the process `twinrail-disks` on the server does not answer; if it is not just stopped, kill it";
+const TOO_OLD: &str = "the process `twinrail-disks` on the server is of a release without keys, and secure directors refuse it: \
+                       when the disks may be closed, stop the agent, run `twinrail server leave`, and start it";
 
 /// The agent's end.
 pub struct Holder {
@@ -100,6 +102,11 @@ impl Holder {
             vhbas.iter_mut().for_each(|it| it.problem.clone_from(&problem));
         }
         vhbas
+    }
+
+    pub fn too_old(&self) -> Option<String> {
+        let (has_key, report) = (!self.orders.borrow().rail_key.is_empty(), self.reports.borrow());
+        (has_key && !report.seals && !report.vhbas.is_empty()).then(|| TOO_OLD.to_owned())
     }
 
     pub fn problem(&self) -> Option<String> {

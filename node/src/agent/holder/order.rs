@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use twinrail_datapath::seal::RailKey;
 use twinrail_proto::domain::{AdapterId, DirectorId, Epoch, Name, RailAddresses};
 use twinrail_proto::grpc::internal::v1::{DirectorPeer, HolderOrder, holder_order};
 use twinrail_storage::commands::initiator::Home;
@@ -13,6 +14,7 @@ use crate::agent::vhba::{Assigned, Way};
 #[derive(Debug, Default)]
 pub struct Order {
     pub directors: BTreeMap<DirectorId, (Name, RailAddresses)>,
+    pub rail_key: Option<RailKey>,
     pub vhbas: BTreeMap<AdapterId, Wanted>,
 }
 
@@ -43,11 +45,14 @@ impl Order {
             rail_b_up: up[1],
             bound_since: assigned.bound_since,
         });
-        HolderOrder { number, directors: directors.collect(), vhbas: vhbas.collect(), stop: false }
+        let rail_key = self.rail_key.map(|it| it.0.to_vec()).unwrap_or_default();
+        HolderOrder { number, directors: directors.collect(), vhbas: vhbas.collect(), stop: false, rail_key }
     }
 
-    pub(super) fn read(HolderOrder { number: _, directors, vhbas, stop: _ }: HolderOrder) -> Result<Self, WordError> {
-        let mut order = Self::default();
+    pub(super) fn read(
+        HolderOrder { number: _, directors, vhbas, stop: _, rail_key }: HolderOrder,
+    ) -> Result<Self, WordError> {
+        let mut order = Self { rail_key: rail_key.try_into().ok().map(RailKey), ..Self::default() };
         for peer in directors {
             let (id, name, rails) = director(peer)?;
             order.directors.insert(id, (name, rails));

@@ -29,6 +29,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
+use twinrail_datapath::seal::{Keyring, RailKey};
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses};
 use twinrail_proto::grpc::internal::v1::device_report;
 use twinrail_proto::rail::Incarnation;
@@ -59,6 +60,7 @@ pub struct Way {
 pub struct Vhbas {
     common: Arc<Common>,
     directors: BTreeMap<DirectorId, RailAddresses>,
+    keyring: Keyring,
     wanted: BTreeMap<AdapterId, (Assigned, Way)>,
     running: BTreeMap<AdapterId, Running>,
     news: Arc<Notify>,
@@ -87,6 +89,7 @@ impl Vhbas {
         let mut vhbas = Self {
             common: Arc::new(common),
             directors: BTreeMap::new(),
+            keyring: Keyring::default(),
             wanted: BTreeMap::new(),
             running: BTreeMap::new(),
             news,
@@ -98,7 +101,9 @@ impl Vhbas {
         vhbas
     }
 
-    pub fn set_directors(&mut self, directors: BTreeMap<DirectorId, RailAddresses>) {
+    /// With a key, new connections are sealed.
+    pub fn set_directors(&mut self, directors: BTreeMap<DirectorId, RailAddresses>, key: Option<RailKey>) {
+        self.keyring.set(self.common.rails, directors.values().filter_map(|it| Some((*it, key?))));
         if self.directors != directors {
             self.running.values().for_each(|it| it.vhba.set_directors(directors.clone()));
             self.directors = directors;
@@ -160,6 +165,7 @@ impl Vhbas {
             directors: self.directors.clone(),
             port: COMMAND_PORT,
             data: self.common.data.clone(),
+            keyring: self.keyring.clone(),
         };
         let config = VhbaConfig { initiator, addresses, mask: assigned.mask.clone(), remembered: units };
         match self.try_begin(adapter, &assigned, config) {

@@ -30,10 +30,10 @@ impl v1::event_service_server::EventService for Api {
         };
         let changes = self.cluster.watch(after).map_err(status::of_watch)?;
         let filter = Filter::new(resource_prefixes, after, Instant::now());
-        let watch = (self.cluster.clone(), changes, filter);
-        let messages = stream::unfold(watch, |(cluster, mut changes, mut filter)| async {
-            let message = next(&cluster, &mut changes, &mut filter).await?;
-            Some((message, (cluster, changes, filter)))
+        let watch = (self.cluster.clone(), head, changes, filter);
+        let messages = stream::unfold(watch, |(cluster, head, mut changes, mut filter)| async {
+            let message = next(&cluster, &head, &mut changes, &mut filter).await?;
+            Some((message, (cluster, head, changes, filter)))
         });
         Ok(Response::new(Box::pin(stream::once(future::ready(Ok(started(after)))).chain(messages))))
     }
@@ -42,6 +42,7 @@ impl v1::event_service_server::EventService for Api {
 /// The next message: a change that is wanted, or, when nothing came for a while, how far the watcher is.
 async fn next(
     cluster: &Cluster,
+    head: &Head,
     changes: &mut Changes,
     filter: &mut Filter,
 ) -> Option<Result<v1::WatchResponse, Status>> {
@@ -52,6 +53,9 @@ async fn next(
             Ok(None) => return None,
             Err(_) => filter.pause(cluster.is_cut_off(), Instant::now()),
         };
+        if let Some(Err(denial)) = head.permit().map(|it| cluster.permits(it)) {
+            return Some(Err(status::of_call(denial)));
+        }
         if let Some(message) = message {
             return Some(Ok(message));
         }

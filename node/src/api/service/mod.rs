@@ -8,3 +8,5 @@ mod failover;
 mod plain;
 mod profile;
 mod standard;
+mod token;
+mod user;

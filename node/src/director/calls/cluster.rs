@@ -69,7 +69,11 @@ impl Cluster {
     /// A call that a director makes by itself, or for an agent.
     pub(crate) async fn apply(&self, operation: Operation, actor: String, deadline: Instant) -> Answer {
         let (intent, request_id) = (Intent::Apply(operation), new_request_id());
-        self.call(LeaderRequest { intent, request_id, actor, validate_only: false, asked: None }, deadline).await
+        self.call(
+            LeaderRequest { intent, request_id, actor, validate_only: false, asked: None, permit: None },
+            deadline,
+        )
+        .await
     }
 
     async fn attempt(&self, request: &LeaderRequest, deadline: Instant) -> Result<Answer, AskError> {
@@ -169,8 +173,11 @@ impl Cluster {
         let silent = (has_come && !heard && !self.core.agents.attached(server)).then(|| {
             format!("its agent is not attached to director {}: is the machine on, does the agent run, and are its cables in?", self.core.own)
         });
+        let open = (self.core.security.mode.has_keys() && self.core.agents.is_open(server)).then(|| {
+            format!("its agent is open: `twinrail token create --server {server}`, then `twinrail server join` there, and restart it")
+        });
         let others = self.core.claims.copy_of(server).into_iter().chain(self.core.agents.rail_problems(server));
-        former.into_iter().chain(silent).chain(others).collect()
+        former.into_iter().chain(silent).chain(open).chain(others).collect()
     }
 
     /// What is wrong with this director's machine.

@@ -33,6 +33,11 @@ impl Core {
         if request.validate_only {
             self.read_index().await?;
         }
+        if let Some(Err(denial)) = request.permit.as_ref().map(|it| it.check(&self.state.read()).map(drop))
+            && !self.was_answered(request)
+        {
+            return Ok(Err(CallError::Denied(denial)));
+        }
         if let Intent::TransferLeadership { to, done: None } = &request.intent
             && !self.was_answered(request)
         {
@@ -54,7 +59,7 @@ impl Core {
             return Ok(self.preview(&command));
         }
         // Agents ask again for as long as they run: a refusal is not written down each time.
-        if let Operation::AttachServer { .. } = command.operation
+        if let Operation::AttachServer { .. } | Operation::JoinServer { .. } = command.operation
             && let Err(rejection) = self.state.read().preview(&command)
         {
             return Ok(Err(CallError::Rejected(rejection)));

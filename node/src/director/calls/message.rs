@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{AdapterKind, Name, Revision};
 use twinrail_raft_store::state::{Applied, Operation, Rejection, RequestId};
 
+use crate::director::access::permit::{Denial, Permit};
 use crate::director::servers::claims::ClaimError;
 
 /// What a client wants. An operation is committed as it is; the others need a plan, which the leader makes.
@@ -62,6 +63,8 @@ pub enum CallError {
     Parted,
     #[error("{0}")]
     InvalidTarget(String),
+    #[error(transparent)]
+    Denied(Denial),
     /// Only agents are told that.
     #[error(transparent)]
     Claim(ClaimError),
@@ -99,6 +102,9 @@ pub struct LeaderRequest {
     /// A digest of what the client asked for, where the intent does not tell: it was made from the state as it was just then.
     #[serde(default)]
     pub asked: Option<u64>,
+    /// None: no role is needed.
+    #[serde(default)]
+    pub permit: Option<Permit>,
 }
 
 /// The id of a request whose caller gave no id.

@@ -9,6 +9,7 @@
 //!   peer_check                who may speak to this director on the internal port
 //! ```
 
+mod access;
 pub mod cluster;
 pub mod feed;
 pub mod forward;

@@ -1,4 +1,5 @@
-//! The check of callers on the internal port. It admits only machines of this cluster, and only Raft messages for this
+//! The check of callers on the internal port. It admits only machines of this cluster, in a secure one by their
+//! certificates, and only Raft messages for this
 //! director. If two machines claim one director id, it admits the one whose store claimed the id first.
 
 use std::sync::Arc;
@@ -7,22 +8,54 @@ use std::time::Instant;
 use tonic::service::Interceptor;
 use tonic::{Request, Status};
 use twinrail_raft_store::store::StateView;
+use twinrail_security::Kind;
 
+use crate::config::Mode;
+use crate::director::access::caller::Caller;
+use crate::director::access::security::{Refusal, Security};
+use crate::director::core::Core;
 use crate::director::raft::branch::name_in;
 use crate::link::{CLUSTER_KEY, DIRECTOR_KEY, STORE_KEY, TARGET_KEY};
 use crate::log_throttle::LogThrottle;
+
+const WHO: &str =
+    "who are you? This port is for machines that have joined with a token and have [security] in their configuration";
 
 #[derive(Clone)]
 pub struct PeerCheck {
     cluster: Arc<str>,
     own_id: u64,
     state: StateView,
+    security: Security,
+    /// For whom the service is.
+    admits: Kind,
     throttle: Arc<LogThrottle>,
 }
 
 impl PeerCheck {
-    pub fn new(cluster: &str, own_id: u64, state: StateView) -> Self {
-        Self { cluster: cluster.into(), own_id, state, throttle: Arc::default() }
+    pub fn new(core: &Core, admits: Kind) -> Self {
+        let (cluster, state, security) =
+            (core.config.cluster.as_str().into(), core.state.clone(), core.security.clone());
+        Self { cluster, own_id: core.own_id, state, security, admits, throttle: Arc::default() }
+    }
+
+    /// The dates of a machine's certificate do not matter here: a director makes its own, and a server is known by its key.
+    fn check_certificate(&self, caller: &Caller) -> Result<(), Status> {
+        let (refusal, status) = match caller.certified().map(|it| &it.certificate.principal) {
+            None if self.security.mode != Mode::Secure => return Ok(()),
+            None => (Refusal::Unauthenticated, Status::unauthenticated(WHO)),
+            Some(holder) if holder.cluster != *self.cluster => {
+                let problem = format!("you are {holder}, of another cluster: check `cluster` in the configuration");
+                (Refusal::Denied, Status::permission_denied(problem))
+            }
+            Some(holder) if holder.kind != self.admits => (
+                Refusal::Denied,
+                Status::permission_denied(format!("you are {holder}, and this is for a {}", self.admits.word())),
+            ),
+            Some(_) => return Ok(()),
+        };
+        self.security.count(refusal);
+        Err(status)
     }
 
     fn check_cluster(&self, request: &Request<()>) -> Result<(), String> {
@@ -78,18 +111,18 @@ fn header<'a>(request: &'a Request<()>, key: &str) -> Option<&'a str> {
 
 impl Interceptor for PeerCheck {
     fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
-        let checked = self
-            .check_cluster(&request)
-            .and_then(|()| self.check_target(&request))
-            .and_then(|()| self.check_director(&request));
+        let caller = Caller::of(request.extensions());
+        let checked = self.check_certificate(&caller).and_then(|()| {
+            let checked = self.check_cluster(&request).and_then(|()| self.check_target(&request));
+            checked.and_then(|()| self.check_director(&request)).map_err(Status::permission_denied)
+        });
         match checked {
             Ok(()) => Ok(request),
-            Err(problem) => {
-                if self.throttle.due(&problem, Instant::now()) {
-                    let from = request.remote_addr();
-                    tracing::warn!(?from, problem, "refused a caller on the internal port");
+            Err(status) => {
+                if self.throttle.due(status.message(), Instant::now()) {
+                    tracing::warn!(from = ?caller.from, problem = status.message(), "refused a caller on the internal port");
                 }
-                Err(Status::permission_denied(problem))
+                Err(status)
             }
         }
     }

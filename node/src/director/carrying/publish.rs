@@ -47,6 +47,10 @@ fn publish_vnics(core: &Core, problems: &mut Problems) -> BTreeMap<AdapterId, Ep
         if state.cluster().is_some() {
             core.members.update(state.directors().values().map(|it| &it.value));
         }
+        let (members, servers) = (core.members.all(), state.servers().values().map(|it| &it.value));
+        let directors = members.iter().filter(|(name, _)| **name != core.own).map(|(_, it)| (it.rails, None));
+        let servers = servers.filter_map(|it| Some((it.rails?, Some(it.key?))));
+        core.security.set_peers(core.config.rails.addresses(), directors.chain(servers));
         director_table(&state, &core.members, &core.own, core.frames.stands_by())
     };
     core.links.set_peers(core.members.all().iter().map(|(name, it)| (name.clone(), it.rails)));

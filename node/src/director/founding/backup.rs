@@ -14,15 +14,19 @@ use futures::stream::{self, BoxStream};
 use tokio::time::Instant;
 use tonic::transport::Endpoint;
 use tonic::{Request, Response, Status};
+use twinrail_cli::CaFile;
 use twinrail_proto::domain::{Rail, Revision};
 use twinrail_proto::grpc::internal::v1::backup_service_client::BackupServiceClient;
 use twinrail_proto::grpc::internal::v1::backup_service_server::BackupService;
 use twinrail_proto::grpc::internal::v1::{Payload, ReadBackupRequest};
 use twinrail_raft_store::store::{Backup, BackupError};
 
+use super::ca_file::{CaFileError, Place};
 use crate::config::{DirectorConfig, INTERNAL_PORT};
+use crate::director::access::caller::Caller;
+use crate::director::access::start::{KeysError, read_keys};
 use crate::director::calls::cluster::Cluster;
-use crate::link::Identity;
+use crate::link::{Dial, Identity, broken_connection};
 
 const PIECE: usize = 1 << 20;
 const PING_EVERY: Duration = Duration::from_secs(2);
@@ -46,7 +50,7 @@ impl BackupService for BackupEndpoint {
             let state = self.cluster.core().state.read();
             state.directors().values().any(|it| Rail::ALL.into_iter().any(|rail| it.value.rails.on(rail) == from.ip()))
         };
-        if !request.remote_addr().is_some_and(|from| is_own(from) || is_director(from)) {
+        if !Caller::of(request.extensions()).from.is_some_and(|from| is_own(from) || is_director(from)) {
             return Err(Status::permission_denied("a backup is given to machines of directors only"));
         }
         let deadline = Instant::now() + CATCHES_UP_WITHIN;
@@ -65,8 +69,12 @@ impl BackupService for BackupEndpoint {
 pub enum TakeError {
     #[error("the configuration's cluster name cannot be sent")]
     Identity,
-    #[error("the director of this machine does not answer at {address}: is it running? {source}")]
-    Connect { address: SocketAddr, source: tonic::transport::Error },
+    #[error("the director of this machine does not answer at {address}: is it running? {}", status.message())]
+    Connect { address: SocketAddr, status: Box<Status> },
+    #[error(transparent)]
+    Keys(#[from] KeysError),
+    #[error(transparent)]
+    CaFile(#[from] CaFileError),
     #[error("the director gives no backup: {0}")]
     Refused(#[from] Box<Status>),
     #[error("what the director gave is of no use, and no file was written: {0}")]
@@ -76,9 +84,17 @@ pub enum TakeError {
 }
 
 /// Answers what is in the file; nothing where that went to standard output. `-` is standard output.
-pub fn back_up(config: DirectorConfig, file: &Path, dry_run: bool) -> LocalBoxFuture<'_, Result<String, TakeError>> {
+pub fn back_up(
+    config: DirectorConfig,
+    file: &Path,
+    ca: CaFile,
+    dry_run: bool,
+) -> LocalBoxFuture<'_, Result<String, TakeError>> {
     Box::pin(async move {
-        let contents = fetch(&config.cluster, config.rails.addresses().on(Rail::A), false).await?;
+        let security = read_keys(&config)?;
+        let beside = Some(file).filter(|it| !is_stream(it));
+        let ca = security.keys.as_ref().map(|keys| Place::of(&ca, beside).map(|place| (place, keys))).transpose()?;
+        let contents = fetch(&config.cluster, &security.dial(), config.rails.addresses().on(Rail::A), false).await?;
         let Revision(revision) = Backup::read(&contents)?.revision();
         let (cluster, name) = (&config.cluster, file.display().to_string());
         check_target(file).map_err(|source| TakeError::Write { file: name.clone(), source })?;
@@ -89,9 +105,16 @@ pub fn back_up(config: DirectorConfig, file: &Path, dry_run: bool) -> LocalBoxFu
         }
         let written = if is_stream(file) { write_stream(file, &contents) } else { write_private(file, &contents) };
         written.map_err(|source| TakeError::Write { file: name.clone(), source })?;
-        let done = format!(
+        let mut done = format!(
             "{name} has cluster {cluster} at revision {revision}, with the secrets of its SANs: keep it where nobody else reads it"
         );
+        if let Some((Place { path, passphrase }, keys)) = ca {
+            let (name, encrypted) = (path.display().to_string(), keys.authority.encrypt(&passphrase));
+            let written =
+                if is_stream(&path) { write_stream(&path, &encrypted) } else { write_private(&path, &encrypted) };
+            written.map_err(|source| TakeError::Write { file: name.clone(), source })?;
+            done += &format!(". {name} has the CA's key, encrypted: `restore` needs both files and the passphrase");
+        }
         if is_stream(file) {
             eprintln!("{done}");
             return Ok(String::new());
@@ -101,7 +124,7 @@ pub fn back_up(config: DirectorConfig, file: &Path, dry_run: bool) -> LocalBoxFu
 }
 
 /// Standard output, a pipe or a device: only a regular file can be replaced.
-fn is_stream(file: &Path) -> bool {
+pub(super) fn is_stream(file: &Path) -> bool {
     file == Path::new("-") || std::fs::metadata(file).is_ok_and(|it| !it.is_file() && !it.is_dir())
 }
 
@@ -115,16 +138,26 @@ fn write_stream(file: &Path, contents: &[u8]) -> io::Result<()> {
 }
 
 /// What the director at that address has.
-pub(in crate::director) async fn fetch(cluster: &str, director: IpAddr, stale_ok: bool) -> Result<Vec<u8>, TakeError> {
+pub(in crate::director) async fn fetch(
+    cluster: &str,
+    dial: &Dial,
+    director: IpAddr,
+    stale_ok: bool,
+) -> Result<Vec<u8>, TakeError> {
     let identity = Identity::agent(cluster).ok_or(TakeError::Identity)?;
     let address = SocketAddr::new(director, INTERNAL_PORT);
     let endpoint = Endpoint::from_shared(format!("http://{address}")).expect("a socket address makes a URI");
     // A machine that loses its power says nothing.
     let endpoint =
         endpoint.http2_keep_alive_interval(PING_EVERY).keep_alive_timeout(PING_EVERY).keep_alive_while_idle(true);
-    let channel = endpoint.connect().await.map_err(|source| TakeError::Connect { address, source })?;
-    let mut client = BackupServiceClient::new(channel).max_decoding_message_size(2 * PIECE);
-    let answer = client.read(identity.request(ReadBackupRequest { stale_ok })).await.map_err(Box::new)?;
+    let mut client = BackupServiceClient::new(dial.channel(endpoint)).max_decoding_message_size(2 * PIECE);
+    let answer = client.read(identity.request(ReadBackupRequest { stale_ok })).await.map_err(|status| {
+        if broken_connection(&status) {
+            TakeError::Connect { address, status: status.into() }
+        } else {
+            TakeError::Refused(status.into())
+        }
+    })?;
     let (mut pieces, mut contents) = (answer.into_inner(), Vec::new());
     while let Some(piece) = pieces.message().await.map_err(Box::new)? {
         contents.extend(piece.data);

@@ -79,11 +79,21 @@ async fn obstacle(core: &SharedCore) -> Option<String> {
                      start them. {LOST}"
                 ));
             }
-            Err(LinkError::Refused { status, .. }) if status.code() == Code::PermissionDenied => {
+            Err(LinkError::Refused { status, .. })
+                if matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated) =>
+            {
                 return Some(format!("director {name} refuses this one: {}. {LOST}", status.message()));
             }
             Err(_) => {
-                return Some(format!("all its directors must be there, and director {name} does not answer. {LOST}"));
+                let token = core
+                    .security
+                    .keys
+                    .as_ref()
+                    .map(|_| format!("; if it lacks the CA: `twinrail token create --director {name}`"));
+                let token = token.unwrap_or_default();
+                return Some(format!(
+                    "all its directors must be there, and director {name} does not answer{token}. {LOST}"
+                ));
             }
         }
     }

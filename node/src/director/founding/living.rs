@@ -19,7 +19,7 @@ use crate::config::INTERNAL_PORT;
 use crate::director::raft::branch::read_branches;
 use crate::director::raft::high_water::Position;
 use crate::director::raft::service::read_position;
-use crate::link::{Dial, Identity, STORE_KEY, broken_connection, dial_tcp};
+use crate::link::{Dial, Identity, STORE_KEY, broken_connection};
 
 const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
 /// Every start of a director waits for it, where another machine is off.
@@ -94,10 +94,10 @@ impl Answer {
 }
 
 /// `own`: the id of this machine's director. Who follows that one says nothing of another cluster.
-pub async fn ask(cluster: &str, own: u64, directors: &[Director]) -> Living {
+pub async fn ask(cluster: &str, own: u64, directors: &[Director], dial: &Dial) -> Living {
     let mut living = Living::default();
     for turn in 0..TRIES {
-        let answers = ask_all(cluster, directors, ANSWERS_WITHIN, dial_tcp).await;
+        let answers = ask_all(cluster, directors, ANSWERS_WITHIN, dial).await;
         for (director, answer) in directors.iter().zip(&answers) {
             let name = || Some(director.name.clone());
             living.leads = living.leads.or_else(|| name().filter(|_| answer.leads));
@@ -117,25 +117,25 @@ pub async fn ask(cluster: &str, own: u64, directors: &[Director]) -> Living {
 }
 
 /// What each of them says at once, in the same order. Who does not answer says nothing.
-pub async fn ask_once(cluster: &str, directors: &[Director], dial: Dial) -> Vec<Answer> {
+pub async fn ask_once(cluster: &str, directors: &[Director], dial: &Dial) -> Vec<Answer> {
     ask_all(cluster, directors, ANSWERS_AT_ONCE, dial).await
 }
 
-async fn ask_all(cluster: &str, directors: &[Director], within: Duration, dial: Dial) -> Vec<Answer> {
+async fn ask_all(cluster: &str, directors: &[Director], within: Duration, dial: &Dial) -> Vec<Answer> {
     join_all(directors.iter().map(|it| ask_one(cluster, it, within, dial))).await
 }
 
 /// By the rail that answers first.
-async fn ask_one(cluster: &str, director: &Director, within: Duration, dial: Dial) -> Answer {
+async fn ask_one(cluster: &str, director: &Director, within: Duration, dial: &Dial) -> Answer {
     let addresses = Rail::ALL.map(|rail| SocketAddr::new(director.rails.on(rail), INTERNAL_PORT));
     let answers: FuturesUnordered<_> = addresses.into_iter().map(|it| ask_at(cluster, it, within, dial)).collect();
     let mut answers = answers.filter_map(std::future::ready);
     answers.next().await.unwrap_or_default()
 }
 
-async fn ask_at(cluster: &str, address: SocketAddr, within: Duration, dial: Dial) -> Option<Answer> {
+async fn ask_at(cluster: &str, address: SocketAddr, within: Duration, dial: &Dial) -> Option<Answer> {
     let endpoint = Endpoint::from_shared(format!("http://{address}")).expect("a socket address makes a URI");
-    let (identity, channel) = (Identity::agent(cluster)?, dial(endpoint));
+    let (identity, channel) = (Identity::agent(cluster)?, dial.channel(endpoint));
     let (mut store, mut leader) = (RaftServiceClient::new(channel.clone()), LeaderServiceClient::new(channel));
     let described = store.describe_store(identity.request(DescribeStoreRequest::default()));
     // Who has just been elected may be slow to know that it leads.

@@ -12,6 +12,7 @@
 
 pub mod backup;
 pub mod bootstrap;
+mod ca_file;
 pub mod founders;
 pub mod living;
 pub mod look_around;

@@ -8,15 +8,22 @@ use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
 use tonic::transport::Endpoint;
+use twinrail_cli::CaFile;
 use twinrail_proto::domain::{Director, DirectorId, Name, api_address};
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::director_service_client::DirectorServiceClient;
 use twinrail_raft_store::store::{Backup, BackupError, Identity, Known, StoreError, go_on_alone, known_directors};
+use twinrail_security::Authority;
 
+use super::backup::is_stream;
 use super::bootstrap::record;
+use super::ca_file::{CaFileError, Place};
 use super::living;
 use crate::clock::unix_millis;
 use crate::config::DirectorConfig;
+use crate::director::access::security::Security;
+use crate::director::access::start::{KeysError, read_keys};
+use crate::link::Dial;
 
 const ANSWERS_WITHIN: Duration = Duration::from_secs(3);
 const NEXT: &str = "Start it first, wait until `twinrail cluster show` says that it leads, and then start the others";
@@ -60,6 +67,10 @@ pub enum RecoverError {
     Read { file: String, source: io::Error },
     #[error(transparent)]
     Store(#[from] StoreError),
+    #[error(transparent)]
+    Keys(#[from] KeysError),
+    #[error("nothing was changed: {0}")]
+    CaFile(#[from] CaFileError),
 }
 
 /// Answers what to do next.
@@ -69,7 +80,7 @@ pub fn recover(mut config: DirectorConfig, consent: Consent) -> LocalBoxFuture<'
         config.follow_names(known.all.iter());
         let own = config.own().expect("the configuration was checked").id;
         let votes = usize::from(known.voters.contains(&own));
-        refuse_where_enough_are_left(&config, &known, votes).await?;
+        refuse_where_enough_are_left(&config, &read_keys(&config)?.dial(), &known, votes).await?;
         let what = format!("the state in {}", config.data_dir.display());
         if !agreed(&config, &what, &known.all, consent)? {
             return Ok(would(&config, &what));
@@ -90,6 +101,7 @@ pub fn recover(mut config: DirectorConfig, consent: Consent) -> LocalBoxFuture<'
 pub fn restore(
     mut config: DirectorConfig,
     file: &Path,
+    ca: CaFile,
     consent: Consent,
 ) -> LocalBoxFuture<'_, Result<String, RecoverError>> {
     Box::pin(async move {
@@ -106,7 +118,10 @@ pub fn restore(
         let store_id = store_id.unwrap_or_else(|| uuid::Uuid::new_v4().to_string());
         let identity = Identity { cluster: config.cluster.clone(), director: DirectorId(own.id), store_id };
         let known = Known { voters: all.iter().map(|it| it.id.0).collect(), all };
-        let running = refuse_where_enough_are_left(&config, &known, 0).await?;
+        let beside = Some(file).filter(|it| !is_stream(it));
+        let authority = config.mode().has_keys().then(|| Place::of(&ca, beside)?.read()).transpose()?;
+        let security = security_with(&config, authority)?;
+        let running = refuse_where_enough_are_left(&config, &security.dial(), &known, 0).await?;
         if !running.is_empty() {
             return Err(RecoverError::Running(running));
         }
@@ -115,6 +130,9 @@ pub fn restore(
         let what = format!("the backup in {}, whose last change is of {made},", name());
         if !agreed(&config, &what, &known.all, consent)? {
             return Ok(would(&config, &what));
+        }
+        if let Some(keys) = &security.keys {
+            keys.authority.write(&config.security_dir()).map_err(KeysError::from)?;
         }
         let restored = backup.restore(&config.data_dir, &identity, unix_millis()).map_err(unusable)?;
         let resting: Vec<String> = restored.resting.iter().map(|(pool, count)| format!("{count} of {pool}")).collect();
@@ -130,14 +148,19 @@ pub fn restore(
     })
 }
 
+fn security_with(config: &DirectorConfig, authority: Option<Authority>) -> Result<Security, KeysError> {
+    Ok(authority.map_or(Ok(Security::open(config.mode())), |it| Security::with(config, it))?)
+}
+
 /// `votes`: how many that vote have their stores beside those that answer. Returns the names of the others that have a state, where they are too few.
 async fn refuse_where_enough_are_left(
     config: &DirectorConfig,
+    dial: &Dial,
     known: &Known,
     votes: usize,
 ) -> Result<String, RecoverError> {
     let own = config.own().expect("the configuration was checked");
-    let living = living::ask(&config.cluster, own.id, &others_of(config, &known.all)).await;
+    let living = living::ask(&config.cluster, own.id, &others_of(config, &known.all), dial).await;
     if let Some(name) = living.leads.or(living.settled) {
         return Err(RecoverError::Alive(name));
     }
@@ -146,11 +169,11 @@ async fn refuse_where_enough_are_left(
         listed.chain(known.all.iter().map(|it| (it.name.clone(), it.api_address.clone()))).collect();
     let mut answering = living.with_state.clone();
     for (name, api) in others.iter().filter(|(_, api)| **api != own.api) {
-        match list_directors(api, true).await {
+        match list_directors(api, dial, true).await {
             Some(state) if !state.is_empty() => _ = answering.insert(name.clone()),
             _ => continue,
         }
-        if list_directors(api, false).await.is_some() {
+        if list_directors(api, dial, false).await.is_some() {
             return Err(RecoverError::Alive(name.clone()));
         }
     }
@@ -196,10 +219,10 @@ fn others_of(config: &DirectorConfig, known: &[Director]) -> Vec<Director> {
 }
 
 /// What the director there has, or, where that is not enough, what a majority has; None: there is no answer.
-async fn list_directors(api: &str, stale_ok: bool) -> Option<Vec<v1::Director>> {
+async fn list_directors(api: &str, dial: &Dial, stale_ok: bool) -> Option<Vec<v1::Director>> {
     let endpoint = Endpoint::from_shared(format!("http://{}", api_address::with_port(api)?)).ok()?;
     let asked = async {
-        let mut client = DirectorServiceClient::new(endpoint.connect().await.ok()?);
+        let mut client = DirectorServiceClient::new(dial.channel(endpoint));
         let request = v1::ListDirectorsRequest { stale_ok, ..Default::default() };
         Some(client.list_directors(request).await.ok()?.into_inner().directors)
     };

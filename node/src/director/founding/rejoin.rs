@@ -31,7 +31,7 @@ use crate::config::DirectorConfig;
 use crate::director::core::Core;
 use crate::director::error::DirectorError;
 use crate::director::restart;
-use crate::link::dial_tcp;
+use crate::link::Dial;
 
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
 /// A store that is closed is free a moment later.
@@ -73,12 +73,13 @@ pub(in crate::director) fn open_store(config: &DirectorConfig, id: u64) -> Resul
 /// And whether it is the former one all the same: see [`Environment::stays`](crate::director::assembly::Environment::stays).
 pub(in crate::director) async fn with_newest_state(
     config: &DirectorConfig,
+    dial: &Dial,
     id: u64,
     store: Store,
 ) -> Result<(Store, bool), DirectorError> {
     for turn in 0.. {
         let others = others(config, &store.view.read(), id, store.votes_alone);
-        let answers = living::ask_once(&config.cluster, &others, dial_tcp).await;
+        let answers = living::ask_once(&config.cluster, &others, dial).await;
         let choice = choose(&store.view.read(), id, store.votes_alone.then_some(store.last), &answers);
         let name = |at: usize| others[at].name.clone();
         match choice {
@@ -96,7 +97,7 @@ pub(in crate::director) async fn with_newest_state(
             Choice::Conflict(at) if store.votes_alone => return Err(DirectorError::Alive { living: name(at) }),
             // It is said when this director has started.
             Choice::Conflict(_) => break,
-            Choice::Join(at) => match take_state(config, id, &others[at], &answers[at]).await {
+            Choice::Join(at) => match take_state(config, dial, id, &others[at], &answers[at]).await {
                 Ok(backup) => return join(config, id, store, &name(at), backup).await,
                 // Others may lead by now.
                 Err(DirectorError::Join { leader, source }) if turn < TRIES => {
@@ -258,6 +259,7 @@ pub(super) fn prevails(ours: &[Branch], theirs: &[Branch]) -> bool {
 
 async fn take_state(
     config: &DirectorConfig,
+    dial: &Dial,
     id: u64,
     leader: &Director,
     answer: &Answer,
@@ -267,7 +269,7 @@ async fn take_state(
         TakeError::Refused(status) if status.code() == Code::PermissionDenied => removed(),
         source => DirectorError::Join { leader: leader.name.clone(), source },
     };
-    let contents = fetch(&config.cluster, answer.address, !answer.leads).await.map_err(failed)?;
+    let contents = fetch(&config.cluster, dial, answer.address, !answer.leads).await.map_err(failed)?;
     let backup = Backup::read(&contents).map_err(|error| failed(TakeError::Unusable(error)))?;
     if backup.directors().any(|it| it.id.0 == id) { Ok(backup) } else { Err(removed()) }
 }

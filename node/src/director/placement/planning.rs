@@ -38,7 +38,7 @@ impl Core {
                 if_match: *if_match,
             }),
             Intent::Apply(operation) => {
-                if let Operation::AttachServer { name, machine_id, rails } = operation {
+                if let Operation::AttachServer { name, machine_id, rails, key: _ } = operation {
                     let path_table = self.links.paths().borrow().clone();
                     let delay = self.control.read(|it| it.timing().of_others(clock::now()).lease());
                     let checked = self.claims.check((name, machine_id, *rails), &self.state.read(), &path_table, delay);

@@ -322,7 +322,7 @@ mod tests {
     use twinrail_raft_store::store::{Checks, Identity as StoreIdentity, Store};
 
     use super::*;
-    use crate::link::{PathTable, dial_tcp};
+    use crate::link::{Dial, PathTable};
 
     /// For each try openraft reads the whole state from the disk.
     #[tokio::test]
@@ -349,7 +349,7 @@ mod tests {
         members.update([&away].into_iter());
         let mut network = Network {
             own: 1,
-            links: Links::new(paths, Rail::A, dial_tcp),
+            links: Links::new(paths, Rail::A, Dial::tcp()),
             identity: Identity::agent("lab").unwrap(),
             members,
             state: store.view.clone(),

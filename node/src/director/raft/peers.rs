@@ -67,6 +67,8 @@ pub(super) struct Told {
     /// In per cent; 0: not known.
     pub(super) disk_used: u32,
     pub(super) carrier: Option<Carrier>,
+    /// As it said last.
+    pub(super) security: twinrail_proto::grpc::v1::Security,
     /// Whether it follows a leader, or leads; None: it does not say.
     pub(super) follows: Option<bool>,
     /// How many that vote answer it, itself among them, and how many vote.

@@ -12,7 +12,7 @@ use twinrail_failover::Health;
 use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::internal::v1::raft_service_client::RaftServiceClient;
 use twinrail_proto::grpc::internal::v1::{DescribeStoreRequest, DescribeStoreResponse};
-use twinrail_proto::grpc::v1::Carrier;
+use twinrail_proto::grpc::v1::{Carrier, Security};
 use twinrail_raft_store::state::{Branch, Command, Operation, Vocabulary};
 use twinrail_raft_store::store::disk_used;
 
@@ -122,11 +122,14 @@ impl Core {
         let (mut ahead, mut disk_used, mut vocabulary) = (None, 0, Vocabulary::FIRST_RELEASE);
         let (mut elsewhere, mut stays, mut reaches, mut hears) = (None, None, (0, 0, 0), (0, 0));
         let (mut follows, mut applied, mut carrier) = (None, Position::default(), None);
+        let mut security = None;
         let answer = match answer.await {
             Ok(answer) => {
                 let (clock, here) = (answer.get_ref().clock, asked_at.midpoint(unix_millis()));
                 ahead = (clock > 0).then(|| clock.cast_signed() - here.cast_signed());
                 (disk_used, carrier) = (answer.get_ref().disk_used, answer.get_ref().carrier.clone());
+                // Releases that do not say it are open.
+                security = Some(answer.get_ref().security().max(Security::Open));
                 applied = read_position(answer.get_ref().applied_in, answer.get_ref().applied);
                 // One that votes alone may be an old copy, which gives way.
                 if answer.get_ref().voters > 1 {
@@ -163,6 +166,7 @@ impl Core {
         }
         told.ahead = ahead.or(told.ahead);
         (told.disk_used, told.carrier) = (disk_used, carrier);
+        told.security = security.unwrap_or(told.security);
         told.vocabulary = Some(vocabulary);
         told.elsewhere = elsewhere;
         (told.hears, told.follows) = (hears, follows);
@@ -230,6 +234,10 @@ impl Core {
     }
 
     pub fn directors_without(&self, needed: Vocabulary) -> Vec<Name> {
+        // No director of an older release can speak with a secure one.
+        if self.security.mode == crate::config::Mode::Secure && needed <= Vocabulary::ACCESS {
+            return Vec::new();
+        }
         let fresh: BTreeSet<Name> = {
             let state = self.state.read();
             if state.vocabulary() >= needed {
@@ -285,6 +293,14 @@ impl Core {
     /// How full the disk with a director's store is, in per cent; 0: not known.
     pub fn disk_of(&self, id: u64) -> u32 {
         if id == self.own_id { self.own_disk() } else { self.peers.told.lock().get(&id).map_or(0, |it| it.disk_used) }
+    }
+
+    pub fn security_of(&self, id: u64) -> Security {
+        if id == self.own_id {
+            self.security.shown()
+        } else {
+            self.peers.told.lock().get(&id).map(|it| it.security).unwrap_or_default()
+        }
     }
 
     /// What carries a director's frames; None: it has not said it.

@@ -228,6 +228,7 @@ impl RaftService for RaftEndpoint {
             clock: unix_millis(),
             disk_used,
             carrier: peers.own_carrier.lock().clone(),
+            security: self.core.security.shown().into(),
             vocabulary: Vocabulary::NEWEST.0,
             branches: write_branches(&own),
             stays: would_lose || peers.history.stays.load(Ordering::Relaxed),

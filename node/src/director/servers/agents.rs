@@ -3,22 +3,26 @@
 
 use std::sync::Arc;
 
+use futures::future::OptionFuture;
 use tokio::sync::{Notify, mpsc};
 use tokio::time::Instant;
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
 use twinrail_control::{AgentEvent, Event};
-use twinrail_proto::domain::{Name, RailAddresses, Revision};
+use twinrail_proto::domain::{KeyId, Name, RailAddresses, Revision};
 use twinrail_proto::grpc::convert::timestamp;
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::agent_service_server::AgentService;
 use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMessage, Released};
-use twinrail_raft_store::state::{Operation, State};
+use twinrail_raft_store::state::{Operation, Rejection, State};
 
 use super::claims::{ClaimError, known_elsewhere};
 use super::held::{REGISTER_TIMEOUT, lay_to_rest};
+use super::renewal::Renewal;
 use crate::clock;
+use crate::director::access::caller::{Caller, Certified};
+use crate::director::access::security::Refusal;
 use crate::director::calls::cluster::Cluster;
 use crate::director::calls::message::CallError;
 use crate::director::control::convert::server_paths;
@@ -33,6 +37,23 @@ pub struct AgentEndpoint {
 }
 
 impl AgentEndpoint {
+    /// A known key is the server's, whatever its certificate says. Another key needs a certificate for this name that is in date.
+    fn check_certificate(&self, called: &Name, caller: &Certified) -> Result<(), Status> {
+        let (holder, key, state) =
+            (&caller.certificate.principal.name, caller.certificate.key.id(), self.core.state.read());
+        let problem = match caller.dates {
+            _ if state.server_called(called).is_some_and(|it| it.key == Some(key)) => return Ok(()),
+            _ if holder != called => {
+                format!("this machine has joined as server '{holder}', and cannot be server '{called}'")
+            }
+            _ if state.is_revoked(key) => Rejection::KeyRevoked { server: called.clone() }.to_string(),
+            Err(dates) => format!("{dates}; this cluster does not know its key, so join again if the clocks are right"),
+            Ok(()) => return Ok(()),
+        };
+        self.core.security.count(Refusal::Denied);
+        Err(Status::permission_denied(problem))
+    }
+
     /// A server that follows a cluster of the same name from before has other epochs for the same adapters: it would do nothing
     /// that it is told here. If no cluster is founded yet, the server waits: otherwise it would join the new one.
     async fn check_founding(&self, server: &Name, request: &AttachRequest) -> Result<(), Status> {
@@ -65,12 +86,13 @@ impl AgentEndpoint {
         if let Some(server) = machine.server(&self.core.state.read()) {
             return Ok(server);
         }
-        let Attaching { called, machine_id, rails } = machine;
+        let Attaching { called, machine_id, rails, key } = machine;
         let known = known_elsewhere(&self.core.state.read(), called, machine_id, *rails);
         if let Some((server, known)) = known.filter(|_| copy) {
             return Err(self.refusal(CallError::Claim(ClaimError::Copy { server, known, here: *rails })));
         }
-        let operation = Operation::AttachServer { name: called.clone(), machine_id: machine_id.clone(), rails: *rails };
+        let operation =
+            Operation::AttachServer { name: called.clone(), machine_id: machine_id.clone(), rails: *rails, key: *key };
         let (cluster, deadline) = (Cluster::new(self.core.clone()), Instant::now() + REGISTER_TIMEOUT);
         let done = cluster.apply(operation, format!("server {called}"), deadline).await;
         let done = done.map_err(|error| self.refusal(error))?;
@@ -100,21 +122,24 @@ struct Attaching {
     called: Name,
     machine_id: String,
     rails: RailAddresses,
+    /// None: it has no certificate, and this director accepts that.
+    key: Option<KeyId>,
 }
 
 impl Attaching {
-    fn read(request: &AttachRequest) -> Result<Self, Status> {
+    fn read(request: &AttachRequest, key: Option<KeyId>) -> Result<Self, Status> {
         let called =
             Name::new(&request.server).map_err(|error| Status::invalid_argument(format!("server: {error}")))?;
         let rails = RailAddresses { a: address("rail_a", &request.rail_a)?, b: address("rail_b", &request.rail_b)? };
-        Ok(Self { called, machine_id: request.machine_id.clone(), rails })
+        Ok(Self { called, machine_id: request.machine_id.clone(), rails, key })
     }
 
     /// The server that it is, if that is registered as it says.
     fn server(&self, state: &State) -> Option<Name> {
         let known = state.server_called(&self.called)?;
         let same = known.machine_id.as_ref() == Some(&self.machine_id) && known.rails == Some(self.rails);
-        (same && *known.name_there() == self.called).then(|| known.name.clone())
+        let has_key = self.key.is_none() || self.key == known.key;
+        (same && has_key && *known.name_there() == self.called).then(|| known.name.clone())
     }
 }
 
@@ -127,12 +152,13 @@ impl AgentService for AgentEndpoint {
     type AttachStream = ReceiverStream<Result<DirectorMessage, Status>>;
 
     async fn attach(&self, request: Request<Streaming<AgentMessage>>) -> Result<Response<Self::AttachStream>, Status> {
-        let mut incoming = request.into_inner();
+        let (caller, mut incoming) = (Caller::of(request.extensions()), request.into_inner());
         let first = incoming.next().await.ok_or_else(|| Status::invalid_argument("the stream ended at once"))??;
         let Some(Message::Attach(attach)) = first.message else {
             return Err(Status::invalid_argument("the first message must be AttachRequest"));
         };
-        let machine = Attaching::read(&attach)?;
+        let machine = Attaching::read(&attach, caller.certified().map(|it| it.certificate.key.id()))?;
+        caller.certified().map_or(Ok(()), |it| self.check_certificate(&machine.called, it))?;
         self.check_founding(&machine.called, &attach).await?;
         let server = self.register(&machine, attach.copy).await?;
         self.core.claims.settled(&server, machine.rails);
@@ -141,11 +167,19 @@ impl AgentService for AgentEndpoint {
         tracing::info!(%server, session, "an agent attached");
         let (sender, receiver) = mpsc::channel(OUTGOING);
         let core = self.core.clone();
+        let certified = core.security.keys.clone().zip(caller.certified());
+        let renewal = certified.map(|(keys, it)| Renewal::new(keys, machine.called.clone(), it.certificate.clone()));
         // In a task, because a call can be dropped at any await, and a session must end.
         tokio::spawn(async move {
             core.control.send(Event::Agent { server: server.clone(), session, event: AgentEvent::Attached }).await;
-            tokio::spawn(push(core.clone(), machine, (server.clone(), session), wake, sender));
-            listen(core, server, session, incoming).await;
+            let pushing = push(core.clone(), (&machine, renewal), (server.clone(), session), wake, sender);
+            // Whoever is not the server any more is not heard any more either.
+            tokio::select! {
+                () = pushing => {}
+                () = listen(&core, &machine, &server, session, incoming) => {}
+            }
+            detach(&core, &server, session).await;
+            tracing::info!(%server, session, "an agent detached");
         });
         Ok(Response::new(ReceiverStream::new(receiver)))
     }
@@ -154,27 +188,32 @@ impl AgentService for AgentEndpoint {
 /// Sends the assignment whenever it differs from what was sent last, as long as the machine is the server.
 async fn push(
     core: SharedCore,
-    machine: Attaching,
+    (machine, mut renewal): (&Attaching, Option<Renewal>),
     (server, session): (Name, u64),
     wake: Arc<Notify>,
     sender: mpsc::Sender<Result<DirectorMessage, Status>>,
 ) {
     let mut last: Option<DirectorMessage> = None;
     loop {
+        let due = renewal.as_ref().map(|it| it.due);
         tokio::select! {
             () = wake.notified() => {}
+            Some(()) = OptionFuture::from(due.map(tokio::time::sleep_until)), if due.is_some() => {}
             () = sender.closed() => return,
         }
         if machine.server(&core.state.read()).as_ref() != Some(&server) {
-            detach(&core, &server, session).await;
-            let _ = sender.send(Err(Status::aborted("this machine is not the server any more: attach anew"))).await;
+            let _ = sender.try_send(Err(Status::aborted("this machine is not the server any more: attach anew")));
             return;
         }
-        let message = super::assignment::assignment(&core, &server);
+        let mut message = super::assignment::assignment(&core, &server);
+        if let Some(renewal) = &mut renewal {
+            renewal.add_to(&mut message);
+            core.agents.on_certificate(&server, session, renewal.certificate_ends());
+        }
         let same = last.as_ref().is_some_and(|last| {
             last.profiles == message.profiles && last.directors == message.directors && last.timing == message.timing
         });
-        if !same && sender.send(Ok(message.clone())).await.is_err() {
+        if !(same && message.certificate.is_empty()) && sender.send(Ok(message.clone())).await.is_err() {
             return;
         }
         last = Some(message);
@@ -182,24 +221,24 @@ async fn push(
 }
 
 /// Takes the agent's reports until its stream ends.
-async fn listen(core: SharedCore, server: Name, session: u64, mut incoming: Streaming<AgentMessage>) {
+async fn listen(core: &Core, machine: &Attaching, server: &Name, session: u64, mut incoming: Streaming<AgentMessage>) {
     let send = |event| core.control.send(Event::Agent { server: server.clone(), session, event });
     while let Some(Ok(AgentMessage { message: Some(message) })) = incoming.next().await {
         match message {
+            // `push` cannot end the session while the agent reads nothing.
+            _ if machine.server(&core.state.read()).as_ref() != Some(server) => {}
             Message::Paths(report) => {
-                core.agents.on_paths(&server, session, &report);
+                core.agents.on_paths(server, session, &report);
                 send(AgentEvent::Paths(server_paths(&report))).await;
             }
             Message::Released(Released { profile, revision }) => {
                 let Ok(profile) = Name::new(profile) else { continue };
                 send(AgentEvent::Released { profile, revision: Revision(revision) }).await;
             }
-            Message::Devices(report) => core.agents.on_devices(&server, session, report),
+            Message::Devices(report) => core.agents.on_devices(server, session, report),
             Message::Attach(_) => break,
         }
     }
-    detach(&core, &server, session).await;
-    tracing::info!(%server, session, "an agent detached");
 }
 
 async fn detach(core: &Core, server: &Name, session: u64) {

@@ -25,6 +25,7 @@ pub fn assignment(core: &Core, server: &Name) -> DirectorMessage {
         profiles: profiles.collect(),
         founded: state.founded_at().unwrap_or_default(),
         timing: state.timing().map(timing),
+        ..DirectorMessage::default()
     }
 }
 

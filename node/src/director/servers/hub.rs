@@ -10,6 +10,7 @@ use twinrail_proto::domain::{AdapterId, Epoch, Name, Revision};
 use twinrail_proto::grpc::internal::v1::device_report::Device;
 use twinrail_proto::grpc::internal::v1::{DeviceReport, Lun, PathReport, VhbaPath};
 use twinrail_proto::grpc::v1::Carrier;
+use twinrail_security::Seconds;
 
 #[derive(Default)]
 pub struct AgentHub {
@@ -28,6 +29,8 @@ struct Attached {
     carriers: BTreeMap<AdapterId, Carrier>,
     /// The problems of the server's rails.
     rails: Vec<String>,
+    /// None: the agent has no certificate.
+    certificate_ends: Option<Seconds>,
 }
 
 /// A vHBA as its server's agent has it.
@@ -61,6 +64,20 @@ impl AgentHub {
 
     pub fn attached(&self, server: &Name) -> bool {
         self.agents.lock().contains_key(server)
+    }
+
+    /// Whether the server's agent is attached without a certificate.
+    pub fn is_open(&self, server: &Name) -> bool {
+        self.agents.lock().get(server).is_some_and(|it| it.certificate_ends.is_none())
+    }
+
+    /// When the certificate of each attached server ends.
+    pub fn certificates(&self) -> Vec<(Name, Seconds)> {
+        self.agents.lock().iter().filter_map(|(server, it)| Some((server.clone(), it.certificate_ends?))).collect()
+    }
+
+    pub(super) fn on_certificate(&self, server: &Name, session: u64, ends: Seconds) {
+        self.update(server, session, |agent| agent.certificate_ends = Some(ends));
     }
 
     /// The highest revision and epoch that servers have followed, among those that refuse their assignments as too old.

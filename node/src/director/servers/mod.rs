@@ -12,3 +12,4 @@ pub mod assignment;
 pub mod claims;
 pub mod held;
 pub mod hub;
+mod renewal;

@@ -23,6 +23,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use twinrail_datapath::seal::Keyring;
 use twinrail_datapath::{Bell, Clock, Nanos, Priority, Waiter};
 use twinrail_failover::lease::grantor_wait;
 use twinrail_proto::domain::{Name, RailAddresses, San};
@@ -30,7 +31,7 @@ use twinrail_proto::rail::ClusterTag;
 use twinrail_proto::rail::command::COMMAND_PORT;
 use twinrail_raft_store::store::StateView;
 use twinrail_storage::commands::rdma::DataPorts;
-use twinrail_storage::commands::tcp::{Listening, TcpTargets};
+use twinrail_storage::commands::tcp::{Listening, Refusals, TcpTargets};
 
 pub use home::Facts;
 pub use sans::Renew;
@@ -46,6 +47,7 @@ use thread::Carrier;
 pub struct Vhbas {
     own: Name,
     pub(crate) shared: Arc<SharedStatus>,
+    pub(crate) refusals: Arc<Refusals>,
     sans: Sans,
     /// None: nobody carries.
     thread: Option<JoinHandle<()>>,
@@ -58,6 +60,7 @@ pub struct Setting {
     pub rails: RailAddresses,
     /// By which command data go on rails over verbs.
     pub data: DataPorts,
+    pub keyring: Keyring,
     /// See [`Tempo::longest_pause`](twinrail_datapath::Tempo::longest_pause).
     pub longest_pause: Duration,
     pub skip_fence: bool,
@@ -67,11 +70,11 @@ impl Vhbas {
     /// Carries none, and adopts every table as it comes: for a simulation, which has no SANs.
     pub fn idle(own: Name) -> io::Result<Self> {
         let shared = Arc::new(SharedStatus::new(Bell::unheard()?));
-        Ok(Self { own, shared, sans: Sans::default(), thread: None })
+        Ok(Self { own, shared, refusals: Arc::default(), sans: Sans::default(), thread: None })
     }
 
     pub fn start(setting: Setting) -> io::Result<Self> {
-        let Setting { own, cluster, rails, data, longest_pause, skip_fence } = setting;
+        let Setting { own, cluster, rails, data, keyring, longest_pause, skip_fence } = setting;
         let longest_pause = longest_pause.as_nanos() as Nanos;
         if skip_fence {
             tracing::error!(
@@ -80,7 +83,8 @@ impl Vhbas {
             );
         }
         let servers = BTreeMap::new();
-        let targets = TcpTargets::listen(Listening { addresses: rails, port: COMMAND_PORT, data, servers })?;
+        let targets = TcpTargets::listen(Listening { addresses: rails, port: COMMAND_PORT, data, servers, keyring })?;
+        let refusals = targets.refusals();
         let waiter = Waiter::new(&targets.fd())?;
         let shared = Arc::new(SharedStatus::new(waiter.bell()));
         let place =
@@ -95,7 +99,7 @@ impl Vhbas {
             }
         };
         let thread = Some(std::thread::Builder::new().name("vhbas".into()).spawn(run)?);
-        Ok(Self { own, shared, sans: Sans::new(skip_fence), thread })
+        Ok(Self { own, shared, refusals, sans: Sans::new(skip_fence), thread })
     }
 
     /// Gives the thread what the state says. The numbers of the tables must grow.

@@ -24,6 +24,7 @@ mod server;
 mod stamp;
 mod template;
 mod timing;
+mod user;
 
 pub use adapter::{
     read_mtu, read_vlan, read_vnic, read_vnic_template, read_wwn_source, settings_of, vhba_like, vnic_like, write_vhba,
@@ -44,3 +45,4 @@ pub use server::{read_rail_addresses, read_server, write_rail_addresses, write_s
 pub use stamp::{Stamp, duration, etag, parse_etag, timestamp};
 pub use template::{read_map, read_template, write_template};
 pub use timing::{read_timing, write_timing};
+pub use user::{read_user, write_role, write_user};

@@ -9,7 +9,7 @@ use super::{Path, Problems, Stamp, etag, resource_name, timestamp};
 const MAX_MACHINE_ID: usize = 128;
 
 pub fn write_server(server: &Server, stamp: Stamp) -> v1::Server {
-    let Server { name, machine_id, rails, spare, max_adapters, forgotten_machines: _, renamed_from: _ } = server;
+    let Server { name, machine_id, rails, spare, max_adapters, forgotten_machines: _, renamed_from: _, key } = server;
     v1::Server {
         name: resource_name(ResourceKind::Server, name),
         machine_id: machine_id.clone().unwrap_or_default(),
@@ -20,6 +20,7 @@ pub fn write_server(server: &Server, stamp: Stamp) -> v1::Server {
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
         problems: Vec::new(),
+        key: key.map(String::from).unwrap_or_default(),
     }
 }
 
@@ -34,6 +35,7 @@ pub fn read_server(message: v1::Server, name: Name, at: &Path<'_>, problems: &mu
         create_time: _,
         update_time: _,
         problems: _,
+        key: _,
     } = message;
     let machine_id = read_machine_id(machine_id, &at.field("machine_id"), problems);
     let rails = match rails {
@@ -43,7 +45,7 @@ pub fn read_server(message: v1::Server, name: Name, at: &Path<'_>, problems: &mu
     let max_adapters = read_max_adapters(max_adapters, &at.field("max_adapters"), problems);
     let (machine_id, rails, max_adapters) = (machine_id?, rails?, max_adapters?);
     let (forgotten_machines, renamed_from) = Default::default();
-    Some(Server { name, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from })
+    Some(Server { name, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from, key: None })
 }
 
 pub fn write_rail_addresses(rails: &RailAddresses) -> v1::RailAddresses {

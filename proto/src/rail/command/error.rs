@@ -19,4 +19,6 @@ pub enum CommandError {
     Unknown { field: &'static str, value: u64 },
     #[error("{field} is not a name")]
     NoName { field: &'static str },
+    #[error("a message has a wrong seal")]
+    Forged,
 }

@@ -15,7 +15,9 @@ mod servers;
 
 use std::collections::BTreeSet;
 
-use twinrail_proto::domain::{AdapterId, DirectorId, MacAddress, Name, ResourceKey, Revision, Timing, UnixMillis, Wwn};
+use twinrail_proto::domain::{
+    AdapterId, DirectorId, KeyId, MacAddress, Name, ResourceKey, Revision, Timing, UnixMillis, Wwn,
+};
 
 use super::identity::Drawing;
 use super::index::Index;
@@ -56,6 +58,8 @@ pub(super) struct Extras {
     pub timing: Option<Timing>,
     /// Its id may not be given again.
     pub retired_director: Option<DirectorId>,
+    pub revoked_key: Option<KeyId>,
+    pub spent_token: Option<u64>,
     pub renamed_profile: Option<(Name, Name)>,
     pub renamed_san: Option<(Name, Name)>,
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use twinrail_proto::domain::{
     AdminState, Binding, BindingPhase, Director, DirectorRole, Epoch, FailoverReceipt, Home, Lan, LunChoice, LunNumber,
     MacSource, Name, Pool, PoolRanges, Profile, QosPolicy, RailAddresses, San, SanDisk, SanFence, SanSpec, Server,
-    Template, TemplateMode, Vhba, VhbaTemplate, Vnic, VnicTemplate, WwnSource,
+    Template, TemplateMode, User, Vhba, VhbaTemplate, Vnic, VnicTemplate, WwnSource,
 };
 
 use super::{Described, Effect, Field, compare_each, field, optional};
@@ -36,13 +36,21 @@ fn rail_fields(rails: &RailAddresses) -> [Field; 2] {
 
 impl Described for Server {
     fn fields(&self) -> Vec<Field> {
-        let Server { name: _, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from } = self;
+        let Server { name: _, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from, key } = self;
         let mut fields = Vec::from_iter(optional("machine_id", machine_id));
         fields.extend(rails.iter().flat_map(rail_fields));
         fields.extend([field("spare", spare), field("max_adapters", max_adapters)]);
         fields.extend(forgotten_machines.iter().map(|it| field(format!("forgotten_machines[{it}]"), "yes")));
         fields.extend(optional("renamed_from", renamed_from));
+        fields.extend(optional("key", key));
         fields
+    }
+}
+
+impl Described for User {
+    fn fields(&self) -> Vec<Field> {
+        let User { name: _, roles, key } = self;
+        roles.iter().map(|it| field(format!("roles[{it}]"), "yes")).chain(optional("key", key)).collect()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use twinrail_proto::domain::{
     AdapterKind, Lan, MacSource, Name, Pool, Profile, QosPolicy, ResourceKey, ResourceKind, Revision, San, Template,
-    WwnSource,
+    User, WwnSource,
 };
 
 use super::{directors, profiles, servers};
@@ -21,6 +21,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, key: &ResourceKey, if_match: Option<
         ResourceKind::Pool => remove_unused::<Pool>(draft, key, if_match),
         ResourceKind::QosPolicy => remove_unused::<QosPolicy>(draft, key, if_match),
         ResourceKind::Template => remove_unused::<Template>(draft, key, if_match),
+        ResourceKind::User => remove_unused::<User>(draft, key, if_match),
     }
 }
 

@@ -14,6 +14,7 @@ mod receipts;
 mod rename;
 mod servers;
 mod templates;
+mod users;
 mod vhbas;
 mod vnic_settings;
 mod vnics;
@@ -67,7 +68,12 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         UpdateServer { server, if_match } => servers::update(draft, server, *if_match),
         ForgetMachine { server, if_match } => servers::forget_machine(draft, server, *if_match),
         DeleteServer { name, if_match } => servers::delete(draft, name, *if_match),
-        AttachServer { name, machine_id, rails } => servers::attach(draft, name, machine_id, *rails),
+        AttachServer { name, machine_id, rails, key } => servers::attach(draft, name, machine_id, *rails, *key),
+        JoinServer { name, key, token } => servers::join(draft, name, *key, *token),
+        CreateUser(user) => users::create(draft, user),
+        UpdateUser { user, if_match } => users::update(draft, user, *if_match),
+        SetUserKey { user, key } => users::set_key(draft, user, *key),
+        NoteToken { .. } | NoteRefusal { .. } => Ok(()),
         CreateLan(lan) => networks::create_lan(draft, lan),
         UpdateLan { lan, if_match } => networks::update_lan(draft, lan, *if_match),
         CreateSan(san) => networks::create_san(draft, san),

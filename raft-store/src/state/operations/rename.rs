@@ -2,7 +2,7 @@
 
 use twinrail_proto::domain::{
     AdapterKind, BindingPhase, Director, Lan, MacSource, Name, Pool, Profile, QosPolicy, ResourceKey, ResourceKind,
-    Revision, San, Server, Template, Vhba, Vnic, WwnSource,
+    Revision, San, Server, Template, User, Vhba, Vnic, WwnSource,
 };
 
 use super::adapters::{check_changeable, id_of};
@@ -51,6 +51,10 @@ pub(super) fn rename(
             directors::check_is_no_home(draft, from)?;
             draft.create(Director { name: to.clone(), ..director })?;
             directors::change_uplinks(draft, from, Some(to))?;
+        }
+        ResourceKind::User => {
+            let user = take::<User>(draft, from, if_match)?;
+            return draft.create(User { name: to.clone(), ..user });
         }
         // Nothing refers to a profile.
         ResourceKind::Profile => return profile(draft, from, to, if_match),

@@ -1,6 +1,6 @@
-//! Servers: created by the operator, or by the first agent that attaches.
+//! Servers: created by the operator, by a machine that joins, or by the first agent that attaches.
 
-use twinrail_proto::domain::{MAX_ADAPTERS_PER_SERVER, Name, Profile, RailAddresses, Revision, Server};
+use twinrail_proto::domain::{KeyId, MAX_ADAPTERS_PER_SERVER, Name, Profile, RailAddresses, Revision, Server};
 
 use super::checks::{check_machine_text, check_rails, check_text, invalid, other_rails};
 use crate::state::Rejection;
@@ -52,11 +52,11 @@ pub(super) fn update(draft: &mut Draft<'_>, server: &Server, if_match: Option<Re
     let rails = server.rails.or(before.rails);
     let (forgotten_machines, renamed_from) =
         (std::mem::take(&mut before.forgotten_machines), before.renamed_from.take());
-    *before = Server { machine_id, rails, forgotten_machines, renamed_from, ..server.clone() };
+    *before = Server { machine_id, rails, forgotten_machines, renamed_from, key: before.key, ..server.clone() };
     Ok(())
 }
 
-/// Its addresses go too: another server may have them from now on.
+/// Its addresses go too: another server may have them from now on. Its key is revoked.
 pub(super) fn forget_machine(draft: &mut Draft<'_>, name: &Name, if_match: Option<Revision>) -> Result<(), Rejection> {
     draft.check_etag::<Server>(name, if_match)?;
     let server = draft.edit::<Server>(name)?;
@@ -64,6 +64,7 @@ pub(super) fn forget_machine(draft: &mut Draft<'_>, name: &Name, if_match: Optio
     server.forgotten_machines.extend(server.machine_id.take());
     let too_many = server.forgotten_machines.len().saturating_sub(MAX_FORGOTTEN_MACHINES);
     server.forgotten_machines.drain(..too_many);
+    draft.extras.revoked_key = server.key.take();
     Ok(())
 }
 
@@ -71,6 +72,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, name: &Name, if_match: Option<Revisi
     draft.check_etag::<Server>(name, if_match)?;
     let users = occupants(draft, name).map(|profile| Profile::key(&profile.name).to_string());
     draft.check_unreferenced(Server::key(name), users)?;
+    draft.extras.revoked_key = draft.require::<Server>(name)?.key;
     draft.remove::<Server>(name);
     Ok(())
 }
@@ -81,17 +83,16 @@ pub(super) fn attach(
     called: &Name,
     machine_id: &str,
     rails: RailAddresses,
+    key: Option<KeyId>,
 ) -> Result<(), Rejection> {
     check_text("machine_id", machine_id, MAX_MACHINE_TEXT)?;
-    let known = draft.all::<Server>().find(|it| it.name == *called || it.renamed_from.as_ref() == Some(called));
-    let known = known.cloned();
+    let known = find(draft, called);
     let name = known.as_ref().map_or(called, |it| &it.name).clone();
     check_rails("rails", &rails, other_rails(draft, &Server::key(&name), rails))?;
     let (machine_id, rails) = (Some(machine_id.to_owned()), Some(rails));
     let Some(known) = known else {
-        let (spare, max_adapters) = (false, MAX_ADAPTERS_PER_SERVER as u32);
-        let (forgotten_machines, renamed_from) = Default::default();
-        return draft.create(Server { name, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from });
+        key.map_or(Ok(()), |key| check_key(draft, &name, key))?;
+        return draft.create(Server { machine_id, rails, key, ..unknown(name) });
     };
     if known.forgotten_machines.iter().any(|it| Some(it) == machine_id.as_ref()) {
         return Err(Rejection::MachineForgotten { server: name });
@@ -102,9 +103,50 @@ pub(super) fn attach(
             false => Rejection::FormerName { name: called.clone(), server: name },
         });
     }
+    key.map_or(Ok(()), |key| check_key(draft, &name, key))?;
     let renamed_from = known.renamed_from.clone().filter(|it| it == called);
-    draft.put(Server { machine_id, rails, renamed_from, ..known });
+    draft.put(Server { machine_id, rails, renamed_from, key: key.or(known.key), ..known });
     Ok(())
+}
+
+/// The same key again changes nothing: the machine may not have got the first answer.
+pub(super) fn join(draft: &mut Draft<'_>, called: &Name, key: KeyId, token: u64) -> Result<(), Rejection> {
+    let known = find(draft, called);
+    if known.as_ref().is_some_and(|it| it.key == Some(key)) {
+        return Ok(());
+    }
+    if draft.record().spent_tokens.contains(&token) {
+        return Err(Rejection::TokenSpent { server: called.clone() });
+    }
+    check_key(draft, known.as_ref().map_or(called, |it| &it.name), key)?;
+    draft.extras.spent_token = Some(token);
+    match known {
+        // A forgotten machine is kept out by its key from now on, so it may be the one that joins.
+        Some(known) => draft.put(Server { key: Some(key), forgotten_machines: Default::default(), ..known }),
+        None => draft.create(Server { key: Some(key), ..unknown(called.clone()) })?,
+    }
+    Ok(())
+}
+
+fn find(draft: &Draft<'_>, called: &Name) -> Option<Server> {
+    draft.all::<Server>().find(|it| it.name == *called || it.renamed_from.as_ref() == Some(called)).cloned()
+}
+
+fn unknown(name: Name) -> Server {
+    let (machine_id, rails, forgotten_machines, renamed_from, key) = Default::default();
+    let (spare, max_adapters) = (false, MAX_ADAPTERS_PER_SERVER as u32);
+    Server { name, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from, key }
+}
+
+/// A server has one key, and a key is of one server, once.
+fn check_key(draft: &Draft<'_>, name: &Name, key: KeyId) -> Result<(), Rejection> {
+    let of_another = draft.all::<Server>().any(|it| it.key == Some(key) && it.name != *name);
+    match draft.get::<Server>(name).and_then(|it| it.key) {
+        Some(known) if known == key => Ok(()),
+        Some(_) => Err(Rejection::ServerClaimed { server: name.clone() }),
+        None if of_another || draft.base.is_revoked(key) => Err(Rejection::KeyRevoked { server: name.clone() }),
+        None => Ok(()),
+    }
 }
 
 fn check(draft: &Draft<'_>, server: &Server) -> Result<(), Rejection> {

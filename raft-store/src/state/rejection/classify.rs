@@ -71,6 +71,8 @@ impl Rejection {
             Self::DeviceNameTaken { .. } => (FailedPrecondition, "DEVICE_NAME_TAKEN"),
             Self::ServerClaimed { .. } => (PermissionDenied, "SERVER_CLAIMED"),
             Self::MachineForgotten { .. } => (PermissionDenied, "MACHINE_FORGOTTEN"),
+            Self::KeyRevoked { .. } => (PermissionDenied, "KEY_REVOKED"),
+            Self::TokenSpent { .. } => (PermissionDenied, "TOKEN_SPENT"),
             Self::FormerName { .. } => (AlreadyExists, "FORMER_NAME"),
             Self::StoreClaimed { .. } => (PermissionDenied, "DIRECTOR_CLAIMED"),
             Self::AddressTaken { .. } => (AlreadyExists, "ADDRESS_TAKEN"),
@@ -156,6 +158,8 @@ impl Rejection {
             | Self::DeviceNameTaken { server, .. }
             | Self::ServerClaimed { server }
             | Self::FormerName { server, .. }
+            | Self::KeyRevoked { server }
+            | Self::TokenSpent { server }
             | Self::MachineForgotten { server } => Some((ResourceKind::Server, server)),
             Self::StoreClaimed { director }
             | Self::DirectorIsHome { director, .. }

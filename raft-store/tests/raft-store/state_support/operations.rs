@@ -40,10 +40,18 @@ pub fn parse_operation(verb: &str, words: &mut Line<'_>, state: &State) -> Opera
         "attach" => {
             let (name, machine_id) = (words.name(), words.next().to_owned());
             let rails = RailAddresses { a: parse(words.next()), b: parse(words.next()) };
-            Operation::AttachServer { name, machine_id, rails }
+            Operation::AttachServer { name, machine_id, rails, key: words.number("key").map(key_id) }
+        }
+        "join" => {
+            let (name, token) = (words.name(), words.number("token").expect("token="));
+            Operation::JoinServer { name, key: key_id(words.number("key").expect("key=")), token }
         }
         _ => parse_networks(verb, words, state, if_match),
     }
+}
+
+fn key_id(number: u64) -> twinrail_proto::domain::KeyId {
+    twinrail_proto::domain::KeyId(u128::from(number).to_be_bytes())
 }
 
 /// `web-1/eth0=MAC@57`, `db/hba0=WWPN+WWNN@58`: what a server has, and the adapter's number.
@@ -228,6 +236,7 @@ fn server(words: &mut Line<'_>) -> Server {
         spare: words.flag("spare"),
         max_adapters: words.number("max").unwrap_or(256) as u32,
         forgotten_machines: Vec::new(),
+        key: None,
         renamed_from: None,
     }
 }

@@ -153,6 +153,7 @@ fn create_server(name: &Name) -> Command {
         spare: false,
         max_adapters: 8,
         forgotten_machines: Vec::new(),
+        key: None,
         renamed_from: None,
     };
     let request_id = Some(RequestId(format!("create-{name}")));

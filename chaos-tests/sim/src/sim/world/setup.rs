@@ -87,7 +87,16 @@ fn director(number: u8, name: &Name, params: &Params) -> Director {
 fn server(number: u8, name: &Name) -> Server {
     let (machine_id, rails) = (Some(format!("machine-{name}")), Some(rails(number + 101)));
     let (forgotten_machines, renamed_from) = Default::default();
-    Server { name: name.clone(), machine_id, rails, spare: false, max_adapters: 64, forgotten_machines, renamed_from }
+    Server {
+        name: name.clone(),
+        machine_id,
+        rails,
+        spare: false,
+        max_adapters: 64,
+        forgotten_machines,
+        renamed_from,
+        key: None,
+    }
 }
 
 fn rails(host: u8) -> RailAddresses {

@@ -4,9 +4,11 @@ use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 
 use twinrail_datapath::Nanos;
+use twinrail_datapath::seal::Keyring;
 use twinrail_datapath_sys::{Epoll, Events, begin_connection};
 use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
 
+use super::opening::Opening;
 use super::wire::{Seen, Wire};
 use super::{NO_TIME, READY_AT_ONCE};
 use crate::commands::initiator::Effect;
@@ -23,6 +25,7 @@ pub struct AgentAddresses {
     pub port: u16,
     /// By which data go on rails over verbs.
     pub data: DataPorts,
+    pub keyring: Keyring,
 }
 
 /// An initiator with its connection.
@@ -139,7 +142,7 @@ impl TcpInitiator {
         let to = self.addresses.directors.get(&director).ok_or_else(unknown)?.on(rail);
         let transfer = self.addresses.data.transfer(rail, true)?;
         let stream = begin_connection(Some(self.addresses.own.on(rail)), SocketAddr::new(to, self.addresses.port))?;
-        Wire::new(stream, &self.epoll, link.0, true, transfer)
+        Wire::new(stream, &self.epoll, link.0, (true, Opening::of_server(&self.addresses.keyring, to)), transfer)
     }
 
     fn lose(&mut self, link: LinkId, now: Nanos) {

@@ -2,14 +2,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
 use std::os::fd::{AsFd, BorrowedFd};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use twinrail_datapath::Nanos;
+use twinrail_datapath::seal::Keyring;
 use twinrail_datapath_sys::{Epoll, Events, set_backlog};
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Rail, RailAddresses};
-use twinrail_proto::rail::command::{Body, Head, RefusalCause, Refused};
+use twinrail_proto::rail::command::{Body, CommandError, Head, RefusalCause, Refused};
 
-use super::wire::{Seen, Wire};
+use super::opening::Opening;
+use super::wire::{Seen, Wire, WireError};
 use super::{NO_TIME, READY_AT_ONCE};
 use crate::commands::rdma::DataPorts;
 use crate::commands::target::{Effect, News};
@@ -47,6 +51,31 @@ pub struct Listening {
     pub data: DataPorts,
     /// Whose address is whose, on either rail.
     pub servers: BTreeMap<IpAddr, Name>,
+    pub keyring: Keyring,
+}
+
+/// How many connections were not taken or were ended, by cause.
+#[derive(Debug, Default)]
+pub struct Refusals([AtomicU64; 4]);
+
+impl Refusals {
+    const CAUSES: [&str; 4] = ["unknown_peer", "unsealed", "forged", "malformed"];
+
+    pub fn counts(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        Self::CAUSES.into_iter().zip(self.0.iter().map(|it| it.load(Ordering::Relaxed)))
+    }
+
+    /// None: a stranger.
+    fn count(&self, error: Option<&WireError>) {
+        let cause = match error {
+            None => 0,
+            Some(WireError::Unsealed) => 1,
+            Some(WireError::Forged | WireError::Message(CommandError::Forged)) => 2,
+            Some(WireError::Message(_)) => 3,
+            Some(WireError::Lost(_) | WireError::Closed | WireError::Data(_) | WireError::OtherRail) => return,
+        };
+        self.0[cause].fetch_add(1, Ordering::Relaxed);
+    }
 }
 
 struct Connection {
@@ -63,6 +92,8 @@ pub struct TcpTargets {
     /// Until when a listener rests.
     resting: [Option<Nanos>; 2],
     data: DataPorts,
+    keyring: Keyring,
+    refusals: Arc<Refusals>,
     servers: BTreeMap<IpAddr, Name>,
     epoll: Epoll,
     events: Events,
@@ -83,7 +114,7 @@ pub struct TcpTargets {
 
 impl TcpTargets {
     pub fn listen(listening: Listening) -> io::Result<Self> {
-        let Listening { addresses, port, data, servers } = listening;
+        let Listening { addresses, port, data, servers, keyring } = listening;
         let (epoll, events) = (Epoll::new()?, Events::with_room_for(READY_AT_ONCE));
         let open = |rail: Rail| -> io::Result<TcpListener> {
             let listener = TcpListener::bind(SocketAddr::new(addresses.on(rail), port))?;
@@ -97,6 +128,8 @@ impl TcpTargets {
             listeners,
             resting: [None; 2],
             data,
+            keyring,
+            refusals: Arc::default(),
             servers,
             epoll,
             events,
@@ -109,6 +142,10 @@ impl TcpTargets {
             links: FIRST_LINK,
             turned_away: (0, 0),
         })
+    }
+
+    pub fn refusals(&self) -> Arc<Refusals> {
+        Arc::clone(&self.refusals)
     }
 
     /// Who may connect has changed. Connections from addresses that are not their server's any more end.
@@ -218,13 +255,17 @@ impl TcpTargets {
 
     /// A stranger's connection is closed by dropping it.
     fn take(&mut self, stream: TcpStream, from: IpAddr, rail: Rail, now: Nanos) {
+        if !self.servers.contains_key(&from) {
+            self.refusals.count(None);
+        }
         let Some(peer) = self.servers.get(&from).filter(|_| self.connections.len() < MAX_CONNECTIONS) else {
             return self.turn_away(from, now);
         };
         self.links += 1;
         let link = LinkId(self.links);
         let transfer = self.data.transfer(rail, false);
-        match transfer.and_then(|it| Wire::new(stream, &self.epoll, link.0, false, it)) {
+        let opening = Some(Opening::of_director(&self.keyring, from));
+        match transfer.and_then(|it| Wire::new(stream, &self.epoll, link.0, (false, opening), it)) {
             Ok(wire) => {
                 self.connections.insert(link, Connection { wire, peer: peer.clone(), from, adapter: None });
             }
@@ -251,6 +292,7 @@ impl TcpTargets {
         }
         if let Err(error) = result {
             tracing::info!(link = link.0, %error, "a vHBA's connection ended");
+            self.refusals.count(Some(&error));
             self.lose(link);
         }
     }
@@ -359,7 +401,8 @@ mod tests {
     fn only_those_are_asked_to_whom_something_happened() {
         let addresses = RailAddresses { a: [127, 0, 77, 1].into(), b: [127, 0, 77, 2].into() };
         let (data, servers) = (DataPorts::default(), BTreeMap::new());
-        let mut targets = TcpTargets::listen(Listening { addresses, port: 7404, data, servers }).unwrap();
+        let mut targets =
+            TcpTargets::listen(Listening { addresses, port: 7404, data, servers, keyring: <_>::default() }).unwrap();
         let sessions: Vec<Arc<Resting>> = (0..3)
             .map(|number| {
                 let session = Arc::new(Resting {

@@ -7,14 +7,15 @@
 //! ```
 //!
 //! One thread uses each, and neither blocks: the thread waits on the descriptor until the deadline, then calls `turn`.
-//! The source address identifies a peer; the rail's fabric vouches for it.
+//! The source address names a peer, and in a secure cluster the seals of the stream prove it.
 
 mod agent;
 mod director;
+mod opening;
 mod wire;
 
 pub use agent::{AgentAddresses, TcpInitiator};
-pub use director::{Listening, MAX_CONNECTIONS, MEMORY, TcpTargets};
+pub use director::{Listening, MAX_CONNECTIONS, MEMORY, Refusals, TcpTargets};
 
 use std::time::Duration;
 

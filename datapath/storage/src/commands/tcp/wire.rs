@@ -5,6 +5,7 @@ use bytes::Bytes;
 use twinrail_datapath_sys::{Epoll, tune_tcp};
 use twinrail_proto::rail::command::{Body, CommandError, Head};
 
+use super::opening::{Opened, Opening};
 use crate::commands::Parcel;
 use crate::commands::rdma::{Heard, Transfer};
 use crate::commands::stream::{Inbox, Outbox};
@@ -20,7 +21,10 @@ pub struct Wire {
     outbox: Outbox,
     /// What moves the data, on a rail over verbs.
     transfer: Option<Transfer>,
-    opening: bool,
+    connecting: bool,
+    /// None: the handshake is over, or there is none.
+    opening: Option<Opening>,
+    is_server: bool,
     watches_writable: bool,
 }
 
@@ -37,6 +41,10 @@ pub enum WireError {
     Data(io::Error),
     #[error("the peer takes this rail for one over verbs")]
     OtherRail,
+    #[error("the peer has no key for the rails")]
+    Unsealed,
+    #[error("the peer has another key for the rails")]
+    Forged,
 }
 
 /// What a look at a connection has shown.
@@ -47,22 +55,32 @@ pub struct Seen {
 }
 
 impl Wire {
-    /// `opening`: the connection is being made.
+    /// `connecting`: this is the server's end, and the connection is being made.
     pub fn new(
         stream: TcpStream,
         epoll: &Epoll,
         token: u64,
-        opening: bool,
+        (connecting, opening): (bool, Option<Opening>),
         transfer: Option<Transfer>,
     ) -> io::Result<Self> {
         tune_tcp(&stream)?;
         epoll.add(&stream, token)?;
         transfer.as_ref().map_or(Ok(()), |it| epoll.add(it, token))?;
-        if opening {
+        if connecting {
             epoll.watch_writable(&stream, token, true)?;
         }
         let (inbox, outbox) = (Inbox::default(), Outbox::default());
-        Ok(Self { stream, token, inbox, outbox, transfer, opening, watches_writable: opening })
+        Ok(Self {
+            stream,
+            token,
+            inbox,
+            outbox,
+            transfer,
+            connecting,
+            opening,
+            is_server: connecting,
+            watches_writable: connecting,
+        })
     }
 
     pub fn send(&mut self, parcel: Parcel) {
@@ -77,10 +95,10 @@ impl Wire {
 
     /// Writes what can be written, and has the rest waited for.
     pub fn flush(&mut self, epoll: &Epoll) -> Result<(), WireError> {
-        if !self.opening {
+        if !self.connecting {
             self.outbox.flush(&mut self.stream)?;
         }
-        let wanted = self.opening || !self.outbox.is_empty();
+        let wanted = self.connecting || !self.outbox.is_empty();
         if wanted != self.watches_writable {
             epoll.watch_writable(&self.stream, self.token, wanted)?;
             self.watches_writable = wanted;
@@ -90,20 +108,40 @@ impl Wire {
 
     /// Something happened to the connection: says what. What came before an error is in `seen`.
     pub fn look(&mut self, seen: &mut Seen) -> Result<(), WireError> {
-        if self.opening {
+        if self.connecting {
             self.stream.take_error()?.map_or(Ok(()), Err)?;
             if self.stream.peer_addr().is_err() {
                 return Ok(());
             }
-            self.opening = false;
-            match &self.transfer {
-                Some(transfer) => self.outbox.push(transfer.meeting()),
-                None => seen.opened = true,
+            self.connecting = false;
+            match &self.opening {
+                Some(opening) => opening.speak(&self.stream)?,
+                None => self.begin(seen),
             }
+        }
+        if let Some(opening) = &mut self.opening {
+            match opening.listen(&self.stream)? {
+                Opened::NotYet => return Ok(()),
+                Opened::Open => {}
+                Opened::Sealed(sending, receiving) => {
+                    (self.outbox.seal, self.inbox.seal) = (Some(sending), Some(receiving))
+                }
+            }
+            self.opening = None;
+            self.begin(seen);
         }
         let result = self.read(seen);
         self.fetch(seen)?;
         result
+    }
+
+    /// The server has the first word.
+    fn begin(&mut self, seen: &mut Seen) {
+        match &self.transfer {
+            _ if !self.is_server => {}
+            Some(transfer) => self.outbox.push(transfer.meeting()),
+            None => seen.opened = true,
+        }
     }
 
     fn read(&mut self, seen: &mut Seen) -> Result<(), WireError> {

@@ -66,7 +66,8 @@ impl Directors {
         let servers: BTreeMap<IpAddr, Name> = [(agent.a, name("s1")), (agent.b, name("s1"))].into();
         let listen = |director: u8| {
             let (addresses, data) = (addresses(test, director), DataPorts::default());
-            let listening = Listening { addresses, port: COMMAND_PORT, data, servers: servers.clone() };
+            let listening =
+                Listening { addresses, port: COMMAND_PORT, data, servers: servers.clone(), keyring: <_>::default() };
             TcpTargets::listen(listening).expect("listening")
         };
         let directors = [listen(1), listen(2)];

@@ -21,7 +21,8 @@ fn a_connection_beyond_the_limit_is_closed() {
     let maximum = getrlimit(Resource::Nofile).maximum;
     setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }).unwrap();
     let (addresses, servers) = (addresses(13, 1), [(Ipv4Addr::LOCALHOST.into(), "s1".parse().unwrap())].into());
-    let listening = Listening { addresses, port: COMMAND_PORT, data: Default::default(), servers };
+    let listening =
+        Listening { addresses, port: COMMAND_PORT, data: Default::default(), servers, keyring: <_>::default() };
     let mut director = TcpTargets::listen(listening).unwrap();
     let mut turn = || director.turn(monotonic_ns(), &mut Vec::new()).unwrap();
     let connect = || TcpStream::connect((addresses.a, COMMAND_PORT)).expect("two descriptors for each connection");

@@ -37,7 +37,7 @@ pub struct World {
 /// Where the agent of this test and its two directors are.
 pub fn agent_addresses(test: u8, data: DataPorts) -> AgentAddresses {
     let directors = [1, 2].map(|it| (DirectorId(it), addresses(test, it as u8))).into();
-    AgentAddresses { own: addresses(test, 9), directors, port: COMMAND_PORT, data }
+    AgentAddresses { own: addresses(test, 9), directors, port: COMMAND_PORT, data, keyring: <_>::default() }
 }
 
 impl World {
@@ -64,7 +64,7 @@ impl World {
         let agent = self::addresses(self.test, 9);
         let servers = [(agent.a, server("s1")), (agent.b, server("s1"))].into();
         let data = self.data[1].clone();
-        let listening = Listening { addresses, port: COMMAND_PORT, data, servers };
+        let listening = Listening { addresses, port: COMMAND_PORT, data, servers, keyring: <_>::default() };
         self.directors.insert(director, TcpTargets::listen(listening).expect("listening"));
     }
 

@@ -81,7 +81,7 @@ impl Director {
         let agent = addresses(test, 7);
         let servers = [(agent.a, name("s1")), (agent.b, name("s1"))].into();
         let (addresses, data) = (addresses(test, director as u8), DataPorts::default());
-        let listening = Listening { addresses, port: COMMAND_PORT, data, servers };
+        let listening = Listening { addresses, port: COMMAND_PORT, data, servers, keyring: <_>::default() };
         let targets = TcpTargets::listen(listening).expect("listening");
         let shared = Arc::new(SharedStatus::new(Waiter::new(&targets.fd()).expect("a waiter").bell()));
         let cluster = ClusterTag::of("lab");
@@ -138,7 +138,7 @@ impl World {
         };
         let known = [1, 2].map(|it| (DirectorId(it), addresses(test, it as u8))).into();
         let (own, data) = (addresses(test, 7), DataPorts::default());
-        let known = AgentAddresses { own, directors: known, port: COMMAND_PORT, data };
+        let known = AgentAddresses { own, directors: known, port: COMMAND_PORT, data, keyring: <_>::default() };
         Self {
             test,
             now,

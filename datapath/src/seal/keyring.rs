@@ -1,0 +1,137 @@
+//! The keys of a machine's peers, by their addresses, and the rules by which its messages are sealed and taken.
+
+use std::fmt;
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+use arc_swap::ArcSwap;
+use twinrail_proto::domain::{Rail, RailAddresses};
+use twinrail_proto::rail::{HEADER_LENGTH, SEAL_LENGTH};
+
+use super::key::RailKey;
+use super::path::{PathSeal, TRAILER_LENGTH};
+use super::stream::Handshake;
+use crate::Cause;
+use crate::fast_map::FastMap;
+use crate::head::Head;
+
+/// What a machine takes only with a seal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Demands {
+    /// It seals what it sends to a peer whose key it has.
+    #[default]
+    Nothing,
+    /// Hellos, connection messages, a server's choices, and command streams.
+    Control,
+    Frames,
+}
+
+/// What a message that was taken proves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Proof {
+    /// It has a seal, or this machine demands none.
+    Trusted,
+    /// Anybody on the rail may have sent it: only its frames count.
+    FramesOnly,
+}
+
+/// Clones share the keys. The default has no keys and demands nothing: an open machine.
+#[derive(Clone, Default)]
+pub struct Keyring {
+    demands: Demands,
+    paths: Arc<ArcSwap<FastMap<IpAddr, Arc<PathSeal>>>>,
+}
+
+impl fmt::Debug for Keyring {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Keyring({:?})", self.demands)
+    }
+}
+
+impl Keyring {
+    pub fn new(demands: Demands) -> Self {
+        Self { demands, paths: Arc::default() }
+    }
+
+    pub fn demands(&self) -> Demands {
+        self.demands
+    }
+
+    /// Replaces all keys. A path whose key stays goes on in its session.
+    pub fn set(&self, own: RailAddresses, peers: impl IntoIterator<Item = (RailAddresses, RailKey)>) {
+        let (former, mut paths) = (self.paths.load(), FastMap::default());
+        for (addresses, key) in peers {
+            for (own, peer) in Rail::ALL.map(|rail| (own.on(rail), addresses.on(rail))) {
+                let kept = former.get(&peer).filter(|it| it.key == key && it.own() == own).cloned();
+                paths.entry(peer).or_insert_with(|| kept.unwrap_or_else(|| Arc::new(PathSeal::new(key, own, peer))));
+            }
+        }
+        self.paths.store(Arc::new(paths));
+    }
+
+    /// For a command stream. None: the peer has no key.
+    pub fn handshake(&self, peer: IpAddr) -> Option<Handshake> {
+        self.with(peer, |path| Handshake::new(path.key, path.own(), peer))
+    }
+
+    /// A hello or a connection message as it is sent. None: nothing is said to this address.
+    pub(crate) fn seal_greeting(&self, to: IpAddr, message: Head) -> Option<Head> {
+        match self.with(to, |path| path.seal_greeting(message.bytes(), self.demands == Demands::Frames)) {
+            Some(trailer) => Some(message.with(&trailer)),
+            None => (self.demands == Demands::Nothing).then_some(message),
+        }
+    }
+
+    /// `length`: of such a message without its seal.
+    pub(crate) fn open_greeting(&self, from: IpAddr, greeting: &[u8], length: usize) -> Result<Proof, Cause> {
+        let opened = self.with(from, |path| {
+            let has_seal = greeting.len() >= length + TRAILER_LENGTH;
+            if !has_seal && self.demands == Demands::Nothing {
+                path.peer_seals.store(false, Relaxed);
+            }
+            has_seal.then(|| path.open_greeting(greeting))
+        });
+        match opened.flatten() {
+            Some(opened) => opened.map(|()| Proof::Trusted),
+            None if self.demands == Demands::Nothing => Ok(Proof::Trusted),
+            None => Err(Cause::Unsealed),
+        }
+    }
+
+    /// The seal, if these records need one. `control`: a server's choice is among them.
+    pub(crate) fn seal_records(
+        &self,
+        to: IpAddr,
+        control: bool,
+        header: &[u8],
+        records: [&[u8]; 2],
+    ) -> Option<[u8; SEAL_LENGTH]> {
+        let needs_seal = |path: &PathSeal| path.peer_seals.load(Relaxed) && (control || self.seals_frames(path));
+        self.with(to, |path| needs_seal(path).then(|| path.seal_records(header, records)))?
+    }
+
+    /// `message` begins with its header, which the caller has parsed.
+    pub(crate) fn open_records(&self, from: IpAddr, message: &[u8], is_sealed: bool) -> Result<Proof, Cause> {
+        if is_sealed {
+            let (header, sealed) = message.split_at(HEADER_LENGTH);
+            return self
+                .with(from, |path| path.open_records(header, sealed))
+                .ok_or(Cause::Forged)?
+                .map(|()| Proof::Trusted);
+        }
+        match self.demands {
+            Demands::Nothing => Ok(Proof::Trusted),
+            _ if self.with(from, |path| self.seals_frames(path)) == Some(false) => Ok(Proof::FramesOnly),
+            _ => Err(Cause::Unsealed),
+        }
+    }
+
+    fn seals_frames(&self, path: &PathSeal) -> bool {
+        self.demands == Demands::Frames || path.peer_demands_frames.load(Relaxed)
+    }
+
+    pub(super) fn with<T>(&self, peer: IpAddr, work: impl FnOnce(&PathSeal) -> T) -> Option<T> {
+        self.paths.load().get(&peer).map(|path| work(path))
+    }
+}

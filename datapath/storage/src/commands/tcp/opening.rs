@@ -1,0 +1,68 @@
+//! The beginning of a connection: the [`Handshake`] of its seals, where the two machines have a key.
+
+use std::io::{self, ErrorKind, Read, Write};
+use std::net::{IpAddr, TcpStream};
+
+use twinrail_datapath::seal::{Demands, HANDSHAKE_LENGTH, Handshake, Keyring, StreamSeal};
+
+use super::wire::WireError;
+
+pub struct Opening {
+    /// None: the peer has no key.
+    handshake: Option<Handshake>,
+    /// It speaks first.
+    is_server: bool,
+    admits_open: bool,
+    heard: Vec<u8>,
+}
+
+pub enum Opened {
+    NotYet,
+    Open,
+    /// For sending and for receiving.
+    Sealed(StreamSeal, StreamSeal),
+}
+
+impl Opening {
+    /// None: the server has no key, and the stream has no seals.
+    pub fn of_server(keyring: &Keyring, director: IpAddr) -> Option<Self> {
+        let handshake = Some(keyring.handshake(director)?);
+        Some(Self { handshake, is_server: true, admits_open: false, heard: Vec::new() })
+    }
+
+    pub fn of_director(keyring: &Keyring, server: IpAddr) -> Self {
+        let (handshake, admits_open) = (keyring.handshake(server), keyring.demands() == Demands::Nothing);
+        Self { handshake, is_server: false, admits_open, heard: Vec::new() }
+    }
+
+    /// A new connection has room for so few octets.
+    pub fn speak(&self, mut stream: &TcpStream) -> io::Result<()> {
+        self.handshake.as_ref().map_or(Ok(()), |it| stream.write_all(&it.message()))
+    }
+
+    /// Reads no further than to the end of the handshake.
+    pub fn listen(&mut self, mut stream: &TcpStream) -> Result<Opened, WireError> {
+        let mut room = [0; HANDSHAKE_LENGTH];
+        let room = &mut room[self.heard.len()..];
+        match stream.peek(room) {
+            Ok(0) => return Err(WireError::Closed),
+            Ok(_) if self.heard.is_empty() && room[0] != Handshake::FIRST_OCTET => {
+                return if self.admits_open { Ok(Opened::Open) } else { Err(WireError::Unsealed) };
+            }
+            Ok(_) => {}
+            Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {
+                return Ok(Opened::NotYet);
+            }
+            Err(error) => return Err(error.into()),
+        }
+        let count = stream.read(room)?;
+        self.heard.extend(&room[..count]);
+        let Ok(message) = self.heard[..].try_into() else { return Ok(Opened::NotYet) };
+        let (sending, receiving) =
+            self.handshake.as_ref().and_then(|it| it.finish(message)).ok_or(WireError::Forged)?;
+        if !self.is_server {
+            self.speak(stream)?;
+        }
+        Ok(Opened::Sealed(sending, receiving))
+    }
+}

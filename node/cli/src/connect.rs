@@ -1,0 +1,80 @@
+//! A connection to one endpoint: `https://` with a user's certificate, `http://` without, or `unix://`. An endpoint
+//! without a scheme means TLS if the user has a certificate.
+
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::timeout;
+use tonic::transport::{Channel, Endpoint};
+use twinrail_proto::domain::api_address;
+use twinrail_security::{Connector, Credentials, Trust};
+
+/// A director of which nothing is heard for so long on a stream is asked whether it is there,
+const PING_EVERY: Duration = Duration::from_secs(1);
+/// and must answer within this. Together with the way to the next one this is less than five seconds.
+const PONG_WITHIN: Duration = Duration::from_secs(2);
+
+const NO_CREDENTIALS: &str =
+    "https needs a user's certificate: name its folder by --credentials; `twinrail user certificate NAME` writes one";
+
+/// See [`crate::credentials::find`].
+pub type Found = Option<Result<Arc<Credentials>, String>>;
+
+pub fn uses_tls(text: &str, credentials: &Found) -> bool {
+    text.starts_with("https://") || credentials.is_some() && !text.contains("://") && !text.starts_with("unix:")
+}
+
+/// By the API's port where none is named; where nobody is there, by that of the URL's scheme, as a proxy may have it.
+pub async fn connect(text: &str, credentials: &Found, limit: Duration, ping: bool) -> Result<Channel, String> {
+    if text.starts_with("unix:") {
+        return connect_to(text.to_owned(), None, limit, ping).await;
+    }
+    if uses_tls(text, credentials) {
+        let credentials = credentials.clone().unwrap_or(Err(NO_CREDENTIALS.to_owned()))?;
+        let connector = Connector::new(Trust::Client(credentials)).map_err(|error| error.to_string())?;
+        let address = api_address::with_port(text.trim_start_matches("https://").trim_end_matches('/'));
+        let address = address.ok_or("that is not an address: write https://HOST or https://HOST:PORT")?;
+        return connect_to(format!("http://{address}"), Some(connector), limit, ping).await;
+    }
+    let url = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
+    let whole = api_address::with_port(&url).map_or_else(|| url.clone(), |it| format!("http://{it}"));
+    if whole == url.trim_end_matches('/') {
+        return connect_to(url, None, limit, ping).await;
+    }
+    match connect_to(whole.clone(), None, limit, ping).await {
+        Ok(channel) => Ok(channel),
+        Err(reason) => connect_to(url, None, limit, ping).await.map_err(|_| format!("{reason} ({whole})")),
+    }
+}
+
+async fn connect_to(url: String, tls: Option<Connector>, limit: Duration, ping: bool) -> Result<Channel, String> {
+    let mut endpoint = Endpoint::from_shared(url).map_err(|error| deepest(&error))?.connect_timeout(limit);
+    if ping {
+        endpoint = endpoint.http2_keep_alive_interval(PING_EVERY).keep_alive_timeout(PONG_WITHIN);
+    }
+    let connected = async {
+        match tls {
+            Some(connector) => endpoint.connect_with_connector(connector).await,
+            None => endpoint.connect().await,
+        }
+    };
+    match timeout(limit, connected).await {
+        Ok(channel) => channel.map_err(|error| deepest(&error)),
+        Err(_) => Err(no_answer_within(limit)),
+    }
+}
+
+pub fn no_answer_within(time: Duration) -> String {
+    let millis = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+    format!("no answer within {}", humantime::format_duration(Duration::from_millis(millis)))
+}
+
+/// The root of an error: "transport error" alone helps nobody.
+pub fn deepest(error: &dyn Error) -> String {
+    let mut deepest = error;
+    while let Some(source) = deepest.source() {
+        deepest = source;
+    }
+    deepest.to_string()
+}

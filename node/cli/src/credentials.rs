@@ -1,0 +1,23 @@
+//! The files of the user who runs a command.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use twinrail_security::Credentials;
+
+const VARIABLE: &str = "TWINRAIL_CREDENTIALS";
+
+/// The folder that was named by the option or the environment.
+fn named(option: Option<&Path>) -> Option<PathBuf> {
+    option.map(Path::to_owned).or_else(|| std::env::var_os(VARIABLE).filter(|it| !it.is_empty()).map(PathBuf::from))
+}
+
+pub fn usual_folder() -> Option<PathBuf> {
+    Some(std::env::home_dir()?.join(".config/twinrail"))
+}
+
+/// None: no folder is named, and the usual one has no key. An error counts only where a connection needs them.
+pub fn find(option: Option<&Path>) -> Option<Result<Arc<Credentials>, String>> {
+    let folder = named(option).or_else(|| usual_folder().filter(|it| Credentials::exist_in(it)))?;
+    Some(Credentials::read(&folder).map(Arc::new).map_err(|error| error.to_string()))
+}

@@ -1,0 +1,185 @@
+//! The cluster's CA. Every director has its key, and all other secrets of the cluster are derived from that key.
+
+use std::net::IpAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use rcgen::{
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose, SanType, SerialNumber,
+};
+use ring::digest::{SHA256, digest};
+use ring::hmac;
+use ring::rand::SystemRandom;
+use rustls::pki_types::CertificateDer;
+use time::OffsetDateTime;
+
+use crate::certificate::{BACKDATED, first_certificate, pem};
+use crate::{Certificate, Kind, Principal, PrivateKey, PublicKey, Seconds, SecurityError, files, passphrase};
+
+/// Of certificates, unless a director's configuration says otherwise.
+pub const LIFETIME: Duration = Duration::from_secs(30 * 24 * 3_600);
+/// Of a CA that Twinrail makes: from 2020 to 2120, whatever the clock of its machine says.
+const CA_DATES: [Seconds; 2] = [1_577_836_800, 4_733_510_400];
+
+/// SHA-256 of a CA's certificate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Fingerprint(pub [u8; 32]);
+
+impl Fingerprint {
+    pub(crate) fn of(certificate: &[u8]) -> Self {
+        let hash = digest(&SHA256, certificate);
+        Self(std::array::from_fn(|at| hash.as_ref()[at]))
+    }
+
+    pub fn of_pem(text: &str) -> Result<Self, SecurityError> {
+        first_certificate(text).map(|it| Self::of(&it))
+    }
+}
+
+pub struct Authority {
+    issuer: Issuer<'static, KeyPair>,
+    pub(crate) certificate: CertificateDer<'static>,
+    /// When the CA's own certificate ends.
+    pub not_after: Seconds,
+}
+
+impl Authority {
+    pub fn generate(cluster: &str) -> Result<Self, SecurityError> {
+        let key = PrivateKey::generate()?;
+        let mut params = params(&format!("Twinrail CA of {cluster}"), CA_DATES);
+        params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+        Self::new(params.self_signed(&key.0)?.into(), key)
+    }
+
+    fn new(certificate: CertificateDer<'static>, key: PrivateKey) -> Result<Self, SecurityError> {
+        let (_, parsed) =
+            x509_parser::parse_x509_certificate(&certificate).map_err(|_| SecurityError::NoCertificate)?;
+        if !parsed.is_ca() {
+            return Err(SecurityError::NoAuthority);
+        }
+        if parsed.public_key().raw != key.public().der() {
+            return Err(SecurityError::OtherKey);
+        }
+        let not_after = parsed.validity().not_after.timestamp().try_into().unwrap_or(0);
+        Ok(Self { issuer: Issuer::from_ca_cert_der(&certificate, key.0)?, certificate, not_after })
+    }
+
+    /// None: the folder has no key.
+    pub fn read(folder: &Path) -> Result<Option<Self>, SecurityError> {
+        if folder.join(files::CA_KEY).try_exists().is_ok_and(|exists| !exists) {
+            return Ok(None);
+        }
+        let key = files::read(folder, files::CA_KEY, PrivateKey::from_pem)?;
+        files::read(folder, files::CA_CERTIFICATE, |text| Self::new(first_certificate(text)?, key)).map(Some)
+    }
+
+    /// Another CA that the folder has is moved aside. The key comes last: with it the folder is complete.
+    pub fn write(&self, folder: &Path) -> Result<(), SecurityError> {
+        if let Ok(Some(former)) = Self::read(folder)
+            && former.fingerprint() != self.fingerprint()
+        {
+            let name = format!(
+                "former-ca-{:x}.pem",
+                former.fingerprint().0.iter().fold(0u32, |all, it| all << 8 | u32::from(*it))
+            );
+            files::write(folder, &name, former.secret_pem().as_bytes())?;
+            _ = std::fs::remove_file(folder.join(files::CA_KEY));
+        }
+        files::write(folder, files::CA_CERTIFICATE, self.certificate_pem().as_bytes())?;
+        files::write(folder, files::CA_KEY, self.issuer.key().serialize_pem().as_bytes())
+    }
+
+    pub fn certificate_pem(&self) -> String {
+        pem(&self.certificate)
+    }
+
+    /// The certificate and the key.
+    pub fn secret_pem(&self) -> String {
+        self.certificate_pem() + &self.issuer.key().serialize_pem()
+    }
+
+    pub fn from_secret_pem(text: &str) -> Result<Self, SecurityError> {
+        Self::new(first_certificate(text)?, PrivateKey::from_pem(text)?)
+    }
+
+    /// For a backup.
+    pub fn encrypt(&self, passphrase: &str) -> Vec<u8> {
+        passphrase::encrypt(self.secret_pem().into_bytes(), passphrase)
+    }
+
+    pub fn decrypt(file: &[u8], passphrase: &str) -> Result<Self, SecurityError> {
+        Self::from_secret_pem(&String::from_utf8_lossy(&passphrase::decrypt(file, passphrase)?))
+    }
+
+    pub fn fingerprint(&self) -> Fingerprint {
+        Fingerprint::of(&self.certificate)
+    }
+
+    /// `hosts`: the names and addresses by which standard clients call a director.
+    pub fn issue(
+        &self,
+        principal: &Principal,
+        key: &PublicKey,
+        hosts: &[String],
+        now: Seconds,
+        lifetime: Duration,
+    ) -> Result<Certificate, SecurityError> {
+        let dates = [now.saturating_sub(BACKDATED), now + lifetime.as_secs()];
+        let mut params = params(principal.name.as_str(), dates);
+        params.subject_alt_names = hosts.iter().filter_map(|it| host(it)).collect();
+        params.subject_alt_names.push(SanType::URI(principal.to_string().try_into()?));
+        params.is_ca = IsCa::ExplicitNoCa;
+        params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
+        if principal.kind == Kind::Director {
+            params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
+        }
+        params.use_authority_key_identifier_extension = true;
+        Certificate::from_der(params.signed_by(&key.0, &self.issuer)?.der())
+    }
+
+    /// A secret that all directors know, and that tells nothing of the key or of the secret for other parts.
+    pub fn derive(&self, parts: &[&[u8]]) -> [u8; 32] {
+        let tag = hmac::sign(&self.root(), &framed(parts));
+        std::array::from_fn(|at| tag.as_ref()[at])
+    }
+
+    /// In constant time.
+    pub(crate) fn is_derived(&self, secret: &[u8], parts: &[&[u8]]) -> bool {
+        hmac::verify(&self.root(), &framed(parts), secret).is_ok()
+    }
+
+    fn root(&self) -> hmac::Key {
+        hmac::Key::new(hmac::HMAC_SHA256, self.issuer.key().serialized_der())
+    }
+}
+
+/// Each part behind its length, so that other parts never make the same octets.
+fn framed(parts: &[&[u8]]) -> Vec<u8> {
+    parts.iter().flat_map(|it| (it.len() as u64).to_be_bytes().into_iter().chain(it.iter().copied())).collect()
+}
+
+pub(crate) fn random<const N: usize>() -> [u8; N] {
+    let mut octets = [0; N];
+    ring::rand::SecureRandom::fill(&SystemRandom::new(), &mut octets).expect("the kernel gives random numbers");
+    octets
+}
+
+fn params(name: &str, dates: [Seconds; 2]) -> CertificateParams {
+    let mut params = CertificateParams::default();
+    [params.not_before, params.not_after] =
+        dates.map(|it| OffsetDateTime::from_unix_timestamp(it.cast_signed()).unwrap_or(OffsetDateTime::UNIX_EPOCH));
+    params.serial_number = Some(SerialNumber::from_slice(&random::<16>()));
+    params.distinguished_name = DistinguishedName::new();
+    params.distinguished_name.push(DnType::CommonName, name);
+    params
+}
+
+fn host(text: &str) -> Option<SanType> {
+    match text.trim_matches(['[', ']']).parse::<IpAddr>() {
+        Ok(address) => Some(SanType::IpAddress(address)),
+        Err(_) => text.try_into().ok().filter(|_| !text.is_empty()).map(SanType::DnsName),
+    }
+}

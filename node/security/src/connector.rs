@@ -1,0 +1,96 @@
+//! Connections to a director over TLS, for tonic's `connect_with_connector`.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use http::Uri;
+use hyper_util::rt::TokioIo;
+use rustls::pki_types::ServerName;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
+use twinrail_proto::domain::api_address::API_PORT;
+
+use crate::{SecurityError, Trust};
+
+/// A connection with or without TLS.
+pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
+
+/// Somebody answered, and it is not a director of this cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum HandshakeError {
+    #[error(
+        "it has a certificate of another CA: it belongs to another cluster, or one of the two has lost the CA's files"
+    )]
+    OtherAuthority,
+    #[error("it does not speak TLS: a director without [security] in its configuration is open")]
+    Open,
+}
+
+type Report = dyn Fn(&Uri, HandshakeError) + Send + Sync;
+
+#[derive(Clone)]
+pub struct Connector {
+    tls: TlsConnector,
+    falls_back: bool,
+    report: Arc<Report>,
+}
+
+impl Connector {
+    pub fn new(trust: Trust) -> Result<Self, SecurityError> {
+        Ok(Self { tls: Arc::new(trust.client_config()?).into(), falls_back: false, report: Arc::new(|_, _| {}) })
+    }
+
+    /// A director that is open gets a connection without TLS.
+    pub fn falling_back(self, falls_back: bool) -> Self {
+        Self { falls_back, ..self }
+    }
+
+    /// For callers that show no errors of connections: these two need an operator.
+    pub fn reporting(self, report: impl Fn(&Uri, HandshakeError) + Send + Sync + 'static) -> Self {
+        Self { report: Arc::new(report), ..self }
+    }
+
+    async fn connect(self, uri: Uri) -> io::Result<Box<dyn Stream>> {
+        let name = ServerName::try_from("director").expect("it is a host name");
+        let error = match self.tls.connect(name, tcp(&uri).await?).await {
+            Ok(stream) => return Ok(Box::new(stream)),
+            Err(error) => error,
+        };
+        let problem = match error.get_ref().and_then(|it| it.downcast_ref()) {
+            Some(rustls::Error::InvalidCertificate(_)) => HandshakeError::OtherAuthority,
+            // An open director may close the connection before its first words are read.
+            _ if self.falls_back => return Ok(Box::new(tcp(&uri).await?)),
+            Some(rustls::Error::InvalidMessage(_)) => HandshakeError::Open,
+            _ => return Err(error),
+        };
+        (self.report)(&uri, problem);
+        Err(io::Error::other(problem))
+    }
+}
+
+async fn tcp(uri: &Uri) -> io::Result<TcpStream> {
+    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+    let stream = TcpStream::connect((host, uri.port_u16().unwrap_or(API_PORT))).await?;
+    stream.set_nodelay(true)?;
+    Ok(stream)
+}
+
+impl tower::Service<Uri> for Connector {
+    type Response = TokioIo<Box<dyn Stream>>;
+    type Error = io::Error;
+    type Future = Pin<Box<dyn Future<Output = io::Result<Self::Response>> + Send>>;
+
+    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Poll::Ready(Ok(()))
+    }
+
+    fn call(&mut self, uri: Uri) -> Self::Future {
+        let connector = self.clone();
+        Box::pin(async { connector.connect(uri).await.map(TokioIo::new) })
+    }
+}

@@ -1,0 +1,49 @@
+//! The files of keys and certificates. Only their owner can read them, and each is replaced whole or not at all.
+
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::path::Path;
+
+use crate::SecurityError;
+
+pub const CA_CERTIFICATE: &str = "ca.crt";
+pub const CA_KEY: &str = "ca.key";
+pub const CERTIFICATE: &str = "client.crt";
+pub const KEY: &str = "client.key";
+/// A server's key for the rails.
+pub const RAIL_KEY: &str = "rail.key";
+
+fn cannot(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> SecurityError {
+    move |source| SecurityError::File { operation, path: path.to_owned(), source }
+}
+
+pub fn create_folder(folder: &Path) -> Result<(), SecurityError> {
+    DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(cannot("create", folder))
+}
+
+/// The file is durable when this returns.
+pub fn write(folder: &Path, name: &str, contents: &[u8]) -> Result<(), SecurityError> {
+    create_folder(folder)?;
+    let (path, unfinished) = (folder.join(name), folder.join(format!("{name}.{}.new", std::process::id())));
+    _ = fs::remove_file(&unfinished);
+    let written = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&unfinished).and_then(|mut file| {
+        file.write_all(contents)?;
+        file.sync_all()?;
+        fs::rename(&unfinished, &path)?;
+        File::open(folder)?.sync_all()
+    });
+    written.inspect_err(|_| _ = fs::remove_file(&unfinished)).map_err(cannot("write", &path))
+}
+
+/// An error of `parse` gets the file's path.
+pub(crate) fn read<T>(
+    folder: &Path,
+    name: &str,
+    parse: impl FnOnce(&str) -> Result<T, SecurityError>,
+) -> Result<T, SecurityError> {
+    let path = folder.join(name);
+    let contents = fs::read(&path).map_err(cannot("read", &path))?;
+    let text = String::from_utf8_lossy(&contents);
+    parse(text.trim_start_matches('\u{feff}')).map_err(|it| SecurityError::Content { path, source: Box::new(it) })
+}

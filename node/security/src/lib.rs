@@ -1,0 +1,29 @@
+//! Who is who: the cluster's certificate authority (CA), certificates, join tokens and TLS.
+//!
+//! ```text
+//!   Authority ──signs──▶ Certificate ──with its key──▶ Credentials ──▶ Connector ══ TLS 1.3 ══▶ acceptor
+//!       └─────signs──▶ Token: a machine redeems it for its first certificate
+//! ```
+//!
+//! A certificate says only who its holder is. What a holder may do is in the replicated state. The manual is
+//! `node/docs/security.md`.
+
+mod authority;
+mod certificate;
+mod connector;
+mod credentials;
+mod error;
+pub mod files;
+mod passphrase;
+#[cfg(test)]
+mod tests;
+mod tls;
+mod token;
+
+pub use authority::{Authority, Fingerprint, LIFETIME};
+pub use certificate::{Certificate, DateError, Kind, Principal, PublicKey, Seconds, now};
+pub use connector::{Connector, HandshakeError, Stream};
+pub use credentials::{Credentials, PrivateKey};
+pub use error::SecurityError;
+pub use tls::{DirectorCertificate, Trust, acceptor, presented};
+pub use token::{TOKEN_LIFETIME, Token, TokenError};

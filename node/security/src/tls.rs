@@ -1,0 +1,245 @@
+//! TLS 1.3 for both ends.
+//!
+//! A handshake proves that the CA has signed the peer's key. It does not judge dates: a refusal in TLS cannot say why,
+//! and a machine with a wrong clock must go on. Whoever admits a caller judges them ([`Certificate::check_dates`]).
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
+use rustls::client::{ResolvesClientCert, Resumption, verify_server_cert_signed_by_trust_anchor};
+use rustls::crypto::{CryptoProvider, verify_tls13_signature};
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::server::{ClientHello, ParsedCertificate, ResolvesServerCert, WebPkiClientVerifier};
+use rustls::sign::CertifiedKey;
+use rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error, PeerIncompatible, RootCertStore,
+    ServerConfig, ServerConnection, SignatureScheme,
+};
+use tokio_rustls::TlsAcceptor;
+
+use crate::{Authority, Certificate, Credentials, Fingerprint, Kind, Principal, PrivateKey, SecurityError, now};
+
+const HTTP2: &[u8] = b"h2";
+
+/// A director's own certificate. The director makes it at its start, and again when it is due; no file has it.
+pub struct DirectorCertificate {
+    authority: Arc<Authority>,
+    principal: Principal,
+    hosts: Vec<String>,
+    lifetime: Duration,
+    key: PrivateKey,
+    present: Mutex<Option<(Certificate, Arc<CertifiedKey>)>>,
+}
+
+impl DirectorCertificate {
+    pub fn new(
+        authority: Arc<Authority>,
+        principal: Principal,
+        hosts: Vec<String>,
+        lifetime: Duration,
+    ) -> Result<Self, SecurityError> {
+        let own = Self { authority, principal, hosts, lifetime, key: PrivateKey::generate()?, present: <_>::default() };
+        own.current()?;
+        Ok(own)
+    }
+
+    pub fn certificate(&self) -> Option<Certificate> {
+        self.current().ok().map(|it| it.0)
+    }
+
+    fn current(&self) -> Result<(Certificate, Arc<CertifiedKey>), SecurityError> {
+        let mut present = self.present.lock();
+        if let Some(good) = present.as_ref().filter(|it| !it.0.renew_in(now()).is_zero()) {
+            return Ok(good.clone());
+        }
+        let certificate =
+            self.authority.issue(&self.principal, &self.key.public(), &self.hosts, now(), self.lifetime)?;
+        // A machine that joins has only the fingerprint of the CA.
+        let certified = self.key.certified(vec![certificate.der.clone(), self.authority.certificate.clone()])?;
+        Ok(present.insert((certificate, certified)).clone())
+    }
+}
+
+/// Which CA a client trusts, and what it presents.
+#[derive(Clone)]
+pub enum Trust {
+    Director(Arc<DirectorCertificate>),
+    Client(Arc<Credentials>),
+    /// It presents nothing.
+    Joining(Fingerprint),
+}
+
+impl fmt::Debug for Trust {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Trust")
+    }
+}
+
+impl Trust {
+    pub(crate) fn client_config(self) -> Result<ClientConfig, SecurityError> {
+        let trust = Arc::new(self);
+        let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
+        let builder = builder.dangerous().with_custom_certificate_verifier(trust.clone());
+        let mut config = builder.with_client_cert_resolver(trust);
+        (config.alpn_protocols, config.resumption) = (vec![HTTP2.to_vec()], Resumption::disabled());
+        config.enable_sni = false;
+        Ok(config)
+    }
+
+    fn presents(&self) -> Option<Arc<CertifiedKey>> {
+        match self {
+            Self::Director(own) => own.current().ok().map(|it| it.1),
+            Self::Client(credentials) => Some(credentials.present.lock().1.clone()),
+            Self::Joining(_) => None,
+        }
+    }
+}
+
+/// A director's end. Callers without a certificate get in, so that they can be told what they lack.
+pub fn acceptor(own: Arc<DirectorCertificate>) -> Result<TlsAcceptor, SecurityError> {
+    let callers = WebPkiClientVerifier::builder_with_provider(roots(&own.authority.certificate)?.into(), provider());
+    let callers = callers.allow_unauthenticated().build().map_err(|_| SecurityError::NoAuthority)?;
+    let builder = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
+    let builder = builder.with_client_cert_verifier(Arc::new(Callers(callers)));
+    let mut config = builder.with_cert_resolver(Arc::new(Trust::Director(own)));
+    (config.alpn_protocols, config.send_tls13_tickets) = (vec![HTTP2.to_vec()], 0);
+    Ok(Arc::new(config).into())
+}
+
+/// The certificate that the caller has proved to hold, if any.
+pub fn presented(connection: &ServerConnection) -> Option<Certificate> {
+    Certificate::from_der(connection.peer_certificates()?.first()?).ok()
+}
+
+#[expect(deprecated, reason = "it has no post-quantum key exchange; the provider that has one takes minutes to build")]
+fn provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
+fn roots(authority: &CertificateDer<'_>) -> Result<RootCertStore, Error> {
+    let mut roots = RootCertStore::empty();
+    roots.add(authority.clone())?;
+    Ok(roots)
+}
+
+/// With a time at which it was valid.
+fn read(der: &CertificateDer<'_>) -> Result<(Certificate, UnixTime), Error> {
+    let certificate = Certificate::from_der(der).map_err(|_| CertificateError::UnknownIssuer)?;
+    let valid = UnixTime::since_unix_epoch(Duration::from_secs(certificate.not_before));
+    Ok((certificate, valid))
+}
+
+impl ResolvesClientCert for Trust {
+    fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        self.presents()
+    }
+
+    fn has_certs(&self) -> bool {
+        !matches!(self, Self::Joining(_))
+    }
+}
+
+impl ResolvesServerCert for Trust {
+    fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
+        self.presents()
+    }
+}
+
+/// Any director of the CA is right, whatever name or address was called.
+impl ServerCertVerifier for Trust {
+    fn verify_server_cert(
+        &self,
+        presented: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        _: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        let roots = match self {
+            Self::Director(own) => roots(&own.authority.certificate),
+            Self::Client(credentials) => roots(&credentials.authority),
+            Self::Joining(wanted) => {
+                roots(chain.iter().find(|it| Fingerprint::of(it) == *wanted).ok_or(CertificateError::UnknownIssuer)?)
+            }
+        };
+        let ((certificate, valid), parsed) = (read(presented)?, ParsedCertificate::try_from(presented)?);
+        let algorithms = provider().signature_verification_algorithms.all;
+        verify_server_cert_signed_by_trust_anchor(&parsed, &roots?, &[], valid, algorithms)?;
+        match certificate.principal.kind {
+            Kind::Director => Ok(ServerCertVerified::assertion()),
+            Kind::Server | Kind::User => Err(CertificateError::InvalidPurpose.into()),
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        Err(PeerIncompatible::Tls12NotOffered.into())
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        verify_tls13_signature(message, certificate, signature, &provider().signature_verification_algorithms)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        vec![SignatureScheme::ECDSA_NISTP256_SHA256]
+    }
+}
+
+/// The usual verifier, without its look at the clock.
+#[derive(Debug)]
+struct Callers(Arc<dyn ClientCertVerifier>);
+
+impl ClientCertVerifier for Callers {
+    fn client_auth_mandatory(&self) -> bool {
+        false
+    }
+
+    /// None: a client presents what it has, and one with a foreign certificate learns that.
+    fn root_hint_subjects(&self) -> &[DistinguishedName] {
+        &[]
+    }
+
+    fn verify_client_cert(
+        &self,
+        presented: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: UnixTime,
+    ) -> Result<ClientCertVerified, Error> {
+        self.0.verify_client_cert(presented, &[], read(presented)?.1)
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.0.verify_tls12_signature(message, certificate, signature)
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signature: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, Error> {
+        self.0.verify_tls13_signature(message, certificate, signature)
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.0.supported_verify_schemes()
+    }
+}

@@ -1,0 +1,102 @@
+//! The gate before all methods of the API. It admits a caller by [`permissions`](super::permissions), or refuses it.
+
+use std::time::Duration;
+
+use axum::extract::{Request, State};
+use axum::middleware::Next;
+use axum::response::Response;
+use tokio::time::Instant;
+use tonic::Status;
+use twinrail_proto::domain::Role;
+use twinrail_security::Kind;
+
+use super::permissions::{Need, need};
+use super::status;
+use crate::config::Mode;
+use crate::director::{Caller, Certified, Cluster, Permit, Proof, Refusal};
+
+/// A refused user may have been created or changed a moment ago, at another director.
+const CATCHES_UP_WITHIN: Duration = Duration::from_secs(1);
+
+const WHO: &str = "who are you? Call over TLS with the certificate of a user, or as root at the director's unix socket";
+
+/// What the gate has found out. Handlers find it in the request's extensions.
+#[derive(Clone, Debug, Default)]
+pub struct Admitted {
+    /// For the audit trail. None: nothing is proved.
+    pub name: Option<String>,
+    /// None: no role is needed.
+    pub permit: Option<Permit>,
+}
+
+pub async fn gate(State(cluster): State<Cluster>, mut request: Request, next: Next) -> Response {
+    let (caller, path) = (Caller::of(request.extensions()), request.uri().path().to_owned());
+    match admit(&cluster, &caller, &path).await {
+        Ok(admitted) => {
+            request.extensions_mut().insert(admitted);
+            next.run(request).await
+        }
+        Err(status) => status.into_http(),
+    }
+}
+
+async fn admit(cluster: &Cluster, caller: &Caller, path: &str) -> Result<Admitted, Status> {
+    let (need, security) = (need(path), cluster.security());
+    let is_open = match security.mode {
+        Mode::Open | Mode::OpenOnPurpose => true,
+        Mode::AcceptsOpen => caller.certified().is_none() && matches!(need, Some(Need::Role(_))),
+        Mode::Secure => false,
+    };
+    let unknown = |problem: String| {
+        security.count(Refusal::Unauthenticated);
+        status::unauthenticated(problem)
+    };
+    match &caller.proof {
+        Proof::Local if security.mode.has_keys() => {
+            Ok(Admitted { name: Some(format!("root on {}", cluster.own())), permit: None })
+        }
+        _ if is_open || need == Some(Need::Nothing) => Ok(Admitted::default()),
+        Proof::Certified(it) if !cluster.is_of_this(&it.certificate.principal) => {
+            Err(unknown(format!("this certificate is of another cluster: {}", it.certificate.principal)))
+        }
+        Proof::Certified(it) => match need {
+            Some(need) => admit_certified(cluster, it, need, path).await,
+            None => Err(Status::unimplemented(format!("this director does not know the method {path}"))),
+        },
+        Proof::Nothing | Proof::Anonymous | Proof::Local => Err(unknown(WHO.to_owned())),
+    }
+}
+
+async fn admit_certified(cluster: &Cluster, caller: &Certified, need: Need, path: &str) -> Result<Admitted, Status> {
+    let (principal, key) = (&caller.certificate.principal, caller.certificate.key.id());
+    let name = format!("{} {}", principal.kind.word(), principal.name);
+    let roles = match need {
+        Need::Role(roles) | Need::Proved(roles) => roles,
+        Need::Nothing | Need::UserKey => &Role::ALL,
+    };
+    let refusal = match (principal.kind, caller.dates) {
+        // Only who has the CA's key can have such a certificate.
+        (Kind::Director, _) => return Ok(Admitted { name: Some(format!("root on {}", principal.name)), permit: None }),
+        (Kind::Server, _) => status::denied(format!("{name} may not call the API: it is for users")),
+        (Kind::User, Err(dates)) if need != Need::UserKey => {
+            cluster.security().count(Refusal::Unauthenticated);
+            return Err(status::unauthenticated(format!("{dates}; `twinrail user renew` gets a new one")));
+        }
+        (Kind::User, _) => {
+            match check(cluster, Permit { user: principal.name.clone(), key, roles: roles.to_vec() }).await {
+                Ok(admitted) => return Ok(admitted),
+                Err(refusal) => refusal,
+            }
+        }
+    };
+    cluster.note_refusal(name, path.rsplit('.').next().unwrap_or(path)).await;
+    Err(refusal)
+}
+
+async fn check(cluster: &Cluster, permit: Permit) -> Result<Admitted, Status> {
+    if cluster.permits(&permit).is_err() {
+        _ = cluster.read(false, Instant::now() + CATCHES_UP_WITHIN).await.map(drop);
+    }
+    let user = cluster.permits(&permit).map_err(status::of_call)?;
+    Ok(Admitted { name: Some(format!("user {user}")), permit: Some(permit) })
+}

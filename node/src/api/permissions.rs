@@ -1,0 +1,99 @@
+//! The one table from each method of the API to what it needs. A method that is not in it is for nobody.
+
+use twinrail_proto::domain::Role::{self, ClusterAdmin, NetworkAdmin, ServerAdmin, StorageAdmin};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Need {
+    /// Not even a certificate.
+    Nothing,
+    /// One of these roles.
+    Role(&'static [Role]),
+    /// The same, also at a director that still accepts open callers: these hand out credentials.
+    Proved(&'static [Role]),
+    /// A user's key. The dates of its certificate do not matter.
+    UserKey,
+}
+
+const READ: Need = Need::Role(&Role::ALL);
+const CLUSTER: Need = Need::Role(&[ClusterAdmin]);
+const SERVERS: Need = Need::Role(&[ServerAdmin, ClusterAdmin]);
+const NETWORK: Need = Need::Role(&[NetworkAdmin, ClusterAdmin]);
+const STORAGE: Need = Need::Role(&[StorageAdmin, ClusterAdmin]);
+const NETWORK_OR_STORAGE: Need = Need::Role(&[NetworkAdmin, StorageAdmin, ClusterAdmin]);
+const VNICS: Need = Need::Role(&[ServerAdmin, NetworkAdmin, ClusterAdmin]);
+const VHBAS: Need = Need::Role(&[ServerAdmin, StorageAdmin, ClusterAdmin]);
+
+/// A service, some of its methods, and what they need.
+const TABLE: &[(&str, &str, Need)] = &[
+    ("grpc.health.v1.Health", "Check Watch List", Need::Nothing),
+    ("grpc.reflection.v1.ServerReflection", "ServerReflectionInfo", READ),
+    ("grpc.reflection.v1alpha.ServerReflection", "ServerReflectionInfo", READ),
+    ("twinrail.v1.ClusterService", "GetCluster ListPaths ListAuditEntries", READ),
+    ("twinrail.v1.ClusterService", "UpdateCluster Rebalance", CLUSTER),
+    ("twinrail.v1.DirectorService", "ListDirectors GetDirector", READ),
+    ("twinrail.v1.DirectorService", "CreateDirector UpdateDirector RenameDirector DeleteDirector", CLUSTER),
+    ("twinrail.v1.DirectorService", "DrainDirector ResumeDirector TransferLeadership", CLUSTER),
+    ("twinrail.v1.EventService", "Watch", READ),
+    ("twinrail.v1.FailoverService", "ListFailovers GetFailover", READ),
+    ("twinrail.v1.LanService", "ListLans GetLan", READ),
+    ("twinrail.v1.LanService", "CreateLan UpdateLan RenameLan DeleteLan", NETWORK),
+    ("twinrail.v1.PoolService", "ListPools GetPool", READ),
+    ("twinrail.v1.PoolService", "CreatePool UpdatePool RenamePool DeletePool", NETWORK_OR_STORAGE),
+    ("twinrail.v1.ProfileService", "ListProfiles GetProfile", READ),
+    ("twinrail.v1.ProfileService", "CreateProfile RenameProfile DeleteProfile", SERVERS),
+    ("twinrail.v1.ProfileService", "DeployProfile UndeployProfile MoveProfile", SERVERS),
+    ("twinrail.v1.QosPolicyService", "ListQosPolicies GetQosPolicy", READ),
+    ("twinrail.v1.QosPolicyService", "CreateQosPolicy UpdateQosPolicy", NETWORK_OR_STORAGE),
+    ("twinrail.v1.QosPolicyService", "RenameQosPolicy DeleteQosPolicy", NETWORK_OR_STORAGE),
+    ("twinrail.v1.SanService", "ListSans GetSan", READ),
+    // ListTargets makes a director call any portal.
+    ("twinrail.v1.SanService", "CreateSan UpdateSan RenameSan DeleteSan ListTargets", STORAGE),
+    ("twinrail.v1.ServerService", "ListServers GetServer", READ),
+    ("twinrail.v1.ServerService", "CreateServer UpdateServer ForgetMachine RenameServer DeleteServer", SERVERS),
+    ("twinrail.v1.TemplateService", "ListTemplates GetTemplate", READ),
+    ("twinrail.v1.TemplateService", "CreateTemplate UpdateTemplate RenameTemplate DeleteTemplate", SERVERS),
+    ("twinrail.v1.TokenService", "CreateServerToken", Need::Proved(&[ServerAdmin, ClusterAdmin])),
+    ("twinrail.v1.TokenService", "CreateDirectorToken", Need::Proved(&[ClusterAdmin])),
+    ("twinrail.v1.UserService", "ListUsers GetUser", READ),
+    ("twinrail.v1.UserService", "CreateUser UpdateUser RenameUser DeleteUser", CLUSTER),
+    ("twinrail.v1.UserService", "IssueCertificate", Need::Proved(&[ClusterAdmin])),
+    ("twinrail.v1.UserService", "GetOwnCertificate", Need::UserKey),
+    ("twinrail.v1.VhbaService", "ListVhbas GetVhba", READ),
+    ("twinrail.v1.VhbaService", "CreateVhba UpdateVhba RenameVhba DeleteVhba MoveVhbaHome RescanVhba", VHBAS),
+    ("twinrail.v1.VnicService", "ListVnics GetVnic", READ),
+    ("twinrail.v1.VnicService", "CreateVnic UpdateVnic RenameVnic DeleteVnic MoveVnicHome", VNICS),
+];
+
+/// `path`: `/twinrail.v1.LanService/CreateLan`
+pub fn need(path: &str) -> Option<Need> {
+    let (service, method) = path.strip_prefix('/')?.split_once('/')?;
+    TABLE.iter().find(|it| it.0 == service && it.1.split(' ').any(|it| it == method)).map(|it| it.2)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use prost::Message;
+    use prost_types::FileDescriptorSet;
+    use twinrail_proto::grpc::FILE_DESCRIPTOR_SET;
+
+    use super::*;
+
+    #[test]
+    fn every_method_is_in_the_table_once_and_a_viewer_changes_nothing() {
+        let descriptors = FileDescriptorSet::decode(FILE_DESCRIPTOR_SET).unwrap();
+        let services = descriptors.file.iter().flat_map(|it| &it.service);
+        let methods = services
+            .flat_map(|it| it.method.iter().map(|method| format!("/twinrail.v1.{}/{}", it.name(), method.name())));
+        let methods: BTreeSet<String> = methods.collect();
+        let ours = TABLE.iter().filter(|it| it.0.starts_with("twinrail."));
+        let mut listed: Vec<String> =
+            ours.flat_map(|it| it.1.split(' ').map(|method| format!("/{}/{method}", it.0))).collect();
+        listed.sort();
+        assert_eq!(listed, Vec::from_iter(methods.clone()));
+        for method in methods.iter().filter(|it| matches!(need(it), Some(READ | Need::Nothing))) {
+            assert!(["/Get", "/List", "/Watch"].iter().any(|it| method.contains(it)), "{method}");
+        }
+    }
+}

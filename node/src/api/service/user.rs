@@ -1,0 +1,61 @@
+//! Users: the standard methods, and their certificates.
+
+use tonic::{Request, Response, Status};
+use twinrail_proto::domain::{Name, ResourceKind, User};
+use twinrail_proto::grpc::convert::{Path, parse_reference, timestamp};
+use twinrail_proto::grpc::v1;
+use twinrail_raft_store::state::Operation;
+use twinrail_security::{Kind, PublicKey};
+
+use super::standard::standard_service;
+use crate::api::call::{Head, Reply};
+use crate::api::page::Page;
+use crate::api::resource::checked;
+use crate::api::{Api, status};
+use crate::director::{CallError, Caller, Intent};
+
+standard_service! {
+    user_service_server::UserService of User:
+    list_users, ListUsersRequest, ListUsersResponse { users };
+    get_user, GetUserRequest, User;
+    create_user, CreateUserRequest { user_id, user }, CreateUserResponse;
+    update_user, UpdateUserRequest, UpdateUserResponse;
+    delete_user, DeleteUserRequest, DeleteUserResponse;
+    rename_user, RenameUserRequest, RenameUserResponse;
+    also {
+        async fn issue_certificate(
+            &self,
+            request: Request<v1::IssueCertificateRequest>,
+        ) -> Reply<v1::IssueCertificateResponse> {
+            let (head, v1::IssueCertificateRequest { name, public_key, request_id, validate_only }) = Head::split(request);
+            let head = head.change(request_id, validate_only);
+            let (user, key) = checked(|problems| {
+                let user = parse_reference(ResourceKind::User, &name, &Path::Root("name"), problems);
+                let key = problems.check(&Path::Root("public_key"), PublicKey::from_der(&public_key));
+                user.zip(key)
+            })?;
+            let certificate = Some(self.certify(&user, &key)?).filter(|_| !validate_only);
+            let applied = self.change(&head, Intent::Apply(Operation::SetUserKey { user, key: key.id() })).await?;
+            Ok(Response::new(v1::IssueCertificateResponse { certificate, outcome: Some(head.outcome(applied)) }))
+        }
+
+        async fn get_own_certificate(&self, request: Request<v1::GetOwnCertificateRequest>) -> Reply<v1::Certificate> {
+            let (caller, (head, _)) = (Caller::of(request.extensions()), Head::split(request));
+            let no_user = || status::of_call(CallError::InvalidTarget("this call has no certificate of a user".to_owned()));
+            let (permit, certified) = head.permit().zip(caller.certified()).ok_or_else(no_user)?;
+            drop(self.read(&head, false).await?);
+            let user = self.cluster.permits(permit).map_err(status::of_call)?;
+            self.certify(&user, &certified.certificate.key).map(Response::new)
+        }
+    }
+}
+
+impl Api {
+    fn certify(&self, user: &Name, key: &PublicKey) -> Result<v1::Certificate, Status> {
+        let keys = self.cluster.keys().map_err(status::of_call)?;
+        let issued = keys.issue(Kind::User, user, key).map_err(|error| status::internal(error.to_string()))?;
+        let (ca_certificate, expire_time) =
+            (keys.authority.certificate_pem(), Some(timestamp(issued.not_after * 1_000)));
+        Ok(v1::Certificate { certificate: issued.pem(), ca_certificate, expire_time })
+    }
+}

@@ -1,0 +1,110 @@
+//! `[security]`, and `protect` in `[rails]`.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use serde::de::Error;
+use serde::{Deserialize, Deserializer};
+use twinrail_datapath::seal::Demands;
+use twinrail_security::LIFETIME;
+
+use super::{CarrierSetting, Problem};
+
+/// In `data_dir` or `state_dir`.
+const FOLDER: &str = "security";
+const LIFETIMES: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(3_650 * 86_400)];
+
+/// What has a seal on the rails of a secure machine.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Protect {
+    #[default]
+    Control,
+    Frames,
+}
+
+/// Whom a machine answers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Mode {
+    /// Its file has no `[security]`.
+    Open,
+    OpenOnPurpose,
+    /// Of a director: it has the CA, and still answers everybody.
+    AcceptsOpen,
+    Secure,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct DirectorSecurity {
+    pub insecure: bool,
+    pub accept_open: bool,
+    /// Where the CA's files are.
+    pub dir: Option<PathBuf>,
+    #[serde(deserialize_with = "read_lifetime")]
+    pub certificate_lifetime: Duration,
+    /// Further names and addresses by which clients call this director.
+    pub names: Vec<String>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct ServerSecurity {
+    pub insecure: bool,
+    /// Where the server's keys and certificates are.
+    pub dir: Option<PathBuf>,
+}
+
+impl Default for DirectorSecurity {
+    fn default() -> Self {
+        Self { insecure: false, accept_open: false, dir: None, certificate_lifetime: LIFETIME, names: Vec::new() }
+    }
+}
+
+fn read_lifetime<'de, D: Deserializer<'de>>(text: D) -> Result<Duration, D::Error> {
+    let text = String::deserialize(text)?;
+    let lifetime = humantime::parse_duration(&text).ok().filter(|it| (LIFETIMES[0]..=LIFETIMES[1]).contains(it));
+    lifetime.ok_or_else(|| Error::custom(format!("{text:?} is not a time from 3s to 3650d, as \"30d\"")))
+}
+
+impl Mode {
+    /// Whether the machine has keys.
+    pub fn has_keys(self) -> bool {
+        matches!(self, Self::AcceptsOpen | Self::Secure)
+    }
+
+    pub fn demands(self, protect: Protect) -> Demands {
+        match (self, protect) {
+            (Self::Secure, Protect::Control) => Demands::Control,
+            (Self::Secure, Protect::Frames) => Demands::Frames,
+            _ => Demands::Nothing,
+        }
+    }
+
+    /// At each start.
+    pub fn warn(self) {
+        let why = match self {
+            Self::Open => "its configuration has no [security]",
+            Self::AcceptsOpen => "`accept_open = true`",
+            Self::OpenOnPurpose => return tracing::info!("this machine is open on purpose (`insecure = true`)"),
+            Self::Secure => return,
+        };
+        tracing::warn!(
+            "INSECURE: this machine trusts everybody who reaches its ports, because of this: {why}. See node/docs/security.md"
+        );
+    }
+
+    pub(super) fn check(self, protect: Protect, carrier: CarrierSetting) -> Result<(), Problem> {
+        let problem = match protect {
+            Protect::Frames if !self.has_keys() => "\"frames\" needs keys: add [security], without `insecure`",
+            Protect::Frames if carrier == CarrierSetting::Kernel => "the kernel cannot seal frames: take `carrier` out",
+            Protect::Frames | Protect::Control => return Ok(()),
+        };
+        Err(Problem::new("rails.protect", problem))
+    }
+}
+
+/// `dir`, or the usual folder beside the machine's other files.
+pub(super) fn folder(dir: Option<&PathBuf>, beside: &Path) -> PathBuf {
+    dir.cloned().unwrap_or_else(|| beside.join(FOLDER))
+}

@@ -1,0 +1,110 @@
+//! Tokens: a director makes them, and redeems them for a server's first certificate or for the CA's key.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tonic::{Request, Response, Status};
+use twinrail_proto::domain::Name;
+use twinrail_proto::grpc::internal::v1::join_service_server::JoinService;
+use twinrail_proto::grpc::internal::v1::{JoinRequest, JoinResponse};
+use twinrail_raft_store::state::Operation;
+use twinrail_security::{Kind, PublicKey, Seconds, TOKEN_LIFETIME, Token, now};
+
+use super::caller::{Caller, Proof};
+use super::permit::Permit;
+use super::security::{Keys, Refusal};
+use crate::config::{Protect, Transport};
+use crate::director::calls::cluster::Cluster;
+use crate::director::calls::message::CallError;
+
+const COMMITS_WITHIN: Duration = Duration::from_secs(5);
+
+pub struct JoinEndpoint {
+    pub cluster: Cluster,
+}
+
+impl Cluster {
+    /// The token, and when it ends. A director's token names only this director.
+    pub fn make_token(&self, keys: &Keys, kind: Kind, name: &Name, maker: Option<Permit>) -> (String, Seconds) {
+        let core = self.core();
+        let members = core.members.all();
+        let asked = members.iter().filter(|(it, _)| kind == Kind::Server || **it == core.own);
+        let token = Token {
+            principal: keys.principal(kind, name),
+            id: rand::random(),
+            ends: now() + TOKEN_LIFETIME.as_secs(),
+            authority: keys.authority.fingerprint(),
+            verbs: [core.config.rail.a, core.config.rail.b].map(|it| it == Transport::Verbs),
+            protects_frames: core.config.rails.protect == Protect::Frames,
+            directors: asked.map(|(name, it)| (name.clone(), it.rails)).collect(),
+        };
+        if kind == Kind::Director {
+            let mut unspent = keys.unspent_tokens.lock();
+            unspent.retain(|_, (ends, _)| *ends >= now());
+            unspent.insert(token.id, (token.ends, maker));
+        }
+        (token.sign(&keys.authority, scope(keys, kind)), token.ends)
+    }
+}
+
+fn scope(keys: &Keys, kind: Kind) -> &[u8] {
+    if kind == Kind::Director { &keys.token_scope } else { &[] }
+}
+
+impl JoinEndpoint {
+    async fn redeem(&self, keys: &Keys, request: JoinRequest) -> Result<JoinResponse, Status> {
+        let checked = Token::read(&request.token)
+            .and_then(|it| Token::verify(&request.token, &keys.authority, scope(keys, it.principal.kind), now()));
+        let token = checked.map_err(|error| Status::unauthenticated(error.to_string()))?;
+        let (kind, name) = (token.principal.kind, &token.principal.name);
+        match kind {
+            _ if token.principal != keys.principal(kind, name) => {
+                Err(Status::unauthenticated("the token is of another cluster"))
+            }
+            Kind::Server => self.admit_server(keys, &token, &request.public_key).await,
+            Kind::Director => self.admit_director(keys, &token),
+            Kind::User => Err(Status::unauthenticated("tokens are for machines")),
+        }
+    }
+
+    async fn admit_server(&self, keys: &Keys, token: &Token, key: &[u8]) -> Result<JoinResponse, Status> {
+        let key = PublicKey::from_der(key).map_err(|error| Status::invalid_argument(format!("public_key: {error}")))?;
+        let name = &token.principal.name;
+        let operation = Operation::JoinServer { name: name.clone(), key: key.id(), token: token.id };
+        let joined = self.cluster.apply(operation, format!("server {name}"), Instant::now() + COMMITS_WITHIN).await;
+        joined.map_err(|error| match error {
+            CallError::Rejected(_) => Status::permission_denied(error.to_string()),
+            _ => Status::unavailable(error.to_string()),
+        })?;
+        let certificate = keys.issue(Kind::Server, name, &key).map_err(|error| Status::internal(error.to_string()))?;
+        Ok(JoinResponse { authority: keys.authority.certificate_pem(), certificate: certificate.pem() })
+    }
+
+    fn admit_director(&self, keys: &Keys, token: &Token) -> Result<JoinResponse, Status> {
+        let (_, maker) = keys.unspent_tokens.lock().remove(&token.id).ok_or_else(|| {
+            Status::permission_denied(
+                "this token was used before; `twinrail token create --director NAME` makes a new one",
+            )
+        })?;
+        if let Some(Err(denial)) = maker.map(|it| self.cluster.permits(&it)) {
+            return Err(Status::permission_denied(format!("this token has ended with its maker's rights: {denial}")));
+        }
+        Ok(JoinResponse { authority: keys.authority.secret_pem(), certificate: String::new() })
+    }
+}
+
+#[tonic::async_trait]
+impl JoinService for JoinEndpoint {
+    async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinResponse>, Status> {
+        let (Caller { from, proof }, security) = (Caller::of(request.extensions()), &self.cluster.core().security);
+        let keys = security.keys.as_ref().filter(|_| !matches!(proof, Proof::Nothing));
+        let keys = keys.ok_or_else(|| Status::unauthenticated("who are you? A token is redeemed over TLS"))?;
+        let holder = Token::read(&request.get_ref().token).map(|it| it.principal.to_string()).unwrap_or_default();
+        let redeemed = self.redeem(keys, request.into_inner()).await;
+        match &redeemed {
+            Ok(_) => tracing::info!(?from, holder, "a token was redeemed"),
+            Err(_) => security.count(Refusal::Token),
+        }
+        redeemed.map(Response::new)
+    }
+}

@@ -1,0 +1,14 @@
+//! Who gets in at a director.
+//!
+//! ```text
+//!   connection ──▶ listen ──▶ Caller ──▶ internal port: `calls::peer_check`     directors, agents; `join` for tokens
+//!                    ▲                └─▶ public API:    `api::gate`            users and root, by their roles
+//!                 Security: the CA, this director's certificate, the keys of the rails
+//! ```
+
+pub mod caller;
+pub mod join;
+pub mod listen;
+pub mod permit;
+pub mod security;
+pub mod start;

@@ -1,0 +1,37 @@
+//! What a user needs for a call. It is checked when the call comes, and again by the state from which it is answered: so
+//! a revocation that is committed holds for every change and every linearizable read, at whichever director.
+
+use serde::{Deserialize, Serialize};
+use twinrail_proto::domain::{KeyId, Name, Role, User};
+use twinrail_raft_store::state::State;
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Permit {
+    /// As the certificate says.
+    pub user: Name,
+    pub key: KeyId,
+    /// One of them is enough.
+    pub roles: Vec<Role>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+pub enum Denial {
+    #[error("the certificate of user '{0}' was revoked: the user was deleted, or has got a newer one")]
+    Revoked(Name),
+    #[error("user '{user}' may not do that: it needs one of the roles {}", words(needs))]
+    Role { user: Name, needs: Vec<Role> },
+}
+
+fn words(roles: &[Role]) -> String {
+    roles.iter().map(Role::to_string).collect::<Vec<_>>().join(", ")
+}
+
+impl Permit {
+    pub fn check<'a>(&self, state: &'a State) -> Result<&'a User, Denial> {
+        let user = state.user_with(self.key, &self.user).ok_or_else(|| Denial::Revoked(self.user.clone()))?;
+        match self.roles.iter().any(|it| user.roles.contains(it)) {
+            true => Ok(user),
+            false => Err(Denial::Role { user: user.name.clone(), needs: self.roles.clone() }),
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! The second file of a secure cluster's backup: the CA with its key, encrypted by a passphrase. Without it no server
+//! would trust the restored cluster.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use twinrail_cli::{CaFile, read_secret};
+use twinrail_security::{Authority, SecurityError};
+
+const PASSPHRASE_VARIABLE: &str = "TWINRAIL_PASSPHRASE_FILE";
+
+#[derive(Debug, thiserror::Error)]
+pub enum CaFileError {
+    #[error(
+        "the backup of a secure cluster has a second file with the CA's key: name its passphrase by --passphrase-file"
+    )]
+    NoPassphrase,
+    #[error("the first line of {0} is empty: it must have the passphrase")]
+    EmptyPassphrase(PathBuf),
+    #[error("the backup is a stream, so nothing can lie beside it: name the file with the CA's key by --ca-file")]
+    NoPlace,
+    #[error("cannot read {path}: {source}")]
+    Read { path: PathBuf, source: io::Error },
+    #[error("cannot use {path}: {source}")]
+    Unusable { path: PathBuf, source: SecurityError },
+}
+
+/// Where the file is, and its passphrase.
+pub struct Place {
+    pub path: PathBuf,
+    pub passphrase: String,
+}
+
+impl Place {
+    /// `backup`: None for a stream.
+    pub fn of(options: &CaFile, backup: Option<&Path>) -> Result<Self, CaFileError> {
+        let beside = backup.map(|it| it.with_added_extension("ca"));
+        let path = options.ca_file.clone().or(beside).ok_or(CaFileError::NoPlace)?;
+        let named =
+            options.passphrase_file.clone().or_else(|| std::env::var_os(PASSPHRASE_VARIABLE).map(PathBuf::from));
+        let named = named.ok_or(CaFileError::NoPassphrase)?;
+        let passphrase = read_secret(&named).map_err(|source| CaFileError::Read { path: named.clone(), source })?;
+        if passphrase.is_empty() { Err(CaFileError::EmptyPassphrase(named)) } else { Ok(Self { path, passphrase }) }
+    }
+
+    pub fn read(self) -> Result<Authority, CaFileError> {
+        let Self { path, passphrase } = self;
+        let file = std::fs::read(&path).map_err(|source| CaFileError::Read { path: path.clone(), source })?;
+        Authority::decrypt(&file, &passphrase).map_err(|source| CaFileError::Unusable { path, source })
+    }
+}

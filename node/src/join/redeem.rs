@@ -1,0 +1,130 @@
+//! A token on its way from a person to a director.
+
+use std::io::{self, BufRead, IsTerminal, Read};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use futures::StreamExt;
+use futures::stream::FuturesUnordered;
+use tonic::transport::{Channel, Endpoint};
+use twinrail_proto::domain::Rail;
+use twinrail_proto::grpc::internal::v1::join_service_client::JoinServiceClient;
+use twinrail_proto::grpc::internal::v1::{JoinRequest, JoinResponse};
+use twinrail_security::{Connector, Fingerprint, Kind, SecurityError, Token, TokenError, Trust};
+
+use crate::config::{ConfigError, INTERNAL_PORT};
+
+const CONNECTS_WITHIN: Duration = Duration::from_secs(3);
+const ANSWERS_WITHIN: Duration = Duration::from_secs(10);
+/// No token is so long.
+const MOST_READ: u64 = 16 << 10;
+
+#[derive(Debug, thiserror::Error)]
+pub enum JoinError {
+    #[error("cannot read the token: {0}")]
+    Read(io::Error),
+    #[error(transparent)]
+    Token(#[from] TokenError),
+    #[error("this token is for a {0}: run `twinrail {0} join` with it")]
+    OtherKind(&'static str),
+    #[error(transparent)]
+    Config(#[from] ConfigError),
+    /// What stands in the way, in words.
+    #[error("nothing was changed: {0}")]
+    Unfit(String),
+    #[error("no director of the token can be reached; tried{0}")]
+    Unreached(String),
+    #[error("the director refuses: {0}")]
+    Refused(String),
+    #[error(transparent)]
+    Files(#[from] SecurityError),
+    #[error("cannot {operation} {path}: {source}")]
+    File { operation: &'static str, path: PathBuf, source: io::Error },
+    #[error("the server has joined, and its agent has ended at once: see {0}")]
+    AgentEnded(PathBuf),
+}
+
+#[derive(Args)]
+pub struct TokenSource {
+    /// From `twinrail token create`. Others on this machine can see a command line: without it, or with `-`, the token is read from standard input.
+    token: Option<String>,
+    /// Read the token from this file.
+    #[arg(long, value_name = "FILE", conflicts_with = "token")]
+    token_file: Option<PathBuf>,
+}
+
+/// A token with its text.
+pub(super) struct Given {
+    text: String,
+    pub token: Token,
+}
+
+impl TokenSource {
+    pub(super) fn read(self, kind: Kind) -> Result<Given, JoinError> {
+        let mut octets = Vec::new();
+        match (self.token.filter(|it| it != "-"), self.token_file.filter(|it| it.as_os_str() != "-")) {
+            (Some(text), _) => octets = text.into_bytes(),
+            (_, Some(file)) => {
+                let read = std::fs::File::open(file).and_then(|it| it.take(MOST_READ).read_to_end(&mut octets));
+                read.map_err(JoinError::Read)?;
+            }
+            _ if io::stdin().is_terminal() => {
+                eprint!("token: ");
+                io::stdin().lock().read_until(b'\n', &mut octets).map_err(JoinError::Read)?;
+            }
+            _ => _ = io::stdin().take(MOST_READ).read_to_end(&mut octets).map_err(JoinError::Read)?,
+        }
+        // A token is ASCII, so this also reads UTF-16 and drops a byte order mark.
+        let text: String = octets.into_iter().filter(u8::is_ascii_graphic).map(char::from).collect();
+        let token = Token::read(&text)?;
+        if token.principal.kind == kind {
+            Ok(Given { text, token })
+        } else {
+            Err(JoinError::OtherKind(token.principal.kind.word()))
+        }
+    }
+}
+
+impl Given {
+    /// The token is sent only to a director that has proved to have the CA which the token names.
+    pub async fn redeem(&self, public_key: Vec<u8>) -> Result<JoinResponse, JoinError> {
+        let connector = Connector::new(Trust::Joining(self.token.authority))?;
+        let addresses = self.token.directors.iter().flat_map(|(_, it)| Rail::ALL.map(|rail| it.on(rail)));
+        let mut channels: FuturesUnordered<_> =
+            addresses.map(|it| connect(SocketAddr::new(it, INTERNAL_PORT), connector.clone())).collect();
+        let mut tried = String::new();
+        while let Some((address, channel)) = channels.next().await {
+            let request = JoinRequest { token: self.text.clone(), public_key: public_key.clone() };
+            let problem = match channel {
+                Ok(channel) => match JoinServiceClient::new(channel).join(request).await {
+                    Ok(answer) if Fingerprint::of_pem(&answer.get_ref().authority)? == self.token.authority => {
+                        return Ok(answer.into_inner());
+                    }
+                    Ok(_) => "it has sent another CA".to_owned(),
+                    Err(status)
+                        if matches!(status.code(), tonic::Code::Unauthenticated | tonic::Code::PermissionDenied) =>
+                    {
+                        return Err(JoinError::Refused(status.message().to_owned()));
+                    }
+                    Err(status) => status.message().to_owned(),
+                },
+                Err(problem) => problem,
+            };
+            tried += &format!("\n  {address}: {problem}");
+        }
+        Err(JoinError::Unreached(tried))
+    }
+}
+
+async fn connect(address: SocketAddr, connector: Connector) -> (SocketAddr, Result<Channel, String>) {
+    let endpoint = Endpoint::from_shared(format!("http://{address}")).expect("a socket address makes a URI");
+    let channel =
+        endpoint.connect_timeout(CONNECTS_WITHIN).timeout(ANSWERS_WITHIN).connect_with_connector(connector).await;
+    let deepest = |error: tonic::transport::Error| {
+        let causes = std::iter::successors(Some(&error as &dyn std::error::Error), |it| it.source());
+        causes.last().map(ToString::to_string).unwrap_or_default()
+    };
+    (address, channel.map_err(deepest))
+}

@@ -1,0 +1,157 @@
+//! `twinrail server join`: from a token to a running agent.
+
+use std::fs::{File, OpenOptions};
+use std::io::{self, Write};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use clap::Args;
+use futures::future::LocalBoxFuture;
+use tokio::process::Command;
+use twinrail_proto::domain::Rail;
+use twinrail_security::{Credentials, Kind, PrivateKey, Token, files};
+
+use super::redeem::{JoinError, TokenSource};
+use crate::agent;
+use crate::config::{self, INTERNAL_PORT, Mode, ServerConfig};
+
+const STATE_DIR: &str = "/var/lib/twinrail-server";
+/// In the state folder.
+const LOG: &str = "agent.log";
+/// An agent that cannot start ends sooner.
+const STARTS_WITHIN: Duration = Duration::from_millis(300);
+
+#[derive(Args)]
+pub struct ServerJoin {
+    #[command(flatten)]
+    token: TokenSource,
+    /// The configuration to write. One that exists is kept, and gets a [security] section.
+    #[arg(long, value_name = "FILE", default_value = "/etc/twinrail/server.toml")]
+    config: PathBuf,
+    /// The `state_dir` of a new configuration [default: /var/lib/twinrail-server]
+    #[arg(long, value_name = "FOLDER")]
+    state_dir: Option<PathBuf>,
+    /// Do not start the agent: a service manager does.
+    #[arg(long)]
+    no_start: bool,
+}
+
+/// Answers what was done. Whatever can be found wrong is found before the token is spent.
+pub fn join_server(arguments: ServerJoin) -> LocalBoxFuture<'static, Result<String, JoinError>> {
+    Box::pin(async move {
+        let ServerJoin { token, config: path, state_dir, no_start } = arguments;
+        let (given, path) = (token.read(Kind::Server)?, std::path::absolute(&path).map_err(cannot("find", &path))?);
+        let present = if path.exists() { config::read(&path)? } else { String::new() };
+        let added = match present.trim() {
+            "" => new_configuration(&given.token, &state_dir.unwrap_or_else(|| STATE_DIR.into()))?,
+            _ => what_is_missing(&config::parse_server(&path, &present)?, &given.token, &path)?.to_owned(),
+        };
+        let config = config::parse_server(&path, &(present + &added))?;
+        let folder = config.security_dir();
+        for folder in [path.parent().unwrap_or(&path), &config.state_dir] {
+            std::fs::create_dir_all(folder).map_err(cannot("create", folder))?;
+        }
+        files::create_folder(&folder)?;
+        let key = PrivateKey::generate()?;
+        let answer = given.redeem(key.public().der()).await?;
+        _ = std::fs::remove_file(folder.join(files::RAIL_KEY));
+        Credentials::create(&folder, &answer.authority, key, &answer.certificate)?;
+        append(&path, &added).map_err(cannot("write", &path))?;
+        let next = match agent::is_running(&config.state_dir) {
+            true => "Restart its agent: the one that runs does not have the new key".to_owned(),
+            false if no_start => format!("Start its agent: twinrail server --config {}", path.display()),
+            false => start_agent(&path, &config.state_dir.join(LOG)).await?,
+        };
+        Ok(format!(
+            "server {} has joined cluster {}; its configuration is {}. {next}",
+            config.name,
+            config.cluster,
+            path.display()
+        ))
+    })
+}
+
+fn cannot(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> JoinError {
+    move |source| JoinError::File { operation, path: path.to_owned(), source }
+}
+
+fn append(path: &Path, text: &str) -> io::Result<()> {
+    if text.is_empty() {
+        return Ok(());
+    }
+    let mut file = OpenOptions::new().create(true).append(true).open(path)?;
+    file.write_all(text.as_bytes())?;
+    file.sync_all()
+}
+
+fn what_is_missing(present: &ServerConfig, token: &Token, path: &Path) -> Result<&'static str, JoinError> {
+    let (holder, path) = (&token.principal, path.display());
+    match present.mode() {
+        _ if (&holder.cluster, &holder.name) != (&present.cluster, &present.name) => Err(JoinError::Unfit(format!(
+            "the token is for server {} of cluster {}, and {path} is of server {} of cluster {}",
+            holder.name, holder.cluster, present.name, present.cluster
+        ))),
+        Mode::OpenOnPurpose => Err(JoinError::Unfit(format!("take `insecure = true` out of {path} first"))),
+        Mode::Open => Ok("\n[security]\n"),
+        Mode::AcceptsOpen | Mode::Secure => Ok(""),
+    }
+}
+
+fn new_configuration(token: &Token, state_dir: &Path) -> Result<String, JoinError> {
+    let state_dir = std::path::absolute(state_dir).map_err(cannot("find", state_dir))?;
+    let (holder, state_dir) = (&token.principal, toml::Value::from(state_dir.display().to_string()));
+    let mut text = format!("cluster = \"{}\"\nname = \"{}\"\nstate_dir = {state_dir}\n", holder.cluster, holder.name);
+    if token.verbs.contains(&true) {
+        let [a, b] = token.verbs.map(|verbs| if verbs { "verbs" } else { "udp" });
+        text += &format!("rail = {{ a = \"{a}\", b = \"{b}\" }}\n");
+    }
+    let (a, b) = (own_address(token, Rail::A)?, own_address(token, Rail::B)?);
+    if a == b {
+        return Err(JoinError::Unfit(format!(
+            "this machine reaches the directors on both rails from {a}: give it an address of its own on each rail"
+        )));
+    }
+    text += &format!("\n[rails]\na = \"{a}\"\nb = \"{b}\"\n");
+    if token.protects_frames {
+        text += "protect = \"frames\"\n";
+    }
+    for (name, rails) in &token.directors {
+        text += &format!("\n[[directors]]\nname = \"{name}\"\nrail_a = \"{}\"\nrail_b = \"{}\"\n", rails.a, rails.b);
+    }
+    Ok(text + "\n[security]\n")
+}
+
+/// The address from which the kernel would send to the directors on this rail. Nothing is sent.
+fn own_address(token: &Token, rail: Rail) -> Result<IpAddr, JoinError> {
+    let source = |director: IpAddr| {
+        let any: IpAddr = if director.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        let socket = UdpSocket::bind((any, 0)).ok()?;
+        socket.connect((director, INTERNAL_PORT)).and_then(|()| socket.local_addr()).ok().map(|it| it.ip())
+    };
+    token.directors.iter().find_map(|(_, rails)| source(rails.on(rail))).ok_or_else(|| {
+        let director = token.directors[0].1.on(rail);
+        JoinError::Unfit(format!(
+            "this machine has no route to {director} on rail {rail}: give it an address on that rail"
+        ))
+    })
+}
+
+/// In a process group of its own, so that it outlives this command and its terminal.
+async fn start_agent(config: &Path, log: &Path) -> Result<String, JoinError> {
+    let program = std::env::current_exe().map_err(cannot("find", Path::new("this program")))?;
+    let output = File::options().create(true).append(true).open(log).map_err(cannot("write", log))?;
+    let mut command = Command::new(&program);
+    command.args(["server", "--config"]).arg(config).current_dir("/").process_group(0);
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(output);
+    let mut agent = command.spawn().map_err(cannot("start", &program))?;
+    let pid = agent.id().unwrap_or_default();
+    match tokio::time::timeout(STARTS_WITHIN, agent.wait()).await {
+        Ok(_) => Err(JoinError::AgentEnded(log.to_owned())),
+        Err(_) => Ok(format!(
+            "Its agent runs as process {pid}, and logs to {}; nothing starts it again after a reboot",
+            log.display()
+        )),
+    }
+}
