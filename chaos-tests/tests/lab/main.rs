@@ -36,6 +36,7 @@ mod san;
 mod san_cuts;
 mod san_portals;
 mod scale;
+mod security;
 mod slips;
 mod steps;
 mod strangers;

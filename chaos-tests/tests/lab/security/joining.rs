@@ -1,0 +1,88 @@
+//! A cluster is founded as the manual says: the first director makes the CA, and every other machine brings a token.
+
+use std::os::unix::fs::PermissionsExt;
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
+use twinrail_chaos_tests::lab::scenario::{deploy_lines, eventually, network_lines};
+use twinrail_chaos_tests::lab::security::PASSPHRASE;
+use twinrail_chaos_tests::lab::{Lab, Layout};
+
+use super::{configuration, token_file};
+use crate::harness::in_lab;
+use crate::steps::{all_vote, lose_store, says};
+
+/// Without the lab's CA.
+fn start(lab: &mut Lab, director: &str) -> Result<()> {
+    lab.start_with(director, |it| it["security"] = toml::Table::new().into())
+}
+
+fn join_directors(lab: &mut Lab) -> Result<Vec<String>> {
+    let (first, mut tokens) = (lab.cli("d1")?, Vec::new());
+    for name in ["d2", "d3"] {
+        start(lab, name)?;
+        says(lab, name, "twinrail director join")?;
+        let token =
+            eventually(ELECTS_WITHIN, "a token", || Ok(token_file(lab, &first, &format!("--director {name}")).ok()))?;
+        let join = format!("director join --token-file {token} --config {}", configuration(lab, name));
+        lab.cli(name)?.run(&join)?;
+        lab.cli(name)?.must_fail(&join, "used before")?;
+        tokens.push(token);
+    }
+    all_vote(&first).map(|()| tokens)
+}
+
+#[test]
+fn machines_join_by_tokens_a_backup_brings_the_ca_back_and_no_secret_is_told() -> Result<()> {
+    in_lab(Layout::with_servers(2).calm(), |lab| {
+        start(lab, "d1")?;
+        let mut tokens = join_directors(lab)?;
+        let (cli, run) = (lab.cli("d2")?, lab.run_dir().display().to_string());
+        let token = token_file(lab, &cli, "--server s1")?;
+        let join = |machine: &str| {
+            format!("server join --token-file {token} --config {run}/{machine}/server.toml --state-dir {run}/{machine}")
+        };
+        let began = Instant::now();
+        println!("{} ({:?})", lab.cli("s1")?.run(&join("s1"))?, began.elapsed());
+        lab.cli("s2")?.must_fail(&join("s2"), "used before")?;
+        cli.wait_until("server show s1", ELECTS_WITHIN, |it| it["rails"]["a"].is_string())?;
+        cli.must_fail("token create --server s1", "forget")?;
+        cli.run_all(network_lines().into_iter().chain(deploy_lines("web-1", "s1")))?;
+        lab.address_cards("web-1", "s1")?;
+        cli.run(&format!("cluster backup {run}/backup --config {}", configuration(lab, "d2")))?;
+        tokens.push(token.clone());
+        no_secret_is_told(lab, &tokens, &cli.run("cluster audit --limit 1000 --output json")?)?;
+
+        ["d1", "d2", "d3"].into_iter().try_for_each(|name| lose_store(lab, name))?;
+        let restore = format!("cluster restore {run}/backup --yes --config {}", configuration(lab, "d1"));
+        std::fs::write(lab.run_dir().join("wrong"), "another passphrase")?;
+        lab.cli("d1")?.must_fail(&format!("{restore} --passphrase-file {run}/wrong"), "passphrase")?;
+        lab.cli("d1")?.run(&restore)?;
+        start(lab, "d1")?;
+        join_directors(lab)?;
+        cli.run("vnic create web-1/eth7 --lan prod --mac-pool macs")?;
+        lab.wait_for_device("s1", "eth7")
+    })
+}
+
+fn no_secret_is_told(lab: &Lab, token_files: &[String], audit: &str) -> Result<()> {
+    let mut secrets = vec![PASSPHRASE.to_owned()];
+    for file in token_files {
+        secrets.push(std::fs::read_to_string(file)?.trim().rsplit('.').next().unwrap_or_default().to_owned());
+    }
+    for key in ["d1/security/ca.key", "d2/security/ca.key", "s1/security/client.key"].map(|it| lab.run_dir().join(it)) {
+        ensure!(key.metadata()?.permissions().mode() & 0o777 == 0o600, "others can read {}", key.display());
+        secrets.push(std::fs::read_to_string(key)?.lines().nth(1).context("no PEM")?.to_owned());
+    }
+    let processes =
+        "for pid in $(ip netns pids $(ip netns identify)); do tr '\\0' ' ' < /proc/$pid/cmdline || true; done";
+    let mut told = audit.to_owned() + &lab.metrics("d1")? + &lab.namespace("s1")?.script(processes)?;
+    ensure!(told.contains("server --config"), "the agent is not among the processes");
+    for file in ["d1.log", "d2.log", "d3.log", "s1/agent.log", "s1/server.toml", "backup", "backup.ca"] {
+        told += &String::from_utf8_lossy(&std::fs::read(lab.run_dir().join(file))?);
+    }
+    let found: Vec<_> = secrets.iter().filter(|it| told.contains(*it)).collect();
+    ensure!(found.is_empty(), "told: {found:?}");
+    Ok(())
+}

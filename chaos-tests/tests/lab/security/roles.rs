@@ -1,0 +1,100 @@
+//! Every method of the API by every role, and what becomes of a user who loses a role or is deleted.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use prost::Message;
+use tonic::Code;
+use twinrail_chaos_tests::lab::scenario::wait_until;
+use twinrail_chaos_tests::lab::{Layout, api};
+use twinrail_proto::grpc::FILE_DESCRIPTOR_SET;
+
+use super::{call, configuration, token_file};
+use crate::harness::in_lab;
+
+const ROLES: [&str; 5] = ["viewer", "server-admin", "network-admin", "storage-admin", "cluster-admin"];
+const ENDS_WITHIN: Duration = Duration::from_secs(10);
+
+/// As node/docs/security.md says it, and not by the director's table.
+fn may(role: &str, service: &str, method: &str) -> bool {
+    let reads = ["Get", "List", "Watch"].iter().any(|it| method.starts_with(it)) && method != "ListTargets";
+    let changes: &[&str] = match role {
+        "server-admin" => &["Server", "Profile", "Template", "Vnic", "Vhba"],
+        "network-admin" => &["Lan", "Vnic", "Pool", "QosPolicy"],
+        "storage-admin" => &["San", "Vhba", "Pool", "QosPolicy"],
+        _ => &[],
+    };
+    let makes_token = role == "server-admin" && method == "CreateServerToken";
+    reads || makes_token || role == "cluster-admin" || changes.contains(&service.trim_end_matches("Service"))
+}
+
+#[test]
+fn every_method_answers_the_roles_that_may_call_it_and_nobody_else() -> Result<()> {
+    in_lab(Layout::with_servers(1).calm(), |lab| {
+        let follower = lab.start_cluster()?.leader().and_then(|it| lab.layout.another_director(&it))?;
+        let files = prost_types::FileDescriptorSet::decode(FILE_DESCRIPTOR_SET)?.file;
+        let services = files.iter().flat_map(|it| &it.service);
+        let methods: Vec<_> = services.flat_map(|it| it.method.iter().map(|one| (it.name(), one.name()))).collect();
+        ensure!(methods.len() > 80, "only {} methods are found", methods.len());
+        let mut callers = vec![("nobody", None), ("server", Some(lab.run_dir().join("s1/security")))];
+        for role in ROLES {
+            callers.push((role, Some(lab.create_user(&follower, role, role)?)));
+        }
+        let address = lab.api_address(&follower)?;
+        lab.api(&follower)?.run(async |_| {
+            for (caller, credentials) in &callers {
+                let channel = api::connect(address, credentials.as_deref()).await?;
+                for (service, method) in &methods {
+                    let ended = call(&channel, &format!("/twinrail.v1.{service}/{method}")).await?;
+                    let refusal =
+                        Some(ended.code()).filter(|it| [Code::Unauthenticated, Code::PermissionDenied].contains(it));
+                    let expected = match *caller {
+                        "nobody" => Some(Code::Unauthenticated),
+                        role if role != "server" && may(role, service, method) => None,
+                        _ => Some(Code::PermissionDenied),
+                    };
+                    ensure!(refusal == expected, "{method} by {caller}: {ended}");
+                }
+            }
+            Ok(())
+        })
+    })
+}
+
+#[test]
+fn a_revocation_holds_at_once_on_open_streams_too_and_the_audit_trail_has_the_names() -> Result<()> {
+    in_lab(Layout::with_servers(1).calm(), |lab| {
+        let root = lab.start_directors()?;
+        let folder = lab.create_user("d1", "anna", "network-admin")?.display().to_string();
+        let endpoint = lab.endpoint("d2")?;
+        let anna = lab.cli("s1")?.with_endpoint(&endpoint);
+        let as_anna = |line: &str| format!("{line} --credentials {folder}");
+        let watch = as_anna(&format!("event watch --endpoint {endpoint}"));
+        let mut watch = lab.spawn("s1", "watch", lab.programs.twinrail()?, &Vec::from_iter(watch.split(' ')))?;
+        let mut number = 0;
+        wait_until(ENDS_WITHIN, "the watch tells a change", || {
+            number += 1;
+            anna.run(&as_anna(&format!("lan create lan-{number}")))?;
+            Ok(lab.log("watch")?.contains("lan-"))
+        })?;
+        root.run("user update anna --role viewer")?;
+        anna.must_fail(&as_anna("lan delete lan-1"), "network-admin")?;
+        root.run("user delete anna")?;
+        ensure!(!watch.wait(ENDS_WITHIN)?.success() && lab.log("watch")?.contains("revoked"), "{}", lab.log("watch")?);
+        root.run("user create anna --role cluster-admin")?;
+        anna.must_fail(&as_anna("lan list"), "revoked")?;
+
+        let bert = lab.create_user("d1", "bert", "cluster-admin")?;
+        let token = token_file(lab, &anna, &format!("--director d3 --credentials {}", bert.display()))?;
+        lab.cli("d2")?.run("user delete bert")?;
+        let join = format!("director join --token-file {token} --config {}", configuration(lab, "d3"));
+        lab.cli("d3")?.must_fail(&join, "its maker's rights")?;
+
+        let audit = root.json("cluster audit --limit 1000")?;
+        let entries = audit.as_array().context("no list")?.iter();
+        let of_anna = entries.filter(|it| it["actor"].as_str().is_some_and(|it| it.starts_with("user anna")));
+        let of_anna: String = of_anna.map(ToString::to_string).collect();
+        ensure!(of_anna.contains("lans/lan-1") && of_anna.contains("ListLans"), "{audit:#}");
+        Ok(())
+    })
+}
