@@ -97,6 +97,11 @@ tests:
       - { series: 'twinrail_adapters_without_successor{cluster="last-home", instance="d2"}', values: 9x80 }
       - { series: 'twinrail_adapters_without_home{cluster="well", instance="d1"}', values: 0x10 4 0x69 }
       - { series: 'twinrail_adapters_without_successor{cluster="well", instance="d1"}', values: 0x10 9x4 0x66 }
+      # Who gets in.
+      - { series: 'twinrail_insecure{cluster="open", instance="d1", why="no_security_section"}', values: 1x80 }
+      - { series: 'twinrail_insecure{cluster="well", instance="d1", why="on_purpose"}', values: 1x80 }
+      - { series: 'twinrail_certificate_seconds_left{cluster="old-ca", instance="d1", holder="ca"}', values: 86400x80 }
+      - { series: 'twinrail_certificate_seconds_left{cluster="well", instance="d1", holder="servers/s1"}', values: 86400x80 }
     promql_expr_test:
       # Every alert that fires in the end, and how often.
       - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
@@ -121,6 +126,8 @@ tests:
           - { labels: '{alertname="TwinrailLanPortUnplugged", cluster="port"}', value: 1 }
           - { labels: '{alertname="TwinrailSanNotReached", cluster="san"}', value: 1 }
           - { labels: '{alertname="TwinrailLanPortDown", cluster="lan"}', value: 1 }
+          - { labels: '{alertname="TwinrailInsecure", cluster="open"}', value: 1 }
+          - { labels: '{alertname="TwinrailCaEnds", cluster="old-ca"}', value: 1 }
       # Nothing ever fires here.
       - expr: max_over_time(ALERTS{alertstate="firing", cluster=~"well|restart"}[35m])
         eval_time: 35m

@@ -187,3 +187,25 @@ groups:
           description: >-
             Frames of servers are dropped, since a port on a LAN is closed and no other director has a better one. `twinrail cluster show`
             says which: look at its cable and its name (`twinrail lan show LAN`).
+
+      - alert: TwinrailInsecure
+        expr: max by (cluster, instance) (twinrail_insecure{why!="on_purpose"}) == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Director {{ $labels.instance }} answers everybody
+          description: >-
+            Whoever reaches its ports can change everything. See "From open to secure" in node/docs/security.md. Where it shall stay open,
+            write `insecure = true` into `[security]` of its configuration.
+
+      - alert: TwinrailCaEnds
+        expr: min by (cluster) (twinrail_certificate_seconds_left{holder="ca"}) < 90 * 86400
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: The certificate of the cluster's CA ends within 90 days
+          description: >-
+            Standard clients will refuse the directors then. Have the same key certified again, replace `ca.crt` in `security/` of each director's
+            `data_dir` and in each user's folder, and restart the directors one after the other.
