@@ -70,7 +70,7 @@ impl Guest {
     fn save_logs(&mut self, name: &str) -> Result<()> {
         let kept = self.folder.exchange().join(name).display().to_string();
         let line = format!(
-            "rm -rf {kept}; ls -d /tmp/twinrail-lab/*/ && mkdir {kept} && mv /tmp/twinrail-lab/*/ {kept}",
+            "rm -rf {kept}; find /tmp/twinrail-lab -type s -delete; ls -d /tmp/twinrail-lab/*/ && mkdir {kept} && mv /tmp/twinrail-lab/*/ {kept}",
             kept = quoted_line([kept.as_str()])
         );
         if self.run(&line, SAVES_WITHIN, &mut |_| ())? == 0 {

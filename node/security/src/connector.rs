@@ -27,7 +27,7 @@ pub enum HandshakeError {
         "it has a certificate of another CA: it belongs to another cluster, or one of the two has lost the CA's files"
     )]
     OtherAuthority,
-    #[error("it does not speak TLS: a director without [security] in its configuration is open")]
+    #[error("it does not speak TLS: a director without [security], or with `insecure = true`, is open")]
     Open,
 }
 

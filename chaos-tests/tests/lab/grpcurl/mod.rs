@@ -63,7 +63,8 @@ fn grpcurl_calls_every_method_and_gets_real_answers() -> Result<()> {
         let leader = lab.any_cli()?.leader()?;
         let names = lab.layout.director_names();
         let asked = &lab.layout.another_director(&leader)?;
-        let grpcurl = Grpcurl::on(lab, asked, program)?.as_user(&lab.create_user(asked, "anna", "cluster-admin")?);
+        let grpcurl =
+            Grpcurl::on(lab, asked, program)?.with_credentials(&lab.create_user(asked, "anna", "cluster-admin")?);
         let mut words = Placeholders::new(&names);
         words.set("asked", asked);
         let mut called = BTreeSet::from(["EventService/Watch".to_owned()]);
@@ -93,7 +94,7 @@ impl Grpcurl {
         Ok(Self { namespace: lab.namespace(director)?.clone(), program, way })
     }
 
-    fn as_user(self, credentials: &Path) -> Self {
+    fn with_credentials(self, credentials: &Path) -> Self {
         let files = [("cacert", "ca.crt"), ("cert", "client.crt"), ("key", "client.key")];
         let flags = files.map(|(flag, file)| format!("-{flag}={}", credentials.join(file).display()));
         Self { way: flags.into_iter().chain(["127.0.0.1:7400".to_owned()]).collect(), ..self }

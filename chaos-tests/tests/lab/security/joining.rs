@@ -50,7 +50,9 @@ fn machines_join_by_tokens_a_backup_brings_the_ca_back_and_no_secret_is_told() -
         cli.must_fail("token create --server s1", "forget")?;
         cli.run_all(network_lines().into_iter().chain(deploy_lines("web-1", "s1")))?;
         lab.address_cards("web-1", "s1")?;
-        cli.run(&format!("cluster backup {run}/backup --config {}", configuration(lab, "d2")))?;
+        let backup = format!("cluster backup {run}/backup --config {}", configuration(lab, "d2"));
+        cli.must_fail(&format!("{backup} --ca-file {run}/d1/../backup"), "a file of its own")?;
+        cli.run(&backup)?;
         tokens.push(token.clone());
         no_secret_is_told(lab, &tokens, &cli.run("cluster audit --limit 1000 --output json")?)?;
 

@@ -19,6 +19,8 @@ pub enum CaFileError {
     EmptyPassphrase(PathBuf),
     #[error("the backup is a stream, so nothing can lie beside it: name the file with the CA's key by --ca-file")]
     NoPlace,
+    #[error("--ca-file names the backup itself: the CA's key needs a file of its own")]
+    SameFile,
     #[error("cannot read {path}: {source}")]
     Read { path: PathBuf, source: io::Error },
     #[error("cannot use {path}: {source}")]
@@ -36,6 +38,9 @@ impl Place {
     pub fn of(options: &CaFile, backup: Option<&Path>) -> Result<Self, CaFileError> {
         let beside = backup.map(|it| it.with_added_extension("ca"));
         let path = options.ca_file.clone().or(beside).ok_or(CaFileError::NoPlace)?;
+        if backup.is_some_and(|it| resolved(it) == resolved(&path)) {
+            return Err(CaFileError::SameFile);
+        }
         let named =
             options.passphrase_file.clone().or_else(|| std::env::var_os(PASSPHRASE_VARIABLE).map(PathBuf::from));
         let named = named.ok_or(CaFileError::NoPassphrase)?;
@@ -48,4 +53,10 @@ impl Place {
         let file = std::fs::read(&path).map_err(|source| CaFileError::Read { path: path.clone(), source })?;
         Authority::decrypt(&file, &passphrase).map_err(|source| CaFileError::Unusable { path, source })
     }
+}
+
+/// Also of a file that is not there yet.
+fn resolved(file: &Path) -> PathBuf {
+    let in_folder = || Some(Path::new(".").join(file).parent()?.canonicalize().ok()?.join(file.file_name()?));
+    file.canonicalize().ok().or_else(in_folder).unwrap_or_else(|| file.to_owned())
 }
