@@ -30,8 +30,8 @@ pub enum StartError {
 pub enum KernelError {
     #[error("`carrier` is \"user\"")]
     Configured,
-    #[error("`protect` is \"frames\"")]
-    Protected,
+    #[error("`protect` is \"frames\", and the kernel refuses ESP with AES-GCM: {0}")]
+    Protected(io::Error),
     #[error("a rail uses RDMA")]
     Verbs,
     #[error("a rail is on the loopback device")]

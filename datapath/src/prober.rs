@@ -22,8 +22,8 @@ use crate::tempo::SharedTempo;
 /// Hellos are never fragmented: they fit every datagram.
 const HELLO_LIMIT: u32 = 1232;
 
-/// Datagrams of this size hold the longest frame of any vNIC in the tunnel: an MTU of 9000, its header and a tag.
-const HOLDS_ANY_FRAME: u32 = 9018 + TUNNEL_HEADER;
+/// Of any vNIC: an MTU of 9000, its header and a tag.
+const LONGEST_FRAME: u32 = 9018;
 
 /// How often the rails' MTUs are looked at where the kernel carries: an operator who sees fragments raises them.
 const MTU_EVERY: Nanos = 1_000_000_000;
@@ -123,9 +123,10 @@ impl Prober {
         let cell = &self.entries[peer as usize].paths[rail.index()];
         let own = outbox.sender(rail).limit();
         cell.set_limit(own.min(hello.receives.max(HELLO_LIMIT)));
+        let overhead = self.kernel.as_ref().map_or(TUNNEL_HEADER, |it| it.0.overhead);
         cell.set_tunnel(match hello.tunnel {
             Tunnel::Absent => TunnelState::Absent,
-            _ if own != hello.receives && cell.limit() < HOLDS_ANY_FRAME => TunnelState::OtherMtu,
+            _ if own != hello.receives && cell.limit() < LONGEST_FRAME + overhead => TunnelState::OtherMtu,
             Tunnel::Deaf => TunnelState::Deaf,
             Tunnel::Hears => TunnelState::Hears,
         });
@@ -174,7 +175,7 @@ impl Prober {
                 Rail::ALL.into_iter().for_each(|rail| outbox.sender(rail).refresh());
             }
         }
-        Rail::ALL.into_iter().for_each(|rail| machine.set_room(rail, outbox.sender(rail).limit() - TUNNEL_HEADER));
+        Rail::ALL.into_iter().for_each(|rail| machine.set_room(rail, outbox.sender(rail).limit() - kernel.overhead));
     }
 
     fn tunnel(&self, peer: u32, rail: Rail, now: Nanos) -> Tunnel {

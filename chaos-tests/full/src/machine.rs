@@ -232,7 +232,7 @@ impl Machine {
             cluster: CLUSTER.to_owned(),
             name: name(self.number),
             data_dir: PathBuf::new(),
-            rails: Rails { a: rails.a, b: rails.b, protect: Default::default() },
+            rails: Rails { a: rails.a, b: rails.b, protect: Default::default(), cipher: Default::default() },
             rail: Default::default(),
             verbs: Default::default(),
             carrier: Default::default(),

@@ -43,13 +43,16 @@ pub fn run(sides: Sides) -> Result<()> {
     if sides.others {
         ways.extend([(&kernel, vxlan::pair(&kernel)?), (&kernel, vxlan::tunnel(&kernel)?)]);
     }
+    let sealed = || one_director().in_user_space().with_sealed_frames();
     let carriers = [
         ("twinrail", one_director()),
+        ("twinrail, open", Layout { secure: false, ..one_director() }),
         ("twinrail, user space", one_director().in_user_space()),
-        ("twinrail, sealed frames", one_director().with_sealed_frames()),
+        ("twinrail, sealed frames", sealed()),
+        ("the same by AES-GCM", Layout { cipher: Some("aes-gcm"), ..sealed() }),
     ];
     // Another build may not know the setting.
-    let carriers = carriers.into_iter().take(if std::env::var_os("TWINRAIL_BIN").is_some() { 1 } else { 3 });
+    let carriers = carriers.into_iter().take(if std::env::var_os("TWINRAIL_BIN").is_some() { 1 } else { usize::MAX });
     let twinrail = carriers.filter(|_| sides.twinrail).map(twinrail).collect::<Result<Vec<_>>>()?;
     ways.extend(twinrail.iter().map(|(scenario, way)| (&scenario.lab, way.clone())));
     let mut rounds: Vec<Vec<Figures>> = vec![Vec::new(); ways.len()];

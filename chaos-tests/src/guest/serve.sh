@@ -3,6 +3,9 @@
 exchange=$1
 mount -t 9p -o trans=virtio,version=9p2000.L,msize=524288,cache=none exchange "$exchange"
 mkdir -p /dev/shm /dev/pts
+# What udev makes on other machines.
+ln -sfn /proc/self/fd /dev/fd
+ln -sfn /proc/self/fd/0 /dev/stdin
 mount -t tmpfs shm /dev/shm
 mount -t devpts pts /dev/pts
 mkdir -p /lib/modules
@@ -10,7 +13,7 @@ ln -sfn "$exchange/../kernel/lib/modules/$(uname -r)" "/lib/modules/$(uname -r)"
 hostname guest
 ip link set lo up
 # What is missing here is said by what needs it.
-modprobe -a rdma_rxe ib_uverbs rdma_ucm veth bridge tun loop nf_tables sch_netem fuse vxlan sch_ingress cls_bpf 2>&1 | sed 's/^/guest: /' > /dev/console
+modprobe -a rdma_rxe ib_uverbs rdma_ucm veth bridge tun loop nf_tables sch_netem fuse vxlan sch_ingress cls_bpf xfrm_user esp4 esp6 gcm seqiv 2>&1 | sed 's/^/guest: /' > /dev/console
 ulimit -l unlimited
 for port in /sys/class/virtio-ports/*; do
     if [ "$(cat "$port/name")" = twinrail ]; then

@@ -31,11 +31,12 @@ const fn trial(program: &'static str, tests: &'static str, verbs: &'static str, 
     Trial { program, tests, verbs, patience: Duration::from_secs(seconds) }
 }
 
-/// The kernel carrier on Debian's own kernel. The RDMA rail itself between two devices; a whole cluster on such rails, and on one of them beside one of UDP; a disk under load through
+/// The kernel carrier on Debian's own kernel, also in ESP. The RDMA rail itself between two devices; a whole cluster on such rails, and on one of them beside one of UDP; a disk under load through
 /// takeovers; vHBAs at LIO.
-const TRIALS: [Trial; 8] = [
+const TRIALS: [Trial; 9] = [
     trial("datapath", "forwarding::both_carriers::", "", 600),
     trial("datapath", "forwarding::kernel::", "", 600),
+    trial("lab", "esp::", "", 900),
     trial("datapath", "verbs::", "", 300),
     trial("storage", "rdma::", "", 300),
     trial("lab", "rdma_cluster::", "AB", 900),
@@ -50,7 +51,7 @@ pub struct TrialOptions {
     /// The rails that are RDMA in place of what each test says: A, B, AB; empty: none.
     #[arg(long)]
     rails: Option<String>,
-    /// Only these: forwarding, verbs, rdma, rdma_cluster, vhba_check, lio; or a part of one, as in verbs::delivery.
+    /// Only these: forwarding, esp, verbs, rdma, rdma_cluster, vhba_check, lio; or a part of one, as in verbs::delivery.
     only: Vec<String>,
 }
 

@@ -48,6 +48,7 @@ struct Rails {
     #[serde(flatten)]
     addresses: PerRail<IpAddr>,
     protect: Option<&'static str>,
+    cipher: Option<&'static str>,
 }
 
 #[derive(Serialize)]
@@ -113,7 +114,11 @@ fn render(layout: &Layout, id: &LabId, name: &str, kind: MachineKind) -> Result<
         name,
         data_dir: is_director.then(|| data.clone()),
         state_dir: (!is_director).then_some(data),
-        rails: Rails { addresses: rails(layout, kind)?, protect: layout.seals_frames.then_some("frames") },
+        rails: Rails {
+            addresses: rails(layout, kind)?,
+            protect: layout.seals_frames.then_some("frames"),
+            cipher: layout.cipher,
+        },
         rail: carriers(layout),
         verbs: verbs(layout, id, name),
         directors: directors(layout, is_director)?,

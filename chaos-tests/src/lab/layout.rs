@@ -143,6 +143,8 @@ pub struct Layout {
     /// Every machine has `[security]`, with the keys of [`super::security`].
     pub secure: bool,
     pub seals_frames: bool,
+    /// `cipher` in `[rails]` of every machine.
+    pub cipher: Option<&'static str>,
     /// Sections and keys added to every director's configuration file.
     pub director_extra: toml::Table,
     /// The same for the servers.
@@ -180,6 +182,7 @@ impl Layout {
             director_extra: toml::Table::new(),
             server_extra: toml::Table::new(),
             seals_frames: false,
+            cipher: None,
         }
     }
 

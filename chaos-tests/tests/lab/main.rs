@@ -9,6 +9,7 @@ mod cluster_file;
 mod copied_server;
 mod cut_off_director;
 mod damaged_store;
+mod esp;
 mod further_macs;
 mod grpcurl;
 mod harness;

@@ -33,7 +33,8 @@ pub(super) struct Beacons {
 pub(super) type Peers = Arc<ArcSwap<Vec<Arc<PeerEntry>>>>;
 
 impl Beacons {
-    pub fn start(mut sockets: BeaconSockets, machine: Cell, peers: Peers) -> Result<Self, StartError> {
+    /// `multicast`: a group may be used. ESP has keys only between two machines.
+    pub fn start(mut sockets: BeaconSockets, machine: Cell, peers: Peers, multicast: bool) -> Result<Self, StartError> {
         let stop = Arc::new(AtomicBool::new(false));
         let stopped = Arc::clone(&stop);
         let run = move || {
@@ -44,6 +45,7 @@ impl Beacons {
                 if now >= next_look {
                     sockets.open();
                     (targets, next_look) = (listeners(&peers.load(), now), now + LOOK_EVERY);
+                    targets.retain(|(_, to, _)| multicast || to.is_some());
                 }
                 if now < machine.lease_end() && !machine.is_bypassed() {
                     targets.iter().for_each(|&(rail, to, kind)| sockets.send(rail, to, kind));

@@ -98,9 +98,10 @@ impl DirectorDatapath {
         let carrier = parts.shared.kernel.clone().ok();
         let kernel = carrier.clone().map(KernelTables::new).transpose()?;
         let sockets = BeaconSockets::new(config.rails.addresses, parts.shared.header.cluster);
+        let multicast = config.rails.keyring.demands() != crate::seal::Demands::Frames;
         let beacons = kernel.as_ref().map(|it| {
             let machine = it.carrier.cells.machine();
-            Beacons::start(sockets, machine.clone(), Arc::clone(&it.peers)).map(|beacons| (beacons, machine))
+            Beacons::start(sockets, machine.clone(), Arc::clone(&it.peers), multicast).map(|beacons| (beacons, machine))
         });
         let beacons = beacons.transpose()?;
         let Assembly { from_rails, from_uplinks, publisher, lease } =

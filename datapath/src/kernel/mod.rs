@@ -15,6 +15,7 @@
 mod attached;
 mod beacon;
 mod cells;
+mod esp;
 mod flights;
 mod remnants;
 mod table;
@@ -27,7 +28,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use aya::maps::Map;
 use aya::programs::SchedClassifier;
 use aya::{Ebpf, EbpfLoader, include_bytes_aligned};
-use twinrail_datapath_sys::{create_tunnel, device_of_address, interface_index, mtu_of_device, set_link_up};
+use twinrail_datapath_sys::{create_tunnel, device_of_address, interface_index, mtu_of_device, set_link_up, xfrm};
 use twinrail_proto::domain::{AdapterId, Rail, RailAddresses};
 use twinrail_proto::rail::TUNNEL_PORT;
 
@@ -42,8 +43,11 @@ use crate::config::{CarrierChoice, RailsConfig, Role};
 use crate::counters::Counters;
 use crate::error::KernelError;
 use crate::learned::Learned;
+use crate::peer::TUNNEL_HEADER;
 use crate::rail::RailKind;
+use crate::seal::Demands;
 use attached::Attached;
+use esp::Esp;
 use remnants::{Claim, PRIORITY};
 
 /// The mark of frames that the programs hand to the engine.
@@ -74,6 +78,10 @@ pub(crate) struct KernelCarrier {
     peers: Mutex<(Table<5, 1>, Table<1, 10>)>,
     /// Why the last table could not be written. The engine then carries everything.
     failure: Mutex<Option<String>>,
+    /// None: frames are not protected, or the carrier was removed.
+    esp: Mutex<Option<Esp>>,
+    /// What the tunnel adds to a frame inside a UDP datagram's room.
+    pub overhead: u32,
     claim: Claim,
 }
 
@@ -83,11 +91,12 @@ impl KernelCarrier {
         if Rail::ALL.iter().any(|&rail| config.addresses.on(rail).is_loopback()) {
             return Err(KernelError::Loopback);
         }
+        let is_protected = config.keyring.demands() == Demands::Frames;
         let wanted = match config.carrier {
             CarrierChoice::User => Err(KernelError::Configured),
-            _ if config.keyring.demands() == crate::seal::Demands::Frames => Err(KernelError::Protected),
             _ if config.kinds.iter().any(|it| *it != RailKind::Udp) => Err(KernelError::Verbs),
             _ if has_its_own_clock() => Err(KernelError::TimeNamespace),
+            _ if is_protected => Esp::try_kernel(config.addresses).map_err(KernelError::Protected),
             _ => Ok(()),
         };
         let claim = match Claim::take(role, wanted.is_ok()) {
@@ -97,8 +106,8 @@ impl KernelCarrier {
         if role == Role::Director {
             claim.remove_remnants()?;
         }
-        let set_up = wanted.and_then(|()| set_up(role, recording));
-        let (attached, tunnel) = set_up.inspect_err(|_| _ = claim.remove_remnants())?;
+        let set_up = wanted.and_then(|()| set_up(role, recording, is_protected.then_some(config)));
+        let (attached, tunnel, esp) = set_up.inspect_err(|_| _ = claim.remove_remnants())?;
         let loaded = &mut lock(&attached).loaded;
         let Some(Map::Array(cells)) = loaded.map("cells") else { return Err(KernelError::Missing("cells")) };
         Ok(Self {
@@ -112,6 +121,8 @@ impl KernelCarrier {
             peers: Mutex::new((Table::take(loaded, "senders")?, Table::take(loaded, "paths")?)),
             attached: Arc::clone(&attached),
             failure: Mutex::default(),
+            esp: Mutex::new(esp),
+            overhead: TUNNEL_HEADER + if is_protected { xfrm::OVERHEAD } else { 0 },
             claim,
         })
     }
@@ -180,6 +191,7 @@ impl KernelCarrier {
     /// Removes the tunnel, and the programs of this role from all devices.
     pub fn remove(&self) -> Result<(), KernelError> {
         lock(&self.attached).forget();
+        lock(&self.esp).take();
         self.claim.remove_remnants().map(drop)
     }
 }
@@ -200,7 +212,11 @@ fn edge_program(role: Role) -> &'static str {
 }
 
 /// The tunnel takes no frames yet, unless an earlier process's program is still there. It takes beacons.
-fn set_up(role: Role, recording: bool) -> Result<(Arc<Mutex<Attached>>, i32), KernelError> {
+fn set_up(
+    role: Role,
+    recording: bool,
+    protected: Option<&RailsConfig>,
+) -> Result<(Arc<Mutex<Attached>>, i32, Option<Esp>), KernelError> {
     let name = remnants::tunnel_name(role);
     let failed = |source| KernelError::Tunnel { name, source };
     if interface_index(name).is_err() {
@@ -208,11 +224,15 @@ fn set_up(role: Role, recording: bool) -> Result<(Arc<Mutex<Attached>>, i32), Ke
         silence(name);
     }
     let tunnel = interface_index(name).map_err(failed)?;
+    let esp = protected.map(|it| Esp::start(it.addresses, &it.keyring)).transpose().map_err(KernelError::Protected)?;
+    if esp.is_none() {
+        Esp::remove_remnants();
+    }
     let mut loaded = load(role, tunnel, recording)?;
     let mtus = (role == Role::Director).then(|| Table::take(&mut loaded, "mtus")).transpose()?;
     let attached = Attached::start(loaded, mtus).map_err(failed)?;
     lock(&attached).attach(HEAR, tunnel, PRIORITY + 1).and_then(|()| set_link_up(tunnel)).map_err(failed)?;
-    Ok((attached, tunnel))
+    Ok((attached, tunnel, esp))
 }
 
 fn load(role: Role, tunnel: i32, recording: bool) -> Result<Ebpf, KernelError> {

@@ -11,6 +11,7 @@ use std::time::Duration;
 use twinrail_datapath_sys::{detach_classifier, interface_index, interfaces, remove_link};
 use twinrail_proto::domain::AdapterId;
 
+use super::esp::Esp;
 use crate::config::Role;
 use crate::error::KernelError;
 
@@ -55,6 +56,10 @@ impl Claim {
             ports.for_each(|(port, _)| _ = detach_classifier(port, PRIORITY));
         }
         vnics.values().copied().chain(tunnel).try_for_each(remove_link).map_err(KernelError::Remove)?;
+        // Without this role's tunnel they would be the other role's.
+        if tunnel.is_some() {
+            Esp::remove_remnants();
+        }
         Ok(vnics.len())
     }
 }

@@ -3,13 +3,13 @@
 use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use arc_swap::ArcSwap;
 use twinrail_proto::domain::{Rail, RailAddresses};
 use twinrail_proto::rail::{HEADER_LENGTH, SEAL_LENGTH};
 
-use super::key::RailKey;
+use super::key::{Cipher, RailKey};
 use super::path::{PathSeal, TRAILER_LENGTH};
 use super::stream::Handshake;
 use crate::Cause;
@@ -24,7 +24,15 @@ pub enum Demands {
     Nothing,
     /// Hellos, connection messages, a server's choices, and command streams.
     Control,
+    /// Frames too. Its commands' data all travel in their streams.
     Frames,
+}
+
+/// How a machine seals.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Policy {
+    pub demands: Demands,
+    pub cipher: Cipher,
 }
 
 /// What a message that was taken proves.
@@ -39,23 +47,33 @@ pub enum Proof {
 /// Clones share the keys. The default has no keys and demands nothing: an open machine.
 #[derive(Clone, Default)]
 pub struct Keyring {
-    demands: Demands,
+    policy: Policy,
+    offers_esp: Arc<AtomicBool>,
     paths: Arc<ArcSwap<FastMap<IpAddr, Arc<PathSeal>>>>,
 }
 
 impl fmt::Debug for Keyring {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Keyring({:?})", self.demands)
+        write!(f, "Keyring({:?})", self.policy)
     }
 }
 
 impl Keyring {
-    pub fn new(demands: Demands) -> Self {
-        Self { demands, paths: Arc::default() }
+    pub fn new(policy: Policy) -> Self {
+        Self { policy, ..Self::default() }
+    }
+
+    pub fn policy(&self) -> Policy {
+        self.policy
     }
 
     pub fn demands(&self) -> Demands {
-        self.demands
+        self.policy.demands
+    }
+
+    /// It holds for the keys that are set from now on, also in clones.
+    pub fn set_policy(&mut self, policy: Policy) {
+        self.policy = policy;
     }
 
     /// Replaces all keys. A path whose key stays goes on in its session.
@@ -63,8 +81,9 @@ impl Keyring {
         let (former, mut paths) = (self.paths.load(), FastMap::default());
         for (addresses, key) in peers {
             for (own, peer) in Rail::ALL.map(|rail| (own.on(rail), addresses.on(rail))) {
-                let kept = former.get(&peer).filter(|it| it.key == key && it.own() == own).cloned();
-                paths.entry(peer).or_insert_with(|| kept.unwrap_or_else(|| Arc::new(PathSeal::new(key, own, peer))));
+                let kept = former.get(&peer).filter(|it| (it.key, it.policy, it.own()) == (key, self.policy, own));
+                let new = || Arc::new(PathSeal::new(key, self.policy, own, peer));
+                paths.entry(peer).or_insert_with(|| kept.cloned().unwrap_or_else(new));
             }
         }
         self.paths.store(Arc::new(paths));
@@ -72,14 +91,24 @@ impl Keyring {
 
     /// For a command stream. None: the peer has no key.
     pub fn handshake(&self, peer: IpAddr) -> Option<Handshake> {
-        self.with(peer, |path| Handshake::new(path.key, path.own(), peer))
+        self.with(peer, |path| Handshake::new(path.key, path.policy, path.own(), peer))
+    }
+
+    /// Greetings tell the peers that this machine wants keys for ESP.
+    pub(crate) fn offer_esp(&self) {
+        self.offers_esp.store(true, Relaxed);
+    }
+
+    /// By the peers' addresses.
+    pub(crate) fn paths(&self) -> Arc<FastMap<IpAddr, Arc<PathSeal>>> {
+        self.paths.load_full()
     }
 
     /// A hello or a connection message as it is sent. None: nothing is said to this address.
     pub(crate) fn seal_greeting(&self, to: IpAddr, message: Head) -> Option<Head> {
-        match self.with(to, |path| path.seal_greeting(message.bytes(), self.demands == Demands::Frames)) {
+        match self.with(to, |path| path.seal_greeting(message.bytes(), self.offers_esp.load(Relaxed))) {
             Some(trailer) => Some(message.with(&trailer)),
-            None => (self.demands == Demands::Nothing).then_some(message),
+            None => (self.demands() == Demands::Nothing).then_some(message),
         }
     }
 
@@ -87,14 +116,14 @@ impl Keyring {
     pub(crate) fn open_greeting(&self, from: IpAddr, greeting: &[u8], length: usize) -> Result<Proof, Cause> {
         let opened = self.with(from, |path| {
             let has_seal = greeting.len() >= length + TRAILER_LENGTH;
-            if !has_seal && self.demands == Demands::Nothing {
+            if !has_seal && self.demands() == Demands::Nothing {
                 path.peer_seals.store(false, Relaxed);
             }
             has_seal.then(|| path.open_greeting(greeting))
         });
         match opened.flatten() {
             Some(opened) => opened.map(|()| Proof::Trusted),
-            None if self.demands == Demands::Nothing => Ok(Proof::Trusted),
+            None if self.demands() == Demands::Nothing => Ok(Proof::Trusted),
             None => Err(Cause::Unsealed),
         }
     }
@@ -120,7 +149,7 @@ impl Keyring {
                 .ok_or(Cause::Forged)?
                 .map(|()| Proof::Trusted);
         }
-        match self.demands {
+        match self.demands() {
             Demands::Nothing => Ok(Proof::Trusted),
             _ if self.with(from, |path| self.seals_frames(path)) == Some(false) => Ok(Proof::FramesOnly),
             _ => Err(Cause::Unsealed),
@@ -128,7 +157,7 @@ impl Keyring {
     }
 
     fn seals_frames(&self, path: &PathSeal) -> bool {
-        self.demands == Demands::Frames || path.peer_demands_frames.load(Relaxed)
+        self.demands() == Demands::Frames || path.peer_demands_frames.load(Relaxed)
     }
 
     pub(super) fn with<T>(&self, peer: IpAddr, work: impl FnOnce(&PathSeal) -> T) -> Option<T> {

@@ -4,9 +4,11 @@
 //!   RailKey, shared by two machines ──derive: from, to, session──▶ key of one direction of one path ──▶ tags
 //! ```
 //!
-//! * `path` seals datagrams, and [`StreamSeal`] command streams. A tag is AEGIS-128L as a MAC, with a counter as nonce.
-//! * The [`Keyring`] knows the key of each peer's address, and what this machine demands.
+//! * `path` seals datagrams, and [`StreamSeal`] command streams. A tag is made by a [`Cipher`], with a counter as nonce.
+//! * `esp` agrees on the keys by which the kernel protects its tunnel.
+//! * The [`Keyring`] knows the key of each peer's address, and this machine's [`Policy`].
 
+pub(crate) mod esp;
 mod key;
 mod keyring;
 mod path;
@@ -15,6 +17,7 @@ mod stream;
 mod tests;
 mod window;
 
-pub use key::{RailKey, TAG_LENGTH};
-pub use keyring::{Demands, Keyring, Proof};
-pub use stream::{HANDSHAKE_LENGTH, Handshake, PendingTag, StreamSeal};
+pub use key::{Cipher, RailKey, TAG_LENGTH};
+pub use keyring::{Demands, Keyring, Policy, Proof};
+pub(crate) use path::PathSeal;
+pub use stream::{HANDSHAKE_LENGTH, Handshake, StreamSeal};

@@ -17,7 +17,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use twinrail_proto::rail::SEAL_LENGTH;
 
-use super::key::{RailKey, TAG_LENGTH, TagKey};
+use super::esp::{Agreement, Progress, Round, Stage};
+use super::key::{Cipher, RailKey, TAG_LENGTH, Tag, TagKey};
+use super::keyring::{Demands, Policy};
 use super::window::Window;
 use crate::Cause;
 
@@ -25,19 +27,24 @@ const FIELDS: usize = 41;
 pub(super) const TRAILER_LENGTH: usize = FIELDS + TAG_LENGTH;
 /// The sender of a greeting takes frames only with a seal.
 const DEMANDS_FRAMES: u8 = 1;
+/// The tags of its session are AES-GCM's.
+const AES_GCM: u8 = 2;
+/// Two bits from here are its [`Stage`] in the round of `challenge` and `echo`.
+const STAGE_SHIFT: u8 = 2;
 /// More than a path carries between two hellos.
 const LEAP: u64 = 1 << 24;
 
-pub(super) struct PathSeal {
-    pub key: RailKey,
+pub(crate) struct PathSeal {
+    pub(super) key: RailKey,
+    pub(super) policy: Policy,
     own: IpAddr,
     peer: IpAddr,
     session: u64,
     sending: TagKey,
     counter: AtomicU64,
     /// The peer's last greeting had a seal; and it demands one on frames.
-    pub peer_seals: AtomicBool,
-    pub peer_demands_frames: AtomicBool,
+    pub(super) peer_seals: AtomicBool,
+    pub(super) peer_demands_frames: AtomicBool,
     /// Only the receiving thread takes it for more than a greeting.
     received: Mutex<Received>,
 }
@@ -47,27 +54,31 @@ struct Received {
     /// The peer's.
     echo: u64,
     session: Option<Session>,
+    own_esp: Option<Progress>,
 }
 
 struct Session {
     id: u64,
     key: TagKey,
     window: Window,
+    /// What its newest greeting said, and that one's counter.
+    esp: Option<(u64, Progress)>,
 }
 
 impl PathSeal {
-    pub fn new(key: RailKey, own: IpAddr, peer: IpAddr) -> Self {
+    pub(super) fn new(key: RailKey, policy: Policy, own: IpAddr, peer: IpAddr) -> Self {
         let session = rand::random();
         Self {
             key,
+            policy,
             own,
             peer,
             session,
-            sending: session_key(&key, own, peer, session),
+            sending: session_key(&key, policy.cipher, (own, peer), session),
             counter: AtomicU64::new(1),
             peer_seals: AtomicBool::new(false),
             peer_demands_frames: AtomicBool::new(false),
-            received: Mutex::new(Received { challenge: rand::random(), echo: 0, session: None }),
+            received: Mutex::new(Received { challenge: rand::random(), echo: 0, session: None, own_esp: None }),
         }
     }
 
@@ -75,70 +86,96 @@ impl PathSeal {
         self.own
     }
 
-    pub fn seal_greeting(&self, message: &[u8], demands_frames: bool) -> [u8; TRAILER_LENGTH] {
-        let (challenge, echo, seen) = {
-            let received = self.received();
-            (received.challenge, received.echo, received.session.as_ref().map_or(0, |it| it.window.newest()))
-        };
+    /// Another one for each key of a peer.
+    pub fn session(&self) -> u64 {
+        self.session
+    }
+
+    pub(super) fn seal_greeting(&self, message: &[u8], offers_esp: bool) -> [u8; TRAILER_LENGTH] {
+        let received = self.received();
+        let (challenge, echo) = (received.challenge, received.echo);
+        let seen = received.session.as_ref().map_or(0, |it| it.window.newest());
+        let stage = if offers_esp { received.own_stage(Round { own: challenge, peer: echo }) } else { Stage::Absent };
         let (counter, mut trailer) = (self.counter.fetch_add(1, Relaxed), [0; TRAILER_LENGTH]);
+        drop(received);
         for (at, number) in [(0, challenge), (8, echo), (16, seen), (25, self.session), (33, counter)] {
             trailer[at..at + 8].copy_from_slice(&number.to_be_bytes());
         }
-        trailer[24] = if demands_frames { DEMANDS_FRAMES } else { 0 };
+        trailer[24] = (stage as u8) << STAGE_SHIFT
+            | if self.policy.demands == Demands::Frames { DEMANDS_FRAMES } else { 0 }
+            | if self.policy.cipher == Cipher::AesGcm { AES_GCM } else { 0 };
         let tag = self.sending.tag(counter, &[message, &trailer[..FIELDS]]);
         trailer[FIELDS..].copy_from_slice(&tag);
         trailer
     }
 
     /// `greeting` ends with its trailer.
-    pub fn open_greeting(&self, greeting: &[u8]) -> Result<(), Cause> {
+    pub(super) fn open_greeting(&self, greeting: &[u8]) -> Result<(), Cause> {
         let (signed, tag) = greeting.split_last_chunk().ok_or(Cause::CutShort)?;
         let fields = signed.last_chunk::<FIELDS>().ok_or(Cause::CutShort)?;
         let [challenge, echo, seen, id, counter] = [0, 8, 16, 25, 33].map(|at| number(&fields[at..]));
-        let received = &mut *self.received();
-        let known = received.session.as_mut().filter(|it| it.id == id);
-        let key = known.as_ref().map_or_else(|| session_key(&self.key, self.peer, self.own, id), |it| it.key);
-        if !key.verifies(counter, &[signed], tag) {
-            return Err(Cause::Forged);
-        }
-        match known.map(|it| it.window.admit(counter)) {
-            Some(true) => {}
-            Some(false) => return Err(Cause::Replayed),
-            None if echo == received.challenge => {
-                received.session = Some(Session { id, key, window: Window::after(counter) });
+        let (flags, received) = (fields[24], &mut *self.received());
+        let session = match &mut received.session {
+            Some(known) if known.id == id => known.admit(counter, &[signed], tag).map(|()| known)?,
+            other => {
+                let cipher = if flags & AES_GCM == 0 { Cipher::Aegis } else { Cipher::AesGcm };
+                let key = session_key(&self.key, cipher, (self.peer, self.own), id);
+                if !key.verifies(counter, &[signed], tag) {
+                    return Err(Cause::Forged);
+                }
+                if echo != received.challenge {
+                    received.echo = challenge;
+                    return Err(Cause::OtherSession);
+                }
                 received.challenge = rand::random();
+                other.insert(Session { id, key, window: Window::after(counter), esp: None })
             }
-            None => {
-                received.echo = challenge;
-                return Err(Cause::OtherSession);
-            }
-        }
+        };
         received.echo = challenge;
+        if session.esp.is_none_or(|(newest, _)| newest < counter) {
+            let round = Round { own: echo, peer: challenge };
+            session.esp = Some((counter, Progress { round, stage: Stage::from_bits(flags >> STAGE_SHIFT) }));
+        }
         if seen >= self.counter.load(Relaxed) {
             self.counter.fetch_max(seen.saturating_add(LEAP), Relaxed);
+            received.challenge = rand::random();
         }
         self.peer_seals.store(true, Relaxed);
-        self.peer_demands_frames.store(fields[24] & DEMANDS_FRAMES != 0, Relaxed);
+        self.peer_demands_frames.store(flags & DEMANDS_FRAMES != 0, Relaxed);
         Ok(())
     }
 
     /// `records` may be in two parts.
-    pub fn seal_records(&self, header: &[u8], records: [&[u8]; 2]) -> [u8; SEAL_LENGTH] {
+    pub(super) fn seal_records(&self, header: &[u8], records: [&[u8]; 2]) -> [u8; SEAL_LENGTH] {
         let (counter, mut seal) = (self.counter.fetch_add(1, Relaxed), [0; SEAL_LENGTH]);
         seal[..8].copy_from_slice(&counter.to_be_bytes());
         seal[8..].copy_from_slice(&self.sending.tag(counter, &[header, records[0], records[1]]));
         seal
     }
 
-    pub fn open_records(&self, header: &[u8], sealed: &[u8]) -> Result<(), Cause> {
+    pub(super) fn open_records(&self, header: &[u8], sealed: &[u8]) -> Result<(), Cause> {
         let (counter, rest) = sealed.split_first_chunk().ok_or(Cause::CutShort)?;
         let (tag, records) = rest.split_first_chunk().ok_or(Cause::CutShort)?;
         let (counter, mut received) = (u64::from_be_bytes(*counter), self.received());
-        let session = received.session.as_mut().ok_or(Cause::OtherSession)?;
-        if !session.key.verifies(counter, &[header, records], tag) {
-            return Err(Cause::Forged);
-        }
-        if session.window.admit(counter) { Ok(()) } else { Err(Cause::Replayed) }
+        received.session.as_mut().ok_or(Cause::OtherSession)?.admit(counter, &[header, records], tag)
+    }
+
+    /// None: no greeting of the peer was taken yet.
+    pub fn agreement(&self) -> Option<Agreement> {
+        let received = self.received();
+        let (_, said) = received.session.as_ref()?.esp?;
+        let round = Round { own: received.challenge, peer: said.round.peer };
+        let (own, peer) = (received.own_stage(round), said.stage_in(round));
+        Some(Agreement { key: self.key, addresses: (self.own, self.peer), round, own, peer })
+    }
+
+    /// The next greetings say so.
+    pub fn reach(&self, round: Round, stage: Stage) {
+        self.received().own_esp = Some(Progress { round, stage });
+    }
+
+    pub fn begin_round(&self) {
+        self.received().challenge = rand::random();
     }
 
     #[cfg(test)]
@@ -151,8 +188,23 @@ impl PathSeal {
     }
 }
 
-fn session_key(key: &RailKey, from: IpAddr, to: IpAddr, session: u64) -> TagKey {
-    key.derive(from, to, &[b"datagrams", &session.to_be_bytes()])
+impl Received {
+    fn own_stage(&self, round: Round) -> Stage {
+        self.own_esp.map_or(Stage::Offers, |it| it.stage_in(round))
+    }
+}
+
+impl Session {
+    fn admit(&mut self, counter: u64, parts: &[&[u8]], tag: &Tag) -> Result<(), Cause> {
+        if !self.key.verifies(counter, parts, tag) {
+            return Err(Cause::Forged);
+        }
+        if self.window.admit(counter) { Ok(()) } else { Err(Cause::Replayed) }
+    }
+}
+
+fn session_key(key: &RailKey, cipher: Cipher, (from, to): (IpAddr, IpAddr), session: u64) -> TagKey {
+    TagKey::new(cipher, key.derive(from, to, &[b"datagrams", &session.to_be_bytes()]))
 }
 
 fn number(octets: &[u8]) -> u64 {

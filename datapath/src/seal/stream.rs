@@ -5,25 +5,30 @@
 //!          ◀─ magic 4 | nonce 16 | tag 16 ──                then each direction has a key of both nonces
 //! ```
 //!
-//! Every message after that has a tag, and its number in the stream is the nonce. A message that is altered, repeated,
-//! left out or taken from another stream ends the stream.
+//! The magic names the sender's cipher. Every message after that has a tag, and its number in the stream is the nonce.
+//! A message that is altered, repeated, left out or taken from another stream ends the stream.
 
 use std::net::IpAddr;
 
-use aegis::aegis128l::Aegis128LMac;
-
-use super::key::{RailKey, TAG_LENGTH, Tag, TagKey};
+use super::key::{Cipher, RailKey, TAG_LENGTH, TagKey};
+use super::keyring::{Demands, Policy};
 
 pub const HANDSHAKE_LENGTH: usize = 36;
 
-/// Its first octet differs from that of a stream without seals.
-const MAGIC: [u8; 4] = *b"STC1";
+/// Their first octet differs from that of a stream without seals.
+const fn magic(cipher: Cipher) -> &'static [u8; 4] {
+    match cipher {
+        Cipher::Aegis => b"STC1",
+        Cipher::AesGcm => b"STG1",
+    }
+}
 
 type Nonce = [u8; 16];
 
 /// One end's part of it.
 pub struct Handshake {
     key: RailKey,
+    policy: Policy,
     own: IpAddr,
     peer: IpAddr,
     nonce: Nonce,
@@ -35,30 +40,38 @@ pub struct StreamSeal {
     counter: u64,
 }
 
-/// The check of a message whose data is still to come.
-pub struct PendingTag(Box<Aegis128LMac<TAG_LENGTH>>, Tag);
-
 impl Handshake {
-    pub const FIRST_OCTET: u8 = MAGIC[0];
+    pub const FIRST_OCTET: u8 = magic(Cipher::Aegis)[0];
 
-    pub(super) fn new(key: RailKey, own: IpAddr, peer: IpAddr) -> Self {
-        Self { key, own, peer, nonce: rand::random() }
+    pub(super) fn new(key: RailKey, policy: Policy, own: IpAddr, peer: IpAddr) -> Self {
+        Self { key, policy, own, peer, nonce: rand::random() }
+    }
+
+    /// Whether this end must send no data apart from the stream, where no tag would cover them.
+    pub fn demands_sealed_data(&self) -> bool {
+        self.policy.demands == Demands::Frames
     }
 
     /// What this end sends.
     pub fn message(&self) -> Vec<u8> {
-        [&MAGIC[..], &self.nonce, &self.key.derive(self.own, self.peer, &[b"open", &self.nonce]).tag(0, &[])].concat()
+        let key = TagKey::new(self.policy.cipher, self.key.derive(self.own, self.peer, &[b"open", &self.nonce]));
+        [&magic(self.policy.cipher)[..], &self.nonce, &key.tag(0, &[])].concat()
     }
 
     /// The seals for sending and for receiving. None: the peer does not have the key.
     pub fn finish(&self, message: &[u8; HANDSHAKE_LENGTH]) -> Option<(StreamSeal, StreamSeal)> {
-        let (nonce, tag) = message.strip_prefix(&MAGIC)?.split_first_chunk::<16>()?;
-        let seal = |from, to, first: &Nonce, second: &Nonce| StreamSeal {
-            key: self.key.derive(from, to, &[b"stream", first, second]),
+        let (named, rest) = message.split_first_chunk()?;
+        let cipher = [Cipher::Aegis, Cipher::AesGcm].into_iter().find(|it| magic(*it) == named)?;
+        let (nonce, tag) = rest.split_first_chunk::<16>()?;
+        let key = TagKey::new(cipher, self.key.derive(self.peer, self.own, &[b"open", nonce]));
+        let seal = |cipher, from, to, first: &Nonce, second: &Nonce| StreamSeal {
+            key: TagKey::new(cipher, self.key.derive(from, to, &[b"stream", first, second])),
             counter: 0,
         };
-        let is_right = self.key.derive(self.peer, self.own, &[b"open", nonce]).verifies(0, &[], tag.try_into().ok()?);
-        is_right.then(|| (seal(self.own, self.peer, &self.nonce, nonce), seal(self.peer, self.own, nonce, &self.nonce)))
+        key.verifies(0, &[], tag.try_into().ok()?).then(|| {
+            let sending = seal(self.policy.cipher, self.own, self.peer, &self.nonce, nonce);
+            (sending, seal(cipher, self.peer, self.own, nonce, &self.nonce))
+        })
     }
 }
 
@@ -69,17 +82,9 @@ impl StreamSeal {
         self.key.tag(self.counter, &[head, data])
     }
 
-    /// Begins the check of the next message.
-    pub fn open(&mut self, head: &[u8], tag: [u8; TAG_LENGTH]) -> PendingTag {
+    /// Whether this is the next message.
+    pub fn verifies(&mut self, head: &[u8], data: &[u8], tag: &[u8; TAG_LENGTH]) -> bool {
         self.counter += 1;
-        PendingTag(Box::new(self.key.hash(self.counter, &[head])), tag)
-    }
-}
-
-impl PendingTag {
-    pub fn verifies(self, data: &[u8]) -> bool {
-        let Self(mut hash, tag) = self;
-        hash.update(data);
-        hash.verify(&tag).is_ok()
+        self.key.verifies(self.counter, &[head, data], tag)
     }
 }

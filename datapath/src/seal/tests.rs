@@ -25,7 +25,11 @@ struct Machine {
 impl Machine {
     /// With the key that it shares with each peer.
     fn start(number: u8, demands: Demands, peers: &[(u8, u8)]) -> Self {
-        let keyring = Keyring::new(demands);
+        Self::with(number, Policy { demands, cipher: Cipher::Aegis }, peers)
+    }
+
+    fn with(number: u8, policy: Policy, peers: &[(u8, u8)]) -> Self {
+        let keyring = Keyring::new(policy);
         keyring.set(rails(number), peers.iter().map(|&(peer, key)| (rails(peer), RailKey([key; 32]))));
         Self { address: rails(number).a, keyring }
     }
@@ -56,11 +60,20 @@ impl Machine {
     }
 }
 
-/// Each was recorded in this session, before the sender's restart, or before the receiver's.
 #[test]
 fn of_a_million_recorded_messages_repeated_cut_altered_or_sent_from_elsewhere_none_is_taken() {
+    none_is_taken(Cipher::Aegis, 1_000_000);
+}
+
+#[test]
+fn nor_is_one_taken_from_a_machine_with_the_other_cipher() {
+    none_is_taken(Cipher::AesGcm, 100_000);
+}
+
+/// Each was recorded in this session, before the sender's restart, or before the receiver's.
+fn none_is_taken(cipher: Cipher, attacks: u32) {
     let director = || Machine::start(1, Demands::Control, &[(11, 1), (12, 2)]);
-    let server = || Machine::start(11, Demands::Control, &[(1, 1)]);
+    let server = || Machine::with(11, Policy { demands: Demands::Control, cipher }, &[(1, 1)]);
     let (mut director_now, mut server_now, mut recorded) = (director(), server(), Vec::new());
     for start in 0..3 {
         match start {
@@ -83,7 +96,7 @@ fn of_a_million_recorded_messages_repeated_cut_altered_or_sent_from_elsewhere_no
     // These were lost on their way: only a change of them is an attack.
     let lost = [(server_now.hello(&director_now), true), (server_now.records(&director_now, true).unwrap(), false)];
     let (mut random, mut causes) = (SmallRng::seed_from_u64(18), BTreeMap::<Cause, u32>::new());
-    for _ in 0..1_000_000 {
+    for _ in 0..attacks {
         let attack = random.random_range(0..4);
         let from = if attack > 0 && random.random() { &lost[..] } else { &recorded[..] };
         let ((mut message, is_hello), mut sender) =
@@ -142,10 +155,13 @@ fn a_machine_that_was_set_back_is_heard_again() {
     let (director, server) =
         (Machine::start(1, Demands::Control, &[(11, 1)]), Machine::start(11, Demands::Control, &[(1, 1)]));
     server.meet(&director);
+    let round = || server.keyring.with(director.address, |path| path.agreement().unwrap().round);
+    let before = round();
     server.keyring.with(director.address, |path| path.set_back());
     assert_eq!(server.greet(&director), Err(Cause::Replayed));
     director.greet(&server).unwrap();
     assert_eq!(server.greet(&director), Ok(Proof::Trusted));
+    assert_ne!(round(), before, "ESP's sequence numbers were set back too");
 }
 
 #[test]
@@ -159,7 +175,7 @@ fn a_stream_takes_each_message_once_unaltered_and_in_its_place() {
     let tags = [sending.seal(b"head", b"one"), sending.seal(b"head", b"two")];
     let takes = |end: &Handshake, messages: &[(&[u8], &[u8], usize)]| {
         let (_, mut receiving) = end.finish(&opening).unwrap();
-        messages.iter().all(|&(head, data, tag)| receiving.open(head, tags[tag]).verifies(data))
+        messages.iter().all(|&(head, data, tag)| receiving.verifies(head, data, &tags[tag]))
     };
     assert!(takes(&answer, &[(b"head", b"one", 0), (b"head", b"two", 1)]));
     assert!(!takes(&answer, &[(b"head", b"one", 0), (b"head", b"one", 0)]), "repeated");

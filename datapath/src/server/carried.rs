@@ -6,7 +6,7 @@ use twinrail_proto::rail::{ETHERNET_HEADER_LENGTH, TAG_LENGTH, TUNNEL_PORT};
 use super::forwarding::{Adapter, Forwarding};
 use super::way::WayWord;
 use crate::kernel::Carrier;
-use crate::peer::{PeerEntry, TUNNEL_HEADER, TunnelState};
+use crate::peer::{PeerEntry, TunnelState};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Carried {
@@ -19,8 +19,8 @@ pub struct Carried {
     pub rail_mtu_needed: u32,
 }
 
-/// `machine`: what this server can do.
-pub(super) fn carried(table: &Forwarding, adapter: &Adapter, machine: &Carrier) -> Carried {
+/// `machine`: what this server can do. `overhead`: of its tunnel.
+pub(super) fn carried(table: &Forwarding, adapter: &Adapter, machine: &Carrier, overhead: u32) -> Carried {
     let way = adapter.cell.as_ref().map(WayWord::read);
     let home = adapter.home.map(|it| &**table.peers.entry(it));
     let is_chosen = |it: &&PeerEntry| it.cell.as_ref().map(|cell| cell.slot()) == way.map(WayWord::director);
@@ -39,7 +39,7 @@ pub(super) fn carried(table: &Forwarding, adapter: &Adapter, machine: &Carrier) 
         carrier,
         successor: successor.map(|it| it.machine.name().clone()),
         fragmented: adapter.cell.as_ref().map_or(0, |it| it.fragmented()),
-        rail_mtu_needed: longest + TUNNEL_HEADER + ip_and_udp,
+        rail_mtu_needed: longest + overhead + ip_and_udp,
     }
 }
 
@@ -49,8 +49,9 @@ fn why_not(home: &PeerEntry) -> String {
         None => format!("its server has no path to {director}"),
         Some(TunnelState::Absent) => format!("{director} carries in user space"),
         Some(TunnelState::OtherMtu) => format!("the rails of its server and of {director} have different MTUs"),
-        Some(TunnelState::Deaf | TunnelState::Hears) => {
-            format!("no beacons pass between its server and {director} yet; is UDP port {TUNNEL_PORT} open both ways?")
-        }
+        Some(TunnelState::Deaf | TunnelState::Hears) => format!(
+            "no beacons pass between its server and {director} yet; is UDP port {TUNNEL_PORT} open both ways? With \
+             `protect`: is ESP, and do both have that setting?"
+        ),
     }
 }

@@ -16,6 +16,7 @@ use crate::error::Problem;
 use crate::exchange::Exchange;
 use crate::kernel::Cells;
 use crate::parts::Shared;
+use crate::peer::TUNNEL_HEADER;
 use crate::peer::{Machine, PeerTable};
 
 pub(super) struct Publisher {
@@ -58,7 +59,8 @@ impl Publisher {
 
     pub fn carried(&self) -> BTreeMap<AdapterId, Carried> {
         let (table, machine) = (self.exchange.current(), self.shared.carrier());
-        table.adapters().iter().map(|it| (it.id, carried(&table, it, &machine))).collect()
+        let overhead = self.shared.kernel.as_ref().map_or(TUNNEL_HEADER, |it| it.overhead);
+        table.adapters().iter().map(|it| (it.id, carried(&table, it, &machine, overhead))).collect()
     }
 
     /// Puts the table in force in two steps: first devices go, so that their names are free, then new ones are made.

@@ -9,7 +9,7 @@ use libc::{
     TCA_OPTIONS,
 };
 
-use crate::link::{HEADER, ask, attribute, change, finish};
+use crate::netlink::{HEADER, ask, attribute, change, finish};
 
 /// `linux/pkt_sched.h` and `linux/pkt_cls.h`.
 const CLSACT: u32 = 0xffff_fff1;

@@ -11,6 +11,7 @@
 //!   pages    memory in buffers that never move      verbs    RDMA (only with the feature `verbs`)
 //!   route    by which device packets leave          classifier  an eBPF program on a device's ingress
 //!   virtual_link  veth pairs and VXLAN devices      offloads  what a device leaves undone
+//!   netlink  requests and their attributes          xfrm     keys and policies of ESP
 //! ```
 //!
 //! Guarantees: every wrapper owns its descriptor and closes it. Every public function is safe with any arguments.
@@ -25,6 +26,7 @@ mod hole;
 mod interface;
 mod link;
 mod mapped;
+mod netlink;
 mod offloads;
 mod packet;
 mod pages;
@@ -39,6 +41,7 @@ mod udp;
 #[cfg(feature = "verbs")]
 pub mod verbs;
 mod virtual_link;
+pub mod xfrm;
 
 pub use batch::{BATCH, ReceiveQueue, Received, SendBatch, SendQueue, StrippedTag};
 pub use classifier::{attach_classifier, detach_classifier, has_classifier};

@@ -3,7 +3,7 @@ use std::net::IpAddr;
 
 use libc::{NLM_F_REQUEST, RTA_DST, RTA_OIF, RTA_SRC, RTM_GETROUTE, RTM_NEWROUTE};
 
-use crate::link::{HEADER, acknowledged, ask, attribute, find_attribute, finish};
+use crate::netlink::{HEADER, acknowledged, ask, attribute, find_attribute, finish};
 
 /// `struct rtmsg`.
 const ROUTE: usize = 12;

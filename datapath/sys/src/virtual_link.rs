@@ -7,7 +7,8 @@ use libc::{
     NLM_F_CREATE, NLM_F_EXCL, NLM_F_REQUEST, RTM_DELLINK, RTM_GETLINK, RTM_NEWLINK,
 };
 
-use crate::link::{HEADER, LINK, about_link, acknowledged, ask, attribute, change, find_attribute, finish};
+use crate::link::{LINK, about_link};
+use crate::netlink::{HEADER, acknowledged, ask, attribute, change, find_attribute, finish};
 
 /// `linux/veth.h` and `linux/if_link.h`.
 const VETH_INFO_PEER: u16 = 1;

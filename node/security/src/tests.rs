@@ -115,10 +115,11 @@ fn a_token_holds_for_its_ca_its_scope_and_its_time_and_not_when_altered() {
         authority: ours.fingerprint(),
         verbs: [false, true],
         protects_frames: true,
+        aes_gcm: true,
         directors: vec![(Name::new("d1").unwrap(), rails)],
     };
     let text = token.sign(&ours, b"");
-    let wrapped = format!("\u{feff}{}\r\n  {}\n", &text[..70], &text[70..]);
+    let wrapped = format!("\u{feff}token: {}\r\n  {}\ngive it to s5.", &text[..70], &text[70..]);
     assert_eq!(Token::verify(&wrapped, &ours, b"", 100), Ok(token));
     assert!(Token::verify(&text, &ours, b"", 101).unwrap_err().to_string().contains("clock"));
     assert_eq!(Token::verify(&text, &ours, b"other", 0), Err(TokenError::Signature));

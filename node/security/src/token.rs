@@ -28,6 +28,7 @@ pub struct Token {
     /// Whether each rail uses RDMA.
     pub verbs: [bool; 2],
     pub protects_frames: bool,
+    pub aes_gcm: bool,
     pub directors: Vec<(Name, RailAddresses)>,
 }
 
@@ -49,7 +50,7 @@ impl Token {
         format!("{PREFIX}{}.{}", BASE64.encode(content), BASE64.encode(signature))
     }
 
-    /// What the text says, unchecked. It may have been broken into lines.
+    /// What the text says, unchecked. It may have been broken into lines, and have other words around it.
     pub fn read(text: &str) -> Result<Self, TokenError> {
         let (content, _) = split(text).ok_or(TokenError::Malformed)?;
         Self::parse(&content).ok_or(TokenError::Malformed)
@@ -72,9 +73,11 @@ impl Token {
             authority,
             verbs,
             protects_frames,
+            aes_gcm,
             directors,
         } = self;
-        let flags = u8::from(verbs[0]) | u8::from(verbs[1]) << 1 | u8::from(*protects_frames) << 2;
+        let flags =
+            u8::from(verbs[0]) | u8::from(verbs[1]) << 1 | u8::from(*protects_frames) << 2 | u8::from(*aes_gcm) << 3;
         let head = format!("{cluster} {} {name} {id:x} {ends} {} {flags}", kind.word(), BASE64.encode(authority.0));
         directors.iter().fold(head, |all, (name, rails)| format!("{all} {name} {} {}", rails.a, rails.b))
     }
@@ -94,6 +97,7 @@ impl Token {
             authority: Fingerprint(BASE64.decode(authority).ok()?.try_into().ok()?),
             verbs: [flags & 1 != 0, flags & 2 != 0],
             protects_frames: flags & 4 != 0,
+            aes_gcm: flags & 8 != 0,
             directors: directors.chunks(3).map(director).collect::<Option<Vec<_>>>().filter(|it| !it.is_empty())?,
         })
     }
@@ -101,7 +105,8 @@ impl Token {
 
 fn split(text: &str) -> Option<(String, Vec<u8>)> {
     let word: String = text.chars().take(LONGEST).filter(|it| !it.is_whitespace() && *it != '\u{feff}').collect();
-    let (content, signature) = word.strip_prefix(PREFIX)?.split_once('.')?;
+    let (content, signature) = word.split_once(PREFIX)?.1.split_once('.')?;
+    let signature = signature.get(..(4 * SIGNATURE).div_ceil(3))?;
     let signature = BASE64.decode(signature).ok().filter(|it| it.len() == SIGNATURE)?;
     Some((String::from_utf8(BASE64.decode(content).ok()?).ok()?, signature))
 }

@@ -31,7 +31,7 @@ impl Keys {
     pub fn read(config: &ServerConfig) -> Result<Self, AgentError> {
         let (mode, folder, own) = (config.mode(), config.security_dir(), config.rails.addresses());
         mode.warn();
-        let keyring = Keyring::new(mode.demands(config.rails.protect));
+        let keyring = Keyring::new(mode.policy(&config.rails));
         let open = Self { keyring, dial: Dial::tcp(), credentials: None, rail_key: None, own, ahead: BTreeMap::new() };
         if !mode.has_keys() {
             return Ok(open);

@@ -308,6 +308,7 @@ impl Runner {
         self.holder.order(Order {
             directors,
             rail_key: self.keys.rail_key,
+            policy: self.keys.keyring.policy(),
             vhbas: self.agent.newest_routes().filter_map(vhba).collect(),
         });
     }

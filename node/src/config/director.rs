@@ -169,7 +169,7 @@ impl Check for DirectorConfig {
         if !self.join && self.directors.iter().all(|it| it.role == DirectorRole::Witness) {
             return Err(Problem::new("directors.role", "all are witnesses: nobody would carry adapters"));
         }
-        self.mode().check(self.rails.protect, self.carrier)?;
+        self.mode().check(&self.rails)?;
         self.timing.check()
     }
 }

@@ -17,7 +17,7 @@ use twinrail_proto::domain::{MAX_DIRECTORS, Name, RailAddresses, Timing};
 
 pub use director::{DirectorConfig, InitialDirector, Listen};
 pub use rail::{CarrierSetting, RailChoice, Transport, Verbs, VerbsRail, rail_kinds};
-pub use security::{DirectorSecurity, Mode, Protect, ServerSecurity};
+pub use security::{CipherSetting, DirectorSecurity, Mode, Protect, ServerSecurity};
 pub use server::{KnownDirector, ServerConfig, SocketMode, VhbaSettings};
 
 /// The TCP port on which directors serve each other and the agents, on both rails.
@@ -88,6 +88,8 @@ pub struct Rails {
     pub b: IpAddr,
     #[serde(default)]
     pub protect: Protect,
+    #[serde(default)]
+    pub cipher: CipherSetting,
 }
 
 impl Rails {

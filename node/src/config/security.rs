@@ -1,14 +1,14 @@
-//! `[security]`, and `protect` in `[rails]`.
+//! `[security]`, and `protect` and `cipher` in `[rails]`.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
-use twinrail_datapath::seal::Demands;
+use twinrail_datapath::seal::{Cipher, Demands, Policy};
 use twinrail_security::LIFETIME;
 
-use super::{CarrierSetting, Problem};
+use super::{Problem, Rails};
 
 /// In `data_dir` or `state_dir`.
 const FOLDER: &str = "security";
@@ -21,6 +21,15 @@ pub enum Protect {
     #[default]
     Control,
     Frames,
+}
+
+/// By which a machine makes its seals.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CipherSetting {
+    #[default]
+    Aegis,
+    AesGcm,
 }
 
 /// Whom a machine answers.
@@ -73,12 +82,17 @@ impl Mode {
         matches!(self, Self::AcceptsOpen | Self::Secure)
     }
 
-    pub fn demands(self, protect: Protect) -> Demands {
-        match (self, protect) {
+    pub fn policy(self, rails: &Rails) -> Policy {
+        let demands = match (self, rails.protect) {
             (Self::Secure, Protect::Control) => Demands::Control,
             (Self::Secure, Protect::Frames) => Demands::Frames,
             _ => Demands::Nothing,
-        }
+        };
+        let cipher = match rails.cipher {
+            CipherSetting::Aegis => Cipher::Aegis,
+            CipherSetting::AesGcm => Cipher::AesGcm,
+        };
+        Policy { demands, cipher }
     }
 
     /// At each start.
@@ -94,13 +108,14 @@ impl Mode {
         );
     }
 
-    pub(super) fn check(self, protect: Protect, carrier: CarrierSetting) -> Result<(), Problem> {
-        let problem = match protect {
-            Protect::Frames if !self.has_keys() => "\"frames\" needs keys: add [security], without `insecure`",
-            Protect::Frames if carrier == CarrierSetting::Kernel => "the kernel cannot seal frames: take `carrier` out",
-            Protect::Frames | Protect::Control => return Ok(()),
+    pub(super) fn check(self, rails: &Rails) -> Result<(), Problem> {
+        let field = match (rails.protect, rails.cipher) {
+            _ if self.has_keys() => return Ok(()),
+            (Protect::Frames, _) => "rails.protect",
+            (_, CipherSetting::AesGcm) => "rails.cipher",
+            (Protect::Control, CipherSetting::Aegis) => return Ok(()),
         };
-        Err(Problem::new("rails.protect", problem))
+        Err(Problem::new(field, "seals need keys: add [security], without `insecure`"))
     }
 }
 

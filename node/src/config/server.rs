@@ -141,7 +141,7 @@ impl Check for ServerConfig {
         check_cluster(&self.cluster)?;
         check_rails(self.rail, &self.verbs)?;
         check_directors(self.directors.iter().map(|it| (&it.name, None, it.rail_a, it.rail_b)))?;
-        self.mode().check(self.rails.protect, self.carrier)?;
+        self.mode().check(&self.rails)?;
         self.vhba.check()?;
         self.timing.check()
     }

@@ -117,6 +117,9 @@ fn new_configuration(token: &Token, state_dir: &Path) -> Result<String, JoinErro
     if token.protects_frames {
         text += "protect = \"frames\"\n";
     }
+    if token.aes_gcm {
+        text += "cipher = \"aes-gcm\"\n";
+    }
     for (name, rails) in &token.directors {
         text += &format!("\n[[directors]]\nname = \"{name}\"\nrail_a = \"{}\"\nrail_b = \"{}\"\n", rails.a, rails.b);
     }

@@ -110,38 +110,67 @@ fn the_command_port_says_nothing_to_one_without_the_key() -> Result<()> {
 }
 
 #[test]
-fn a_recorded_call_does_nothing_when_it_is_sent_again_whole_or_altered() -> Result<()> {
-    const TIMES: usize = 200;
+fn a_recorded_call_of_a_user_or_a_director_does_nothing_when_it_is_sent_again() -> Result<()> {
+    replay_calls(200)
+}
+
+#[test]
+#[ignore = "the same, more often: `make test-long` runs it"]
+fn nor_in_ten_thousand_tries_at_each_port() -> Result<()> {
+    replay_calls(10_000)
+}
+
+fn replay_calls(times: usize) -> Result<()> {
     in_lab(Layout::with_servers(1).calm(), |lab| {
-        let cli = lab.start_directors()?;
-        let recorded = record(lab, "lan create once")?;
+        let (cli, address) = (lab.start_directors()?, lab.api_address("d1")?);
+        let create = |proxy| lab.cli("s1")?.with_endpoint(&format!("https://{proxy}")).run("lan create once").map(drop);
+        let recorded = record(lab, address, create)?;
         cli.run("lan delete once")?;
-        let address = lab.api_address("d1")?;
-        lab.namespace("s1")?.run(|| {
-            for time in 0..TIMES {
-                let mut octets = recorded.clone();
-                // The first octet says that it is TLS, and stays.
-                octets[time * recorded.len() / TIMES] ^= u8::from(time > 0);
-                let mut stream = TcpStream::connect(address)?;
-                _ = stream.write_all(&octets).and_then(|()| stream.shutdown(Shutdown::Write));
-                _ = stream.read_to_end(&mut Vec::new());
-            }
+        replay(lab, address, &recorded, times)?;
+        cli.must_fail("lan show once", "once")?;
+
+        let vote = async |proxy| {
+            let channel = api::connect(proxy, Some(&lab.operator())).await?;
+            let ended = call(&channel, "/twinrail.internal.v1.RaftService/Vote").await?;
+            ensure!(![Code::Unauthenticated, Code::Unavailable].contains(&ended.code()), "it was not heard: {ended}");
             Ok(())
-        })?;
-        let counted = || Ok(metric(lab, "d1", &["callers_refused", "handshake"])? == TIMES as f64);
-        wait_until(SEEN_WITHIN, "each is counted", counted)?;
-        cli.must_fail("lan show once", "once").map(drop)
+        };
+        let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build();
+        let address = SocketAddr::new(address.ip(), INTERNAL_PORT);
+        let recorded = record(lab, address, |proxy| lab.namespace("s1")?.run(|| runtime()?.block_on(vote(proxy))))?;
+        replay(lab, address, &recorded, times)
     })
 }
 
-/// What a command on s1 sends to d1.
-fn record(lab: &Lab, line: &str) -> Result<Vec<u8>> {
-    let (address, machine) = (lab.api_address("d1")?, lab.namespace("s1")?);
+/// Whole, altered and cut. Each is refused in the handshake, before any call is read.
+fn replay(lab: &Lab, address: SocketAddr, recorded: &[u8], times: usize) -> Result<()> {
+    let refused = || metric(lab, "d1", &["callers_refused", "handshake"]);
+    let before = refused()?;
+    lab.namespace("s1")?.run(|| {
+        for time in 0..times {
+            // The first octet says that it is TLS, and stays.
+            let (mut octets, at) = (recorded.to_vec(), 1 + time * (recorded.len() - 1) / times);
+            match time % 3 {
+                0 => {}
+                1 => octets[at] ^= 1 << (time % 8),
+                _ => octets.truncate(at),
+            }
+            let mut stream = TcpStream::connect(address)?;
+            _ = stream.write_all(&octets).and_then(|()| stream.shutdown(Shutdown::Write));
+            _ = stream.read_to_end(&mut Vec::new());
+        }
+        Ok(())
+    })?;
+    wait_until(SEEN_WITHIN, "each is counted", || Ok(refused()? == before + times as f64))
+}
+
+/// What a caller on s1 sends to that address, by a proxy on its own machine.
+fn record(lab: &Lab, address: SocketAddr, caller: impl FnOnce(SocketAddr) -> Result<()> + Send) -> Result<Vec<u8>> {
     let (listener, mut director) =
-        machine.run(|| Ok((TcpListener::bind("127.0.0.1:0")?, TcpStream::connect(address)?)))?;
-    let cli = lab.cli("s1")?.with_endpoint(&format!("https://{}", listener.local_addr()?));
+        lab.namespace("s1")?.run(|| Ok((TcpListener::bind("127.0.0.1:0")?, TcpStream::connect(address)?)))?;
+    let proxy = listener.local_addr()?;
     std::thread::scope(|scope| {
-        let command = scope.spawn(|| cli.run(line));
+        let command = scope.spawn(move || caller(proxy));
         let mut client = listener.accept()?.0;
         let (mut from, mut to) = (director.try_clone()?, client.try_clone()?);
         scope.spawn(move || std::io::copy(&mut from, &mut to));
@@ -158,9 +187,11 @@ fn record(lab: &Lab, line: &str) -> Result<Vec<u8>> {
 
 #[test]
 fn sealed_frames_are_carried_through_a_failover() -> Result<()> {
-    with_traffic(Layout::with_servers(1).with_sealed_frames(), &["s1"], |scenario| {
+    let layout = Layout { cipher: Some("aes-gcm"), ..Layout::with_servers(1).with_sealed_frames() };
+    with_traffic(layout, &["s1"], |scenario| {
         let shown = scenario.cli()?.run("cluster show")?;
-        ensure!(shown.contains("protect"), "it is not said why the kernel does not carry: {shown}");
+        let has_esp = scenario.lab.namespace("d1")?.script("ip xfrm policy")?.contains("dport 7405");
+        ensure!(shown.contains("refuses ESP") != has_esp, "it is not said why the kernel does not carry: {shown}");
         let home = scenario.first_home()?;
         flowed_on("a power cut", &scenario.lose_director(&home)?)?;
         scenario.finish_unbroken().map(drop)

@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use std::io::{self, IoSlice, IoSliceMut, Read, Write};
 
 use bytes::{Buf, Bytes};
-use twinrail_datapath::seal::{PendingTag, StreamSeal, TAG_LENGTH};
+use twinrail_datapath::seal::{StreamSeal, TAG_LENGTH};
 use twinrail_proto::rail::command::{Body, CommandError, Head, MAX_HEAD, PREFIX_LENGTH, Prefix};
 
 use super::Parcel;
@@ -36,6 +36,8 @@ pub struct Inbox {
     /// The data of the next parcel are not in the stream.
     apart: bool,
     pub seal: Option<StreamSeal>,
+    /// The octets of the awaited parcel's head, and its tag.
+    sealed: (Vec<u8>, [u8; TAG_LENGTH]),
 }
 
 /// A parcel whose data is not all there. Nothing of a later one is in the room then.
@@ -43,12 +45,19 @@ struct Awaited {
     head: Head,
     data: Vec<u8>,
     filled: usize,
-    tag: Option<PendingTag>,
 }
 
 impl Default for Inbox {
     fn default() -> Self {
-        Self { room: Box::new([0; ROOM]), start: 0, end: 0, awaited: None, apart: false, seal: None }
+        Self {
+            room: Box::new([0; ROOM]),
+            start: 0,
+            end: 0,
+            awaited: None,
+            apart: false,
+            seal: None,
+            sealed: Default::default(),
+        }
     }
 }
 
@@ -72,13 +81,17 @@ impl Inbox {
         if self.awaited.is_none() {
             self.awaited = self.begin()?;
         }
-        let Some(Awaited { head, data, tag, .. }) = self.awaited.take_if(|it| it.filled == it.data.len()) else {
+        let Some(Awaited { head, data, .. }) = self.awaited.take_if(|it| it.filled == it.data.len()) else {
             return Ok(None);
         };
-        match tag.is_none_or(|it| it.verifies(&data)) {
+        match self.seal.as_mut().is_none_or(|it| it.verifies(&self.sealed.0, &data, &self.sealed.1)) {
             true => Ok(Some(Parcel { head, data: data.into() })),
             false => Err(CommandError::Forged),
         }
+    }
+
+    pub fn is_within_parcel(&self) -> bool {
+        self.awaited.is_some() || self.start < self.end
     }
 
     /// Takes a head, with what is there of its data.
@@ -90,10 +103,14 @@ impl Inbox {
         let prefix = Prefix::parse(there)?;
         let (_, rest) = there.split_at(PREFIX_LENGTH);
         let Some((body, rest)) = rest.split_at_checked(prefix.body_length) else { return Ok(None) };
-        let (tag, rest) = match (&mut self.seal, rest.split_first_chunk()) {
-            (None, _) => (None, rest),
+        let rest = match (&self.seal, rest.split_first_chunk()) {
+            (None, _) => rest,
             (Some(_), None) => return Ok(None),
-            (Some(seal), Some((tag, rest))) => (Some(seal.open(&there[..PREFIX_LENGTH + body.len()], *tag)), rest),
+            (Some(_), Some((tag, rest))) => {
+                there[..PREFIX_LENGTH + body.len()].clone_into(&mut self.sealed.0);
+                self.sealed.1 = *tag;
+                rest
+            }
         };
         let head = Head::parse(&prefix, body)?;
         let apart = std::mem::replace(&mut self.apart, matches!(head.body, Body::Place(_)));
@@ -101,7 +118,7 @@ impl Inbox {
         let filled = rest.len().min(data.len());
         data[..filled].copy_from_slice(&rest[..filled]);
         self.start += there.len() - rest.len() + filled;
-        Ok(Some(Awaited { head, data, filled, tag }))
+        Ok(Some(Awaited { head, data, filled }))
     }
 
     fn make_room(&mut self) {

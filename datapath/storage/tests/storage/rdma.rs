@@ -9,6 +9,7 @@ use std::time::Duration;
 use twinrail_datapath::monotonic_ns;
 use twinrail_datapath::rail::RailKind;
 use twinrail_datapath::rail::verbs::VerbsConfig;
+use twinrail_datapath::seal::{Demands, Policy};
 use twinrail_datapath_sys::verbs::{
     CompletionQueue, Context, Domain, Endpoint, LinkLayer, QueuePair, QueuePairSize, Route, SharedReceives,
 };
@@ -33,13 +34,32 @@ fn devices() -> [String; 2] {
 
 /// The agent's end is on the first device, the directors' on the second; the first director is the home.
 fn world(test: u8) -> World {
+    World::with_home(test, ports(test))
+}
+
+fn ports(test: u8) -> [DataPorts; 2] {
     let ports = |device: String, machine| {
         let config = VerbsConfig { device: Some(device), ..VerbsConfig::default() };
         let kinds = [RailKind::Verbs(config.clone()), RailKind::Verbs(config)];
         DataPorts::open(addresses(test, machine), &kinds).expect("ports")
     };
     let [first, second] = devices();
-    World::with_home(test, [ports(first, 9), ports(second, 1)])
+    [ports(first, 9), ports(second, 1)]
+}
+
+#[test]
+#[ignore = "needs RDMA devices: the guest runs it"]
+fn data_go_by_the_sealed_stream_where_frames_are_protected() {
+    let counter = format!("/sys/class/infiniband/{}/ports/1/hw_counters", devices()[0]);
+    std::fs::write(format!("{counter}/lifespan"), "0").expect("counters that are not cached");
+    let packets = || std::fs::read_to_string(format!("{counter}/sent_pkts")).expect("a counter");
+    for (test, demands) in [(6, Demands::Control), (7, Demands::Frames)] {
+        let mut world = World::sealed(test, ports(test), [Policy { demands, ..Policy::default() }; 2]);
+        let before = packets();
+        world.write(1000, 1);
+        world.holds(1000, 1);
+        assert_eq!(packets() == before, demands == Demands::Frames, "{demands:?}");
+    }
 }
 
 #[test]

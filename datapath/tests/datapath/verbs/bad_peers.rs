@@ -3,7 +3,7 @@
 use twinrail_datapath::Cause;
 use twinrail_proto::rail::{Connection, HEADER_LENGTH, Offer, QueuePairOffer};
 
-use super::machine::{Machine, address, connected_pair, connection, devices, message, until};
+use super::machine::{Machine, address, connect, connected_pair, connection, devices, message, until};
 use super::raw_peer::{RawPeer, WINDOW};
 
 const BAD: u8 = 9;
@@ -147,4 +147,29 @@ fn datagrams_that_make_no_sense_are_counted_and_change_nothing() {
     let sent = message(1, 5000);
     until("room", || machine.send(1, good.address, &sent, 16));
     until("it", || good.receive().iter().any(|it| it.1 == sent));
+}
+
+/// It has the address of a peer, and asks for a connection or is asked for one.
+#[test]
+#[ignore = "needs RDMA devices: the guest runs it"]
+fn a_stranger_without_the_key_gets_no_connection() {
+    let [first, second] = devices();
+    for peer in [1, BAD] {
+        let mut machine = Machine::secure(5, &first, peer, 7);
+        for cause in [Cause::Unsealed, Cause::Forged] {
+            let mut stranger = match cause {
+                Cause::Unsealed => Machine::new(peer, &second, 128),
+                _ => Machine::secure(peer, &second, 5, 8),
+            };
+            until(cause.name(), || {
+                machine.greet(&[stranger.address]);
+                stranger.greet(&[machine.address]);
+                stranger.send(0, machine.address, &message(1, 100), 0);
+                assert!(!machine.send(0, stranger.address, &message(1, 100), 0), "there is a path");
+                assert_eq!((machine.receive(), stranger.receive()), (vec![], vec![]));
+                machine.count_of(cause) >= 5
+            });
+        }
+        connect(&mut machine, &mut Machine::secure(peer, &second, 5, 7));
+    }
 }

@@ -8,7 +8,9 @@ use twinrail_datapath::arena::{Arena, Memory};
 use twinrail_datapath::head::Head;
 use twinrail_datapath::rail::verbs::{self, VerbsConfig};
 use twinrail_datapath::rail::{Incoming, Outgoing, RailEnds, RailReceiver, RailSender, SendReport};
+use twinrail_datapath::seal::{Demands, Keyring, Policy, RailKey};
 use twinrail_datapath::{Cause, monotonic_ns};
+use twinrail_proto::domain::RailAddresses;
 use twinrail_proto::rail::{ClusterTag, Connection, HEADER_LENGTH, Header, Hello, Incarnation, Kind};
 
 pub const PORT: u16 = 7403;
@@ -56,11 +58,22 @@ impl Machine {
     }
 
     pub fn with_slots(number: u8, device: &str, receives: u16, slots: u16) -> Self {
+        Self::open(number, device, (receives, slots), Keyring::default())
+    }
+
+    /// It takes connection messages only with a seal, by the key that it has for this peer.
+    pub fn secure(number: u8, device: &str, peer: u8, key: u8) -> Self {
+        let keyring = Keyring::new(Policy { demands: Demands::Control, ..Policy::default() });
+        let rails = |number| RailAddresses { a: address(number), b: address(number) };
+        keyring.set(rails(number), [(rails(peer), RailKey([key; 32]))]);
+        Self::open(number, device, (128, 128), keyring)
+    }
+
+    fn open(number: u8, device: &str, (receives, slots): (u16, u16), keyring: Keyring) -> Self {
         let config = VerbsConfig { device: Some(device.into()), receives, ..VerbsConfig::default() };
         let mut memory = Memory::new(config.buffers() + 2 * usize::from(slots));
         let RailEnds { receiver, senders } =
-            verbs::open(address(number), PORT, (header(Kind::Hello), <_>::default()), &config, &mut memory)
-                .expect("a rail");
+            verbs::open(address(number), PORT, (header(Kind::Hello), keyring), &config, &mut memory).expect("a rail");
         Self {
             address: address(number),
             receiver,

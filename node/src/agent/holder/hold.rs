@@ -47,7 +47,8 @@ pub(super) async fn hold(common: Common, mut channels: Channels) {
 
 /// Returns the directors' names.
 fn follow(vhbas: &mut Vhbas, order: Order) -> BTreeMap<DirectorId, Name> {
-    vhbas.set_directors(order.directors.iter().map(|(&id, (_, rails))| (id, *rails)).collect(), order.rail_key);
+    let directors = order.directors.iter().map(|(&id, (_, rails))| (id, *rails)).collect();
+    vhbas.set_directors(directors, order.rail_key, order.policy);
     let wanted = order.vhbas.into_iter().map(|(adapter, it)| {
         let way = it.way(vhbas.way(adapter));
         (adapter, (it.assigned, way))

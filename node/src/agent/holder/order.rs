@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use twinrail_datapath::seal::RailKey;
+use twinrail_datapath::seal::{Cipher, Demands, Policy, RailKey};
 use twinrail_proto::domain::{AdapterId, DirectorId, Epoch, Name, RailAddresses};
 use twinrail_proto::grpc::internal::v1::{DirectorPeer, HolderOrder, holder_order};
 use twinrail_storage::commands::initiator::Home;
@@ -15,6 +15,7 @@ use crate::agent::vhba::{Assigned, Way};
 pub struct Order {
     pub directors: BTreeMap<DirectorId, (Name, RailAddresses)>,
     pub rail_key: Option<RailKey>,
+    pub policy: Policy,
     pub vhbas: BTreeMap<AdapterId, Wanted>,
 }
 
@@ -46,13 +47,25 @@ impl Order {
             bound_since: assigned.bound_since,
         });
         let rail_key = self.rail_key.map(|it| it.0.to_vec()).unwrap_or_default();
-        HolderOrder { number, directors: directors.collect(), vhbas: vhbas.collect(), stop: false, rail_key }
+        HolderOrder {
+            number,
+            directors: directors.collect(),
+            vhbas: vhbas.collect(),
+            stop: false,
+            rail_key,
+            protects_frames: self.policy.demands == Demands::Frames,
+            aes_gcm: self.policy.cipher == Cipher::AesGcm,
+        }
     }
 
     pub(super) fn read(
-        HolderOrder { number: _, directors, vhbas, stop: _, rail_key }: HolderOrder,
+        HolderOrder { number: _, directors, vhbas, stop: _, rail_key, protects_frames, aes_gcm }: HolderOrder,
     ) -> Result<Self, WordError> {
-        let mut order = Self { rail_key: rail_key.try_into().ok().map(RailKey), ..Self::default() };
+        let policy = Policy {
+            demands: if protects_frames { Demands::Frames } else { Demands::Nothing },
+            cipher: if aes_gcm { Cipher::AesGcm } else { Cipher::Aegis },
+        };
+        let mut order = Self { rail_key: rail_key.try_into().ok().map(RailKey), policy, ..Self::default() };
         for peer in directors {
             let (id, name, rails) = director(peer)?;
             order.directors.insert(id, (name, rails));

@@ -29,7 +29,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
-use twinrail_datapath::seal::{Keyring, RailKey};
+use twinrail_datapath::seal::{Keyring, Policy, RailKey};
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses};
 use twinrail_proto::grpc::internal::v1::device_report;
 use twinrail_proto::rail::Incarnation;
@@ -102,7 +102,13 @@ impl Vhbas {
     }
 
     /// With a key, new connections are sealed.
-    pub fn set_directors(&mut self, directors: BTreeMap<DirectorId, RailAddresses>, key: Option<RailKey>) {
+    pub fn set_directors(
+        &mut self,
+        directors: BTreeMap<DirectorId, RailAddresses>,
+        key: Option<RailKey>,
+        policy: Policy,
+    ) {
+        self.keyring.set_policy(policy);
         self.keyring.set(self.common.rails, directors.values().filter_map(|it| Some((*it, key?))));
         if self.directors != directors {
             self.running.values().for_each(|it| it.vhba.set_directors(directors.clone()));

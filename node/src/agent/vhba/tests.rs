@@ -73,7 +73,11 @@ impl World {
     /// The director is home of the one vHBA.
     fn assign(&mut self, vhbas: &mut Vhbas, director: u64) {
         let home = self.directors.move_home(director, &self.san);
-        vhbas.set_directors([1, 2].map(|it| (DirectorId(it), addresses(self.test, it as u8))).into(), None);
+        vhbas.set_directors(
+            [1, 2].map(|it| (DirectorId(it), addresses(self.test, it as u8))).into(),
+            None,
+            <_>::default(),
+        );
         let assigned = Assigned { profile: name("web"), name: name("fc0"), mask: BTreeSet::new(), bound_since: 1 };
         vhbas.set([(ADAPTER, (assigned, Way { home: Some(home), up: [true; 2] }))].into());
     }

@@ -13,7 +13,7 @@ use twinrail_security::{Kind, PublicKey, Seconds, TOKEN_LIFETIME, Token, now};
 use super::caller::{Caller, Proof};
 use super::permit::Permit;
 use super::security::{Keys, Refusal};
-use crate::config::{Protect, Transport};
+use crate::config::{CipherSetting, Protect, Transport};
 use crate::director::calls::cluster::Cluster;
 use crate::director::calls::message::CallError;
 
@@ -36,6 +36,7 @@ impl Cluster {
             authority: keys.authority.fingerprint(),
             verbs: [core.config.rail.a, core.config.rail.b].map(|it| it == Transport::Verbs),
             protects_frames: core.config.rails.protect == Protect::Frames,
+            aes_gcm: core.config.rails.cipher == CipherSetting::AesGcm,
             directors: asked.map(|(name, it)| (name.clone(), it.rails)).collect(),
         };
         if kind == Kind::Director {

@@ -74,7 +74,7 @@ impl Security {
         let connector = Connector::new(Trust::Director(own.clone()))?.falling_back(mode == Mode::AcceptsOpen);
         let (token_scope, unspent_tokens, peers) = (rand::random(), Mutex::default(), Mutex::default());
         let keys = Keys { authority, own, connector, cluster, lifetime, token_scope, unspent_tokens, peers };
-        let keyring = Keyring::new(mode.demands(config.rails.protect));
+        let keyring = Keyring::new(mode.policy(&config.rails));
         Ok(Self { keyring, keys: Some(Arc::new(keys)), ..Self::open(mode) })
     }
 

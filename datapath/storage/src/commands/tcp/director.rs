@@ -56,10 +56,10 @@ pub struct Listening {
 
 /// How many connections were not taken or were ended, by cause.
 #[derive(Debug, Default)]
-pub struct Refusals([AtomicU64; 4]);
+pub struct Refusals([AtomicU64; 5]);
 
 impl Refusals {
-    const CAUSES: [&str; 4] = ["unknown_peer", "unsealed", "forged", "malformed"];
+    const CAUSES: [&str; 5] = ["unknown_peer", "unsealed", "forged", "malformed", "cut_short"];
 
     pub fn counts(&self) -> impl Iterator<Item = (&'static str, u64)> {
         Self::CAUSES.into_iter().zip(self.0.iter().map(|it| it.load(Ordering::Relaxed)))
@@ -72,6 +72,7 @@ impl Refusals {
             Some(WireError::Unsealed) => 1,
             Some(WireError::Forged | WireError::Message(CommandError::Forged)) => 2,
             Some(WireError::Message(_)) => 3,
+            Some(WireError::CutShort) => 4,
             Some(WireError::Lost(_) | WireError::Closed | WireError::Data(_) | WireError::OtherRail) => return,
         };
         self.0[cause].fetch_add(1, Ordering::Relaxed);

@@ -35,6 +35,11 @@ impl Opening {
         Self { handshake, is_server: false, admits_open, heard: Vec::new() }
     }
 
+    /// Whether data may go by RDMA, where no seal covers them.
+    pub fn may_lend(&self) -> bool {
+        self.handshake.as_ref().is_none_or(|it| !it.demands_sealed_data())
+    }
+
     /// A new connection has room for so few octets.
     pub fn speak(&self, mut stream: &TcpStream) -> io::Result<()> {
         self.handshake.as_ref().map_or(Ok(()), |it| stream.write_all(&it.message()))
@@ -45,7 +50,8 @@ impl Opening {
         let mut room = [0; HANDSHAKE_LENGTH];
         let room = &mut room[self.heard.len()..];
         match stream.peek(room) {
-            Ok(0) => return Err(WireError::Closed),
+            Ok(0) if self.heard.is_empty() => return Err(WireError::Closed),
+            Ok(0) => return Err(WireError::CutShort),
             Ok(_) if self.heard.is_empty() && room[0] != Handshake::FIRST_OCTET => {
                 return if self.admits_open { Ok(Opened::Open) } else { Err(WireError::Unsealed) };
             }

@@ -21,6 +21,7 @@ pub struct Wire {
     outbox: Outbox,
     /// What moves the data, on a rail over verbs.
     transfer: Option<Transfer>,
+    may_lend: bool,
     connecting: bool,
     /// None: the handshake is over, or there is none.
     opening: Option<Opening>,
@@ -35,6 +36,8 @@ pub enum WireError {
     Lost(#[from] io::Error),
     #[error("the peer has closed the connection")]
     Closed,
+    #[error("the connection has ended within a message")]
+    CutShort,
     #[error("the peer broke the protocol: {0}")]
     Message(#[from] CommandError),
     #[error("command data cannot be moved by RDMA: {0}")]
@@ -76,6 +79,7 @@ impl Wire {
             inbox,
             outbox,
             transfer,
+            may_lend: opening.as_ref().is_none_or(Opening::may_lend),
             connecting,
             opening,
             is_server: connecting,
@@ -84,7 +88,7 @@ impl Wire {
     }
 
     pub fn send(&mut self, parcel: Parcel) {
-        match self.transfer.as_mut().and_then(|it| it.lend(&parcel)) {
+        match self.transfer.as_mut().filter(|_| self.may_lend).and_then(|it| it.lend(&parcel)) {
             Some(place) => {
                 self.outbox.push(Parcel { head: Head::of_connection(Body::Place(place)), data: Bytes::new() });
                 self.outbox.push(Parcel { head: parcel.head, data: Bytes::new() });
@@ -147,6 +151,7 @@ impl Wire {
     fn read(&mut self, seen: &mut Seen) -> Result<(), WireError> {
         for _ in 0..READS {
             match self.inbox.fill(&mut self.stream) {
+                Ok(0) if self.inbox.is_within_parcel() => return Err(WireError::CutShort),
                 Ok(0) => return Err(WireError::Closed),
                 Ok(_) => {}
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(()),

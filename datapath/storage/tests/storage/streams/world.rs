@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 use twinrail_datapath::monotonic_ns;
+use twinrail_datapath::seal::{Keyring, Policy, RailKey};
 use twinrail_proto::domain::{DirectorId, Epoch, Rail};
 use twinrail_proto::rail::command::{COMMAND_PORT, RefusalCause};
 use twinrail_storage::commands::initiator::{Effect, Home};
@@ -25,6 +26,8 @@ pub struct World {
     test: u8,
     /// Of the agent, and of the directors.
     data: [DataPorts; 2],
+    /// Of the directors. None: they have no keys.
+    policy: Option<Policy>,
     san: FileSan,
     pub agent: TcpInitiator,
     pub directors: BTreeMap<u64, TcpTargets>,
@@ -40,23 +43,54 @@ pub fn agent_addresses(test: u8, data: DataPorts) -> AgentAddresses {
     AgentAddresses { own: addresses(test, 9), directors, port: COMMAND_PORT, data, keyring: <_>::default() }
 }
 
+/// That of one machine of this test, with one key for all others.
+pub fn keyring(test: u8, machine: u8, policy: Policy) -> Keyring {
+    let keyring = Keyring::new(policy);
+    keyring.set(addresses(test, machine), [1, 2, 9].map(|it| (addresses(test, it), RailKey([7; 32]))));
+    keyring
+}
+
 impl World {
     /// `data`: by which the agent's and the directors' data go.
     pub fn new(test: u8, data: [DataPorts; 2]) -> Self {
+        Self::build(test, data, None)
+    }
+
+    fn build(test: u8, data: [DataPorts; 2], policies: Option<[Policy; 2]>) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let san = san_of(DiskConfig { octets: (BLOCKS * BLOCK) as u64, ..disk(folder.path(), "disk") }, &[1]);
-        let addresses = agent_addresses(test, data[0].clone());
+        let keyring = policies.map(|it| keyring(test, 9, it[0])).unwrap_or_default();
+        let addresses = AgentAddresses { keyring, ..agent_addresses(test, data[0].clone()) };
         let agent = TcpInitiator::new(Initiator::new(agent_config(7)), addresses).expect("an agent");
         let (directors, completed, refused) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
-        Self { test, data, san, agent, directors, epoch: 0, completed, refused, _folder: folder }
+        Self {
+            test,
+            data,
+            policy: policies.map(|it| it[1]),
+            san,
+            agent,
+            directors,
+            epoch: 0,
+            completed,
+            refused,
+            _folder: folder,
+        }
     }
 
     /// The same, and the first director is the home.
     pub fn with_home(test: u8, data: [DataPorts; 2]) -> Self {
-        let mut world = Self::new(test, data);
-        world.start_director(1);
-        world.move_home(1);
-        world
+        Self::new(test, data).at_home()
+    }
+
+    /// The same with seals, by the agent's policy and the directors'.
+    pub fn sealed(test: u8, data: [DataPorts; 2], policies: [Policy; 2]) -> Self {
+        Self::build(test, data, Some(policies)).at_home()
+    }
+
+    fn at_home(mut self) -> Self {
+        self.start_director(1);
+        self.move_home(1);
+        self
     }
 
     pub fn start_director(&mut self, director: u64) {
@@ -64,7 +98,8 @@ impl World {
         let agent = self::addresses(self.test, 9);
         let servers = [(agent.a, server("s1")), (agent.b, server("s1"))].into();
         let data = self.data[1].clone();
-        let listening = Listening { addresses, port: COMMAND_PORT, data, servers, keyring: <_>::default() };
+        let keyring = self.policy.map(|it| keyring(self.test, director as u8, it)).unwrap_or_default();
+        let listening = Listening { addresses, port: COMMAND_PORT, data, servers, keyring };
         self.directors.insert(director, TcpTargets::listen(listening).expect("listening"));
     }
 
