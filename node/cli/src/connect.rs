@@ -15,7 +15,7 @@ const PING_EVERY: Duration = Duration::from_secs(1);
 /// and must answer within this. Together with the way to the next one this is less than five seconds.
 const PONG_WITHIN: Duration = Duration::from_secs(2);
 
-const NO_CREDENTIALS: &str =
+pub const NO_CREDENTIALS: &str =
     "https needs a user's certificate: name its folder by --credentials; `twinrail user certificate NAME` writes one";
 
 /// See [`crate::credentials::find`].

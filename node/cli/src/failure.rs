@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
+use super::connect::NO_CREDENTIALS;
 use super::endpoints::NoAnswer;
 use super::session::{Session, list_all};
 use super::text::short;
@@ -66,6 +67,9 @@ impl Failure {
 /// `again` is the request id of a change: it is told where nobody knows whether the change was made.
 fn unreachable(none: &NoAnswer, again: Option<&str>) -> String {
     let NoAnswer { tried, sent } = none;
+    if tried.iter().all(|(_, reason)| reason == NO_CREDENTIALS) {
+        return format!("error: {NO_CREDENTIALS}");
+    }
     let lines: Vec<String> = tried.iter().map(|(endpoint, reason)| format!("  {endpoint}: {reason}")).collect();
     let hint = "name a director's API by --endpoint or TWINRAIL_ENDPOINT";
     let again = again.filter(|_| *sent).map(repeat).unwrap_or_default();
@@ -203,6 +207,12 @@ mod tests {
         let details = ErrorDetails::with_error_info("NO_LEADER", "twinrail.v1", HashMap::new());
         let refusal = Status::with_error_details(Code::Unavailable, "no leader", details);
         assert_eq!(refused(&refusal, None, ENDPOINT, Some("4711")), "error: no leader");
+    }
+
+    #[test]
+    fn missing_credentials_are_not_told_as_a_fault_of_the_network() {
+        let none = NoAnswer { tried: vec![(ENDPOINT.to_owned(), NO_CREDENTIALS.to_owned())], sent: false };
+        assert!(unreachable(&none, None).starts_with("error: https needs a user's certificate"));
     }
 
     #[test]

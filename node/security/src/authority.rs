@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, SanType, SerialNumber,
+    KeyUsagePurpose, SanType, SerialNumber, SigningKey,
 };
 use ring::digest::{SHA256, digest};
 use ring::hmac;
@@ -40,6 +40,8 @@ impl Fingerprint {
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pub(crate) certificate: CertificateDer<'static>,
+    /// Its name, in DER.
+    subject: Vec<u8>,
     /// When the CA's own certificate ends.
     pub not_after: Seconds,
 }
@@ -63,7 +65,8 @@ impl Authority {
             return Err(SecurityError::OtherKey);
         }
         let not_after = parsed.validity().not_after.timestamp().try_into().unwrap_or(0);
-        Ok(Self { issuer: Issuer::from_ca_cert_der(&certificate, key.0)?, certificate, not_after })
+        let subject = parsed.subject().as_raw().to_vec();
+        Ok(Self { issuer: Issuer::from_ca_cert_der(&certificate, key.0)?, certificate, subject, not_after })
     }
 
     /// None: the folder has no key.
@@ -137,7 +140,24 @@ impl Authority {
             params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
         }
         params.use_authority_key_identifier_extension = true;
-        Certificate::from_der(params.signed_by(&key.0, &self.issuer)?.der())
+        Certificate::from_der(&self.with_exact_issuer(params.signed_by(&key.0, &self.issuer)?.der())?)
+    }
+
+    /// rcgen writes only one attribute of each kind, and a name like `DC=org,DC=example` must match octet by octet.
+    fn with_exact_issuer(&self, certificate: &[u8]) -> Result<Vec<u8>, SecurityError> {
+        /// Among the signed fields (RFC 5280, section 4.1).
+        const ISSUER: usize = 3;
+        let fields = |der: &[u8]| yasna::parse_der(der, |all| all.collect_sequence_of(|it| it.read_der()));
+        let sequence = |fields: &[Vec<u8>]| {
+            yasna::construct_der(|der| der.write_sequence(|all| fields.iter().for_each(|it| all.next().write_der(it))))
+        };
+        let outer = fields(certificate).expect("rcgen writes DER");
+        let mut signed = fields(&outer[0]).expect("rcgen writes DER");
+        signed[ISSUER].clone_from(&self.subject);
+        let signed = sequence(&signed);
+        let signature = self.issuer.key().sign(&signed)?;
+        let signature = yasna::construct_der(|der| der.write_bitvec_bytes(&signature, 8 * signature.len()));
+        Ok(sequence(&[signed, outer[1].clone(), signature]))
     }
 
     /// A secret that all directors know, and that tells nothing of the key or of the secret for other parts.

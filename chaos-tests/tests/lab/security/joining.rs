@@ -8,6 +8,7 @@ use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
 use twinrail_chaos_tests::lab::scenario::{deploy_lines, eventually, network_lines};
 use twinrail_chaos_tests::lab::security::PASSPHRASE;
 use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_proto::domain::DirectorRole;
 
 use super::{configuration, token_file};
 use crate::harness::in_lab;
@@ -45,7 +46,7 @@ fn machines_join_by_tokens_a_backup_brings_the_ca_back_and_no_secret_is_told() -
         };
         let began = Instant::now();
         println!("{} ({:?})", lab.cli("s1")?.run(&join("s1"))?, began.elapsed());
-        lab.cli("s2")?.must_fail(&join("s2"), "used before")?;
+        lab.cli("s2")?.must_fail(&join("s2"), "--forget-machine")?;
         cli.wait_until("server show s1", ELECTS_WITHIN, |it| it["rails"]["a"].is_string())?;
         cli.must_fail("token create --server s1", "forget")?;
         cli.run_all(network_lines().into_iter().chain(deploy_lines("web-1", "s1")))?;
@@ -87,4 +88,30 @@ fn no_secret_is_told(lab: &Lab, token_files: &[String], audit: &str) -> Result<(
     let found: Vec<_> = secrets.iter().filter(|it| told.contains(*it)).collect();
     ensure!(found.is_empty(), "told: {found:?}");
     Ok(())
+}
+
+/// An intermediate CA, named as Active Directory names them: with one attribute twice.
+#[test]
+fn an_organisations_own_ca_is_used() -> Result<()> {
+    in_lab(Layout::of(&[("d1", DirectorRole::Active)], 1).calm(), |lab| {
+        let (run, new) = (lab.run_dir().display().to_string(), "openssl req -x509 -nodes -days 400");
+        lab.namespace("d1")?.script(&format!(
+            "mkdir -p {run}/d1/security; cd {run}/d1/security
+             {new} -newkey rsa:2048 -keyout ../../root.key -out ../../root.crt -subj /CN=Root
+             openssl ecparam -genkey -name prime256v1 -out ../../fabric.key
+             {new} -key ../../fabric.key -CA ../../root.crt -CAkey ../../root.key -out ca.crt \\
+                 -subj '/DC=org/DC=example/C=DE/OU=IT/OU=Fabric/CN=Fabric CA'
+             openssl pkey -in ../../fabric.key -out ca.key"
+        ))?;
+        start(lab, "d1")?;
+        let cli = lab.cli("d1")?;
+        let token = eventually(ELECTS_WITHIN, "a token", || Ok(token_file(lab, &cli, "--server s1").ok()))?;
+        let join = format!("server join --token-file {token} --config {run}/s1/server.toml --state-dir {run}/s1");
+        lab.cli("s1")?.run(&join)?;
+        cli.wait_until("server show s1", ELECTS_WITHIN, |it| it["rails"]["a"].is_string())?;
+        let anna = lab.create_user("d1", "anna", "viewer")?.display().to_string();
+        lab.cli("s1")?.run(&format!("lan list --credentials {anna}"))?;
+        let verify = format!("openssl verify -CAfile {run}/root.crt -untrusted {anna}/ca.crt {anna}/client.crt");
+        lab.namespace("s1")?.script(&verify).map(drop)
+    })
 }

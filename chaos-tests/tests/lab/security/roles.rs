@@ -98,3 +98,18 @@ fn a_revocation_holds_at_once_on_open_streams_too_and_the_audit_trail_has_the_na
         Ok(())
     })
 }
+
+/// The others may have revoked the user, and such a token gives the CA's key.
+#[test]
+fn a_director_without_a_majority_makes_a_directors_token_for_root_alone() -> Result<()> {
+    in_lab(Layout::with_servers(1).calm(), |lab| {
+        lab.start_directors()?;
+        let anna = lab.create_user("d1", "anna", "cluster-admin")?;
+        let create = format!("token create --director d2 --timeout 4s --credentials {}", anna.display());
+        let remote = lab.cli("s1")?.with_endpoint(&lab.endpoint("d1")?);
+        remote.run(&create)?;
+        ["d2", "d3"].into_iter().try_for_each(|it| lab.kill(it))?;
+        ensure!(remote.run(&create).is_err(), "a user has got a token");
+        lab.cli("d1")?.run("token create --director d2").map(drop)
+    })
+}

@@ -22,7 +22,7 @@ impl Cluster {
 
     pub fn keys(&self) -> Result<&Keys, CallError> {
         self.security().keys.as_deref().ok_or_else(|| {
-            CallError::InvalidTarget("this director is open and has no CA: see node/docs/security.md".to_owned())
+            CallError::InvalidTarget("this director is open, so nobody needs a token or a certificate; node/docs/security.md says how to secure it".to_owned())
         })
     }
 

@@ -117,7 +117,10 @@ pub enum Rejection {
         "this machine's key was revoked, or is another server's; join again with a token from `twinrail token create --server {server}`"
     )]
     KeyRevoked { server: Name },
-    #[error("this token was used before; `twinrail token create --server {server}` makes a new one")]
+    #[error(
+        "this token was used before; `twinrail token create --server {server}` makes a new one. If a machine has that \
+         name now, first: `twinrail server update {server} --forget-machine`"
+    )]
     TokenSpent { server: Name },
     #[error(
         "the machine of server '{server}' has the name '{name}' in its configuration still; write `name = \"{server}\"` there and restart its agent first, or choose another name"
