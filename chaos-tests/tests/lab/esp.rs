@@ -114,7 +114,7 @@ fn refuse_forgeries(lab: &Lab) -> Result<()> {
         ))?;
         if let Some((spi, key, sequence)) = association {
             forger.script(&format!(
-                "ip xfrm state deleteall {ends}; ip xfrm state add {ends} proto esp spi {spi} reqid 1 flag esn \
+                "ip xfrm state flush; ip xfrm state add {ends} proto esp spi {spi} reqid 1 flag esn \
                  replay-window 64 replay-oseq {sequence} aead 'rfc4106(gcm(aes))' {key} 128"
             ))?;
         }
