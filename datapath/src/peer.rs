@@ -11,6 +11,7 @@ use crate::Cause;
 use crate::error::Problem;
 use crate::fast_map::FastMap;
 use crate::kernel::{Cell, Cells};
+use crate::liveness::{Change, DownCause};
 use crate::rail::Nanos;
 
 /// What VXLAN puts between UDP and a frame.
@@ -58,6 +59,8 @@ pub(crate) enum TunnelState {
 #[derive(Debug, Default)]
 pub(crate) struct PathCell {
     up: AtomicBool,
+    /// It is down because the peer's process has ended.
+    ended: AtomicBool,
     since: AtomicU64,
     last_heard: AtomicU64,
     /// 0: not known.
@@ -124,8 +127,10 @@ impl PathCell {
         self.tunnel.store(state as u8, Ordering::Relaxed);
     }
 
-    pub fn set_up(&self, up: bool, now: Nanos) {
-        self.up.store(up, Ordering::Relaxed);
+    pub fn change(&self, change: Change, now: Nanos) {
+        let ended = matches!(change, Change::Down(DownCause::Refused | DownCause::Going | DownCause::Restarted));
+        self.ended.store(ended, Ordering::Relaxed);
+        self.up.store(change == Change::Up, Ordering::Relaxed);
         self.since.store(now, Ordering::Relaxed);
     }
 
@@ -148,6 +153,15 @@ impl PeerEntry {
 
     pub fn is_reachable(&self) -> bool {
         self.paths.iter().any(PathCell::is_up)
+    }
+
+    /// Its process has ended, and no path to the next one is up yet.
+    pub fn is_between_processes(&self) -> bool {
+        !self.is_reachable() && self.paths.iter().any(|it| it.ended.load(Ordering::Relaxed))
+    }
+
+    pub fn was_ever_reachable(&self) -> bool {
+        self.paths.iter().any(|it| it.since.load(Ordering::Relaxed) != 0)
     }
 
     fn states(&self) -> impl Iterator<Item = PathState> + '_ {

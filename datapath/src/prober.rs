@@ -221,7 +221,7 @@ impl Prober {
     fn apply(&self, peer: u32, rail: Rail, change: Option<Change>, now: Nanos) {
         let Some(change) = change else { return };
         let entry = &self.entries[peer as usize];
-        entry.paths[rail.index()].set_up(change == Change::Up, now);
+        entry.paths[rail.index()].change(change, now);
         self.publish(peer, rail);
         let peer = entry.machine.clone();
         (self.events)(match change {

@@ -35,6 +35,9 @@ impl Delivery<'_> {
     pub fn deliver(&mut self, index: u32, frame: Switched<'_>) {
         let adapter = self.table.adapter(index);
         let tag = adapter.membership.egress(frame.view, frame.vlan);
+        if self.table.awaits_agent(adapter) {
+            adapter.hold.close();
+        }
         let open = adapter.carry && (adapter.following().is_some() || adapter.hold.is_open(adapter.epoch));
         if !open && self.waits(adapter, &frame, tag) {
             return;
@@ -63,9 +66,11 @@ impl Delivery<'_> {
         match adapter.hold.keep(adapter.epoch, adapter.carry, parts, self.now) {
             HoldOutcome::Open => return false,
             HoldOutcome::NoRoom => self.tally.dropped(Some(&adapter.tally), Cause::HoldOverflow),
-            HoldOutcome::Waits { dropped } => {
-                self.tally.drops.add(Cause::HoldOverflow, dropped);
-                adapter.tally.drops.add(Cause::HoldOverflow, dropped);
+            HoldOutcome::Waits { dropped, expired } => {
+                for (cause, count) in [(Cause::HoldOverflow, dropped), (Cause::HoldExpired, expired)] {
+                    self.tally.drops.add(cause, count);
+                    adapter.tally.drops.add(cause, count);
+                }
             }
         }
         true

@@ -99,6 +99,11 @@ impl Forwarding {
         &self.adapters[index as usize]
     }
 
+    /// The engine of its server carries it, and that agent has ended.
+    pub fn awaits_agent(&self, adapter: &Adapter) -> bool {
+        adapter.peer.is_some_and(|it| self.peers.entry(it).is_between_processes()) && adapter.following().is_none()
+    }
+
     pub fn index_of(&self, id: AdapterId) -> Option<u32> {
         self.by_id.get(&id.0).copied()
     }

@@ -152,6 +152,10 @@ impl FromRails {
     }
 
     fn open(&mut self, table: &Forwarding, adapter: &Adapter, epoch: Epoch, now: Nanos) {
+        // A new agent's path is up at its end first. It says again that it is ready.
+        if table.awaits_agent(adapter) {
+            return;
+        }
         adapter.hold.hear(now);
         self.delivery(table, now).open(adapter, epoch);
         (self.events)(Event::ServerReady { adapter: adapter.id, epoch });

@@ -1,5 +1,5 @@
-//! A bounded buffer of frames for a server that is not ready: its profile is moving, or it has not reported that it is
-//! ready for the adapter's epoch. The frames go out in order when the server is ready.
+//! A bounded buffer of frames for a server that is not ready: its profile is moving, its agent restarts, or it has not
+//! reported that it is ready for the adapter's epoch. The frames go out in order when the server is ready.
 //!
 //! ```text
 //!            frames wait                  server ready for the epoch          frames pass
@@ -52,8 +52,8 @@ struct Waiting {
 /// What became of a frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum HoldOutcome {
-    /// It waits; so many older ones were dropped for it.
-    Waits { dropped: u64 },
+    /// It waits; so many older ones were dropped for it, and so many had waited too long.
+    Waits { dropped: u64, expired: u64 },
     /// There is no room for it.
     NoRoom,
     /// The server has become ready meanwhile: send it.
@@ -97,7 +97,12 @@ impl Hold {
             return HoldOutcome::Open;
         }
         let octets = head.len() + rest.len();
-        let mut dropped = 0;
+        let (mut dropped, mut expired) = (0, 0);
+        // Servers that stay away must not use up the room of all.
+        while waiting.frames.front().is_some_and(|(since, _)| now.saturating_sub(*since) > LONGEST_HOLD) {
+            self.take_oldest(&mut waiting);
+            expired += 1;
+        }
         while waiting.frames.len() >= FRAMES || waiting.octets + octets > OCTETS {
             self.take_oldest(&mut waiting);
             dropped += 1;
@@ -108,7 +113,7 @@ impl Hold {
         self.budget.octets.fetch_add(octets as u64, Ordering::Relaxed);
         waiting.octets += octets;
         waiting.frames.push_back((now, [head, rest].concat().into()));
-        HoldOutcome::Waits { dropped }
+        HoldOutcome::Waits { dropped, expired }
     }
 
     /// The oldest frame, because the server is ready for this epoch; None: there is none left, and it is open from now
@@ -166,12 +171,20 @@ mod tests {
     fn frames_wait_in_order_and_pass_when_it_is_open() {
         let hold = hold();
         for number in 0..3 {
-            assert_eq!(hold.keep(EPOCH, true, (&[number], &[9]), 0), HoldOutcome::Waits { dropped: 0 });
+            assert_eq!(hold.keep(EPOCH, true, (&[number], &[9]), 0), HoldOutcome::Waits { dropped: 0, expired: 0 });
         }
         assert_eq!(drain(&hold, 1), (vec![vec![0, 9], vec![1, 9], vec![2, 9]], 0));
         assert_eq!(hold.keep(EPOCH, true, (&[7], &[]), 1), HoldOutcome::Open);
-        assert_eq!(hold.keep(EPOCH, false, (&[7], &[]), 1), HoldOutcome::Waits { dropped: 0 }, "the table says hold");
-        assert_eq!(hold.keep(EPOCH.next(), true, (&[8], &[]), 1), HoldOutcome::Waits { dropped: 0 }, "another epoch");
+        assert_eq!(
+            hold.keep(EPOCH, false, (&[7], &[]), 1),
+            HoldOutcome::Waits { dropped: 0, expired: 0 },
+            "the table says hold"
+        );
+        assert_eq!(
+            hold.keep(EPOCH.next(), true, (&[8], &[]), 1),
+            HoldOutcome::Waits { dropped: 0, expired: 0 },
+            "another epoch"
+        );
         assert!(!hold.is_open(EPOCH.next()));
     }
 
@@ -181,11 +194,11 @@ mod tests {
         for number in 0..FRAMES as u32 {
             hold.keep(EPOCH, true, (&number.to_be_bytes(), &[]), 0);
         }
-        assert_eq!(hold.keep(EPOCH, true, (&[1], &[]), 0), HoldOutcome::Waits { dropped: 1 });
+        assert_eq!(hold.keep(EPOCH, true, (&[1], &[]), 0), HoldOutcome::Waits { dropped: 1, expired: 0 });
         assert_eq!(drain(&hold, 0).0[0], 1u32.to_be_bytes());
         let large = vec![0; 3 << 20];
         hold.keep(EPOCH.next(), true, (&large, &[]), 0);
-        assert_eq!(hold.keep(EPOCH.next(), true, (&large, &[]), 0), HoldOutcome::Waits { dropped: 1 });
+        assert_eq!(hold.keep(EPOCH.next(), true, (&large, &[]), 0), HoldOutcome::Waits { dropped: 1, expired: 0 });
     }
 
     #[test]

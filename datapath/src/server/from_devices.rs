@@ -1,6 +1,7 @@
 //! The server's thread that forwards frames from the devices to the homes of their adapters. Where the kernel
 //! carries, it steers.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use twinrail_datapath_sys::{Epoll, Readiness};
@@ -30,6 +31,9 @@ const FRAMES_A_TURN: usize = 64;
 /// Octets of one device in one turn: more would not stay in the processor's cache until they are sent.
 const OCTETS_A_TURN: usize = 256 << 10;
 
+/// For so long after the agent's start frames wait in their devices for the first path to their director.
+const MEETS_WITHIN: Nanos = 1_000_000_000;
+
 pub(crate) struct FromDevices {
     adopted: Adopted<Forwarding>,
     arena: Arena,
@@ -43,10 +47,15 @@ pub(crate) struct FromDevices {
     events: Arc<Events>,
     /// What the thread waits with; None: it is run by a simulation.
     wait: Option<Arc<Epoll>>,
+    /// When the first turn was.
+    started: Option<Nanos>,
+    /// Their devices are not waited for, until their directors are met.
+    parked: BTreeSet<AdapterId>,
 }
 
 impl Engine for FromDevices {
     fn begin(&mut self, now: Nanos) {
+        self.started.get_or_insert(now);
         let mut changes = Changes::default();
         let adopted = self.adopted.refresh(|table| {
             self.outbox.adopt(&table.peers);
@@ -73,6 +82,9 @@ impl Engine for FromDevices {
         let Some(device) = &adapter.device else { return };
         if adapter.paused {
             return;
+        }
+        if self.awaits_director(&table, adapter, now) {
+            return self.park(adapter);
         }
         let mut octets = 0;
         for _ in 0..FRAMES_A_TURN {
@@ -101,6 +113,7 @@ impl Engine for FromDevices {
     }
 
     fn tick(&mut self, now: Nanos) {
+        self.unpark(now);
         if self.ready.is_due(&self.adopted.table(), now) {
             self.say_ready(now);
         }
@@ -129,7 +142,50 @@ impl FromDevices {
     ) -> Self {
         let (tally, events) = (Arc::clone(&shared.tally), Arc::clone(&shared.events));
         let (ready, announcer, learned) = (Ready::default(), Announcer::default(), Arc::clone(&shared.learned));
-        Self { adopted, arena, outbox, ready, announcer, learned, steering, tally, events, wait }
+        Self {
+            adopted,
+            arena,
+            outbox,
+            ready,
+            announcer,
+            learned,
+            steering,
+            tally,
+            events,
+            wait,
+            started: None,
+            parked: BTreeSet::new(),
+        }
+    }
+
+    /// What a device kept while no agent ran would be dropped, if it were read before a path is up.
+    fn awaits_director(&self, table: &Forwarding, adapter: &Adapter, now: Nanos) -> bool {
+        let is_unmet = |director| !table.peers.entry(director).was_ever_reachable();
+        self.started.is_some_and(|it| now < it + MEETS_WITHIN)
+            && director(self.steering.as_ref(), table, adapter).is_some_and(is_unmet)
+    }
+
+    fn park(&mut self, adapter: &Adapter) {
+        if let Some((fd, wait)) = adapter.device.as_ref().and_then(|it| it.fd()).zip(self.wait.as_ref())
+            && wait.remove(&fd).is_ok()
+        {
+            self.parked.insert(adapter.id);
+        }
+    }
+
+    fn unpark(&mut self, now: Nanos) {
+        let table = self.adopted.table();
+        for adapter in std::mem::take(&mut self.parked).into_iter().filter_map(|it| table.find(it)) {
+            if self.awaits_director(&table, adapter, now) {
+                self.parked.insert(adapter.id);
+            } else if let Some((fd, wait)) = adapter.device.as_ref().and_then(|it| it.fd()).zip(self.wait.as_ref())
+                && let Err(error) = wait.add(&fd, adapter.token())
+                // A device that was made anew is waited for already.
+                && error.kind() != std::io::ErrorKind::AlreadyExists
+            {
+                tracing::error!(%error, adapter = adapter.id.0, "cannot wait for a device");
+            }
+        }
     }
 
     /// Somebody removed the device: it would be ready for ever, with nothing but its error.

@@ -117,6 +117,26 @@ fn a_planned_move_loses_nothing_towards_the_server() {
 }
 
 #[test]
+fn frames_wait_in_both_directions_until_the_paths_of_a_new_agent_are_up() {
+    let mut world = World::small(4);
+    world.restart_server(0);
+    world.publish_server(0, vec![used(1, 1, Some(0))]);
+    let out = vec![frame(1, HOST, None, b"waited in the device")];
+    world.device(0, 1).put(out[0].clone());
+    let has_noticed = |world: &World| world.directors[0].datapath.paths().iter().filter(|it| !it.up).count() == 2;
+    while !has_noticed(&world) {
+        world.run(MS / 5);
+    }
+    let sent: Vec<_> = (0..100).map(|number| frame(HOST, 1, None, &[number; 60])).collect();
+    for frame in &sent {
+        world.port(0).put(frame.clone());
+        world.run(MS);
+    }
+    assert_eq!(World::taken(&world.port(0)), out);
+    assert_eq!(World::taken(&world.device(0, 1)), sent);
+}
+
+#[test]
 fn nothing_is_carried_without_a_lease() {
     let mut world = World::small(5);
     world.leases = false;

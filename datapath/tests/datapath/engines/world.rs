@@ -84,6 +84,11 @@ impl World {
         self.servers.push(self.node(server_rails(self.servers.len()), SteppedServer::new));
     }
 
+    /// Another process, with an empty table.
+    pub fn restart_server(&mut self, server: usize) {
+        self.servers[server] = self.node(server_rails(server), SteppedServer::new);
+    }
+
     /// The ends of a machine on the fabric, without faults. Tests use them for messages that no engine would send.
     pub fn attach(&self, address: IpAddr) -> RailEnds {
         self.fabric.attach(address, 65_507)
