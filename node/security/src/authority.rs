@@ -5,14 +5,17 @@ use std::path::Path;
 use std::time::Duration;
 
 use rcgen::{
-    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose, SanType, SerialNumber, SigningKey,
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod,
+    KeyPair, KeyUsagePurpose, SanType, SerialNumber, SigningKey,
 };
 use ring::digest::{SHA256, digest};
 use ring::hmac;
 use ring::rand::SystemRandom;
 use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject;
 use time::OffsetDateTime;
+use x509_parser::certificate::X509Certificate;
+use x509_parser::extensions::ParsedExtension;
 
 use crate::certificate::{BACKDATED, first_certificate, pem};
 use crate::{Certificate, Kind, Principal, PrivateKey, PublicKey, Seconds, SecurityError, files, passphrase};
@@ -21,6 +24,9 @@ use crate::{Certificate, Kind, Principal, PrivateKey, PublicKey, Seconds, Securi
 pub const LIFETIME: Duration = Duration::from_secs(30 * 24 * 3_600);
 /// Of a CA that Twinrail makes: from 2020 to 2120, whatever the clock of its machine says.
 const CA_DATES: [Seconds; 2] = [1_577_836_800, 4_733_510_400];
+
+/// And then the cluster's.
+const OWN_NAME: &str = "Twinrail CA of ";
 
 /// SHA-256 of a CA's certificate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,15 +55,32 @@ pub struct Authority {
 impl Authority {
     pub fn generate(cluster: &str) -> Result<Self, SecurityError> {
         let key = PrivateKey::generate()?;
-        let mut params = params(&format!("Twinrail CA of {cluster}"), CA_DATES);
+        let mut params = params(&format!("{OWN_NAME}{cluster}"), CA_DATES);
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
         Self::new(params.self_signed(&key.0)?.into(), key)
     }
 
+    /// Makes one in a folder without a key. An organisation's certificate there means that its key was forgotten.
+    pub fn create(cluster: &str, folder: &Path) -> Result<(), SecurityError> {
+        let is_own = |der: CertificateDer<'_>| der.windows(OWN_NAME.len()).any(|it| it == OWN_NAME.as_bytes());
+        let path = folder.join(files::CA_CERTIFICATE);
+        if path.exists() && !files::read(folder, files::CA_CERTIFICATE, first_certificate).is_ok_and(is_own) {
+            return Err(SecurityError::Content { path, source: Box::new(SecurityError::KeyMissing) });
+        }
+        Self::generate(cluster)?.write(folder)
+    }
+
+    /// The certificate for this key, among those of a chain.
+    fn in_chain(text: &str, key: PrivateKey) -> Result<Self, SecurityError> {
+        let public = key.public().der();
+        let is_of_key = |der: &CertificateDer<'_>| parse(der).is_ok_and(|it| it.public_key().raw == public);
+        let found = CertificateDer::pem_slice_iter(text.as_bytes()).flatten().find(is_of_key);
+        Self::new(found.map_or_else(|| first_certificate(text), Ok)?, key)
+    }
+
     fn new(certificate: CertificateDer<'static>, key: PrivateKey) -> Result<Self, SecurityError> {
-        let (_, parsed) =
-            x509_parser::parse_x509_certificate(&certificate).map_err(|_| SecurityError::NoCertificate)?;
+        let parsed = parse(&certificate)?;
         if !parsed.is_ca() {
             return Err(SecurityError::NoAuthority);
         }
@@ -66,7 +89,20 @@ impl Authority {
         }
         let not_after = parsed.validity().not_after.timestamp().try_into().unwrap_or(0);
         let subject = parsed.subject().as_raw().to_vec();
-        Ok(Self { issuer: Issuer::from_ca_cert_der(&certificate, key.0)?, certificate, subject, not_after })
+        let mut params = CertificateParams::default();
+        for extension in parsed.iter_extensions() {
+            if let ParsedExtension::SubjectKeyIdentifier(id) = extension.parsed_extension() {
+                params.key_identifier_method = KeyIdMethod::PreSpecified(id.0.into());
+            }
+        }
+        Ok(Self { issuer: Issuer::new(params, key.0), certificate, subject, not_after })
+    }
+
+    /// Why standard clients refuse its certificates. Twinrail's own programs look at neither.
+    pub fn flaw(&self, now: Seconds) -> Option<&'static str> {
+        let usage = parse(&self.certificate).ok()?.key_usage().ok().flatten().map(|it| *it.value);
+        let lacks_usage = usage.is_some_and(|it| !it.key_cert_sign()).then_some("its key usage lacks keyCertSign");
+        lacks_usage.or((now > self.not_after).then_some("it has ended, by this machine's clock"))
     }
 
     /// None: the folder has no key.
@@ -75,7 +111,7 @@ impl Authority {
             return Ok(None);
         }
         let key = files::read(folder, files::CA_KEY, PrivateKey::from_pem)?;
-        files::read(folder, files::CA_CERTIFICATE, |text| Self::new(first_certificate(text)?, key)).map(Some)
+        files::read(folder, files::CA_CERTIFICATE, |text| Self::in_chain(text, key)).map(Some)
     }
 
     /// Another CA that the folder has is moved aside. The key comes last: with it the folder is complete.
@@ -143,7 +179,7 @@ impl Authority {
         Certificate::from_der(&self.with_exact_issuer(params.signed_by(&key.0, &self.issuer)?.der())?)
     }
 
-    /// rcgen writes only one attribute of each kind, and a name like `DC=org,DC=example` must match octet by octet.
+    /// The name must match octet by octet, and rcgen cannot write all names: `DC=org,DC=example` has one kind twice.
     fn with_exact_issuer(&self, certificate: &[u8]) -> Result<Vec<u8>, SecurityError> {
         /// Among the signed fields (RFC 5280, section 4.1).
         const ISSUER: usize = 3;
@@ -174,6 +210,10 @@ impl Authority {
     fn root(&self) -> hmac::Key {
         hmac::Key::new(hmac::HMAC_SHA256, self.issuer.key().serialized_der())
     }
+}
+
+fn parse(der: &[u8]) -> Result<X509Certificate<'_>, SecurityError> {
+    x509_parser::parse_x509_certificate(der).map(|it| it.1).map_err(|_| SecurityError::NoCertificate)
 }
 
 /// Each part behind its length, so that other parts never make the same octets.

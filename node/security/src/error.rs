@@ -12,12 +12,18 @@ pub enum SecurityError {
     NoCertificate,
     #[error("the certificate does not name its holder as twinrail://CLUSTER/KIND/NAME")]
     NoPrincipal,
-    #[error("it is not an unencrypted P-256 key in PKCS #8; `openssl pkcs8 -topk8 -nocrypt` converts other formats")]
+    #[error(
+        "it is not an unencrypted P-256 key in PKCS #8; `openssl pkcs8 -topk8 -nocrypt` converts other formats, but no RSA key or other curve"
+    )]
     NoKey,
     #[error("it is not a P-256 public key (SubjectPublicKeyInfo in DER)")]
     NoPublicKey,
     #[error("the certificate is not that of a CA")]
     NoAuthority,
+    #[error("its key must lie beside it as ca.key; take the certificate away if Twinrail shall make a CA")]
+    KeyMissing,
+    #[error("the CA's constraints allow no certificate for twinrail:// names: {0}")]
+    Constrained(rustls::Error),
     #[error("the certificate is for another key")]
     OtherKey,
     #[error("cannot make a key or a certificate: {0}")]

@@ -130,3 +130,9 @@ fn a_token_holds_for_its_ca_its_scope_and_its_time_and_not_when_altered() {
         assert_eq!(Token::read(&text[..at]), Err(TokenError::Malformed));
     }
 }
+
+#[test]
+fn a_ca_that_has_ended_is_named() {
+    let ours = authority();
+    assert_eq!((ours.flaw(now()), ours.flaw(ours.not_after + 1).is_some()), (None, true));
+}

@@ -39,10 +39,20 @@ impl DirectorCertificate {
     pub fn new(
         authority: Arc<Authority>,
         principal: Principal,
-        hosts: Vec<String>,
+        mut hosts: Vec<String>,
         lifetime: Duration,
     ) -> Result<Self, SecurityError> {
-        let own = Self { authority, principal, hosts, lifetime, key: PrivateKey::generate()?, present: <_>::default() };
+        let key = PrivateKey::generate()?;
+        let try_for = |hosts: &[String]| {
+            let certificate = authority.issue(&principal, &key.public(), hosts, now(), lifetime)?;
+            verify(&certificate.der, &roots(&authority.certificate)?).map_err(SecurityError::Constrained)
+        };
+        // One name that the CA's constraints forbid would spoil the certificate for all others.
+        if principal.kind == Kind::Director && try_for(&hosts).is_err() {
+            try_for(&[])?;
+            hosts.retain(|it| try_for(std::slice::from_ref(it)).is_ok());
+        }
+        let own = Self { authority, principal, hosts, lifetime, key, present: <_>::default() };
         own.current()?;
         Ok(own)
     }
@@ -133,6 +143,13 @@ fn read(der: &CertificateDer<'_>) -> Result<(Certificate, UnixTime), Error> {
     Ok((certificate, valid))
 }
 
+/// That of the end which is called.
+fn verify(presented: &CertificateDer<'_>, roots: &RootCertStore) -> Result<Certificate, Error> {
+    let ((certificate, valid), parsed) = (read(presented)?, ParsedCertificate::try_from(presented)?);
+    let algorithms = provider().signature_verification_algorithms.all;
+    verify_server_cert_signed_by_trust_anchor(&parsed, roots, &[], valid, algorithms).map(|()| certificate)
+}
+
 impl ResolvesClientCert for Trust {
     fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
         self.presents()
@@ -166,10 +183,7 @@ impl ServerCertVerifier for Trust {
                 roots(chain.iter().find(|it| Fingerprint::of(it) == *wanted).ok_or(CertificateError::UnknownIssuer)?)
             }
         };
-        let ((certificate, valid), parsed) = (read(presented)?, ParsedCertificate::try_from(presented)?);
-        let algorithms = provider().signature_verification_algorithms.all;
-        verify_server_cert_signed_by_trust_anchor(&parsed, &roots?, &[], valid, algorithms)?;
-        match certificate.principal.kind {
+        match verify(presented, &roots?)?.principal.kind {
             Kind::Director => Ok(ServerCertVerified::assertion()),
             Kind::Server | Kind::User => Err(CertificateError::InvalidPurpose.into()),
         }

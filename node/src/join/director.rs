@@ -46,7 +46,7 @@ pub fn create_ca(path: &Path) -> Result<String, JoinError> {
     if Authority::read(&folder)?.is_some() {
         return Err(JoinError::Unfit(format!("{} has a CA already", folder.display())));
     }
-    Authority::generate(&config.cluster)?.write(&folder)?;
+    Authority::create(&config.cluster, &folder)?;
     Ok(format!(
         "{} has a new CA. Restart this director; then `twinrail token create --director NAME` lets each other one in",
         folder.display()

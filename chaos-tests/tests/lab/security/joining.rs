@@ -90,7 +90,7 @@ fn no_secret_is_told(lab: &Lab, token_files: &[String], audit: &str) -> Result<(
     Ok(())
 }
 
-/// An intermediate CA, named as Active Directory names them: with one attribute twice.
+/// An intermediate CA, named as Active Directory names them: with one attribute twice. It allows no `localhost`.
 #[test]
 fn an_organisations_own_ca_is_used() -> Result<()> {
     in_lab(Layout::of(&[("d1", DirectorRole::Active)], 1).calm(), |lab| {
@@ -99,10 +99,15 @@ fn an_organisations_own_ca_is_used() -> Result<()> {
             "mkdir -p {run}/d1/security; cd {run}/d1/security
              {new} -newkey rsa:2048 -keyout ../../root.key -out ../../root.crt -subj /CN=Root
              openssl ecparam -genkey -name prime256v1 -out ../../fabric.key
-             {new} -key ../../fabric.key -CA ../../root.crt -CAkey ../../root.key -out ca.crt \\
-                 -subj '/DC=org/DC=example/C=DE/OU=IT/OU=Fabric/CN=Fabric CA'
-             openssl pkey -in ../../fabric.key -out ca.key"
+             {new} -key ../../fabric.key -CA ../../root.crt -CAkey ../../root.key -out ../../fabric.crt \\
+                 -subj '/DC=org/DC=example/C=DE/OU=IT/OU=Fabric/CN=Fabric CA+O=Example' \\
+                 -addext 'nameConstraints=critical,permitted;DNS:example.org' -addext keyUsage=digitalSignature,keyCertSign
+             cat ../../root.crt ../../fabric.crt > ca.crt"
         ))?;
+        start(lab, "d1")?;
+        says(lab, "d1", "its key must lie beside it")?;
+        lab.kill("d1")?;
+        lab.namespace("d1")?.script(&format!("openssl pkey -in {run}/fabric.key -out {run}/d1/security/ca.key"))?;
         start(lab, "d1")?;
         let cli = lab.cli("d1")?;
         let token = eventually(ELECTS_WITHIN, "a token", || Ok(token_file(lab, &cli, "--server s1").ok()))?;
@@ -110,7 +115,7 @@ fn an_organisations_own_ca_is_used() -> Result<()> {
         lab.cli("s1")?.run(&join)?;
         cli.wait_until("server show s1", ELECTS_WITHIN, |it| it["rails"]["a"].is_string())?;
         let anna = lab.create_user("d1", "anna", "viewer")?.display().to_string();
-        lab.cli("s1")?.run(&format!("lan list --credentials {anna}"))?;
+        lab.cli("s1")?.with_endpoint(&lab.endpoint("d1")?).run(&format!("lan list --credentials {anna}"))?;
         let verify = format!("openssl verify -CAfile {run}/root.crt -untrusted {anna}/ca.crt {anna}/client.crt");
         lab.namespace("s1")?.script(&verify).map(drop)
     })

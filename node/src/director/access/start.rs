@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use twinrail_security::{Authority, SecurityError};
+use twinrail_security::{Authority, SecurityError, now};
 
 use super::security::Security;
 use crate::config::DirectorConfig;
@@ -25,7 +25,7 @@ pub async fn wait_for_keys(config: &DirectorConfig, is_new: bool) -> Result<Secu
     loop {
         match read_keys(config) {
             Err(KeysError::Missing(_)) if is_new && is_first && !config.join => {
-                Authority::generate(&config.cluster)?.write(&config.security_dir())?;
+                Authority::create(&config.cluster, &config.security_dir())?;
                 tracing::info!(
                     "a new cluster has a new CA: `twinrail token create --director NAME` lets each other director in"
                 );
@@ -54,5 +54,8 @@ pub fn read_keys(config: &DirectorConfig) -> Result<Security, KeysError> {
             config.name
         )));
     };
+    if let Some(flaw) = authority.flaw(now()) {
+        tracing::warn!("grpcurl and other standard clients will refuse the cluster's CA: {flaw}");
+    }
     Ok(Security::with(config, authority)?)
 }
