@@ -107,7 +107,7 @@ impl KernelCarrier {
             claim.remove_remnants()?;
         }
         let set_up = wanted.and_then(|()| set_up(role, recording, is_protected.then_some(config)));
-        let (attached, tunnel, esp) = set_up.inspect_err(|_| _ = claim.remove_remnants())?;
+        let Tunnel { attached, device: tunnel, esp } = set_up.inspect_err(|_| _ = claim.remove_remnants())?;
         let loaded = &mut lock(&attached).loaded;
         let Some(Map::Array(cells)) = loaded.map("cells") else { return Err(KernelError::Missing("cells")) };
         Ok(Self {
@@ -211,12 +211,14 @@ fn edge_program(role: Role) -> &'static str {
     }
 }
 
+struct Tunnel {
+    attached: Arc<Mutex<Attached>>,
+    device: i32,
+    esp: Option<Esp>,
+}
+
 /// The tunnel takes no frames yet, unless an earlier process's program is still there. It takes beacons.
-fn set_up(
-    role: Role,
-    recording: bool,
-    protected: Option<&RailsConfig>,
-) -> Result<(Arc<Mutex<Attached>>, i32, Option<Esp>), KernelError> {
+fn set_up(role: Role, recording: bool, protected: Option<&RailsConfig>) -> Result<Tunnel, KernelError> {
     let name = remnants::tunnel_name(role);
     let failed = |source| KernelError::Tunnel { name, source };
     if interface_index(name).is_err() {
@@ -232,7 +234,7 @@ fn set_up(
     let mtus = (role == Role::Director).then(|| Table::take(&mut loaded, "mtus")).transpose()?;
     let attached = Attached::start(loaded, mtus).map_err(failed)?;
     lock(&attached).attach(HEAR, tunnel, PRIORITY + 1).and_then(|()| set_link_up(tunnel)).map_err(failed)?;
-    Ok((attached, tunnel, esp))
+    Ok(Tunnel { attached, device: tunnel, esp })
 }
 
 fn load(role: Role, tunnel: i32, recording: bool) -> Result<Ebpf, KernelError> {

@@ -9,12 +9,14 @@
 //! replay. The receiver takes a new session only from a greeting that echoes its present *challenge*, and then draws
 //! another challenge. So nothing that was recorded before a restart of either end is taken afterwards.
 //!
-//! A machine that goes on from a snapshot of its memory finds its counter behind what its peer has *seen*, and leaps.
+//! A machine that goes on from a snapshot of its memory finds its counter behind what its peer has *seen*. It has
+//! used nonces twice then, so it draws a new session.
 
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use arc_swap::ArcSwap;
 use twinrail_proto::rail::SEAL_LENGTH;
 
 use super::esp::{Agreement, Progress, Round, Stage};
@@ -39,8 +41,8 @@ pub(crate) struct PathSeal {
     pub(super) policy: Policy,
     own: IpAddr,
     peer: IpAddr,
-    session: u64,
-    sending: TagKey,
+    /// This end's session, and its key.
+    sending: ArcSwap<(u64, TagKey)>,
     counter: AtomicU64,
     /// The peer's last greeting had a seal; and it demands one on frames.
     pub(super) peer_seals: AtomicBool,
@@ -67,14 +69,12 @@ struct Session {
 
 impl PathSeal {
     pub(super) fn new(key: RailKey, policy: Policy, own: IpAddr, peer: IpAddr) -> Self {
-        let session = rand::random();
         Self {
             key,
             policy,
             own,
             peer,
-            session,
-            sending: session_key(&key, policy.cipher, (own, peer), session),
+            sending: ArcSwap::from_pointee(new_session(&key, policy.cipher, (own, peer))),
             counter: AtomicU64::new(1),
             peer_seals: AtomicBool::new(false),
             peer_demands_frames: AtomicBool::new(false),
@@ -86,9 +86,9 @@ impl PathSeal {
         self.own
     }
 
-    /// Another one for each key of a peer.
+    /// This end's. No key of ESP outlives it, unless its process ends.
     pub fn session(&self) -> u64 {
-        self.session
+        self.sending.load().0
     }
 
     pub(super) fn seal_greeting(&self, message: &[u8], offers_esp: bool) -> [u8; TRAILER_LENGTH] {
@@ -98,13 +98,14 @@ impl PathSeal {
         let stage = if offers_esp { received.own_stage(Round { own: challenge, peer: echo }) } else { Stage::Absent };
         let (counter, mut trailer) = (self.counter.fetch_add(1, Relaxed), [0; TRAILER_LENGTH]);
         drop(received);
-        for (at, number) in [(0, challenge), (8, echo), (16, seen), (25, self.session), (33, counter)] {
+        let (session, key) = &**self.sending.load();
+        for (at, number) in [(0, challenge), (8, echo), (16, seen), (25, *session), (33, counter)] {
             trailer[at..at + 8].copy_from_slice(&number.to_be_bytes());
         }
         trailer[24] = (stage as u8) << STAGE_SHIFT
             | if self.policy.demands == Demands::Frames { DEMANDS_FRAMES } else { 0 }
             | if self.policy.cipher == Cipher::AesGcm { AES_GCM } else { 0 };
-        let tag = self.sending.tag(counter, &[message, &trailer[..FIELDS]]);
+        let tag = key.tag(counter, &[message, &trailer[..FIELDS]]);
         trailer[FIELDS..].copy_from_slice(&tag);
         trailer
     }
@@ -115,6 +116,7 @@ impl PathSeal {
         let fields = signed.last_chunk::<FIELDS>().ok_or(Cause::CutShort)?;
         let [challenge, echo, seen, id, counter] = [0, 8, 16, 25, 33].map(|at| number(&fields[at..]));
         let (flags, received) = (fields[24], &mut *self.received());
+        let is_known = received.session.as_ref().is_some_and(|it| it.id == id);
         let session = match &mut received.session {
             Some(known) if known.id == id => known.admit(counter, &[signed], tag).map(|()| known)?,
             other => {
@@ -138,7 +140,11 @@ impl PathSeal {
         }
         if seen >= self.counter.load(Relaxed) {
             self.counter.fetch_max(seen.saturating_add(LEAP), Relaxed);
-            received.challenge = rand::random();
+            // In its first greeting the peer may speak of this machine's former process.
+            if is_known {
+                self.sending.store(new_session(&self.key, self.policy.cipher, (self.own, self.peer)).into());
+                received.challenge = rand::random();
+            }
         }
         self.peer_seals.store(true, Relaxed);
         self.peer_demands_frames.store(flags & DEMANDS_FRAMES != 0, Relaxed);
@@ -149,7 +155,7 @@ impl PathSeal {
     pub(super) fn seal_records(&self, header: &[u8], records: [&[u8]; 2]) -> [u8; SEAL_LENGTH] {
         let (counter, mut seal) = (self.counter.fetch_add(1, Relaxed), [0; SEAL_LENGTH]);
         seal[..8].copy_from_slice(&counter.to_be_bytes());
-        seal[8..].copy_from_slice(&self.sending.tag(counter, &[header, records[0], records[1]]));
+        seal[8..].copy_from_slice(&self.sending.load().1.tag(counter, &[header, records[0], records[1]]));
         seal
     }
 
@@ -201,6 +207,11 @@ impl Session {
         }
         if self.window.admit(counter) { Ok(()) } else { Err(Cause::Replayed) }
     }
+}
+
+fn new_session(key: &RailKey, cipher: Cipher, ends: (IpAddr, IpAddr)) -> (u64, TagKey) {
+    let session = rand::random();
+    (session, session_key(key, cipher, ends, session))
 }
 
 fn session_key(key: &RailKey, cipher: Cipher, (from, to): (IpAddr, IpAddr), session: u64) -> TagKey {

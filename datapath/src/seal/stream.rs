@@ -5,7 +5,7 @@
 //!          ◀─ magic 4 | nonce 16 | tag 16 ──                then each direction has a key of both nonces
 //! ```
 //!
-//! The magic names the sender's cipher. Every message after that has a tag, and its number in the stream is the nonce.
+//! The magic names the server's cipher, and the director follows it. Every message after that has a tag, and its number in the stream is the nonce.
 //! A message that is altered, repeated, left out or taken from another stream ends the stream.
 
 use std::net::IpAddr;
@@ -52,6 +52,12 @@ impl Handshake {
         self.policy.demands == Demands::Frames
     }
 
+    /// The director's end answers in the server's cipher: a holder of disks may be older than its agent, and know only one.
+    pub fn follow(&mut self, message: &[u8; HANDSHAKE_LENGTH]) {
+        let named = [Cipher::Aegis, Cipher::AesGcm].into_iter().find(|it| message.starts_with(magic(*it)));
+        self.policy.cipher = named.unwrap_or(self.policy.cipher);
+    }
+
     /// What this end sends.
     pub fn message(&self) -> Vec<u8> {
         let key = TagKey::new(self.policy.cipher, self.key.derive(self.own, self.peer, &[b"open", &self.nonce]));
@@ -60,18 +66,15 @@ impl Handshake {
 
     /// The seals for sending and for receiving. None: the peer does not have the key.
     pub fn finish(&self, message: &[u8; HANDSHAKE_LENGTH]) -> Option<(StreamSeal, StreamSeal)> {
-        let (named, rest) = message.split_first_chunk()?;
-        let cipher = [Cipher::Aegis, Cipher::AesGcm].into_iter().find(|it| magic(*it) == named)?;
-        let (nonce, tag) = rest.split_first_chunk::<16>()?;
+        let cipher = self.policy.cipher;
+        let (nonce, tag) = message.strip_prefix(magic(cipher))?.split_first_chunk::<16>()?;
         let key = TagKey::new(cipher, self.key.derive(self.peer, self.own, &[b"open", nonce]));
-        let seal = |cipher, from, to, first: &Nonce, second: &Nonce| StreamSeal {
+        let seal = |from, to, first: &Nonce, second: &Nonce| StreamSeal {
             key: TagKey::new(cipher, self.key.derive(from, to, &[b"stream", first, second])),
             counter: 0,
         };
-        key.verifies(0, &[], tag.try_into().ok()?).then(|| {
-            let sending = seal(self.policy.cipher, self.own, self.peer, &self.nonce, nonce);
-            (sending, seal(cipher, self.peer, self.own, nonce, &self.nonce))
-        })
+        let is_right = key.verifies(0, &[], tag.try_into().ok()?);
+        is_right.then(|| (seal(self.own, self.peer, &self.nonce, nonce), seal(self.peer, self.own, nonce, &self.nonce)))
     }
 }
 

@@ -156,12 +156,14 @@ fn a_machine_that_was_set_back_is_heard_again() {
         (Machine::start(1, Demands::Control, &[(11, 1)]), Machine::start(11, Demands::Control, &[(1, 1)]));
     server.meet(&director);
     let round = || server.keyring.with(director.address, |path| path.agreement().unwrap().round);
-    let before = round();
+    let session = || server.keyring.with(director.address, |path| path.session());
+    let before = (round(), session());
     server.keyring.with(director.address, |path| path.set_back());
     assert_eq!(server.greet(&director), Err(Cause::Replayed));
     director.greet(&server).unwrap();
     assert_eq!(server.greet(&director), Ok(Proof::Trusted));
-    assert_ne!(round(), before, "ESP's sequence numbers were set back too");
+    assert_ne!(round(), before.0, "ESP's sequence numbers were set back too");
+    assert_ne!(session(), before.1, "the key under which a nonce was used twice goes on");
 }
 
 #[test]

@@ -127,7 +127,7 @@ impl AssociationId {
 
 impl Policy {
     /// Fails with `AlreadyExists` where it is there.
-    pub fn add(self, owner: u32) -> io::Result<()> {
+    pub fn install(self, owner: u32) -> io::Result<()> {
         let mut message = request(168, &[(0, &self.selector()), (56, &NO_LIMITS), (160, &[self.direction as u8])]);
         let (family, any_cipher) = (family(self.is_ipv6), [0xff; 12]);
         let template = [(20, &[IPPROTO_ESP as u8][..]), (24, &family), (44, &owner.to_ne_bytes()), (52, &any_cipher)];

@@ -10,7 +10,7 @@ use std::io::{self, ErrorKind};
 use std::net::IpAddr;
 use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use twinrail_datapath_sys::xfrm::{Association, AssociationId, Direction, Policy};
 use twinrail_datapath_sys::{device_of_address, interface_index};
@@ -30,12 +30,16 @@ const LOOK_EVERY: Duration = Duration::from_millis(20);
 /// Each so many looks the kernel is asked what it has: a key daemon may have flushed it.
 const AUDIT_EVERY: u32 = 50;
 
+/// By then a process knows all its peers. Keys for other addresses are those of an earlier one's.
+const KNOWS_PEERS_AFTER: Duration = Duration::from_secs(60);
+
 /// Dropping it ends the thread.
 pub(super) struct Esp(Option<(SyncSender<()>, JoinHandle<()>)>);
 
 struct Keeper {
     own: RailAddresses,
     keyring: Keyring,
+    started: Instant,
     /// By the peer's address.
     installed: BTreeMap<IpAddr, Vec<AssociationId>>,
     /// The session of each peer's path, and where it stood at the last look.
@@ -53,7 +57,13 @@ impl Esp {
 
     /// The policies are in force when it returns.
     pub fn start(own: RailAddresses, keyring: &Keyring) -> io::Result<Self> {
-        let mut keeper = Keeper { own, keyring: keyring.clone(), installed: BTreeMap::new(), seen: BTreeMap::new() };
+        let mut keeper = Keeper {
+            own,
+            keyring: keyring.clone(),
+            started: Instant::now(),
+            installed: BTreeMap::new(),
+            seen: BTreeMap::new(),
+        };
         keeper.audit()?;
         let (stop, stopped) = mpsc::sync_channel(0);
         let run = move || {
@@ -89,7 +99,7 @@ impl Keeper {
     /// Puts the policies back, and reads which associations there are.
     fn audit(&mut self) -> io::Result<()> {
         for policy in Rail::ALL.into_iter().flat_map(|rail| policies(self.own.on(rail).is_ipv6())) {
-            policy.add(OWNER).or_else(|it| if it.kind() == ErrorKind::AlreadyExists { Ok(()) } else { Err(it) })?;
+            policy.install(OWNER).or_else(|it| if it.kind() == ErrorKind::AlreadyExists { Ok(()) } else { Err(it) })?;
         }
         let all = AssociationId::list(OWNER)?;
         self.installed.clear();
@@ -109,6 +119,10 @@ impl Keeper {
         let is_revoked = |peer: &IpAddr, seen: &mut (u64, _)| paths.get(peer).is_none_or(|it| it.session() != seen.0);
         for (peer, _) in self.seen.extract_if(.., is_revoked) {
             self.installed.remove(&peer).into_iter().flatten().for_each(|it| _ = it.remove());
+        }
+        if audit && self.started.elapsed() > KNOWS_PEERS_AFTER {
+            let of_strangers = self.installed.extract_if(.., |peer, _| !paths.contains_key(peer));
+            of_strangers.flat_map(|it| it.1).for_each(|it| _ = it.remove());
         }
         for (&peer, path) in paths.iter() {
             let agreement = path.agreement();

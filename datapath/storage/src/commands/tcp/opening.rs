@@ -64,6 +64,9 @@ impl Opening {
         let count = stream.read(room)?;
         self.heard.extend(&room[..count]);
         let Ok(message) = self.heard[..].try_into() else { return Ok(Opened::NotYet) };
+        if let Some(handshake) = self.handshake.as_mut().filter(|_| !self.is_server) {
+            handshake.follow(message);
+        }
         let (sending, receiving) =
             self.handshake.as_ref().and_then(|it| it.finish(message)).ok_or(WireError::Forged)?;
         if !self.is_server {

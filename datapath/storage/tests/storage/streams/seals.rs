@@ -64,12 +64,15 @@ fn taken(seal: StreamSeal, mut octets: &[u8]) -> usize {
 }
 
 #[test]
-fn each_end_seals_by_its_own_cipher() {
+fn a_director_follows_the_cipher_of_the_server() {
     for ciphers in [[0, 1], [1, 0], [1, 1]] {
         let mut world = World::sealed(14, Default::default(), ciphers.map(|it| policy(CIPHERS[it])));
         world.write(BLOCKS, 1);
         world.holds(BLOCKS, 1);
     }
+    let (server, mut director) = (handshake(0, (9, 1), Cipher::Aegis), handshake(0, (1, 9), Cipher::AesGcm));
+    director.follow(server.message()[..].try_into().expect("a whole handshake"));
+    assert!(director.message().starts_with(b"STC1"), "a holder of an older release takes no other answer");
 }
 
 mod properties {
