@@ -31,6 +31,8 @@ impl Move {
             server.tell("paths") == "d1/A=up d1/B=up d2/A=up d2/B=up" && next.tell("paths") == "s1/A=up s1/B=up"
         });
         site.wait_until_tunnelled();
+        // A successor gets the server's word when the tunnel to it works, and a server sends only four beacons a second.
+        std::thread::sleep(Duration::from_millis(600));
         for sender in ["host", "s2"] {
             site.lab.run(sender, &format!("ip neigh replace 10.9.0.11 lladdr {MAC_1} dev eth0"));
         }
