@@ -21,13 +21,16 @@ struct Seen {
     server: Option<Name>,
     /// As text, MACs and WWNs alike, each with its pool.
     identities: BTreeMap<String, Option<Name>>,
-    /// Its profile, kind and name.
-    place: (Name, bool, Name),
+    wwnn: Option<String>,
+    place: Place,
 }
+
+/// An adapter's profile, whether it is a vHBA, and its name.
+type Place = (Name, bool, Name);
 
 impl Seen {
     /// What the adapter of this name had, and by its name also what another one of the profile had.
-    fn may_take_back(&self, identity: &str, (profile, vhba, name): &(Name, bool, Name)) -> bool {
+    fn may_take_back(&self, identity: &str, (profile, vhba, name): &Place) -> bool {
         let asked_by_name = self.identities[identity].is_none();
         (profile, vhba) == (&self.place.0, &self.place.1) && (asked_by_name || *name == self.place.2)
     }
@@ -40,7 +43,7 @@ struct Model {
     /// With the last epoch of each.
     gone: BTreeMap<AdapterId, Epoch>,
     /// When a released identity may be used again, at the earliest, and whose it was.
-    resting: BTreeMap<String, (UnixMillis, (Name, bool, Name))>,
+    resting: BTreeMap<String, Vec<(UnixMillis, Place)>>,
 }
 
 fn look(state: &State) -> BTreeMap<AdapterId, Seen> {
@@ -56,7 +59,7 @@ fn look_at(profile: &Profile) -> Vec<(AdapterId, Seen)> {
             MacSource::Fixed(_) => None,
         };
         let place = (profile.name.clone(), false, vnic.name.clone());
-        (vnic.id, vnic.home.clone(), BTreeMap::from([(vnic.mac.to_string(), pool)]), place)
+        (vnic.id, vnic.home.clone(), BTreeMap::from([(vnic.mac.to_string(), pool)]), None, place)
     });
     let vhbas = profile.vhbas.values().map(|vhba| {
         let pool = match &vhba.wwn_source {
@@ -64,15 +67,29 @@ fn look_at(profile: &Profile) -> Vec<(AdapterId, Seen)> {
             WwnSource::Fixed { .. } => None,
         };
         let names = [vhba.wwpn, vhba.wwnn].map(|wwn| (wwn.to_string(), pool.clone()));
-        (vhba.id, vhba.home.clone(), BTreeMap::from(names), (profile.name.clone(), true, vhba.name.clone()))
+        let place = (profile.name.clone(), true, vhba.name.clone());
+        (vhba.id, vhba.home.clone(), BTreeMap::from(names), Some(vhba.wwnn.to_string()), place)
     });
     let all = vnics.chain(vhbas);
-    all.map(|(id, home, identities, place)| (id, Seen { home, server: server.clone(), identities, place })).collect()
+    all.map(|(id, home, identities, wwnn, place)| (id, Seen { home, server: server.clone(), identities, wwnn, place }))
+        .collect()
 }
 
-fn holders(seen: &BTreeMap<AdapterId, Seen>) -> BTreeMap<&String, AdapterId> {
-    let all = seen.iter().flat_map(|(id, seen)| seen.identities.keys().map(|identity| (identity, *id)));
-    all.collect()
+fn holders(seen: &BTreeMap<AdapterId, Seen>) -> BTreeMap<&String, Vec<AdapterId>> {
+    let mut holders = BTreeMap::<_, Vec<_>>::new();
+    for (id, seen) in seen {
+        seen.identities.keys().for_each(|identity| holders.entry(identity).or_default().push(*id));
+    }
+    holders
+}
+
+/// Only the vHBAs of one profile share an identity, and only as their WWNN.
+fn check_unique(seen: &BTreeMap<AdapterId, Seen>, line: &str) {
+    for (identity, holders) in holders(seen).into_iter().filter(|(_, holders)| holders.len() > 1) {
+        let profile = &seen[&holders[0]].place.0;
+        let shares = |id| seen[id].wwnn.as_ref() == Some(identity) && seen[id].place.0 == *profile;
+        assert!(holders.iter().all(shares), "{line}: {identity} is held twice");
+    }
 }
 
 impl Model {
@@ -86,7 +103,7 @@ impl Model {
             }
         }
         for (_, (profile, _, _)) in
-            self.resting.values_mut().filter(|(_, (name, _, _))| from == format!("profiles/{name}"))
+            self.resting.values_mut().flatten().filter(|(_, (name, _, _))| from == format!("profiles/{name}"))
         {
             *profile = to.parse().unwrap();
         }
@@ -94,8 +111,7 @@ impl Model {
 
     fn observe(&mut self, state: &State, line: &str) {
         let after = look(state);
-        let held: usize = after.values().map(|seen| seen.identities.len()).sum();
-        assert_eq!(holders(&after).len(), held, "{line}: an identity is held twice");
+        check_unique(&after, line);
         self.check_identities(state, &after, line);
         for (id, seen) in &after {
             match (self.before.get(id), self.gone.remove(id)) {
@@ -114,10 +130,13 @@ impl Model {
 
     fn check_identities(&mut self, state: &State, after: &BTreeMap<AdapterId, Seen>, line: &str) {
         let (had, has) = (holders(&self.before), holders(after));
-        for (identity, holder) in &has {
-            let kept = had.get(*identity) == Some(holder);
-            let rested = self.resting.get(*identity).is_none_or(|(until, former)| {
-                *until <= state.last_at() || (line.ends_with(BACK) && after[holder].may_take_back(identity, former))
+        for (identity, holders) in &has {
+            let kept = had.get(*identity).is_some_and(|had| holders.iter().any(|holder| had.contains(holder)));
+            let takes_back = |former| holders.iter().any(|holder| after[holder].may_take_back(identity, former));
+            let rested = self.resting.get(*identity).is_none_or(|formers| {
+                formers
+                    .iter()
+                    .any(|(until, former)| *until <= state.last_at() || (line.ends_with(BACK) && takes_back(former)))
             });
             assert!(kept || rested, "{line}: {identity} came back before its time");
             assert!(
@@ -125,11 +144,12 @@ impl Model {
                 "{line}: {identity} went from one adapter to another at once"
             );
         }
+        self.resting.retain(|identity, _| !has.contains_key(identity));
         let pools = self.before.values().flat_map(|seen| seen.identities.iter().map(move |it| (&seen.place, it)));
         for (place, (identity, pool)) in pools.filter(|(_, (identity, _))| !has.contains_key(identity)) {
             let pool = pool.as_ref().and_then(|pool| state.pools().get(pool));
             let seconds = pool.map_or(FIXED_QUARANTINE_SECONDS, |pool| pool.value.quarantine_seconds);
-            self.resting.insert(identity.clone(), (state.last_at() + seconds * 1_000, place.clone()));
+            self.resting.entry(identity.clone()).or_default().push((state.last_at() + seconds * 1_000, place.clone()));
         }
     }
 }
@@ -157,19 +177,37 @@ fn at_work() -> Cluster {
     cluster
 }
 
+fn run_beside_the_model(lines: &[impl AsRef<str>]) -> Cluster {
+    let mut cluster = at_work();
+    let mut model = Model { before: look(&cluster.state), ..Model::default() };
+    for line in lines.iter().map(AsRef::as_ref) {
+        if cluster.tell(line).is_ok_and(|applied| !applied.replayed) {
+            model.rename(line);
+        }
+        model.observe(&cluster.state, line);
+    }
+    cluster
+}
+
+/// Chance seldom gets there.
+#[test]
+fn the_model_knows_that_the_vhbas_of_a_profile_may_share_a_wwnn() {
+    let cluster = run_beside_the_model(&[
+        "profile p1",
+        "release p2",
+        "complete p2 .",
+        "rename-vhba p2/hba0 hba1",
+        "vhba p2/hba0 fast,50:00:00:00:00:00:00:03+50:00:00:00:00:00:00:02",
+    ]);
+    assert!(holders(&look(&cluster.state)).values().any(|holders| holders.len() == 2));
+}
+
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn nothing_that_must_not_happen_happens(lines in proptest::collection::vec(proposed(), 1..80)) {
-        let mut cluster = at_work();
-        let mut model = Model { before: look(&cluster.state), ..Model::default() };
-        for line in &lines {
-            if cluster.tell(line).is_ok_and(|applied| !applied.replayed) {
-                model.rename(line);
-            }
-            model.observe(&cluster.state, line);
-        }
+        run_beside_the_model(&lines);
     }
 
     /// The same commands give the same state, also where a director was restarted from a snapshot in between.
