@@ -43,7 +43,9 @@ impl Waiter {
 
     pub fn wait(&mut self, until: Nanos) -> io::Result<()> {
         self.all.wait(&mut self.events, Some(left(until)))?;
-        self.bell.event.clear();
+        if self.events.iter().any(|it| it.token == BELL) {
+            self.bell.event.clear();
+        }
         Ok(())
     }
 

@@ -186,16 +186,24 @@ fn a_holder_ends_at_leave_and_at_other_settings_and_one_that_dies_is_replaced() 
 
         start_agent(lab)?;
         is_served(lab)?;
-        lab.stop("s1")?;
-        lab.start_with("s1", |file| {
-            _ = file["vhba"].as_table_mut().map(|it| it.insert("holder".into(), false.into()))
-        })?;
+        let (holder, taken_over) = (lab.holder("s1")?, lab.log("s1")?.matches(TAKEN_OVER).count());
+        restart_without(lab, "poll")?;
+        wait_until(DONE_WITHIN, TAKEN_OVER, || Ok(lab.log("s1")?.matches(TAKEN_OVER).count() > taken_over))?;
+        ensure!(lab.holder("s1")? == holder, "`poll` needs no other holder");
+
+        restart_without(lab, "holder")?;
         wait_until(DONE_WITHIN, "the end of the holder", || Ok(lab.holder("s1")?.is_none()))?;
         is_served(lab)?;
         lab.stop("s1")?;
         ensure!(!socket.exists(), "the export outlives an agent without a holder");
         Ok(())
     })
+}
+
+/// With this setting of `[vhba]` turned off.
+fn restart_without(lab: &mut Lab, setting: &str) -> Result<()> {
+    lab.stop("s1")?;
+    lab.start_with("s1", |file| _ = file["vhba"].as_table_mut().map(|it| it.insert(setting.into(), false.into())))
 }
 
 /// Returns the program on s1, whose write waits.

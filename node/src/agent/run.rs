@@ -309,6 +309,7 @@ impl Runner {
             directors,
             rail_key: self.keys.rail_key,
             policy: self.keys.keyring.policy(),
+            polls: self.holder.polls,
             vhbas: self.agent.newest_routes().filter_map(vhba).collect(),
         });
     }

@@ -58,6 +58,8 @@ pub struct VhbaSettings {
     pub socket_mode: SocketMode,
     /// Whether a second process has the disks, so that they outlive the agent.
     pub holder: bool,
+    /// Whether a vHBA may poll for quick responses.
+    pub poll: bool,
 }
 
 impl Default for VhbaSettings {
@@ -69,6 +71,7 @@ impl Default for VhbaSettings {
             device_nodes: false,
             socket_mode: SocketMode(0o600),
             holder: true,
+            poll: true,
         }
     }
 }

@@ -35,6 +35,8 @@ pub struct Inbox {
     awaited: Option<Awaited>,
     /// The data of the next parcel are not in the stream.
     apart: bool,
+    /// The last read got less than it had room for.
+    drained: bool,
     pub seal: Option<StreamSeal>,
     /// The octets of the awaited parcel's head, and its tag.
     sealed: (Vec<u8>, [u8; TAG_LENGTH]),
@@ -55,6 +57,7 @@ impl Default for Inbox {
             end: 0,
             awaited: None,
             apart: false,
+            drained: false,
             seal: None,
             sealed: Default::default(),
         }
@@ -68,6 +71,7 @@ impl Inbox {
         let data = self.awaited.as_mut().map_or(&mut [][..], |it| &mut it.data[it.filled..]);
         let wanted = data.len();
         let count = source.read_vectored(&mut [IoSliceMut::new(data), IoSliceMut::new(&mut self.room[self.end..])])?;
+        self.drained = count < wanted + ROOM - self.end;
         let into_data = count.min(wanted);
         if let Some(awaited) = &mut self.awaited {
             awaited.filled += into_data;
@@ -88,6 +92,11 @@ impl Inbox {
             true => Ok(Some(Parcel { head, data: data.into() })),
             false => Err(CommandError::Forged),
         }
+    }
+
+    /// Whether another read would probably find nothing.
+    pub fn is_drained(&self) -> bool {
+        self.drained
     }
 
     pub fn is_within_parcel(&self) -> bool {

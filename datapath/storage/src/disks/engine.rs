@@ -202,6 +202,10 @@ impl<T> Engine<T> {
         disks.chain(discovery).chain(self.farewell()).min()
     }
 
+    pub fn in_flight(&self) -> usize {
+        self.sent.len()
+    }
+
     /// Whether there is something new to tell since the last time that this was asked.
     pub fn take_changed(&mut self) -> bool {
         std::mem::take(&mut self.changed)

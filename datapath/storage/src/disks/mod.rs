@@ -21,11 +21,13 @@ mod disk;
 mod engine;
 mod inbound;
 pub mod limits;
+mod polling;
 mod status;
 mod thread;
 mod unit;
 mod vhba;
 
+pub use polling::PollPermit;
 pub use status::{Counts, DiskState, Path};
 pub use unit::Unit;
 pub use vhba::{Changed, Vhba, VhbaConfig};

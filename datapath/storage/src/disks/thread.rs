@@ -8,6 +8,7 @@ use twinrail_datapath_sys::{Epoll, Events, awake_ns};
 
 use super::engine::Engine;
 use super::inbound::Order;
+use super::polling::Polling;
 use super::vhba::{Changed, Shared, VhbaConfig};
 use crate::commands::Initiator;
 use crate::commands::initiator::Effect;
@@ -30,6 +31,7 @@ pub(super) struct Thread {
     rails: TcpInitiator,
     engine: Engine<Ticket>,
     epoll: Epoll,
+    polling: Polling,
     orders: Vec<Order>,
     effects: Vec<Effect>,
 }
@@ -46,14 +48,15 @@ impl Drop for Ending {
 
 impl Thread {
     pub fn new(config: VhbaConfig, shared: Arc<Shared>, changed: Changed) -> io::Result<Self> {
-        let VhbaConfig { initiator, addresses, mask, remembered } = config;
+        let VhbaConfig { initiator, addresses, mask, remembered, poll_permit } = config;
         let engine = Engine::new(initiator.timeouts, mask, remembered, awake_ns());
         let rails = TcpInitiator::new(Initiator::new(initiator), addresses)?;
         let epoll = Epoll::new()?;
         epoll.add(&rails.fd(), RAILS)?;
         epoll.add(&shared.inbound.wake, WAKE)?;
         shared.tell(engine.disks(), engine.path());
-        Ok(Self { shared, changed, rails, engine, epoll, orders: Vec::new(), effects: Vec::new() })
+        let polling = Polling::new(poll_permit);
+        Ok(Self { shared, changed, rails, engine, epoll, polling, orders: Vec::new(), effects: Vec::new() })
     }
 
     pub fn run(mut self) {
@@ -79,12 +82,25 @@ impl Thread {
             let deadline = [self.rails.next_deadline(), self.engine.next_deadline()].into_iter().flatten();
             // What was due by now has been done, or waits for something else to happen.
             let deadline = deadline.filter(|it| *it > now).min();
-            self.epoll.wait(&mut events, deadline.map(|it| until(it, awake_ns())))?;
+            self.wait(&mut events, deadline)?;
             self.shared.inbound.woken();
             if events.iter().any(|it| it.token == WAKE) {
                 self.shared.inbound.wake.clear();
             }
         }
+    }
+
+    fn wait(&mut self, events: &mut Events, deadline: Option<Nanos>) -> io::Result<()> {
+        let began = awake_ns();
+        let look = || {
+            std::thread::yield_now();
+            self.epoll.wait(events, Some(Duration::ZERO)).is_ok() && events.iter().next().is_some()
+        };
+        if !self.polling.poll(self.engine.in_flight(), awake_ns, look) {
+            self.epoll.wait(events, deadline.map(|it| until(it, awake_ns())))?;
+        }
+        self.polling.waited(awake_ns() - began);
+        Ok(())
     }
 
     /// False: the thread has to end.

@@ -6,6 +6,7 @@ use std::thread::JoinHandle;
 use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
 
 use super::inbound::{Inbound, Order};
+use super::polling::PollPermit;
 use super::status::{Counts, DiskState, Path};
 use super::thread::Thread;
 use super::unit::Unit;
@@ -23,6 +24,7 @@ pub struct VhbaConfig {
     pub mask: BTreeSet<u16>,
     /// What was served before.
     pub remembered: BTreeMap<u16, Unit>,
+    pub poll_permit: PollPermit,
 }
 
 /// Told by the vHBA's thread that disks or path are others now. Must not wait.

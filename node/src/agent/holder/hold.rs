@@ -49,6 +49,7 @@ pub(super) async fn hold(common: Common, mut channels: Channels) {
 fn follow(vhbas: &mut Vhbas, order: Order) -> BTreeMap<DirectorId, Name> {
     let directors = order.directors.iter().map(|(&id, (_, rails))| (id, *rails)).collect();
     vhbas.set_directors(directors, order.rail_key, order.policy);
+    vhbas.allow_polling(order.polls);
     let wanted = order.vhbas.into_iter().map(|(adapter, it)| {
         let way = it.way(vhbas.way(adapter));
         (adapter, (it.assigned, way))

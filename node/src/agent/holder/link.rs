@@ -17,7 +17,7 @@ use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderRepo
 use super::channels::Channels;
 use super::socket::{ANSWERS_WITHIN, Address, Connection};
 use crate::agent::vhba::Common;
-use crate::config::{ServerConfig, parse_server};
+use crate::config::{ServerConfig, VhbaSettings, parse_server};
 
 /// While a holder starts, or has not noticed yet that the former agent is gone.
 const TRY_AGAIN: Duration = Duration::from_millis(10);
@@ -136,7 +136,9 @@ impl Launch {
     /// Every release reads the configuration of the earlier ones.
     fn fits(&self, holder: &HolderGreeting, machine_id: &str) -> bool {
         let disks = |it: &ServerConfig| {
-            (it.cluster.clone(), it.name.clone(), it.rails.addresses(), it.rail, it.verbs.clone(), it.vhba.clone())
+            // The orders say whether it polls.
+            let vhba = VhbaSettings { poll: false, ..it.vhba.clone() };
+            (it.cluster.clone(), it.name.clone(), it.rails.addresses(), it.rail, it.verbs.clone(), vhba)
         };
         let theirs = parse_server(Path::new("of the holder"), &holder.configuration);
         holder.machine_id == machine_id && theirs.is_ok_and(|it| disks(&it) == disks(&self.config))

@@ -42,6 +42,8 @@ const TOO_OLD: &str = "the process `twinrail-disks` on the server is of a releas
 
 /// The agent's end.
 pub struct Holder {
+    /// `[vhba] poll`. Each order carries it, so a change needs no new holder.
+    pub polls: bool,
     orders: watch::Sender<HolderOrder>,
     reports: watch::Receiver<HolderReport>,
     taps: watch::Sender<OpenTaps>,
@@ -61,6 +63,7 @@ impl Holder {
             }
             tasks.spawn(taps::share(address.of_taps(), taps.subscribe()));
         }
+        let polls = common.settings.poll;
         let note = note(Arc::clone(&hangs), Arc::clone(&news));
         let (mut channels, wanted) = (Channels { orders: ordered, reports: reported, news }, taps.subscribe());
         tasks.spawn(async move {
@@ -71,7 +74,7 @@ impl Holder {
             }
             hold::hold(common, channels).await;
         });
-        Self { orders, reports, taps, hangs, _tasks: tasks }
+        Self { polls, orders, reports, taps, hangs, _tasks: tasks }
     }
 
     /// They begin with those that the holder had.

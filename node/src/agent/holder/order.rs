@@ -16,6 +16,7 @@ pub struct Order {
     pub directors: BTreeMap<DirectorId, (Name, RailAddresses)>,
     pub rail_key: Option<RailKey>,
     pub policy: Policy,
+    pub polls: bool,
     pub vhbas: BTreeMap<AdapterId, Wanted>,
 }
 
@@ -55,17 +56,18 @@ impl Order {
             rail_key,
             protects_frames: self.policy.demands == Demands::Frames,
             aes_gcm: self.policy.cipher == Cipher::AesGcm,
+            polls: self.polls,
         }
     }
 
     pub(super) fn read(
-        HolderOrder { number: _, directors, vhbas, stop: _, rail_key, protects_frames, aes_gcm }: HolderOrder,
+        HolderOrder { number: _, directors, vhbas, stop: _, rail_key, protects_frames, aes_gcm, polls }: HolderOrder,
     ) -> Result<Self, WordError> {
         let policy = Policy {
             demands: if protects_frames { Demands::Frames } else { Demands::Nothing },
             cipher: if aes_gcm { Cipher::AesGcm } else { Cipher::Aegis },
         };
-        let mut order = Self { rail_key: rail_key.try_into().ok().map(RailKey), policy, ..Self::default() };
+        let mut order = Self { rail_key: rail_key.try_into().ok().map(RailKey), policy, polls, ..Self::default() };
         for peer in directors {
             let (id, name, rails) = director(peer)?;
             order.directors.insert(id, (name, rails));

@@ -36,7 +36,7 @@ use twinrail_proto::rail::Incarnation;
 use twinrail_proto::rail::command::COMMAND_PORT;
 use twinrail_storage::commands::initiator::{Home, InitiatorConfig, Timeouts};
 use twinrail_storage::commands::tcp::AgentAddresses;
-use twinrail_storage::disks::{Vhba, VhbaConfig};
+use twinrail_storage::disks::{PollPermit, Vhba, VhbaConfig};
 
 use crate::config::VhbaSettings;
 pub use assigned::Assigned;
@@ -61,6 +61,7 @@ pub struct Vhbas {
     common: Arc<Common>,
     directors: BTreeMap<DirectorId, RailAddresses>,
     keyring: Keyring,
+    poll_permit: PollPermit,
     wanted: BTreeMap<AdapterId, (Assigned, Way)>,
     running: BTreeMap<AdapterId, Running>,
     news: Arc<Notify>,
@@ -90,6 +91,7 @@ impl Vhbas {
             common: Arc::new(common),
             directors: BTreeMap::new(),
             keyring: Keyring::default(),
+            poll_permit: PollPermit::default(),
             wanted: BTreeMap::new(),
             running: BTreeMap::new(),
             news,
@@ -99,6 +101,10 @@ impl Vhbas {
             vhbas.begin(adapter, remembered);
         }
         vhbas
+    }
+
+    pub fn allow_polling(&self, allowed: bool) {
+        self.poll_permit.allow(allowed);
     }
 
     /// With a key, new connections are sealed.
@@ -173,7 +179,8 @@ impl Vhbas {
             data: self.common.data.clone(),
             keyring: self.keyring.clone(),
         };
-        let config = VhbaConfig { initiator, addresses, mask: assigned.mask.clone(), remembered: units };
+        let poll_permit = self.poll_permit.clone();
+        let config = VhbaConfig { initiator, addresses, mask: assigned.mask.clone(), remembered: units, poll_permit };
         match self.try_begin(adapter, &assigned, config) {
             Ok((vhba, keeper)) => {
                 tracing::info!(adapter = adapter.0, profile = %assigned.profile, vhba = %assigned.name, "a vHBA begins");

@@ -57,6 +57,7 @@ impl World {
             device_nodes: self.device_nodes,
             socket_mode: SocketMode(0o600),
             holder: false,
+            poll: true,
         };
         let common = Common {
             cluster: ClusterTag::of("lab"),

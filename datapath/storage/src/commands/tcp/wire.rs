@@ -161,6 +161,9 @@ impl Wire {
             while let Some(parcel) = self.inbox.take()? {
                 self.take(parcel, seen)?;
             }
+            if self.inbox.is_drained() {
+                break;
+            }
         }
         Ok(())
     }

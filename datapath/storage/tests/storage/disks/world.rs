@@ -45,7 +45,8 @@ impl World {
         let initiator = InitiatorConfig { timeouts, ..agent_config(AGENTS.fetch_add(1, Ordering::Relaxed)) };
         let addresses = agent_addresses(self.test, DataPorts::default());
         let mask: BTreeSet<u16> = mask.iter().copied().collect();
-        let config = VhbaConfig { initiator, addresses, mask, remembered };
+        let config = VhbaConfig { initiator, addresses, mask, remembered, poll_permit: <_>::default() };
+        config.poll_permit.allow(true);
         Arc::new(Vhba::start(config, Box::new(|| {})).expect("a vHBA"))
     }
 
