@@ -18,10 +18,11 @@ pub fn short(name: &str) -> String {
     }
 }
 
-/// The first line of a file, without a byte order mark.
+/// The first line of a file, without a byte order mark. It must not be empty.
 pub fn read_secret(file: &std::path::Path) -> std::io::Result<String> {
     let text = std::fs::read_to_string(file)?;
-    Ok(text.trim_start_matches('\u{feff}').lines().next().unwrap_or_default().to_owned())
+    let line = text.trim_start_matches('\u{feff}').lines().next().filter(|it| !it.is_empty());
+    line.map(str::to_owned).ok_or_else(|| std::io::Error::other("its first line is empty: it must have the secret"))
 }
 
 pub fn or_nothing(text: &str) -> String {
@@ -177,6 +178,13 @@ mod tests {
         assert_eq!(full(ResourceKind::Lan, "prod"), "lans/prod");
         assert_eq!(full(ResourceKind::Lan, "lans/prod"), "lans/prod");
         assert_eq!(full(ResourceKind::Lan, "lansx"), "lans/lansx");
+    }
+
+    /// An empty secret would mean to the API that the former one stays.
+    #[test]
+    fn an_empty_secret_is_refused() {
+        let said = read_secret("/dev/null".as_ref()).unwrap_err().to_string();
+        assert_eq!(said, "its first line is empty: it must have the secret");
     }
 
     #[test]

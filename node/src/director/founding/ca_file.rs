@@ -15,8 +15,6 @@ pub enum CaFileError {
         "the backup of a secure cluster has a second file with the CA's key: name its passphrase by --passphrase-file"
     )]
     NoPassphrase,
-    #[error("the first line of {0} is empty: it must have the passphrase")]
-    EmptyPassphrase(PathBuf),
     #[error("the backup is a stream, so nothing can lie beside it: name the file with the CA's key by --ca-file")]
     NoPlace,
     #[error("--ca-file names the backup itself: the CA's key needs a file of its own")]
@@ -44,8 +42,8 @@ impl Place {
         let named =
             options.passphrase_file.clone().or_else(|| std::env::var_os(PASSPHRASE_VARIABLE).map(PathBuf::from));
         let named = named.ok_or(CaFileError::NoPassphrase)?;
-        let passphrase = read_secret(&named).map_err(|source| CaFileError::Read { path: named.clone(), source })?;
-        if passphrase.is_empty() { Err(CaFileError::EmptyPassphrase(named)) } else { Ok(Self { path, passphrase }) }
+        let passphrase = read_secret(&named).map_err(|source| CaFileError::Read { path: named, source })?;
+        Ok(Self { path, passphrase })
     }
 
     pub fn read(self) -> Result<Authority, CaFileError> {
