@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 
 use super::state_support::{CLUSTER, Cluster};
 use RejectionKind::*;
-use twinrail_raft_store::state::RejectionKind;
+use twinrail_proto::domain::SanDisk;
+use twinrail_raft_store::state::{Operation, RejectionKind};
 
 /// What was done before, the line that is refused, and how.
 struct Case {
@@ -184,6 +185,21 @@ fn no_rejection_is_without_a_test() {
     let tested = VALUES.iter().chain(IDENTITIES).chain(BINDINGS).map(|case| case.expected.1);
     let tested: BTreeSet<&str> = tested.chain(["LIMIT_REACHED", "QUARANTINE_FULL"]).collect();
     assert_eq!(reasons, tested);
+}
+
+#[test]
+fn a_disk_of_a_file_san_may_only_grow() {
+    let mut cluster = Cluster::new(CLUSTER);
+    let mut tell = |verb, octets, block_length| {
+        let mut command = cluster.command(&format!("{verb} store d1=file:/san"));
+        if let Operation::CreateSan(san) | Operation::UpdateSan { san, .. } = &mut command.operation {
+            san.disks.insert("root".parse().unwrap(), SanDisk { octets, block_length });
+        }
+        cluster.apply(&command).map(drop).map_err(|it| it.to_string())
+    };
+    assert_eq!((tell("san", 1 << 20, 4096), tell("update-san", 2 << 20, 4096)), (Ok(()), Ok(())));
+    assert!(tell("update-san", 4 << 20, 512).unwrap_err().contains("name it again, as block=4096"));
+    assert!(tell("update-san", 1 << 20, 4096).unwrap_err().contains("has 2097152 octets and cannot shrink"));
 }
 
 #[test]

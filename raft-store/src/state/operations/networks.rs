@@ -30,18 +30,25 @@ pub(super) fn create_san(draft: &mut Draft<'_>, spec: &SanSpec) -> Result<(), Re
     draft.create(san)
 }
 
+fn cannot_become(before: &SanDisk, after: &SanDisk) -> Option<String> {
+    let SanDisk { octets, block_length } = before;
+    if after.block_length != *block_length {
+        return Some(format!("a disk keeps its block length: name it again, as block={block_length}"));
+    }
+    (after.octets < *octets)
+        .then(|| format!("the disk has {octets} octets and cannot shrink; make another one, and delete this one"))
+}
+
 /// A CHAP secret that is not given stays. A disk's file never shrinks under those who use it.
 pub(super) fn update_san(draft: &mut Draft<'_>, san: &SanSpec, if_match: Option<Revision>) -> Result<(), Rejection> {
     draft.check_etag::<San>(&san.name, if_match)?;
     let before = SanSpec::from(draft.require::<San>(&san.name)?.clone());
     let mut san = san.clone();
     san.keep_secrets(&before);
-    let shrinks = |(name, disk): &(&Name, &SanDisk)| {
-        before.disks.get(*name).is_some_and(|it| it.octets > disk.octets || it.block_length != disk.block_length)
-    };
-    if let Some((name, _)) = san.disks.iter().find(shrinks) {
-        let problem = "a disk may grow, and keeps its block length; make another one, and delete this one";
-        return Err(invalid(&format!("san.disks[{name}]"), problem));
+    for (name, disk) in &san.disks {
+        if let Some(problem) = before.disks.get(name).and_then(|it| cannot_become(it, disk)) {
+            return Err(invalid(&format!("san.disks[{name}]"), problem));
+        }
     }
     // Another name is another initiator, whose login does not end the sessions of the former one.
     let renames = san.initiator_prefix != before.initiator_prefix;
