@@ -7,6 +7,7 @@ pub mod lan;
 pub mod load;
 mod many;
 mod planned;
+mod receipts;
 mod table;
 pub mod vhba;
 

@@ -15,7 +15,8 @@ use anyhow::{Context, Result};
 use serde_json::Value;
 
 use super::Sides;
-use super::table::{median, ratio, table};
+use super::receipts::print_steps;
+use super::table::{median, table};
 use crate::consistency::faults::{Fault, Plan, take_over};
 use crate::consistency::running::RunningLoad;
 use crate::lab::peer::SanPeer;
@@ -24,8 +25,8 @@ use crate::lab::storage::{Storage, TARGET};
 use crate::lab::{Layout, Process, shell};
 use crate::measure::clock::milliseconds;
 
-const ROUNDS: usize = 3;
-const SECONDS: &str = "2";
+const ROUNDS: usize = 9;
+const RUNTIME: &str = "700ms";
 const MEBIBYTES: u64 = 64;
 /// The disk of the vHBA, and that of the peer.
 const OURS: u16 = 1;
@@ -71,13 +72,8 @@ pub fn run(sides: Sides) -> Result<()> {
             let socket = storage.lab.export(&storage.cli()?, OURS)?;
             ways.push(Way { name: "twinrail", socket, _process: None });
         }
-        let mut rounds: Vec<Vec<[f64; JOBS.len()]>> = vec![Vec::new(); ways.len()];
-        for _ in 0..ROUNDS {
-            for (way, figures) in ways.iter().zip(&mut rounds) {
-                figures.push(measure(way, storage.lab.run_dir())?);
-            }
-        }
-        print(&ways, &rounds);
+        let measured = JOBS.iter().map(|job| measure(job, &ways, storage.lab.run_dir()));
+        print(&ways, &measured.collect::<Result<Vec<_>>>()?);
         if sides.twinrail { gaps(storage) } else { Ok(()) }
     })
 }
@@ -99,10 +95,13 @@ fn others(storage: &mut Storage) -> Result<Vec<Way>> {
     Ok(vec![start("libiscsi to tgtd", direct, qemu)?, start("nbdkit memory", memory, nbdkit)?])
 }
 
-fn measure(way: &Way, folder: &Path) -> Result<[f64; JOBS.len()]> {
-    let mut figures = [0.0; JOBS.len()];
-    for (job, figure) in JOBS.iter().zip(&mut figures) {
-        *figure = fio(job, &way.socket, folder).with_context(|| format!("{} over {}", job.name, way.name))?;
+/// For each way, the figure of each round. The ways take turns, so that a slow moment of the machine hits them all.
+fn measure(job: &Job, ways: &[Way], folder: &Path) -> Result<Vec<Vec<f64>>> {
+    let mut figures = vec![Vec::new(); ways.len()];
+    for _ in 0..ROUNDS {
+        for (way, figures) in ways.iter().zip(&mut figures) {
+            figures.push(fio(job, &way.socket, folder).with_context(|| format!("{} over {}", job.name, way.name))?);
+        }
     }
     Ok(figures)
 }
@@ -110,7 +109,7 @@ fn measure(way: &Way, folder: &Path) -> Result<[f64; JOBS.len()]> {
 /// Commands a second, or MB/s.
 fn fio(job: &Job, socket: &Path, folder: &Path) -> Result<f64> {
     let mut command = Command::new("fio");
-    command.args(["--name=bench", "--ioengine=nbd", "--output-format=json", "--time_based", "--runtime", SECONDS]);
+    command.args(["--name=bench", "--ioengine=nbd", "--output-format=json", "--time_based", "--runtime", RUNTIME]);
     command.arg(format!("--uri=nbd+unix:///?socket={}", socket.display()));
     command.arg(format!("--aux-path={}", folder.display())).arg(format!("--size={MEBIBYTES}m")).args(job.arguments);
     let text = shell::run(&mut command)?;
@@ -120,21 +119,21 @@ fn fio(job: &Job, socket: &Path, folder: &Path) -> Result<f64> {
     Ok(if job.bulk { of("bw_bytes") / 1e6 } else { of("iops") })
 }
 
-fn print(ways: &[Way], rounds: &[Vec<[f64; JOBS.len()]>]) {
-    let medians: Vec<Vec<f64>> =
-        rounds.iter().map(|way| (0..JOBS.len()).map(|job| median(way.iter().map(|it| it[job]))).collect()).collect();
-    let yardstick = ways.iter().position(|it| it.name.starts_with("libiscsi")).map(|index| medians[index].clone());
+/// `measured`: by job, way and round.
+fn print(ways: &[Way], measured: &[Vec<Vec<f64>>]) {
+    let yardstick = ways.iter().position(|it| it.name.starts_with("libiscsi"));
     let header: Vec<&str> = std::iter::once("").chain(ways.iter().map(|it| it.name)).collect();
     let mut out = table(&header);
-    for (index, job) in JOBS.iter().enumerate() {
+    for (job, figures) in JOBS.iter().zip(measured) {
         let unit = if job.bulk { "MB/s" } else { "/s" };
-        let cell = |figures: &Vec<f64>| {
-            let share = ratio(figures[index], yardstick.as_ref().map_or(0.0, |it| it[index]));
-            format!("{:.0} {unit} ({share})", figures[index])
+        let cell = |rounds: &Vec<f64>| {
+            let share = yardstick.map(|it| median(rounds.iter().zip(&figures[it]).map(|(own, other)| own / other)));
+            let share = share.map_or("-".to_owned(), |it| format!("{it:.2}"));
+            format!("{:.0} {unit} ({share})", median(rounds.iter().copied()))
         };
-        out.add_row(std::iter::once(job.name.to_owned()).chain(medians.iter().map(cell)));
+        out.add_row(std::iter::once(job.name.to_owned()).chain(figures.iter().map(cell)));
     }
-    println!("{out}\nIn brackets: as a ratio to libiscsi straight to the array.");
+    println!("{out}\nIn brackets: the median of each round's ratio to libiscsi straight to the array.");
 }
 
 /// The gap that 48 commands in flight see when the home of their disk loses its power.
@@ -161,5 +160,5 @@ fn gaps(storage: &mut Storage) -> Result<()> {
         tally.errors,
         tally.violations.len()
     );
-    Ok(())
+    print_steps(&storage.cli()?)
 }
