@@ -191,8 +191,9 @@ fn no_rejection_is_without_a_test() {
 fn a_disk_of_a_file_san_may_only_grow() {
     let mut cluster = Cluster::new(CLUSTER);
     let mut tell = |verb, octets, block_length| {
-        let mut command = cluster.command(&format!("{verb} store d1=file:/san"));
+        let mut command = cluster.command(&format!("{verb} store"));
         if let Operation::CreateSan(san) | Operation::UpdateSan { san, .. } = &mut command.operation {
+            san.uplinks.insert("d1".parse().unwrap(), "file:/san".parse().unwrap());
             san.disks.insert("root".parse().unwrap(), SanDisk { octets, block_length });
         }
         cluster.apply(&command).map(drop).map_err(|it| it.to_string())
