@@ -1,5 +1,7 @@
 //! Text for people: short names (without their collection) and back, ages, durations.
 
+use std::io::Error;
+use std::io::ErrorKind::UnexpectedEof;
 use std::time::{Duration, SystemTime};
 
 use prost_types::Timestamp;
@@ -18,11 +20,11 @@ pub fn short(name: &str) -> String {
     }
 }
 
-/// The first line of a file, without a byte order mark. It must not be empty.
+/// The first line of a file, without a byte order mark. An empty one is an error of the kind [`UnexpectedEof`].
 pub fn read_secret(file: &std::path::Path) -> std::io::Result<String> {
     let text = std::fs::read_to_string(file)?;
     let line = text.trim_start_matches('\u{feff}').lines().next().filter(|it| !it.is_empty());
-    line.map(str::to_owned).ok_or_else(|| std::io::Error::other("its first line is empty: it must have the secret"))
+    line.map(str::to_owned).ok_or_else(|| Error::new(UnexpectedEof, "its first line is empty: it must have the secret"))
 }
 
 pub fn or_nothing(text: &str) -> String {

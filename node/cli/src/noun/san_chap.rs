@@ -65,8 +65,12 @@ impl ChapSettings {
     }
 }
 
+/// An empty secret has the exit code of a secret that the cluster refuses.
 pub fn read_chap(option: &str, user: String, file: &Path) -> Result<v1::Chap, Failure> {
-    let secret = read_secret(file).map_err(|error| Failure::Usage(format!("{option} {}: {error}", file.display())))?;
+    let secret = read_secret(file).map_err(|error| {
+        let failure = if error.kind() == std::io::ErrorKind::UnexpectedEof { Failure::Stopped } else { Failure::Usage };
+        failure(format!("{option} {}: {error}", file.display()))
+    })?;
     Ok(v1::Chap { user, secret })
 }
 
@@ -85,6 +89,13 @@ fn vhba_chap(text: &str) -> Result<(Wwn, String, PathBuf), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_empty_secret_is_a_refusal_and_a_missing_file_a_mistake() {
+        let read = |file: &str| read_chap("--chap-secret-file", "u".into(), file.as_ref());
+        assert!(matches!(read("/dev/null"), Err(Failure::Stopped(_))));
+        assert!(matches!(read("/dev/null/none"), Err(Failure::Usage(_))));
+    }
 
     #[test]
     fn a_secret_that_was_typed_is_not_repeated() {
