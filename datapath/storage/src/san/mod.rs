@@ -101,6 +101,10 @@ pub trait Session: Send {
     fn log_out(&mut self, now: Nanos);
     /// It will be dropped because an answer did not come: the next login may go another way.
     fn give_up(&mut self) {}
+    /// Since when it has waited in silence for something that a working target answers at once.
+    fn unanswered_since(&self) -> Option<Nanos> {
+        None
+    }
     /// Readable when a poll would do something. The same descriptor for the session's whole life; None: look again at the
     /// deadline.
     fn fd(&self) -> Option<BorrowedFd<'_>>;

@@ -260,6 +260,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_write_same_has_32_mib_unless_the_unit_names_a_limit() {
+        let mebibytes = |block_length: u32, limit: u64| {
+            let mut probe = Probe::new(Lun::ZERO);
+            probe.facts.block_length = block_length;
+            probe.take_limits(&[&[0; 36][..], &limit.to_be_bytes()].concat());
+            (probe.known().write_same.unwrap().largest * block_length) >> 20
+        };
+        assert_eq!([mebibytes(512, 0), mebibytes(4096, 0)], [32, 32]);
+        assert_eq!([mebibytes(512, 1 << 18), mebibytes(4096, u64::MAX)], [128, 1024]);
+    }
+
+    #[test]
     fn a_unit_may_refuse_its_optional_pages_without_saying_why() {
         let refused = Response::with_status(Status::CheckCondition);
         let answer = |question| Probe { question, ..Probe::new(Lun::ZERO) }.answered(&refused);

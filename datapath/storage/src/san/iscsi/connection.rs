@@ -7,7 +7,7 @@ use twinrail_datapath::Nanos;
 use twinrail_datapath_sys::{Epoll, begin_connection, discard_on_close};
 
 use super::engine::{Engine, Event, Failure, Patience};
-use super::login::{Challenge, LoginError, LoginRefusal, LoginSettings, TargetAddress};
+use super::login::{Challenge, Chap, LoginError, LoginRefusal, LoginSettings, Offer, TargetAddress};
 
 /// Reads in one poll: what comes faster waits for the next, so that a thread serves all its sessions.
 const MOST_READS: usize = 32;
@@ -28,6 +28,15 @@ pub struct Endpoint {
     pub patience: Patience,
 }
 
+impl Endpoint {
+    /// Of a discovery session. Nobody keeps its identity, so the ISID is random (RFC 7143, 10.9.1: type 10b, 24 bits at random).
+    pub(super) fn for_discovery(portal: SocketAddr, initiator: &str, chap: Option<Chap>) -> Self {
+        let login = LoginSettings { initiator: initiator.into(), target: None, chap, offer: Offer::default() };
+        let [a, b, c]: [u8; 3] = rand::random();
+        Self { portal, login, isid: [0x80, a, b, c, 0, 0], patience: Patience::default() }
+    }
+}
+
 /// An [`Engine`] with its socket. No call waits; a redirect of the login is followed once, and a login that offered
 /// SHA-256 and was refused is tried once more with MD5 alone.
 ///
@@ -41,6 +50,8 @@ pub struct Connection {
     /// Has one descriptor for the session's whole life, whatever its sockets are.
     epoll: Epoll,
     connected: bool,
+    /// Octets have come, by any of its sockets.
+    has_heard: bool,
     /// When the connection is given up that is not there.
     connect_until: Nanos,
     redirected: bool,
@@ -61,6 +72,7 @@ impl Connection {
             socket: None,
             epoll: Epoll::new()?,
             connected: false,
+            has_heard: false,
             connect_until: 0,
             redirected: false,
             blocked: false,
@@ -168,7 +180,7 @@ impl Connection {
         match socket.read_vectored(&mut room) {
             Ok(0) => self.engine.closed(),
             Ok(count) => {
-                self.connected = true;
+                (self.connected, self.has_heard) = (true, true);
                 self.engine.received(count, now);
                 return count == octets && !self.engine.has_ended();
             }
@@ -212,6 +224,15 @@ impl Connection {
         self.socket.is_some() && !self.connected
     }
 
+    pub(super) fn has_heard(&self) -> bool {
+        self.has_heard
+    }
+
+    /// See [`Engine::unanswered_since`].
+    pub(super) fn unanswered_since(&self) -> Option<Nanos> {
+        self.engine.unanswered_since()
+    }
+
     fn lost(&mut self, error: &io::Error) {
         let operation = if self.connected { "reach the target any more" } else { "connect to the portal" };
         self.engine.end(Failure::Connection { operation, reason: error.to_string() });
@@ -245,7 +266,6 @@ mod tests {
 
     use super::*;
     use crate::san::iscsi::engine::tests::peer::login_response;
-    use crate::san::iscsi::login::Offer;
     use crate::san::iscsi::pdu::{FromTarget, LoginResponse, Stage};
 
     /// Takes a connection, reads the first request, and sends the initiator elsewhere.

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 use twinrail_datapath_sys::{Epoll, Events, monotonic_ns};
 
 use super::connection::{Connection, Endpoint};
-use super::engine::{Event, Failure, Patience};
-use super::login::{Chap, LoginSettings, Offer, TargetAddress, Text, TextError};
+use super::engine::{Event, Failure};
+use super::login::{Chap, TargetAddress, Text, TextError};
 
 /// A target that a portal shows to an initiator.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,11 +35,7 @@ pub fn discover(
     chap: Option<Chap>,
     within: Duration,
 ) -> Result<Vec<FoundTarget>, DiscoveryError> {
-    let login = LoginSettings { initiator: initiator.into(), target: None, chap, offer: Offer::default() };
-    // Not an identity that anybody keeps: a random ISID (RFC 7143, 10.9.1: type 10b, 24 bits at random).
-    let [a, b, c]: [u8; 3] = rand::random();
-    let endpoint = Endpoint { portal, login, isid: [0x80, a, b, c, 0, 0], patience: Patience::default() };
-    let text = converse(endpoint, within)?;
+    let text = converse(Endpoint::for_discovery(portal, initiator, chap), within)?;
     parse_targets(&text).map_err(|source| DiscoveryError::List { portal, source })
 }
 

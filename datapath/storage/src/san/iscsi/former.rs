@@ -11,10 +11,14 @@ use twinrail_datapath_sys::Epoll;
 use super::connection::{Connection, Endpoint};
 use super::engine::{Event, Failure};
 use super::login::{LoginError, LoginRefusal};
-use super::portals::Portals;
+use super::portals::{Former, Portals};
 use super::session::{IscsiSession, cannot_wait};
 use crate::san::{NotTaken, Refused, Report, Session, SessionEnd, Tag};
 use crate::scsi::{Command, TaskManagement};
+
+/// A portal has at least so long to take a connection. The login itself has its usual time, since an array may hold it
+/// back until the former session's commands have ended.
+const CONNECTS_WITHIN: Nanos = 250_000_000;
 
 pub struct SessionAfterFormer {
     /// Has one descriptor for the session's whole life.
@@ -25,13 +29,12 @@ pub struct SessionAfterFormer {
 }
 
 enum Phase {
-    /// Logins that end former sessions are under way. Connections are waited for until then; a login itself has its time, since an array may
-    /// hold it back until the former session's commands have ended.
+    /// Logins that end former sessions are under way.
     Former {
         logins: Vec<FormerLogin>,
+        began: Nanos,
+        /// The end of the wait for the portals that were not reached.
         until: Nanos,
-        /// One of them was not reached.
-        wait: bool,
     },
     Own(Box<IscsiSession>),
     /// The end is still to be told, or has been.
@@ -39,21 +42,27 @@ enum Phase {
 }
 
 impl SessionAfterFormer {
-    pub fn begin(
+    pub(super) fn begin(
         endpoint: Endpoint,
-        former: Vec<SocketAddr>,
+        former: Vec<Former>,
         portals: Portals,
-        (until, now): (Nanos, Nanos),
+        now: Nanos,
     ) -> Result<Self, SessionEnd> {
         let epoll = Epoll::new().map_err(|error| cannot_wait(&error))?;
-        let open = |(token, portal): (u64, SocketAddr)| {
+        let open = |(token, Former { portal, until }): (u64, Former)| {
             let connection = Connection::open(Endpoint { portal, ..endpoint.clone() }, now)?;
             epoll.add(&connection.fd(), token)?;
-            Ok(FormerLogin { portal, connection, logged_in: false })
+            Ok(FormerLogin {
+                portal,
+                connection,
+                logged_in: false,
+                until,
+                connect_until: until.max(now + CONNECTS_WITHIN),
+            })
         };
         let former: std::io::Result<_> = (1..).zip(former).map(open).collect();
         let logins = former.map_err(|error| cannot_wait(&error))?;
-        let phase = Phase::Former { logins, until, wait: false };
+        let phase = Phase::Former { logins, began: now, until: now };
         Ok(Self { epoll, endpoint, portals, phase })
     }
 
@@ -67,11 +76,14 @@ impl SessionAfterFormer {
     }
 }
 
-/// A login that ends the session which another director may have had there.
+/// A login that ends the session which a director may have had there.
 struct FormerLogin {
     portal: SocketAddr,
     connection: Connection,
     logged_in: bool,
+    /// See [`Former::until`].
+    until: Nanos,
+    connect_until: Nanos,
 }
 
 /// What became of it.
@@ -84,7 +96,7 @@ enum Outcome {
 
 impl FormerLogin {
     /// None: it goes on.
-    fn poll(&mut self, portals: &Portals, until: Nanos, now: Nanos) -> Option<Outcome> {
+    fn poll(&mut self, portals: &Portals, now: Nanos) -> Option<Outcome> {
         let mut events = Vec::new();
         self.connection.poll(now, &mut events);
         if events.contains(&Event::LoggedIn) {
@@ -92,7 +104,7 @@ impl FormerLogin {
             portals.learn(self.portal, self.connection.engine().agreement());
             self.connection.engine().log_out(now);
         }
-        let late = now >= until && self.connection.is_connecting();
+        let late = now >= self.connect_until && self.connection.is_connecting();
         match events.last() {
             Some(Event::Ended(why)) if self.logged_in || says_that_nobody_is_there(why) => Some(Outcome::Ended),
             Some(Event::Ended(_)) => Some(self.not_reached()),
@@ -100,8 +112,13 @@ impl FormerLogin {
         }
     }
 
+    fn next_deadline(&self) -> Option<Nanos> {
+        let connecting = self.connection.is_connecting().then_some(self.connect_until);
+        self.connection.next_deadline().into_iter().chain(connecting).min()
+    }
+
     fn not_reached(&self) -> Outcome {
-        tracing::warn!(portal = %self.portal, "not reached: another director may have a session there until its lease has ended");
+        tracing::warn!(portal = %self.portal, "not reached: a former session there cannot be ended, and is waited for");
         Outcome::NotReached
     }
 }
@@ -128,13 +145,15 @@ impl Session for SessionAfterFormer {
     }
 
     fn poll(&mut self, now: Nanos, into: &mut Vec<Report>) {
-        if let Phase::Former { logins, until, wait } = &mut self.phase {
+        if let Phase::Former { logins, until, .. } = &mut self.phase {
             logins.retain_mut(|it| {
-                let outcome = it.poll(&self.portals, *until, now);
-                *wait |= outcome == Some(Outcome::NotReached);
+                let outcome = it.poll(&self.portals, now);
+                if outcome == Some(Outcome::NotReached) {
+                    *until = it.until.max(*until);
+                }
                 outcome.is_none()
             });
-            if logins.is_empty() && (!*wait || now >= *until) {
+            if logins.is_empty() && now >= *until {
                 let session = self.log_in(now);
                 self.phase = session.map_or_else(|end| Phase::Over(Some(end)), |it| Phase::Own(Box::new(it)));
             }
@@ -160,6 +179,15 @@ impl Session for SessionAfterFormer {
         }
     }
 
+    fn unanswered_since(&self) -> Option<Nanos> {
+        match &self.phase {
+            Phase::Own(session) => session.unanswered_since(),
+            // Nothing has been heard of its own portal yet.
+            Phase::Former { began, .. } => Some(*began),
+            Phase::Over(_) => None,
+        }
+    }
+
     fn fd(&self) -> Option<BorrowedFd<'_>> {
         Some(self.epoll.as_fd())
     }
@@ -167,10 +195,8 @@ impl Session for SessionAfterFormer {
     fn next_deadline(&self) -> Option<Nanos> {
         match &self.phase {
             Phase::Own(session) => session.next_deadline(),
-            Phase::Former { logins, until, .. } => {
-                let waits = logins.is_empty() || logins.iter().any(|it| it.connection.is_connecting());
-                logins.iter().filter_map(|it| it.connection.next_deadline()).chain(waits.then_some(*until)).min()
-            }
+            Phase::Former { logins, until, .. } if logins.is_empty() => Some(*until),
+            Phase::Former { logins, .. } => logins.iter().filter_map(FormerLogin::next_deadline).min(),
             Phase::Over(end) => end.as_ref().map(|_| 0),
         }
     }
@@ -178,88 +204,8 @@ impl Session for SessionAfterFormer {
 
 #[cfg(test)]
 mod tests {
-    use std::io::{Read, Write};
-    use std::net::TcpListener;
-    use std::sync::{Arc, Mutex};
-    use std::time::{Duration, Instant};
-
-    use twinrail_datapath_sys::monotonic_ns;
-    use twinrail_proto::domain::AdapterId;
-
     use super::*;
-    use crate::san::iscsi::IscsiSan;
-    use crate::san::iscsi::engine::tests::peer::Peer;
     use crate::san::iscsi::login::LoginStatus;
-    use crate::san::iscsi::pdu::{FromInitiator, Stage};
-    use crate::san::{Identity, San, SessionId};
-
-    type Log = Arc<Mutex<Vec<String>>>;
-
-    /// A portal of this group, which writes down who comes and goes.
-    fn portal(name: &'static str, group: u16, log: &Log) -> SocketAddr {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let (address, log) = (listener.local_addr().unwrap(), log.clone());
-        std::thread::spawn(move || {
-            for stream in listener.incoming() {
-                let (mut stream, log) = (stream.unwrap(), log.clone());
-                std::thread::spawn(move || {
-                    let mut peer = Peer::new(&format!("TargetPortalGroupTag={group}"));
-                    let mut room = [0; 4096];
-                    while let Ok(count @ 1..) = stream.read(&mut room) {
-                        peer.hear(&room[..count]);
-                        for pdu in peer.seen.drain(..) {
-                            match pdu {
-                                FromInitiator::Login(it) if it.stage == Stage::Operational => {
-                                    log.lock().unwrap().push(format!("{name} in"));
-                                }
-                                FromInitiator::Logout(_) => log.lock().unwrap().push(format!("{name} out")),
-                                _ => {}
-                            }
-                        }
-                        let _gone = stream.write_all(&peer.take_octets());
-                    }
-                });
-            }
-        });
-        address
-    }
-
-    fn log_in(san: &IscsiSan, log: &Log) -> Vec<String> {
-        log.lock().unwrap().clear();
-        let identity = Identity { wwpn: "5001438000000001".parse().unwrap(), session: SessionId::of(AdapterId(1)) };
-        let now = monotonic_ns();
-        let mut session = san.log_in(identity, now, now).unwrap();
-        let mut reports = Vec::new();
-        while reports.is_empty() {
-            session.poll(monotonic_ns(), &mut reports);
-            std::thread::sleep(Duration::from_millis(1));
-        }
-        assert_eq!(reports, [Report::LoggedIn]);
-        log.lock().unwrap().clone()
-    }
-
-    fn san(portal: SocketAddr, others: &[SocketAddr]) -> IscsiSan {
-        let portals = Portals::default();
-        portals.set_others(others.to_vec());
-        IscsiSan { portals, ..IscsiSan::at(portal, "iqn.a") }
-    }
-
-    #[test]
-    fn sessions_at_other_portal_groups_end_before_the_login() {
-        let log = Log::default();
-        let [a, b, c] = [("a", 1), ("b", 2), ("c", 1)].map(|(name, group)| portal(name, group, &log));
-        let san = san(a, &[a, b]);
-        let all = ["b in", "b out", "a in"];
-        assert_eq!(log_in(&san, &log), all, "nothing is known of the groups yet");
-        assert_eq!(log_in(&san, &log), all);
-        san.portals.set_others(vec![a, c]);
-        assert_eq!(log_in(&san, &log), ["c in", "c out", "a in"]);
-        assert_eq!(log_in(&san, &log), ["a in"], "one login ends all of its group");
-        let own = IscsiSan { addresses: vec![a, b], ..san };
-        own.portals.set_others(Vec::new());
-        own.portals.fail(a, monotonic_ns());
-        assert_eq!(log_in(&own, &log), ["a in", "a out", "b in"], "its own session at the former portal, too");
-    }
 
     #[test]
     fn only_a_portal_without_the_target_has_no_former_session() {
@@ -268,24 +214,5 @@ mod tests {
             [0, 1, 2, 3, 4].map(|it| says_that_nobody_is_there(&refused(it))),
             [false, false, false, true, true]
         );
-    }
-
-    #[test]
-    fn where_a_portal_is_not_reached_the_former_home_s_lease_is_waited_for() {
-        let log = Log::default();
-        let nobody = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-        let san = san(portal("a", 1, &log), &[nobody]);
-        let lease = Duration::from_millis(300);
-        san.portals.set_stopped_after(lease);
-        let start = Instant::now();
-        assert_eq!(log_in(&san, &log), ["a in"]);
-        assert!(start.elapsed() >= lease, "{:?}", start.elapsed());
-        let identity = Identity { wwpn: "5001438000000001".parse().unwrap(), session: SessionId::of(AdapterId(1)) };
-        let (now, mut reports) = (monotonic_ns(), Vec::new());
-        let mut session = san.log_in(identity, now - lease.as_nanos() as Nanos, now).unwrap();
-        while reports.is_empty() && start.elapsed() < 100 * lease {
-            session.poll(monotonic_ns(), &mut reports);
-        }
-        assert_eq!((reports, log.lock().unwrap().len()), (vec![Report::LoggedIn], 2), "once is enough");
     }
 }

@@ -1,7 +1,7 @@
 //! The iSCSI initiator (RFC 7143): a vHBA at a target of a real array.
 //!
 //! ```text
-//!   IscsiSan ──log_in──▶ session (the words of `san`) ── alua: which of several portals
+//!   IscsiSan ──log_in──▶ session (the words of `san`) ── alua, silence: which of several portals
 //!                           │
 //!                       connection: the socket, non-blocking; a redirect
 //!                           │
@@ -25,7 +25,11 @@ mod former;
 pub mod login;
 pub mod pdu;
 mod portals;
+mod probes;
 mod session;
+mod silence;
+#[cfg(test)]
+mod tests;
 
 pub use connection::{Connection, Endpoint};
 pub use discovery::{DiscoveryError, FoundTarget, discover};

@@ -1,11 +1,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use twinrail_datapath::Nanos;
 
 use super::login::Agreement;
+use super::probes::Probes;
 use crate::lock;
 use crate::san::SessionId;
 use crate::scsi::Lun;
@@ -19,6 +20,24 @@ pub struct Portals {
     known: Arc<Mutex<Known>>,
 }
 
+/// Whose session it is, and where.
+#[derive(Clone)]
+pub(super) struct Place {
+    pub vhba: SessionId,
+    pub portal: SocketAddr,
+    /// The director's further portals.
+    pub others: Vec<SocketAddr>,
+    pub portals: Portals,
+}
+
+/// A portal where a former session of a vHBA may be.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Former {
+    pub portal: SocketAddr,
+    /// If it is not reached, the new session waits until then.
+    pub until: Nanos,
+}
+
 #[derive(Debug, Default)]
 struct Known {
     others: Vec<SocketAddr>,
@@ -30,12 +49,20 @@ struct Known {
     vhbas: BTreeMap<SessionId, OfVhba>,
     /// The target refused a login that offered SHA-256, and took the next one.
     md5_only: bool,
+    /// They end with the last session that needs them.
+    probes: Weak<Mutex<Probes>>,
 }
 
 /// What holds for one vHBA and not for the others.
 #[derive(Debug, Default)]
 struct OfVhba {
     preferred: Option<SocketAddr>,
+    /// When its first login began. Nothing is known of sessions before that.
+    known_since: Option<Nanos>,
+    /// When its last session was admitted.
+    logged_in: Option<Nanos>,
+    /// Since when its sessions at these portals have been silent. [`Nanos::MAX`]: one is open.
+    left: BTreeMap<SocketAddr, Nanos>,
     /// When portals refused it.
     refused: BTreeMap<SocketAddr, Nanos>,
     /// The target port group (SCSI's, not iSCSI's portal group) of each portal for each LUN.
@@ -50,6 +77,9 @@ const LEFT_FOR: Nanos = 60_000_000_000;
 
 /// The usual lease, and what clocks may differ by.
 const USUAL: Duration = Duration::from_millis(1_650);
+
+/// The time that an array has for the commands of a lost session that cannot be ended at its portal, from the silence on.
+const SETTLED_AFTER: Nanos = 1_650_000_000;
 
 impl Known {
     fn of(&mut self, vhba: SessionId) -> &mut OfVhba {
@@ -114,6 +144,24 @@ impl Portals {
         lock(&self.known).failed_at(vhba, portal).is_some_and(|at| now < at.saturating_add(within))
     }
 
+    pub(super) fn probes(&self) -> Arc<Mutex<Probes>> {
+        let mut known = lock(&self.known);
+        let probes = known.probes.upgrade().unwrap_or_default();
+        known.probes = Arc::downgrade(&probes);
+        probes
+    }
+
+    pub(super) fn enter(&self, vhba: SessionId, portal: SocketAddr, now: Nanos) {
+        let mut known = lock(&self.known);
+        let own = known.of(vhba);
+        own.logged_in = Some(now);
+        own.left.insert(portal, Nanos::MAX);
+    }
+
+    pub(super) fn leave(&self, vhba: SessionId, portal: SocketAddr, silent_since: Nanos) {
+        lock(&self.known).of(vhba).left.insert(portal, silent_since);
+    }
+
     /// See [`Offer::md5_only`](super::login::Offer::md5_only).
     pub(super) fn md5_only(&self) -> bool {
         lock(&self.known).md5_only
@@ -133,21 +181,18 @@ impl Portals {
         lock(&self.known).stopped_after = Some(stopped_after);
     }
 
-    pub fn stopped_after(&self) -> Duration {
-        lock(&self.known).stopped_after.unwrap_or(USUAL)
-    }
-
-    /// Where a session may be that a login at `own` does not end: one of this director at another of its `addresses`, and where that is asked
-    /// for, one of a former home.
-    pub fn apart_from(&self, own: SocketAddr, addresses: &[SocketAddr], of_others: bool) -> Vec<SocketAddr> {
-        let known = lock(&self.known);
-        let others = known.others.iter().filter(|_| of_others);
-        let same = |it: &SocketAddr| known.groups.contains_key(it) && known.groups.get(it) == known.groups.get(&own);
-        let apart = |it: &&SocketAddr| **it != own && !same(it);
-        let mut apart: Vec<SocketAddr> = addresses.iter().chain(others).filter(apart).copied().collect();
-        apart.sort_unstable();
-        apart.dedup();
-        apart
+    /// Where a session may be that a login at `place` does not end: one of this director at another of its portals, or one
+    /// of a former home. This director has been the vHBA's home `since` then.
+    pub(super) fn former_of(&self, place: &Place, since: Nanos, now: Nanos) -> Vec<Former> {
+        let mut known = lock(&self.known);
+        let since = since.max(*known.of(place.vhba).known_since.get_or_insert(now));
+        let stopped = since.saturating_add(known.stopped_after.unwrap_or(USUAL).as_nanos() as Nanos);
+        let (own, group) = (&known.vhbas[&place.vhba], known.groups.get(&place.portal));
+        let of_others = known.others.iter().filter(|_| now < stopped || own.logged_in < Some(since));
+        let is_apart = |it: &&SocketAddr| **it != place.portal && (group.is_none() || known.groups.get(it) != group);
+        let apart: BTreeSet<&SocketAddr> = place.others.iter().chain(of_others).filter(is_apart).collect();
+        let settled = |portal| own.left.get(portal).map_or(0, |left| now.min(*left) + SETTLED_AFTER);
+        apart.into_iter().map(|portal| Former { portal: *portal, until: stopped.max(settled(portal)) }).collect()
     }
 }
 

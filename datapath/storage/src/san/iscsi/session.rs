@@ -7,12 +7,13 @@ use twinrail_datapath::Nanos;
 use twinrail_datapath_sys::monotonic_ns;
 use twinrail_proto::domain::{Wwn, join_portals};
 
-use super::alua::{AluaSession, Place};
+use super::alua::AluaSession;
 use super::connection::{Connection, Endpoint};
 use super::engine::{Event, Patience};
 use super::former::SessionAfterFormer;
 use super::login::{Chap, LoginSettings, Offer};
-use super::portals::Portals;
+use super::portals::{Place, Portals};
+use super::silence::{NOP_AFTER, WatchedSession};
 use crate::lock;
 use crate::san::{
     Character, Identity, NotTaken, Refused, Report, San, Session, SessionEnd, SessionId, Tag, array_named,
@@ -53,12 +54,16 @@ impl VhbaChap {
     }
 }
 
+/// So much of a lost session's silence counts as time in which the array got no commands. Only its answers may have been lost.
+const MOST_SILENCE: Nanos = 1_000_000_000;
+
 /// One vHBA at one target.
 pub(super) struct IscsiSession {
     connection: Connection,
     vhba: SessionId,
     portal: SocketAddr,
     portals: Portals,
+    logged_in: bool,
     /// Kept for its room.
     events: Vec<Event>,
 }
@@ -108,21 +113,23 @@ impl San for IscsiSan {
         let Some(portal) = self.portals.next_of(identity.session, &self.addresses, now) else {
             return Err(SessionEnd::Unavailable("the SAN has no portal".to_owned()));
         };
-        let endpoint = Endpoint { portal, login, isid: identity.session.0, patience: self.patience };
-        let stopped_after = self.portals.stopped_after().as_nanos() as Nanos;
-        let of_others = now < since.saturating_add(stopped_after);
-        let former = self.portals.apart_from(portal, &self.addresses, of_others);
-        let until = now.saturating_add(stopped_after);
+        let others = self.addresses.iter().copied().filter(|it| *it != portal).collect();
+        let place = Place { vhba: identity.session, portal, others, portals: self.portals.clone() };
+        let (initiator, mut patience) = (login.initiator.clone(), self.patience);
+        if !place.others.is_empty() {
+            patience.busy = patience.busy.min(NOP_AFTER);
+        }
+        let endpoint = Endpoint { portal, login, isid: identity.session.0, patience };
+        let former = self.portals.former_of(&place, since, now);
         let session: Box<dyn Session> = match former.is_empty() {
             true => Box::new(IscsiSession::open(endpoint, self.portals.clone(), now)?),
-            false => Box::new(SessionAfterFormer::begin(endpoint, former, self.portals.clone(), (until, now))?),
+            false => Box::new(SessionAfterFormer::begin(endpoint, former, self.portals.clone(), now)?),
         };
-        let others: Vec<SocketAddr> = self.addresses.iter().copied().filter(|it| *it != portal).collect();
-        if others.is_empty() {
+        if place.others.is_empty() {
             return Ok(session);
         }
-        let place = Place { vhba: identity.session, portal, others, portals: self.portals.clone() };
-        Ok(Box::new(AluaSession::new(session, place, now)))
+        let session = WatchedSession::new(session, place.clone(), initiator);
+        Ok(Box::new(AluaSession::new(Box::new(session), place, now)))
     }
 
     /// Whatever the portal.
@@ -139,7 +146,15 @@ impl IscsiSession {
     pub fn open(endpoint: Endpoint, portals: Portals, now: Nanos) -> Result<Self, SessionEnd> {
         let (vhba, portal) = (SessionId(endpoint.isid), endpoint.portal);
         let connection = Connection::open(endpoint, now).map_err(|error| cannot_wait(&error))?;
-        Ok(Self { connection, vhba, portal, portals, events: Vec::new() })
+        Ok(Self { connection, vhba, portal, portals, logged_in: false, events: Vec::new() })
+    }
+}
+
+impl Drop for IscsiSession {
+    fn drop(&mut self) {
+        if self.logged_in {
+            self.portals.leave(self.vhba, self.portal, self.connection.engine().silent_since(MOST_SILENCE));
+        }
     }
 }
 
@@ -155,6 +170,8 @@ impl Session for IscsiSession {
     fn poll(&mut self, now: Nanos, into: &mut Vec<Report>) {
         self.connection.poll(now, &mut self.events);
         if self.events.contains(&Event::LoggedIn) {
+            self.logged_in = true;
+            self.portals.enter(self.vhba, self.portal, now);
             self.portals.learn(self.portal, self.connection.engine().agreement());
             self.portals.set_md5_only(self.connection.is_md5_only());
         }
@@ -180,6 +197,10 @@ impl Session for IscsiSession {
         if !self.connection.engine().has_ended() {
             self.portals.fail(self.portal, monotonic_ns());
         }
+    }
+
+    fn unanswered_since(&self) -> Option<Nanos> {
+        self.connection.unanswered_since()
     }
 
     fn fd(&self) -> Option<BorrowedFd<'_>> {

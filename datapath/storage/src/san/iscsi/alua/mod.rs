@@ -20,8 +20,8 @@ use std::os::fd::BorrowedFd;
 use twinrail_datapath::Nanos;
 use twinrail_datapath_sys::begin_connection;
 
-use super::portals::Portals;
-use crate::san::{NotTaken, Refused, Report, Session, SessionEnd, SessionId, Tag};
+use super::portals::Place;
+use crate::san::{NotTaken, Refused, Report, Session, SessionEnd, Tag};
 use crate::scsi::{Command, Lun, Opcode, Response, SenseCode, SenseKey, TaskManagement};
 use groups::{Cost, cost};
 use survey::{LATER, SOON, Survey};
@@ -38,15 +38,6 @@ const SHUNNED_FOR: Nanos = 600_000 * MILLISECOND;
 /// The same while some LUNs are blocked, and while all are.
 const SHUNNED_IF_SOME: Nanos = 60_000 * MILLISECOND;
 const SHUNNED_IF_ALL: Nanos = 5_000 * MILLISECOND;
-
-/// Whose session it is, and where.
-pub struct Place {
-    pub vhba: SessionId,
-    pub portal: SocketAddr,
-    /// The director's further portals.
-    pub others: Vec<SocketAddr>,
-    pub portals: Portals,
-}
 
 pub struct AluaSession {
     session: Box<dyn Session>,

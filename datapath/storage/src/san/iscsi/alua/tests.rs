@@ -6,6 +6,8 @@ use proptest::prelude::*;
 
 use super::groups::{parse_group, parse_states};
 use super::*;
+use crate::san::SessionId;
+use crate::san::iscsi::Portals;
 use crate::scsi::{Cdb, Sense, TaskAnswer, TaskFunction};
 
 const OPTIMIZED: u8 = 0;

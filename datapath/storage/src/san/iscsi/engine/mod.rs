@@ -413,6 +413,20 @@ impl Engine {
         self.events.pop_front()
     }
 
+    /// Since when a login or a NOP has waited without any octet from the target.
+    pub fn unanswered_since(&self) -> Option<Nanos> {
+        match self.phase {
+            Phase::Login(_) => Some(self.heard),
+            Phase::Open => self.pinging.map(|since| self.heard.max(since)),
+            Phase::Leaving { .. } | Phase::Ended => None,
+        }
+    }
+
+    /// When the target was last heard, but at most `most` before the last call that told the time.
+    pub fn silent_since(&self, most: Nanos) -> Nanos {
+        self.heard.max(self.now.saturating_sub(most))
+    }
+
     /// When [`Engine::on_time`] has something to do.
     pub fn next_deadline(&self) -> Option<Nanos> {
         match &self.phase {

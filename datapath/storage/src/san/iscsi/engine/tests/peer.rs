@@ -189,6 +189,7 @@ impl Peer {
                 let write = Write { command, data, have: segment.len(), asked, r2t_sn: Serial(0) };
                 self.go_on(write);
             }
+            _ if command.read => self.respond_with(command.task_tag, Residual::Under(command.expected_length)),
             _ => self.respond(command.task_tag),
         }
     }
@@ -250,8 +251,11 @@ impl Peer {
     }
 
     fn respond(&mut self, task_tag: u32) {
-        let (numbers, residual) = (self.numbers(true), Residual::None);
-        let exp_data_sn = Serial(0);
+        self.respond_with(task_tag, Residual::None);
+    }
+
+    fn respond_with(&mut self, task_tag: u32, residual: Residual) {
+        let (numbers, exp_data_sn) = (self.numbers(true), Serial(0));
         let response = ScsiResponse { response: 0, status: 0, task_tag, numbers, exp_data_sn, residual };
         self.send(FromTarget::ScsiResponse(response), &[]);
     }

@@ -1,0 +1,57 @@
+//! Former sessions at other portal groups are ended before a login, or waited for.
+
+use std::time::Duration;
+
+use super::World;
+
+#[test]
+fn sessions_at_other_portal_groups_end_before_the_login() {
+    let mut world = World::new(&[1, 2, 1], 1);
+    let [a, b, c] = [0, 1, 2].map(|it| world.portals[it].address());
+    let mut take_over = |others| {
+        world.san.portals.set_others(others);
+        world.take_over();
+        world.log.join(", ")
+    };
+    assert_eq!(take_over(vec![a, b]), "b in, b out, a in", "nothing is known of the groups yet");
+    assert_eq!(take_over(vec![a, b]), "b in, b out, a in");
+    assert_eq!(take_over(vec![a, c]), "c in, c out, a in");
+    assert_eq!(take_over(vec![a, c]), "a in", "one login ends all of its group");
+}
+
+#[test]
+fn its_own_session_at_the_former_portal_ends_too() {
+    let mut world = World::new(&[1, 2], 2);
+    world.log_in();
+    world.san.portals.fail(world.portals[0].address(), world.now);
+    world.log_in();
+    assert_eq!(world.log, ["a in", "a out", "b in"]);
+}
+
+#[test]
+fn where_a_portal_is_not_reached_the_former_home_s_lease_is_waited_for_once() {
+    for refuses in [true, false] {
+        let mut world = World::new(&[1, 2], 1);
+        world.san.portals.set_stopped_after(Duration::from_secs(4));
+        if refuses {
+            world.portals.pop();
+        } else {
+            world.portals[1].cut();
+        }
+        for _ in 0..2 {
+            assert!(matches!(world.take_over(), 4_000..4_200));
+            assert!(world.log_in() < 200, "no other director has been the home since");
+        }
+    }
+}
+
+#[test]
+fn a_former_home_s_session_is_ended_however_late_the_first_login_comes() {
+    let mut world = World::new(&[1, 2], 1);
+    world.log_in();
+    world.pass(10);
+    world.since = world.now;
+    world.pass(2_000);
+    world.log_in();
+    assert_eq!(world.log, ["b in", "b out", "a in"]);
+}
