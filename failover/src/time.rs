@@ -1,4 +1,4 @@
-use std::ops::Add;
+use std::ops::{Add, Sub};
 use std::time::Duration;
 
 /// A point on *one machine's* monotonic clock: nanoseconds since an arbitrary start. Points of two machines are never
@@ -35,6 +35,14 @@ impl Add<Duration> for Moment {
     }
 }
 
+impl Sub<Duration> for Moment {
+    type Output = Self;
+
+    fn sub(self, duration: Duration) -> Self {
+        Self(self.0.saturating_sub(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -46,6 +54,7 @@ mod tests {
         assert_eq!(late, Moment::from_nanos(12_000_000));
         assert_eq!(late.since(early), Duration::from_millis(7));
         assert_eq!(early.since(late), Duration::ZERO);
+        assert_eq!((late - Duration::from_millis(7), early - Duration::MAX), (early, Moment::from_nanos(0)));
         assert_eq!(early + Duration::MAX, Moment::from_nanos(u64::MAX));
     }
 }

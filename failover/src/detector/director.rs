@@ -76,7 +76,7 @@ impl Watched {
         self.up != [false; 2]
     }
 
-    pub fn on_path(&mut self, rail: Rail, change: PathChange, now: Moment) {
+    pub fn on_path(&mut self, rail: Rail, change: PathChange, now: Moment, timing: &Timing) {
         match change {
             PathChange::Up => {
                 self.up[rail.index()] = true;
@@ -87,7 +87,9 @@ impl Watched {
                 self.last_seen = self.last_seen.max(last_heard);
             }
         }
-        self.state = next(self.state, self.is_heard(), now);
+        // Further lateness does not count: this machine may have stood still itself.
+        let late = now.since(self.last_seen + timing.down_after).min(timing.hello_interval);
+        self.state = next(self.state, self.is_heard(), now - late);
     }
 
     pub fn tick(&mut self, now: Moment, timing: &Timing) -> Option<Verdict> {
@@ -169,7 +171,7 @@ mod tests {
         let mut row = format!("{}{:?}:", letter(watched.state), watched.up.map(u8::from));
         for (rail, change) in [(Rail::A, PathChange::Up), (Rail::B, PathChange::Up), (Rail::A, down), (Rail::B, down)] {
             let mut it = watched.clone();
-            it.on_path(rail, change, T);
+            it.on_path(rail, change, T, &Timing::default());
             row.push(letter(it.state));
         }
         for after in [0, 100, 400, 4000] {
@@ -205,10 +207,20 @@ mod tests {
     #[test]
     fn the_last_sign_of_life_is_the_newest_of_both_paths() {
         let mut it = Watched::new(Moment::from_millis(0));
-        it.on_path(Rail::A, PathChange::Up, Moment::from_millis(100));
-        it.on_path(Rail::B, PathChange::Up, Moment::from_millis(110));
-        it.on_path(Rail::B, PathChange::Down { last_heard: Moment::from_millis(970) }, Moment::from_millis(1000));
-        it.on_path(Rail::A, PathChange::Down { last_heard: Moment::from_millis(960) }, Moment::from_millis(1000));
+        it.on_path(Rail::A, PathChange::Up, Moment::from_millis(100), &Timing::default());
+        it.on_path(Rail::B, PathChange::Up, Moment::from_millis(110), &Timing::default());
+        it.on_path(
+            Rail::B,
+            PathChange::Down { last_heard: Moment::from_millis(970) },
+            Moment::from_millis(1000),
+            &Timing::default(),
+        );
+        it.on_path(
+            Rail::A,
+            PathChange::Down { last_heard: Moment::from_millis(960) },
+            Moment::from_millis(1000),
+            &Timing::default(),
+        );
         let verdict = it.tick(Moment::from_millis(1080), &Timing::default());
         assert_eq!(verdict, Some(Verdict::Lost { last_seen: Moment::from_millis(970) }));
     }

@@ -25,7 +25,7 @@ mod pairs;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use twinrail_proto::domain::{Name, Rail};
+use twinrail_proto::domain::{self, Name, Rail};
 
 use crate::placement::Reach;
 use crate::{Health, Moment};
@@ -37,6 +37,9 @@ use pairs::Pairs;
 pub struct Timing {
     /// Both paths down for so long: lost. Two hello timeouts more than a path needs to be called down.
     pub lost_after: Duration,
+    /// A path that is silent for so long is down. The datapath finds that at its next hello, up to `hello_interval` later.
+    pub down_after: Duration,
+    pub hello_interval: Duration,
     /// A path up for so long: back. Long enough that a flapping link does not move anything to and fro.
     pub hold_down: Duration,
     /// Never heard since we began to watch: lost. Long, because after a power cut of all, directors start one by one, and
@@ -51,6 +54,8 @@ impl Default for Timing {
     fn default() -> Self {
         Self {
             lost_after: Duration::from_millis(80),
+            down_after: Duration::from_millis(30),
+            hello_interval: Duration::from_millis(10),
             hold_down: Duration::from_millis(300),
             never_heard: Duration::from_secs(3),
             gathering: Duration::from_millis(1500),
@@ -101,9 +106,11 @@ impl Detector {
         }
     }
 
-    /// See [`Timing::lost_after`]. Silence that has begun counts.
-    pub fn set_lost_after(&mut self, lost_after: Duration) {
-        self.timing.lost_after = lost_after;
+    /// Takes the cluster's timing. Silence that has begun counts.
+    pub fn set_timing(&mut self, cluster: domain::Timing) {
+        let (lost_after, hello_interval) = (cluster.director_lost_after(), cluster.hello_interval());
+        let down_after = hello_interval * cluster.missed_hellos;
+        self.timing = Timing { lost_after, down_after, hello_interval, ..self.timing };
     }
 
     /// Sets the directors to watch, as the state names them. Those that stay keep their history.
@@ -126,7 +133,7 @@ impl Detector {
     pub fn on_path(&mut self, director: &Name, rail: Rail, change: PathChange, now: Moment) {
         self.note_majority(now);
         let Some(watched) = self.directors.get_mut(director) else { return };
-        watched.on_path(rail, change, now);
+        watched.on_path(rail, change, now, &self.timing);
         if watched.health() == Health::Alive {
             self.pairs.resume(director, now);
         }

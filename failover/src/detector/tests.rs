@@ -53,6 +53,15 @@ fn a_silent_director_is_lost_once_and_back_once() {
 }
 
 #[test]
+fn the_time_until_the_datapath_s_next_look_counts_and_a_stall_does_not() {
+    for (reported, lost) in [(1000, 1080), (1030, 1110), (1039, 1110), (1041, 1111), (1500, 1570)] {
+        let mut detector = quiet_cluster();
+        Rail::ALL.into_iter().for_each(|rail| detector.on_path(&name("d2"), rail, down(1000), at(reported)));
+        assert_eq!(detector.next_deadline(), Some(at(lost)), "reported at {reported}");
+    }
+}
+
+#[test]
 fn one_rail_less_is_no_loss() {
     let mut detector = quiet_cluster();
     for director in ["d2", "d3"] {

@@ -146,7 +146,7 @@ impl Control {
         }
         let (own, of_others) = (self.timing.own(now), self.timing.of_others(now));
         if self.timing_in_use.replace((own, of_others)) != Some((own, of_others)) {
-            self.liveness.set_lost_after(of_others.director_lost_after());
+            self.liveness.set_timing(of_others);
             self.uplinks.set_san_lost_after(san_lost_after(own.lease()));
             effects.push(Effect::Timing { own, of_others });
         }

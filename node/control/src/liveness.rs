@@ -1,11 +1,10 @@
 //! The liveness of other directors and of the servers' paths: the detector, its inputs, and the losses that it found.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use twinrail_failover::detector::{Detector, Event, PathChange, Timing};
 use twinrail_failover::{Health, Moment};
-use twinrail_proto::domain::{Name, Rail, UnixMillis};
+use twinrail_proto::domain::{self, Name, Rail, UnixMillis};
 
 use crate::receipt::Loss;
 use crate::relayed_paths::RelayedPaths;
@@ -43,8 +42,8 @@ impl Liveness {
         }
     }
 
-    pub fn set_lost_after(&mut self, lost_after: Duration) {
-        self.detector.set_lost_after(lost_after);
+    pub fn set_timing(&mut self, timing: domain::Timing) {
+        self.detector.set_timing(timing);
         self.look_again();
     }
 

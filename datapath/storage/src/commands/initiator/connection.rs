@@ -24,6 +24,9 @@ pub struct Attachment {
 /// be slowed down by being asked.
 pub const RETRY: Nanos = 20_000_000;
 
+/// A fence takes a few ms as a rule. So a home that refuses is first asked again after this time, then after half the time so far.
+const FIRST_RETRY: Nanos = 2_000_000;
+
 /// Who has failed for long asks again after this part of that time: a home that takes over a thousand vHBAs at once must not be kept from
 /// their fences by a thousand agents that ask.
 const RETRY_SHARE: Nanos = 8;
@@ -201,7 +204,9 @@ impl Connection {
 
     /// The home does not want the agent now. By the other path it would say the same.
     pub fn refused(&mut self, now: Nanos) {
-        self.state = State::Idle { until: now + self.pause(now) };
+        let pause = self.pause(now);
+        let soon = self.failing_since.map_or(0, |since| (now - since) / 2).max(FIRST_RETRY);
+        self.state = State::Idle { until: now + pause.min(soon) };
     }
 
     /// After an attempt that has failed.
@@ -292,6 +297,16 @@ mod tests {
         let opened = attempts(&mut connection, 0);
         assert_eq!(opened[..2], [0, 500], "soon by the other rail");
         assert!(opened.len() < 20, "{opened:?}");
+    }
+
+    #[test]
+    fn a_home_that_refuses_is_asked_again_soon_and_then_seldom() {
+        let mut connection = Connection::default();
+        connection.set_home(Some(HOME));
+        let is_asked = |ms: &Nanos| connection.open(ms * MS).inspect(|_| connection.refused(ms * MS)).is_some();
+        let asked: Vec<Nanos> = (0..60_000).filter(is_asked).collect();
+        assert_eq!(asked[..11], [0, 2, 4, 6, 9, 14, 21, 32, 48, 68, 88]);
+        assert!(asked.len() < 110, "{asked:?}");
     }
 
     #[test]
