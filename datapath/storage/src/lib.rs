@@ -9,6 +9,7 @@
 //!   there from servers. A server's programs attach disks through [`nbd`]; [`disks`] joins these there.
 //! * Nothing here touches frames. Time, priorities and rails over RDMA come from [`twinrail_datapath`].
 
+pub mod batching;
 pub mod commands;
 mod deadlines;
 pub mod disks;

@@ -62,7 +62,7 @@ pub use poll::{Interest, Ready, wait_ready};
 pub use route::device_towards;
 pub use tap::Tap;
 pub use tcp::{begin_connection, discard_on_close, set_backlog, tune_tcp};
-pub use thread::{set_nice, set_realtime};
+pub use thread::{set_batching, set_nice, set_realtime};
 pub use timer::TimerFd;
 pub use udp::{Refusal, UdpSocket};
 pub use virtual_link::{LinkFacts, create_pair, create_tunnel, link_facts, remove_link, set_link_alias, set_link_up};

@@ -14,3 +14,17 @@ pub fn set_realtime() -> io::Result<()> {
     // SAFETY: `lowest` outlives the call. On Linux, 0 means the calling thread, not the process.
     check(unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &raw const lowest) }).map(drop)
 }
+
+/// Whether the calling thread lets others go on when it wakes up (SCHED_BATCH). It keeps its niceness, and any other
+/// policy that an operator has given it.
+pub fn set_batching(batching: bool) -> io::Result<()> {
+    let (from, to) =
+        if batching { (libc::SCHED_OTHER, libc::SCHED_BATCH) } else { (libc::SCHED_BATCH, libc::SCHED_OTHER) };
+    // SAFETY: no pointers are passed.
+    if check(unsafe { libc::sched_getscheduler(0) })? != from {
+        return Ok(());
+    }
+    let none = libc::sched_param { sched_priority: 0 };
+    // SAFETY: `none` outlives the call.
+    check(unsafe { libc::sched_setscheduler(0, to, &raw const none) }).map(drop)
+}

@@ -10,6 +10,7 @@ use super::engine::Engine;
 use super::inbound::Order;
 use super::polling::Polling;
 use super::vhba::{Changed, Shared, VhbaConfig};
+use crate::batching::Batching;
 use crate::commands::Initiator;
 use crate::commands::initiator::Effect;
 use crate::commands::tcp::TcpInitiator;
@@ -32,6 +33,7 @@ pub(super) struct Thread {
     engine: Engine<Ticket>,
     epoll: Epoll,
     polling: Polling,
+    batching: Batching,
     orders: Vec<Order>,
     effects: Vec<Effect>,
 }
@@ -55,8 +57,8 @@ impl Thread {
         epoll.add(&rails.fd(), RAILS)?;
         epoll.add(&shared.inbound.wake, WAKE)?;
         shared.tell(engine.disks(), engine.path());
-        let polling = Polling::new(poll_permit);
-        Ok(Self { shared, changed, rails, engine, epoll, polling, orders: Vec::new(), effects: Vec::new() })
+        let (polling, batching) = (Polling::new(poll_permit), Batching::default());
+        Ok(Self { shared, changed, rails, engine, epoll, polling, batching, orders: Vec::new(), effects: Vec::new() })
     }
 
     pub fn run(mut self) {
@@ -92,6 +94,7 @@ impl Thread {
 
     fn wait(&mut self, events: &mut Events, deadline: Option<Nanos>) -> io::Result<()> {
         let began = awake_ns();
+        self.batching.follow(self.engine.in_flight(), began);
         let look = || {
             std::thread::yield_now();
             self.epoll.wait(events, Some(Duration::ZERO)).is_ok() && events.iter().next().is_some()

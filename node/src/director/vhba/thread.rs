@@ -18,6 +18,7 @@ use std::sync::Arc;
 
 use twinrail_datapath::{Lease, Nanos, Pause, StallGuard, Waiter};
 use twinrail_proto::domain::AdapterId;
+use twinrail_storage::batching::Batching;
 use twinrail_storage::commands::target::News;
 
 use super::home::{Home, Place};
@@ -76,7 +77,9 @@ impl Carrier {
 
     /// Until it is told to stop, or a descriptor fails.
     pub fn run(mut self, mut waiter: Waiter) -> io::Result<()> {
+        let mut batching = Batching::default();
         while !self.shared.is_stopped() {
+            batching.follow(self.place.targets.take_deepest(), self.place.clock.now());
             // What may not be read or done now would end each wait at once.
             match self.right() {
                 Right::Wait => waiter.wait_for_bell(self.place.clock.now() + self.longest_wait())?,

@@ -247,6 +247,11 @@ impl Target {
         self.counters
     }
 
+    /// Commands and functions at the SAN.
+    pub fn in_flight(&self) -> usize {
+        self.tags.len()
+    }
+
     /// A later message of a connection.
     pub fn received(&mut self, link: LinkId, parcel: Parcel, now: Nanos) {
         if self.link != Some(link) {

@@ -105,6 +105,7 @@ pub struct TcpTargets {
     deadlines: Deadlines<AdapterId>,
     /// Octets of commands that are held for all servers together.
     held: u64,
+    deepest: usize,
     connections: BTreeMap<LinkId, Connection>,
     /// By which there may be something to send.
     unsent: BTreeSet<LinkId>,
@@ -138,6 +139,7 @@ impl TcpTargets {
             touched: BTreeSet::new(),
             deadlines: Deadlines::default(),
             held: 0,
+            deepest: 0,
             connections: BTreeMap::new(),
             unsent: BTreeSet::new(),
             links: FIRST_LINK,
@@ -193,6 +195,11 @@ impl TcpTargets {
         self.targets.get(&adapter)
     }
 
+    /// The most commands that one target has had at the SAN since this was last asked.
+    pub fn take_deepest(&mut self) -> usize {
+        std::mem::take(&mut self.deepest)
+    }
+
     /// Readable when a turn would do something.
     pub fn fd(&self) -> BorrowedFd<'_> {
         self.epoll.as_fd()
@@ -219,6 +226,7 @@ impl TcpTargets {
         for adapter in std::mem::take(&mut self.touched) {
             let Some(target) = self.targets.get_mut(&adapter) else { continue };
             target.poll(now);
+            self.deepest = self.deepest.max(target.in_flight());
             let effects = target.effects();
             self.deadlines.set(adapter, target.next_deadline());
             for effect in effects {

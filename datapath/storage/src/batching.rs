@@ -1,0 +1,54 @@
+//! Batching under a deep queue. A thread with a high priority interrupts whoever sends it a command or a response, so
+//! on a busy processor it handles them one at a time. While a queue is deep, the thread waits for its turn instead
+//! (SCHED_BATCH), and then finds several. On an idle processor it runs at once either way.
+
+use twinrail_datapath::Nanos;
+use twinrail_datapath_sys::set_batching;
+
+/// So many commands of one vHBA are a deep queue. With 8, a server whose processors are busy would lose a quarter.
+const DEEP: usize = 16;
+/// A deep queue runs empty now and then.
+const DEEP_FOR: Nanos = 10_000_000;
+
+/// Of one thread, which makes all calls itself.
+#[derive(Debug, Default)]
+pub struct Batching {
+    until: Nanos,
+    is_on: bool,
+}
+
+impl Batching {
+    /// Before each wait. `depth`: the commands in flight of the busiest vHBA.
+    pub fn follow(&mut self, depth: usize, now: Nanos) {
+        if depth >= DEEP {
+            self.until = now + DEEP_FOR;
+        }
+        let is_wanted = now < self.until;
+        if std::mem::replace(&mut self.is_on, is_wanted) != is_wanted
+            && let Err(error) = set_batching(is_wanted)
+        {
+            tracing::debug!(%error, "a thread keeps its scheduling policy");
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The 41st field of `stat` (proc(5)): 0 is the usual policy, 3 is SCHED_BATCH.
+    fn policy() -> String {
+        let stat = std::fs::read_to_string("/proc/thread-self/stat").unwrap();
+        stat.rsplit(") ").next().unwrap().split(' ').nth(38).unwrap().to_owned()
+    }
+
+    #[test]
+    fn a_thread_batches_while_its_queue_is_deep() {
+        let mut batching = Batching::default();
+        let policies = [(DEEP - 1, 0), (DEEP, 1), (0, DEEP_FOR), (1, DEEP_FOR + 1)].map(|(depth, now)| {
+            batching.follow(depth, now);
+            policy()
+        });
+        assert_eq!(policies, ["0", "3", "3", "0"]);
+    }
+}
