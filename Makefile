@@ -114,4 +114,4 @@ bench-failover: release
 	@target/release/lab bench failover many
 
 bench-vhba: release
-	@target/release/lab bench vhba
+	@target/release/lab bench vhba portals

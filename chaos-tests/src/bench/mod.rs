@@ -7,6 +7,7 @@ pub mod lan;
 pub mod load;
 mod many;
 mod planned;
+mod portals;
 mod receipts;
 mod table;
 pub mod vhba;
@@ -28,6 +29,8 @@ pub enum Benchmark {
     Many,
     /// A vHBA's disk beside libiscsi straight to the array, and nbdkit.
     Vhba,
+    /// The gap when the portal of a disk's array falls silent.
+    Portals,
 }
 
 #[derive(Debug, Args)]
@@ -54,7 +57,8 @@ pub struct Sides {
 
 pub fn run(options: &BenchOptions) -> Result<()> {
     let _turn = remnants::turn()?;
-    let all = [Benchmark::Api, Benchmark::Lan, Benchmark::Failover, Benchmark::Many, Benchmark::Vhba];
+    let all =
+        [Benchmark::Api, Benchmark::Lan, Benchmark::Failover, Benchmark::Many, Benchmark::Vhba, Benchmark::Portals];
     let which = if options.which.is_empty() { &all[..] } else { &options.which };
     let sides = Sides { twinrail: options.only != Some(Side::Others), others: options.only != Some(Side::Twinrail) };
     which.iter().try_for_each(|benchmark| match benchmark {
@@ -62,7 +66,8 @@ pub fn run(options: &BenchOptions) -> Result<()> {
         Benchmark::Lan => lan::run(sides),
         Benchmark::Failover => failover::run(sides),
         Benchmark::Many if sides.twinrail => many::run(),
-        Benchmark::Many => Ok(()),
+        Benchmark::Portals if sides.twinrail => portals::run(),
+        Benchmark::Many | Benchmark::Portals => Ok(()),
         Benchmark::Vhba => vhba::run(sides),
     })
 }

@@ -8,16 +8,15 @@ use super::faults::{Takeover, series, take_over};
 use super::load::Tally;
 use super::running::RunningLoad;
 use super::verdict::Verdict;
-use crate::lab::array::{Istgt, Lio, Make, Slowness};
+use crate::lab::array::{Make, Slowness, address};
 use crate::lab::layout::ARRAY;
 use crate::lab::scenario::RETURNS_WITHIN;
 use crate::lab::setting::load_rest;
-use crate::lab::storage::{PROFILE, VHBA, add_array, plan_disk, port};
+use crate::lab::storage::{PROFILE, VHBA, plan_disk, port};
 use crate::lab::{Cli, Lab, Layout};
 use crate::measure::clock::{MILLISECOND, milliseconds};
 
 const LUN: u16 = 1;
-const MEBIBYTES: u64 = 16;
 /// Violations that are printed one by one.
 const PRINTED: usize = 10;
 
@@ -64,16 +63,12 @@ pub fn run(options: &CheckOptions) -> Result<Verdict> {
 
 /// The array runs until the value is dropped.
 fn start_array(lab: &Lab, cli: &Cli, options: &CheckOptions) -> Result<Box<dyn Any>> {
-    let slowness = Some(options.slowness);
-    Ok(match options.array {
-        Make::Tgt => Box::new(add_array(lab, cli, slowness, &[(LUN, MEBIBYTES)])?),
-        Make::Istgt => Box::new(Istgt::start(lab, &plan_disk(cli, &format!("--port {}", port(&[ARRAY])), slowness)?)?),
+    let ports = match options.array {
+        Make::Tgt | Make::Istgt => format!("--port {}", port(&[ARRAY])),
         // Each director has a portal group of its own, so no login ends a former home's session.
-        Make::Lio => {
-            let uplinks = [1, 2, 3].map(|it| format!("--uplink d{it}={}", port(&[Lio::address(it)])));
-            Box::new(Lio::start(lab, &plan_disk(cli, &uplinks.join(" "), slowness)?)?)
-        }
-    })
+        Make::Lio => [1, 2, 3].map(|it| format!("--uplink d{it}={}", port(&[address(it)]))).join(" "),
+    };
+    options.array.start(lab, &plan_disk(cli, &ports, Some(options.slowness))?)
 }
 
 fn take_over_each(lab: &mut Lab, load: &RunningLoad, options: &CheckOptions) -> Result<Vec<Takeover>> {

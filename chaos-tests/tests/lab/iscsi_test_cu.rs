@@ -7,8 +7,9 @@ use std::process::Command;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
-use twinrail_chaos_tests::lab::array::{Array, initiator};
-use twinrail_chaos_tests::lab::storage::{self, PROFILE, SAN, VHBA, add_array};
+use twinrail_chaos_tests::lab::array::{Array, Disk, Make, initiator};
+use twinrail_chaos_tests::lab::layout::ARRAY;
+use twinrail_chaos_tests::lab::storage::{PROFILE, SAN, VHBA, plan_disk, port};
 use twinrail_chaos_tests::lab::{Lab, Layout};
 use twinrail_chaos_tests::target::{Target, Vhbas};
 use twinrail_proto::domain::Wwn;
@@ -79,20 +80,27 @@ fn libiscsis_suite_agrees_with_the_san_of_files() -> Result<()> {
 
 #[test]
 #[ignore = "takes minutes: `make test-long` runs it"]
-fn what_passes_straight_at_the_array_passes_through_a_vhba() -> Result<()> {
+fn what_passes_straight_at_tgt_passes_through_a_vhba() -> Result<()> {
+    compare_at(Make::Tgt)
+}
+
+/// Each run has an array of its own, since the suite leaves reservations and settings behind. Not for istgt: it ends the
+/// connection at one of the suite's first commands.
+pub fn compare_at(make: Make) -> Result<()> {
     in_lab(Layout { san: true, ..Layout::with_servers(1) }, |lab| {
         let cli = lab.start_cluster()?;
-        let mut array = add_array(lab, &cli, None, &[(1, 64)])?;
+        let disk = plan_disk(&cli, &format!("--port {}", port(&[ARRAY])), None)?;
         cli.run(&format!("vhba create {PROFILE}/hba1 --san {SAN} --wwn-pool wwns"))?;
-        array.add_target("twin", &[(1, 64 << 20)])?;
         let vhbas = || Ok::<_, anyhow::Error>([cli.vhba(VHBA)?, cli.vhba(&format!("{PROFILE}/hba1"))?]);
         let wwpns = vhbas()?.map(|it| it.wwpn);
-        [(storage::TARGET, 1), ("twin", 0), ("twin", 1)].iter().try_for_each(|it| array.admit(it.0, &wwpns[it.1]))?;
+        let disk = Disk { octets: 64 << 20, wwpns: wwpns.to_vec(), ..disk };
         let names = wwpns.map(|it| initiator(&it));
         let on = |lab: &Lab, machine| lab.namespace(machine).map(|it| it.command(Path::new("timeout"), &[]));
-        let twin = format!("{}/{}", array.portal(), Array::target_name("twin"));
-        let (straight, _) = run_suite(on(lab, "d1")?, &names, &twin)?;
+        let array = make.start(lab, &disk)?;
+        let (straight, _) = run_suite(on(lab, "d1")?, &names, &format!("{ARRAY}/{}", Array::target_name(disk.target)))?;
+        drop(array);
 
+        let _array = make.start(lab, &disk)?;
         cli.run(&format!("profile deploy {PROFILE} --server s1"))?;
         let target = Target::new(TARGET, Arc::new(Vhbas::new(lab, "s1", &vhbas()?)?));
         lab.stop("s1")?;

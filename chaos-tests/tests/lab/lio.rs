@@ -7,12 +7,13 @@ use anyhow::{Result, ensure};
 use twinrail_chaos_tests::consistency::running::RunningLoad;
 use twinrail_chaos_tests::consistency::verdict::Verdict;
 use twinrail_chaos_tests::lab::Layout;
-use twinrail_chaos_tests::lab::array::{Access, Lio, Make, Slowness};
+use twinrail_chaos_tests::lab::array::{Access, Lio, Make, Slowness, address, set_address};
 use twinrail_chaos_tests::lab::scenario::wait_until;
 use twinrail_chaos_tests::lab::setting::load_rest;
 use twinrail_chaos_tests::lab::storage::{PROFILE, SAN, plan_disk, port};
 
 use crate::harness::in_lab;
+use crate::iscsi_test_cu::compare_at;
 use crate::vhba_check::{needs_the_fence, stays_consistent};
 
 const FOLLOWED_WITHIN: Duration = Duration::from_secs(20);
@@ -32,12 +33,18 @@ fn without_a_fence_late_writes_are_found() -> Result<()> {
 
 #[test]
 #[ignore = "needs LIO: `make test-guest` runs it"]
+fn what_passes_of_libiscsis_suite_passes_through_a_vhba() -> Result<()> {
+    compare_at(Make::Lio)
+}
+
+#[test]
+#[ignore = "needs LIO: `make test-guest` runs it"]
 fn a_disk_under_load_follows_the_controllers_with_mutual_chap() -> Result<()> {
     use Access::{NonOptimized, Optimized, Standby, Unavailable};
     let server_extra = "[vhba]\ndevice_nodes = true".parse()?;
     in_lab(Layout { san: true, server_extra, ..Layout::with_servers(1) }, |lab| {
         let cli = lab.start_cluster()?;
-        let disk = plan_disk(&cli, &format!("--port {}", port(&[1, 2, 3].map(Lio::address))), None)?;
+        let disk = plan_disk(&cli, &format!("--port {}", port(&[1, 2, 3].map(address))), None)?;
         let lio = Lio::start(lab, &disk)?;
         lio.require_chap(("db", "secret-of-db"), ("array", "secret-of-array"))?;
         let [all, db, array] = ["all", "db", "array"].map(|it| format!("{}/{it}.secret", lab.run_dir().display()));
@@ -47,16 +54,19 @@ fn a_disk_under_load_follows_the_controllers_with_mutual_chap() -> Result<()> {
         cli.run(&format!(
             "san update {SAN} --chap-user all --chap-secret-file {all} --vhba-chap {},user=db,secret-file={db} \
              --target-chap-user array --target-chap-secret-file {array}",
-            disk.wwpn
+            disk.wwpns[0]
         ))?;
         let set = |states: [Access; 3]| (1..).zip(states).try_for_each(|(group, it)| lio.set_access(group, it));
         set([Standby, NonOptimized, Optimized])?;
         cli.run(&format!("profile deploy {PROFILE} --server s1"))?;
         let load = RunningLoad::start_paced(&lab.export(&cli, disk.lun)?, 1, load_rest())?;
-        let goes_by = |group: u8| {
-            wait_until(FOLLOWED_WITHIN, &format!("a session at group {group}"), || Ok(lio.sessions()? == [group]))?;
+        let answers = || {
             let before = load.progress()?;
             wait_until(FOLLOWED_WITHIN, "answers of the disk", || Ok(load.progress()? > before + 100))
+        };
+        let goes_by = |group: u8| {
+            wait_until(FOLLOWED_WITHIN, &format!("a session at group {group}"), || Ok(lio.sessions()? == [group]))?;
+            answers()
         };
         goes_by(3)?;
         set([Optimized, NonOptimized, Standby])?;
@@ -67,6 +77,10 @@ fn a_disk_under_load_follows_the_controllers_with_mutual_chap() -> Result<()> {
         goes_by(2)?;
         lio.set_access(3, Optimized)?;
         goes_by(3)?;
+        // The session at the silent portal lives on in the array.
+        set_address(lab, address(3), false)?;
+        wait_until(FOLLOWED_WITHIN, "a session at group 2", || Ok(lio.sessions()?.contains(&2)))?;
+        answers()?;
         let verdict = Verdict::new(&load.finish()?, Vec::new());
         ensure!(verdict.is_clean(), "{verdict}");
         has_partitions(&cli.wait_for_device_node(disk.lun, FOLLOWED_WITHIN)?)

@@ -38,7 +38,9 @@ impl Istgt {
 /// It does not start without a LUN 0.
 fn configuration(folder: &Path, medium: &Path, disk: &Disk) -> String {
     let (folder, medium, Disk { lun, octets, .. }) = (folder.display(), medium.display(), disk);
-    let (target, initiator) = (Array::target_name(disk.target), initiator(&disk.wwpn));
+    let target = Array::target_name(disk.target);
+    let initiators: Vec<String> = disk.wwpns.iter().map(|it| format!("InitiatorName \"{}\"", initiator(it))).collect();
+    let initiators = initiators.join("\n");
     let first = if *lun == 0 { String::new() } else { format!("LUN0 Storage {folder}/first 1MB") };
     format!(
         r#"[Global]
@@ -53,7 +55,7 @@ Netmask 127.0.0.1
 [PortalGroup1]
 Portal DA1 {ARRAY}:{PORT}
 [InitiatorGroup1]
-InitiatorName "{initiator}"
+{initiators}
 Netmask {ARRAY}/24
 [LogicalUnit1]
 TargetName {target}

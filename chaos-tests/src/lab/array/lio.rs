@@ -6,14 +6,13 @@
 //!   10.73.1.202 ── portal group 3, ALUA group 3 ──┘
 //! ```
 
-use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{Array, Disk, PORT, STARTS_WITHIN, compile_shim, initiator};
-use crate::lab::layout::{ARRAY, ARRAY_NAME};
+use super::{Array, Disk, PORT, STARTS_WITHIN, address, compile_shim, initiator, set_address};
+use crate::lab::layout::ARRAY_NAME;
 use crate::lab::scenario::wait_until;
 use crate::lab::setting::setting;
 use crate::lab::{Lab, Process, shell};
@@ -37,29 +36,23 @@ pub struct Lio {
     /// Folders and links, in the order in which they were made.
     made: Vec<PathBuf>,
     target: String,
-    initiator: String,
+    initiators: Vec<String>,
     _medium: Process,
 }
 
 impl Lio {
-    /// Of the portal groups 1 to 3.
-    pub fn address(group: u8) -> Ipv4Addr {
-        Ipv4Addr::from_bits(ARRAY.to_bits() + u32::from(group) - 1)
-    }
-
     pub fn start(lab: &Lab, disk: &Disk) -> Result<Self> {
         ensure!(setting().emulated, "LIO runs in the guest only: see chaos-tests/docs/guest.md");
         shell::run(Command::new("modprobe").args(["-a", "nbd", "target_core_iblock", "iscsi_target_mod"]))?;
         if !Path::new(ROOT).exists() {
             shell::run(Command::new("mount").args(["-t", "configfs", "configfs", "/sys/kernel/config"]))?;
         }
-        let (target, initiator) = (format!("iscsi/{}", Array::target_name(disk.target)), initiator(&disk.wwpn));
-        let mut lio = Self { made: Vec::new(), target, initiator, _medium: attach_medium(lab, disk)? };
+        let target = format!("iscsi/{}", Array::target_name(disk.target));
+        let initiators = disk.wwpns.iter().map(|it| initiator(it)).collect();
+        let mut lio = Self { made: Vec::new(), target, initiators, _medium: attach_medium(lab, disk)? };
         lio.make_unit()?;
         let namespace = lab.namespace(ARRAY_NAME).context("this lab has no SAN")?;
-        for group in &GROUPS[1..] {
-            namespace.ip(&format!("address add {}/24 dev san0\n", Self::address(*group)))?;
-        }
+        GROUPS[1..].iter().try_for_each(|group| set_address(lab, address(*group), true))?;
         // A portal listens in the namespace of the thread that makes it.
         namespace.run(|| GROUPS.into_iter().try_for_each(|group| lio.make_portal_group(group, disk.lun)))?;
         Ok(lio)
@@ -70,25 +63,25 @@ impl Lio {
         set(&format!("{UNIT}/alua/group{group}/alua_access_state"), &(access as u8).to_string())
     }
 
-    /// From now on logins need CHAP. Each pair is a user and its secret.
+    /// From now on the first vHBA's logins need CHAP. Each pair is a user and its secret.
     pub fn require_chap(&self, initiator: (&str, &str), target: (&str, &str)) -> Result<()> {
         for group in GROUPS {
             let at = format!("{}/tpgt_{group}", self.target);
             let (users, secrets) = (["userid", "userid_mutual"], ["password", "password_mutual"]);
             let values = users.into_iter().zip([initiator.0, target.0]);
             for (key, value) in values.chain(secrets.into_iter().zip([initiator.1, target.1])) {
-                set(&format!("{at}/acls/{}/auth/{key}", self.initiator), value)?;
+                set(&format!("{at}/acls/{}/auth/{key}", self.initiators[0]), value)?;
             }
             set(&format!("{at}/attrib/authentication"), "1")?;
         }
         Ok(())
     }
 
-    /// The portal groups at which the vHBA has a session.
+    /// The portal groups at which the first vHBA has a session.
     pub fn sessions(&self) -> Result<Vec<u8>> {
         let mut groups = Vec::new();
         for group in GROUPS {
-            let info = format!("{ROOT}/{}/tpgt_{group}/acls/{}/info", self.target, self.initiator);
+            let info = format!("{ROOT}/{}/tpgt_{group}/acls/{}/info", self.target, self.initiators[0]);
             groups.extend(std::fs::read_to_string(info)?.contains("TARG_SESS_STATE_LOGGED_IN").then_some(group));
         }
         Ok(groups)
@@ -107,8 +100,7 @@ impl Lio {
 
     fn make_portal_group(&mut self, group: u8, lun: u16) -> Result<()> {
         let (alua, at) = (format!("{UNIT}/alua/group{group}"), format!("{}/tpgt_{group}", self.target));
-        let (port, acl) = (format!("{at}/lun/lun_{lun}"), format!("{at}/acls/{}", self.initiator));
-        let (mapped, portal) = (format!("{acl}/lun_{lun}"), format!("{at}/np/{}:{PORT}", Self::address(group)));
+        let (port, portal) = (format!("{at}/lun/lun_{lun}"), format!("{at}/np/{}:{PORT}", address(group)));
         self.make(&alua)?;
         set(&format!("{alua}/tg_pt_gp_id"), &group.to_string())?;
         set(&format!("{alua}/nonop_delay_msecs"), "0")?;
@@ -116,9 +108,13 @@ impl Lio {
         self.make(&port)?;
         self.link(UNIT, &port)?;
         set(&format!("{port}/alua_tg_pt_gp"), &format!("group{group}"))?;
-        self.make(&acl)?;
-        self.make(&mapped)?;
-        self.link(&port, &mapped)?;
+        for initiator in self.initiators.clone() {
+            let acl = format!("{at}/acls/{initiator}");
+            let mapped = format!("{acl}/lun_{lun}");
+            self.make(&acl)?;
+            self.make(&mapped)?;
+            self.link(&port, &mapped)?;
+        }
         self.make(&portal)?;
         set(&format!("{at}/attrib/authentication"), "0")?;
         set(&format!("{at}/enable"), "1")

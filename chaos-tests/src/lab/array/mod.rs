@@ -1,20 +1,22 @@
 //! The arrays of the lab's SAN: real iSCSI targets, on a machine of their own.
 //!
-//! Most tests use tgt ([`Array`]). The others show one disk to one vHBA, for the tests that compare arrays.
+//! Most tests use tgt ([`Array`]). Any [`Make`] can show one disk, for the tests that compare arrays.
 
 mod istgt;
 mod lio;
 mod slowness;
 mod tgt;
 
+use std::any::Any;
 use std::fs::File;
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 
 use super::Lab;
-use super::layout::ARRAY_NAME;
+use super::layout::{ARRAY, ARRAY_NAME};
 pub use istgt::Istgt;
 pub use lio::{Access, Lio};
 pub use slowness::{Slowness, compile_shim};
@@ -35,12 +37,23 @@ pub enum Make {
     Lio,
 }
 
+impl Make {
+    /// The array runs until the value is dropped.
+    pub fn start(self, lab: &Lab, disk: &Disk) -> Result<Box<dyn Any>> {
+        Ok(match self {
+            Self::Tgt => Box::new(Array::with_disk(lab, disk)?),
+            Self::Istgt => Box::new(Istgt::start(lab, disk)?),
+            Self::Lio => Box::new(Lio::start(lab, disk)?),
+        })
+    }
+}
+
 /// The one disk of an array, and who gets it.
 pub struct Disk {
     pub target: &'static str,
     pub lun: u16,
     pub octets: u64,
-    pub wwpn: String,
+    pub wwpns: Vec<String>,
     pub slowness: Option<Slowness>,
 }
 
@@ -53,6 +66,17 @@ impl Disk {
         made.with_context(|| format!("could not make the disk {}", medium.display()))?;
         Ok((folder, medium))
     }
+}
+
+/// The array's addresses, from 1 on. It has the first one from the start.
+pub fn address(number: u8) -> Ipv4Addr {
+    Ipv4Addr::from_bits(ARRAY.to_bits() + u32::from(number) - 1)
+}
+
+/// Gives the array a further address, or takes it away: a portal there falls silent.
+pub fn set_address(lab: &Lab, address: Ipv4Addr, has: bool) -> Result<()> {
+    let verb = if has { "replace" } else { "delete" };
+    lab.namespace(ARRAY_NAME).context("this lab has no SAN")?.ip(&format!("address {verb} {address}/24 dev san0\n"))
 }
 
 /// The initiator name that goes with a WWPN (`50:01:…` or 16 hex digits).

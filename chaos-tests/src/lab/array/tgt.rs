@@ -17,7 +17,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use super::{NAME_PREFIX, PORT, STARTS_WITHIN, Slowness, compile_shim, initiator};
+use super::{Disk, NAME_PREFIX, PORT, STARTS_WITHIN, Slowness, compile_shim, initiator};
 use crate::lab::layout::{ARRAY, ARRAY_NAME};
 use crate::lab::requirements::on_path;
 use crate::lab::scenario::wait_until;
@@ -54,6 +54,13 @@ impl Array {
         let log_folder = lab.run_dir().to_owned();
         let mut array = Self { namespace, folder, log_folder, preload, process: None, targets: BTreeMap::new() };
         array.power_on()?;
+        Ok(array)
+    }
+
+    pub(super) fn with_disk(lab: &Lab, disk: &Disk) -> Result<Self> {
+        let mut array = Self::start(lab, disk.slowness)?;
+        array.add_target(disk.target, &[(disk.lun, disk.octets)])?;
+        disk.wwpns.iter().try_for_each(|it| array.admit(disk.target, it))?;
         Ok(array)
     }
 
