@@ -86,7 +86,7 @@ fn what_passes_straight_at_tgt_passes_through_a_vhba() -> Result<()> {
 
 /// Each run has an array of its own, since the suite leaves reservations and settings behind. Not for istgt: it ends the
 /// connection at one of the suite's first commands.
-pub fn compare_at(make: Make) -> Result<()> {
+fn compare_at(make: Make) -> Result<()> {
     in_lab(Layout { san: true, ..Layout::with_servers(1) }, |lab| {
         let cli = lab.start_cluster()?;
         let disk = plan_disk(&cli, &format!("--port {}", port(&[ARRAY])), None)?;
