@@ -6,8 +6,8 @@
 //!                                                            └── LEAVE_AFTER ──▶ the session ends
 //! ```
 //!
-//! Leaving costs a LUN RESET, which disturbs other hosts. So a portal is not left while it is only slow, or while the
-//! whole array is silent.
+//! Leaving costs a LUN RESET, which disturbs other hosts. So a portal is not left while it answers a probe about as
+//! soon as the others do, or while the whole array is silent.
 
 use std::net::SocketAddr;
 use std::os::fd::BorrowedFd;
