@@ -224,6 +224,10 @@ impl Connection {
         self.socket.is_some() && !self.connected
     }
 
+    pub(super) fn was_connected(&self) -> bool {
+        self.connected
+    }
+
     pub(super) fn has_heard(&self) -> bool {
         self.has_heard
     }

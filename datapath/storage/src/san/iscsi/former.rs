@@ -2,7 +2,6 @@
 //! group is unreachable, the session waits: a former home may be logged in there and send its remaining commands until
 //! its lease ends, and the array may still execute the commands that it has received.
 
-use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 
 use twinrail_datapath::Nanos;
@@ -20,6 +19,9 @@ use crate::scsi::{Command, TaskManagement};
 /// back until the former session's commands have ended.
 const CONNECTS_WITHIN: Nanos = 250_000_000;
 
+/// Each poll asks all connections, so their tokens are alike.
+const ANY: u64 = 0;
+
 pub struct SessionAfterFormer {
     /// Has one descriptor for the session's whole life.
     epoll: Epoll,
@@ -29,13 +31,7 @@ pub struct SessionAfterFormer {
 }
 
 enum Phase {
-    /// Logins that end former sessions are under way.
-    Former {
-        logins: Vec<FormerLogin>,
-        began: Nanos,
-        /// The end of the wait for the portals that were not reached.
-        until: Nanos,
-    },
+    Former(FormerLogins),
     Own(Box<IscsiSession>),
     /// The end is still to be told, or has been.
     Over(Option<SessionEnd>),
@@ -49,40 +45,76 @@ impl SessionAfterFormer {
         now: Nanos,
     ) -> Result<Self, SessionEnd> {
         let epoll = Epoll::new().map_err(|error| cannot_wait(&error))?;
-        let open = |(token, Former { portal, until }): (u64, Former)| {
-            let connection = Connection::open(Endpoint { portal, ..endpoint.clone() }, now)?;
-            epoll.add(&connection.fd(), token)?;
-            Ok(FormerLogin {
-                portal,
-                connection,
-                logged_in: false,
-                until,
-                connect_until: until.max(now + CONNECTS_WITHIN),
-            })
-        };
-        let former: std::io::Result<_> = (1..).zip(former).map(open).collect();
-        let logins = former.map_err(|error| cannot_wait(&error))?;
-        let phase = Phase::Former { logins, began: now, until: now };
+        let open = |it| FormerLogin::open(it, &endpoint, &epoll, now);
+        let logins = former.into_iter().map(open).collect::<Result<_, _>>()?;
+        let phase = Phase::Former(FormerLogins { logins, again: Vec::new(), began: now, until: now });
         Ok(Self { epoll, endpoint, portals, phase })
     }
 
-    /// The session of this director, once there is nothing more to wait for.
+    /// Goes on with the former sessions. Returns this director's session once there is nothing more to wait for.
+    fn end_former(&mut self, now: Nanos) -> Result<Option<IscsiSession>, SessionEnd> {
+        let Phase::Former(former) = &mut self.phase else { return Ok(None) };
+        former.poll(&self.portals, now);
+        if former.logins.is_empty()
+            && let Some(next) = former.again.pop()
+        {
+            let login = FormerLogin::open(next, &self.endpoint, &self.epoll, now)?;
+            former.logins.push(FormerLogin { is_last_try: true, ..login });
+        }
+        let is_done = former.logins.is_empty() && now >= former.until;
+        is_done.then(|| self.log_in(now)).transpose()
+    }
+
     fn log_in(&self, now: Nanos) -> Result<IscsiSession, SessionEnd> {
         let session = IscsiSession::open(self.endpoint.clone(), self.portals.clone(), now)?;
         if let Some(fd) = session.fd() {
-            self.epoll.add(&fd, 0).map_err(|error| cannot_wait(&error))?;
+            self.epoll.add(&fd, ANY).map_err(|error| cannot_wait(&error))?;
         }
         Ok(session)
     }
 }
 
+/// Logins that end former sessions.
+struct FormerLogins {
+    logins: Vec<FormerLogin>,
+    /// These are tried again, each alone: logins at two portals of one group may end each other.
+    again: Vec<Former>,
+    began: Nanos,
+    /// The end of the wait for the portals that were not reached.
+    until: Nanos,
+}
+
+impl FormerLogins {
+    fn poll(&mut self, portals: &Portals, now: Nanos) {
+        self.logins.retain_mut(|login| {
+            let (outcome, former) = (login.poll(portals, now), login.former);
+            match outcome {
+                None | Some(Outcome::Ended) => {}
+                Some(Outcome::CutShort) if !login.is_last_try => self.again.push(former),
+                Some(Outcome::CutShort | Outcome::NotReached) => {
+                    let portal = former.portal;
+                    tracing::warn!(%portal, "not reached: a former session there cannot be ended, and is waited for");
+                    self.until = self.until.max(former.until);
+                }
+            }
+            outcome.is_none()
+        });
+    }
+
+    fn next_deadline(&self) -> Option<Nanos> {
+        match self.logins.is_empty() {
+            true => Some(self.until),
+            false => self.logins.iter().filter_map(FormerLogin::next_deadline).min(),
+        }
+    }
+}
+
 /// A login that ends the session which a director may have had there.
 struct FormerLogin {
-    portal: SocketAddr,
+    former: Former,
     connection: Connection,
     logged_in: bool,
-    /// See [`Former::until`].
-    until: Nanos,
+    is_last_try: bool,
     connect_until: Nanos,
 }
 
@@ -91,35 +123,43 @@ struct FormerLogin {
 enum Outcome {
     /// No former session is there any more.
     Ended,
+    /// The array took the connection, and ended it before the login was through.
+    CutShort,
     NotReached,
 }
 
 impl FormerLogin {
+    fn open(former: Former, endpoint: &Endpoint, epoll: &Epoll, now: Nanos) -> Result<Self, SessionEnd> {
+        let connection = Connection::open(Endpoint { portal: former.portal, ..endpoint.clone() }, now);
+        let connection = connection.map_err(|error| cannot_wait(&error))?;
+        epoll.add(&connection.fd(), ANY).map_err(|error| cannot_wait(&error))?;
+        let connect_until = former.until.max(now + CONNECTS_WITHIN);
+        Ok(Self { former, connection, logged_in: false, is_last_try: false, connect_until })
+    }
+
     /// None: it goes on.
     fn poll(&mut self, portals: &Portals, now: Nanos) -> Option<Outcome> {
         let mut events = Vec::new();
         self.connection.poll(now, &mut events);
         if events.contains(&Event::LoggedIn) {
             self.logged_in = true;
-            portals.learn(self.portal, self.connection.engine().agreement());
+            portals.learn(self.former.portal, self.connection.engine().agreement());
             self.connection.engine().log_out(now);
         }
         let late = now >= self.connect_until && self.connection.is_connecting();
         match events.last() {
             Some(Event::Ended(why)) if self.logged_in || says_that_nobody_is_there(why) => Some(Outcome::Ended),
-            Some(Event::Ended(_)) => Some(self.not_reached()),
-            _ => late.then(|| self.not_reached()),
+            Some(Event::Ended(Failure::Closed | Failure::Connection { .. })) if self.connection.was_connected() => {
+                Some(Outcome::CutShort)
+            }
+            Some(Event::Ended(_)) => Some(Outcome::NotReached),
+            _ => late.then_some(Outcome::NotReached),
         }
     }
 
     fn next_deadline(&self) -> Option<Nanos> {
         let connecting = self.connection.is_connecting().then_some(self.connect_until);
         self.connection.next_deadline().into_iter().chain(connecting).min()
-    }
-
-    fn not_reached(&self) -> Outcome {
-        tracing::warn!(portal = %self.portal, "not reached: a former session there cannot be ended, and is waited for");
-        Outcome::NotReached
     }
 }
 
@@ -133,42 +173,34 @@ impl Session for SessionAfterFormer {
     fn submit(&mut self, tag: Tag, command: Command, now: Nanos) -> Result<(), Refused> {
         match &mut self.phase {
             Phase::Own(session) => session.submit(tag, command, now),
-            Phase::Former { .. } | Phase::Over(_) => Err(Refused { command, why: NotTaken::NotOpen }),
+            Phase::Former(_) | Phase::Over(_) => Err(Refused { command, why: NotTaken::NotOpen }),
         }
     }
 
     fn manage(&mut self, tag: Tag, request: TaskManagement, now: Nanos) -> Result<(), NotTaken> {
         match &mut self.phase {
             Phase::Own(session) => session.manage(tag, request, now),
-            Phase::Former { .. } | Phase::Over(_) => Err(NotTaken::NotOpen),
+            Phase::Former(_) | Phase::Over(_) => Err(NotTaken::NotOpen),
         }
     }
 
     fn poll(&mut self, now: Nanos, into: &mut Vec<Report>) {
-        if let Phase::Former { logins, until, .. } = &mut self.phase {
-            logins.retain_mut(|it| {
-                let outcome = it.poll(&self.portals, now);
-                if outcome == Some(Outcome::NotReached) {
-                    *until = it.until.max(*until);
-                }
-                outcome.is_none()
-            });
-            if logins.is_empty() && now >= *until {
-                let session = self.log_in(now);
-                self.phase = session.map_or_else(|end| Phase::Over(Some(end)), |it| Phase::Own(Box::new(it)));
-            }
+        match self.end_former(now) {
+            Ok(None) => {}
+            Ok(Some(session)) => self.phase = Phase::Own(Box::new(session)),
+            Err(end) => self.phase = Phase::Over(Some(end)),
         }
         match &mut self.phase {
             Phase::Own(session) => session.poll(now, into),
             Phase::Over(end) => into.extend(end.take().map(Report::Ended)),
-            Phase::Former { .. } => {}
+            Phase::Former(_) => {}
         }
     }
 
     fn log_out(&mut self, now: Nanos) {
         match &mut self.phase {
             Phase::Own(session) => session.log_out(now),
-            Phase::Former { .. } => self.phase = Phase::Over(Some(SessionEnd::LoggedOut)),
+            Phase::Former(_) => self.phase = Phase::Over(Some(SessionEnd::LoggedOut)),
             Phase::Over(_) => {}
         }
     }
@@ -183,7 +215,7 @@ impl Session for SessionAfterFormer {
         match &self.phase {
             Phase::Own(session) => session.unanswered_since(),
             // Nothing has been heard of its own portal yet.
-            Phase::Former { began, .. } => Some(*began),
+            Phase::Former(former) => Some(former.began),
             Phase::Over(_) => None,
         }
     }
@@ -195,8 +227,7 @@ impl Session for SessionAfterFormer {
     fn next_deadline(&self) -> Option<Nanos> {
         match &self.phase {
             Phase::Own(session) => session.next_deadline(),
-            Phase::Former { logins, until, .. } if logins.is_empty() => Some(*until),
-            Phase::Former { logins, .. } => logins.iter().filter_map(FormerLogin::next_deadline).min(),
+            Phase::Former(former) => former.next_deadline(),
             Phase::Over(end) => end.as_ref().map(|_| 0),
         }
     }

@@ -59,14 +59,20 @@ struct OfVhba {
     preferred: Option<SocketAddr>,
     /// When its first login began. Nothing is known of sessions before that.
     known_since: Option<Nanos>,
-    /// When its last session was admitted.
-    logged_in: Option<Nanos>,
-    /// Since when its sessions at these portals have been silent. [`Nanos::MAX`]: one is open.
-    left: BTreeMap<SocketAddr, Nanos>,
+    /// Its earlier sessions were ended or waited for before this one.
+    last: Option<LastSession>,
     /// When portals refused it.
     refused: BTreeMap<SocketAddr, Nanos>,
     /// The target port group (SCSI's, not iSCSI's portal group) of each portal for each LUN.
     groups: BTreeMap<SocketAddr, BTreeMap<Lun, u16>>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct LastSession {
+    portal: SocketAddr,
+    admitted: Nanos,
+    /// [`Nanos::MAX`]: it is open.
+    silent_since: Nanos,
 }
 
 /// Four times what a director carries. Beyond that all is forgotten, and learnt again.
@@ -152,14 +158,13 @@ impl Portals {
     }
 
     pub(super) fn enter(&self, vhba: SessionId, portal: SocketAddr, now: Nanos) {
-        let mut known = lock(&self.known);
-        let own = known.of(vhba);
-        own.logged_in = Some(now);
-        own.left.insert(portal, Nanos::MAX);
+        lock(&self.known).of(vhba).last = Some(LastSession { portal, admitted: now, silent_since: Nanos::MAX });
     }
 
     pub(super) fn leave(&self, vhba: SessionId, portal: SocketAddr, silent_since: Nanos) {
-        lock(&self.known).of(vhba).left.insert(portal, silent_since);
+        if let Some(last) = lock(&self.known).of(vhba).last.as_mut().filter(|it| it.portal == portal) {
+            last.silent_since = silent_since;
+        }
     }
 
     /// See [`Offer::md5_only`](super::login::Offer::md5_only).
@@ -181,17 +186,19 @@ impl Portals {
         lock(&self.known).stopped_after = Some(stopped_after);
     }
 
-    /// Where a session may be that a login at `place` does not end: one of this director at another of its portals, or one
-    /// of a former home. This director has been the vHBA's home `since` then.
+    /// Where a session may be that a login at `place` does not end: this director's last one, or one of a former
+    /// home. This director has been the vHBA's home `since` then.
     pub(super) fn former_of(&self, place: &Place, since: Nanos, now: Nanos) -> Vec<Former> {
         let mut known = lock(&self.known);
         let since = since.max(*known.of(place.vhba).known_since.get_or_insert(now));
         let stopped = since.saturating_add(known.stopped_after.unwrap_or(USUAL).as_nanos() as Nanos);
-        let (own, group) = (&known.vhbas[&place.vhba], known.groups.get(&place.portal));
-        let of_others = known.others.iter().filter(|_| now < stopped || own.logged_in < Some(since));
+        let (last, group) = (known.vhbas[&place.vhba].last, known.groups.get(&place.portal));
+        let is_takeover = now < stopped || last.is_none_or(|it| it.admitted < since);
+        let last_at = |portal: &SocketAddr| last.filter(|it| it.portal == *portal);
+        let own = place.others.iter().filter(|it| is_takeover || last_at(it).is_some());
         let is_apart = |it: &&SocketAddr| **it != place.portal && (group.is_none() || known.groups.get(it) != group);
-        let apart: BTreeSet<&SocketAddr> = place.others.iter().chain(of_others).filter(is_apart).collect();
-        let settled = |portal| own.left.get(portal).map_or(0, |left| now.min(*left) + SETTLED_AFTER);
+        let apart: BTreeSet<_> = own.chain(known.others.iter().filter(|_| is_takeover)).filter(is_apart).collect();
+        let settled = |portal| last_at(portal).map_or(0, |it| now.min(it.silent_since) + SETTLED_AFTER);
         apart.into_iter().map(|portal| Former { portal: *portal, until: stopped.max(settled(portal)) }).collect()
     }
 }

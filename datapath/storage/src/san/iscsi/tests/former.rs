@@ -55,3 +55,28 @@ fn a_former_home_s_session_is_ended_however_late_the_first_login_comes() {
     world.log_in();
     assert_eq!(world.log, ["b in", "b out", "a in"]);
 }
+
+#[test]
+fn a_hung_portal_is_waited_for_only_where_a_session_may_be() {
+    let mut world = World::new(&[1, 2], 2);
+    world.log_in();
+    world.pass(2_000);
+    world.portals[0].stalled = usize::MAX;
+    world.san.portals.fail(world.portals[0].address(), world.now);
+    assert!(world.log_in() >= 15_000, "its last session was there");
+    let took = world.log_in();
+    assert!(took < 200, "{took} ms, though its last session was at the other one");
+    assert!(world.take_over() >= 15_000, "a former home's session may be there");
+}
+
+/// Logins of one identity at two portals of one group end each other.
+#[test]
+fn a_login_that_the_array_cuts_short_is_tried_once_more() {
+    for (closes, time, log) in [(1, 0..300, "c in, c out, b in, b out, a in"), (2, 1_650..1_900, "c in, c out, a in")] {
+        let mut world = World::new(&[1, 2, 2], 1);
+        world.portals[1].closes = closes;
+        let took = world.take_over();
+        assert!(time.contains(&took), "{closes}: {took} ms");
+        assert_eq!(world.log.join(", "), log);
+    }
+}

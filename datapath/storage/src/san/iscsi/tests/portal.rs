@@ -16,13 +16,15 @@ pub struct Portal {
     pub accepted: usize,
     /// So many of its first connections get no answers.
     pub stalled: usize,
+    /// So many of its next connections are closed at once.
+    pub closes: usize,
 }
 
 impl Portal {
     pub fn new(name: char, group: u16) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         listener.set_nonblocking(true).unwrap();
-        Self { name, group, listener, connections: Vec::new(), blocker: None, accepted: 0, stalled: 0 }
+        Self { name, group, listener, connections: Vec::new(), blocker: None, accepted: 0, stalled: 0, closes: 0 }
     }
 
     pub fn address(&self) -> SocketAddr {
@@ -41,6 +43,10 @@ impl Portal {
             return;
         }
         while let Ok((stream, _)) = self.listener.accept() {
+            if let Some(left) = self.closes.checked_sub(1) {
+                self.closes = left;
+                continue;
+            }
             stream.set_nonblocking(true).unwrap();
             stream.set_nodelay(true).unwrap();
             self.connections.push((stream, Peer::new(&format!("TargetPortalGroupTag={}", self.group))));
