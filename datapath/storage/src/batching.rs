@@ -1,6 +1,6 @@
 //! Batching under a deep queue. A thread with a high priority interrupts whoever sends it a command or a response, so
-//! on a busy processor it handles them one at a time. While a queue is deep, the thread waits for its turn instead
-//! (SCHED_BATCH), and then finds several. On an idle processor it runs at once either way.
+//! on a busy processor it handles them one at a time. While a queue is deep, the thread yields before it waits, and
+//! does not interrupt others when it wakes (SCHED_BATCH). It then finds several. On an idle processor neither delays it.
 
 use twinrail_datapath::Nanos;
 use twinrail_datapath_sys::set_batching;
@@ -18,8 +18,8 @@ pub struct Batching {
 }
 
 impl Batching {
-    /// Before each wait. `depth`: the commands in flight of the busiest vHBA.
-    pub fn follow(&mut self, depth: usize, now: Nanos) {
+    /// `depth`: the commands in flight of the busiest vHBA, or of the thread's client.
+    pub fn before_wait(&mut self, depth: usize, now: Nanos) {
         if depth >= DEEP {
             self.until = now + DEEP_FOR;
         }
@@ -28,6 +28,9 @@ impl Batching {
             && let Err(error) = set_batching(is_wanted)
         {
             tracing::debug!(%error, "a thread keeps its scheduling policy");
+        }
+        if is_wanted {
+            std::thread::yield_now();
         }
     }
 }
@@ -46,7 +49,7 @@ mod tests {
     fn a_thread_batches_while_its_queue_is_deep() {
         let mut batching = Batching::default();
         let policies = [(DEEP - 1, 0), (DEEP, 1), (0, DEEP_FOR), (1, DEEP_FOR + 1)].map(|(depth, now)| {
-            batching.follow(depth, now);
+            batching.before_wait(depth, now);
             policy()
         });
         assert_eq!(policies, ["0", "3", "3", "0"]);

@@ -14,7 +14,7 @@ use crate::batching::Batching;
 use crate::commands::Initiator;
 use crate::commands::initiator::Effect;
 use crate::commands::tcp::TcpInitiator;
-use crate::nbd::Ticket;
+use crate::nbd::{Replies, Ticket};
 
 const RAILS: u64 = 0;
 const WAKE: u64 = 1;
@@ -94,7 +94,7 @@ impl Thread {
 
     fn wait(&mut self, events: &mut Events, deadline: Option<Nanos>) -> io::Result<()> {
         let began = awake_ns();
-        self.batching.follow(self.engine.in_flight(), began);
+        self.batching.before_wait(self.engine.in_flight(), began);
         let look = || {
             std::thread::yield_now();
             self.epoll.wait(events, Some(Duration::ZERO)).is_ok() && events.iter().next().is_some()
@@ -137,9 +137,10 @@ impl Thread {
         for effect in self.effects.drain(..) {
             self.engine.effect(effect, now);
         }
+        let mut replies = Replies::default();
         while let Some((ticket, result)) = self.engine.next_finished(now) {
             busy = true;
-            ticket.complete(result);
+            replies.add(ticket, result);
         }
         Ok(busy || self.engine.is_behind(self.rails.initiator()))
     }

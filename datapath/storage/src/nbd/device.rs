@@ -36,21 +36,48 @@ impl Ticket {
 
     /// A READ is answered with exactly the octets that it asked for, other requests without data. Never waits. When the
     /// client is gone, nothing happens.
-    pub fn complete(mut self, result: Result<Bytes, Errno>) {
-        self.answer(result);
-    }
-
-    fn answer(&mut self, result: Result<Bytes, Errno>) {
-        match self.to.take() {
-            Some(To::Client(connection, tag)) => connection.complete(tag, result),
-            Some(To::Caller(answer)) => answer(result),
-            None => {}
-        }
+    pub fn complete(self, result: Result<Bytes, Errno>) {
+        Replies::default().add(self, result);
     }
 }
 
 impl Drop for Ticket {
     fn drop(&mut self) {
-        self.answer(Err(Errno::Io));
+        if let Some(to) = self.to.take() {
+            Replies::default().answer(to, Err(Errno::Io));
+        }
+    }
+}
+
+/// Completes several tickets. Each client's replies go out together when this is dropped, which wakes the client once.
+#[derive(Default)]
+pub struct Replies {
+    clients: Vec<Arc<Connection>>,
+}
+
+impl Replies {
+    /// See [`Ticket::complete`].
+    pub fn add(&mut self, mut ticket: Ticket, result: Result<Bytes, Errno>) {
+        if let Some(to) = ticket.to.take() {
+            self.answer(to, result);
+        }
+    }
+
+    fn answer(&mut self, to: To, result: Result<Bytes, Errno>) {
+        match to {
+            To::Caller(answer) => answer(result),
+            To::Client(client, tag) => {
+                client.complete(tag, result);
+                if !self.clients.iter().any(|it| Arc::ptr_eq(it, &client)) {
+                    self.clients.push(client);
+                }
+            }
+        }
+    }
+}
+
+impl Drop for Replies {
+    fn drop(&mut self) {
+        self.clients.iter().for_each(|it| it.send_replies());
     }
 }

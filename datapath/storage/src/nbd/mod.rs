@@ -25,7 +25,7 @@ pub mod scsi;
 mod server;
 mod wire;
 
-pub use device::{BlockDevice, Ticket};
+pub use device::{BlockDevice, Replies, Ticket};
 pub use engine::{End, Engine, Output, Tag};
 pub use errno::Errno;
 pub use export::{Export, ExportError, Exports};

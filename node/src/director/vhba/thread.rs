@@ -79,7 +79,7 @@ impl Carrier {
     pub fn run(mut self, mut waiter: Waiter) -> io::Result<()> {
         let mut batching = Batching::default();
         while !self.shared.is_stopped() {
-            batching.follow(self.place.targets.take_deepest(), self.place.clock.now());
+            batching.before_wait(self.place.targets.take_deepest(), self.place.clock.now());
             // What may not be read or done now would end each wait at once.
             match self.right() {
                 Right::Wait => waiter.wait_for_bell(self.place.clock.now() + self.longest_wait())?,

@@ -147,6 +147,11 @@ impl Engine {
         !self.requests.is_empty()
     }
 
+    /// Requests that have no reply yet.
+    pub fn in_flight(&self) -> usize {
+        self.in_flight.len()
+    }
+
     /// The export that the client has chosen.
     pub fn export(&self) -> Option<usize> {
         match self.phase {

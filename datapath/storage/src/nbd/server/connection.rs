@@ -5,8 +5,9 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use bytes::Bytes;
-use twinrail_datapath_sys::{EventFd, Interest, wait_ready};
+use twinrail_datapath_sys::{EventFd, Interest, awake_ns, wait_ready};
 
+use crate::batching::Batching;
 use crate::lock;
 use crate::nbd::{BlockDevice, End, Engine, Errno, Exports, Tag, Ticket};
 
@@ -33,6 +34,8 @@ struct State {
     engine: Engine,
     /// The thread is handing requests over, and will send what they bring itself.
     corked: bool,
+    /// What the thread's last wait was told.
+    waits_for_input: bool,
     stop: bool,
 }
 
@@ -49,7 +52,7 @@ impl Connection {
         devices: Vec<Arc<dyn BlockDevice>>,
     ) -> io::Result<(Arc<Self>, JoinHandle<()>)> {
         stream.set_nonblocking(true)?;
-        let state = State { engine: Engine::new(exports), corked: false, stop: false };
+        let state = State { engine: Engine::new(exports), corked: false, waits_for_input: true, stop: false };
         let connection = Arc::new(Self { stream, wake: EventFd::new()?, state: Mutex::new(state) });
         let for_thread = Arc::clone(&connection);
         let run = move || for_thread.run(&devices);
@@ -67,16 +70,18 @@ impl Connection {
         lock(&self.state).engine.update(Arc::clone(exports));
     }
 
-    /// Called by the thread that completed the request.
+    /// Called by the thread that completed the request, which then calls [`Connection::send_replies`].
     pub fn complete(&self, tag: Tag, result: Result<Bytes, Errno>) {
+        lock(&self.state).engine.complete(tag, result);
+    }
+
+    pub fn send_replies(&self) {
         let mut state = lock(&self.state);
-        let wanted = state.engine.wants_input();
-        state.engine.complete(tag, result);
         if state.corked {
             return;
         }
         let broken = state.send(&self.stream).is_err();
-        let more = state.engine.has_requests() || state.engine.wants_input() != wanted;
+        let more = state.engine.has_requests() || state.engine.wants_input() != state.waits_for_input;
         let left = !state.engine.output().is_empty() || state.engine.end().is_some();
         drop(state);
         if broken || more || left {
@@ -96,7 +101,10 @@ impl Connection {
     }
 
     fn serve(self: &Arc<Self>, devices: &[Arc<dyn BlockDevice>], room: &mut [u8]) -> io::Result<End> {
+        let mut batching = Batching::default();
         loop {
+            let in_flight = lock(&self.state).engine.in_flight();
+            batching.before_wait(in_flight, awake_ns());
             let interest = match self.next()? {
                 Next::Wait(interest) => interest,
                 Next::End(End::Shutdown) => return self.farewell(),
@@ -128,10 +136,11 @@ impl Connection {
         }
         state.send(&self.stream)?;
         let write = !state.engine.output().is_empty();
+        state.waits_for_input = state.engine.wants_input();
         Ok(match state.engine.end() {
             Some(End::Shutdown) => Next::End(End::Shutdown),
             Some(end) if !write => Next::End(end.clone()),
-            _ => Next::Wait(Interest { read: state.engine.wants_input(), write }),
+            _ => Next::Wait(Interest { read: state.waits_for_input, write }),
         })
     }
 

@@ -9,7 +9,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
 use twinrail_storage::nbd::{
-    Export, MemoryDevice, Offer, Owner, Request, Server, ServerConfig, ServerError, SocketError, Ticket,
+    Export, MemoryDevice, Offer, Owner, Replies, Request, Server, ServerConfig, ServerError, SocketError, Ticket,
 };
 
 use super::support::{Holding, attach, config, error_of, export, octets, request};
@@ -32,6 +32,27 @@ fn reply(stream: &mut UnixStream) -> ([u8; 16], u64) {
 
 fn next(receiver: &Receiver<(Request, Ticket)>) -> (Request, Ticket) {
     receiver.recv_timeout(Duration::from_secs(20)).expect("a request")
+}
+
+#[test]
+fn replies_that_go_out_together_reach_every_client_and_let_a_full_one_go_on() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (server, receiver) = holding(&folder.path().join("s"));
+    let (mut full, mut other) = (attach(server.path(), "disk"), attach(server.path(), "disk"));
+    let most = twinrail_storage::nbd::limits::REQUESTS as u64;
+    full.write_all(&(0..most).flat_map(|cookie| request(0, 3, cookie, 0, 0)).collect::<Vec<_>>()).expect("sent");
+    let mut held: Vec<_> = (0..most).map(|_| next(&receiver).1).collect();
+    other.write_all(&request(0, 3, 9, 0, 0)).expect("sent");
+    let of_other = next(&receiver).1;
+    // The full client's thread stops reading.
+    std::thread::sleep(Duration::from_millis(50));
+    full.write_all(&request(0, 3, most, 0, 0)).expect("sent");
+    let mut replies = Replies::default();
+    [held.remove(0), of_other, held.remove(0)].into_iter().for_each(|it| replies.add(it, Ok(Default::default())));
+    drop(replies);
+    assert_eq!([reply(&mut full).1, reply(&mut full).1, reply(&mut other).1], [0, 1, 9]);
+    drop(next(&receiver));
+    assert_eq!(reply(&mut full).1, most);
 }
 
 #[test]
