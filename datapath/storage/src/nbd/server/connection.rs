@@ -39,8 +39,10 @@ struct State {
     stop: bool,
 }
 
-/// What the thread waits for next.
+/// What the thread does next.
 enum Next {
+    /// Replies that went out have made room for requests that had come before.
+    HandOver,
     Wait(Interest),
     End(End),
 }
@@ -106,6 +108,10 @@ impl Connection {
             let in_flight = lock(&self.state).engine.in_flight();
             batching.before_wait(in_flight, awake_ns());
             let interest = match self.next()? {
+                Next::HandOver => {
+                    self.hand_over(devices);
+                    continue;
+                }
                 Next::Wait(interest) => interest,
                 Next::End(End::Shutdown) => return self.farewell(),
                 Next::End(end) => return Ok(end),
@@ -140,6 +146,7 @@ impl Connection {
         Ok(match state.engine.end() {
             Some(End::Shutdown) => Next::End(End::Shutdown),
             Some(end) if !write => Next::End(end.clone()),
+            _ if state.engine.has_requests() && state.engine.export().is_some() => Next::HandOver,
             _ => Next::Wait(Interest { read: state.waits_for_input, write }),
         })
     }

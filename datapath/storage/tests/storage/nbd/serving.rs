@@ -9,7 +9,8 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::{Duration, Instant};
 
 use twinrail_storage::nbd::{
-    Export, MemoryDevice, Offer, Owner, Replies, Request, Server, ServerConfig, ServerError, SocketError, Ticket,
+    BlockDevice, Export, MemoryDevice, Offer, Owner, Replies, Request, Server, ServerConfig, ServerError, SocketError,
+    Ticket,
 };
 
 use super::support::{Holding, attach, config, error_of, export, octets, request};
@@ -53,6 +54,33 @@ fn replies_that_go_out_together_reach_every_client_and_let_a_full_one_go_on() {
     assert_eq!([reply(&mut full).1, reply(&mut full).1, reply(&mut other).1], [0, 1, 9]);
     drop(next(&receiver));
     assert_eq!(reply(&mut full).1, most);
+}
+
+/// Answers small reads at once.
+struct HoldingLarge(Holding);
+
+impl BlockDevice for HoldingLarge {
+    fn submit(&self, request: Request, ticket: Ticket) {
+        match request {
+            Request::Read { length: 512, .. } => ticket.complete(Ok(vec![0; 512].into())),
+            _ => self.0.submit(request, ticket),
+        }
+    }
+}
+
+#[test]
+fn a_request_that_waited_for_room_begins_when_a_reply_has_gone_out() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (sender, receiver) = channel();
+    let offer = Offer { export: Export::plain("disk", 32 << 20, 512), device: Arc::new(HoldingLarge(Holding(sender))) };
+    let server = Server::start(&config(&folder.path().join("s")), vec![offer]).expect("a server");
+    let mut client = attach(server.path(), "disk");
+    // The first three reach the limit of 64 MiB.
+    let reads =
+        (0..).zip([32 << 20, (32 << 20) - 512, 512, 1024]).flat_map(|(it, length)| request(0, 0, it, 0, length));
+    client.write_all(&reads.collect::<Vec<_>>()).expect("sent");
+    let held: Vec<_> = (0..3).map(|_| next(&receiver)).collect();
+    assert_eq!(held[2].0, Request::Read { offset: 0, length: 1024 });
 }
 
 #[test]
