@@ -16,7 +16,7 @@ use crate::san::{NotTaken, Refused, Report, Session, SessionEnd, Tag};
 use crate::scsi::{Command, TaskManagement};
 
 /// A portal has at least so long to take a connection. The login itself has its usual time, since an array may hold it
-/// back until the former session's commands have ended.
+/// back until the former session's commands have ended. Where that has been waited for before, the first answer too must come in this time.
 const CONNECTS_WITHIN: Nanos = 250_000_000;
 
 /// Each poll asks all connections, so their tokens are alike.
@@ -55,6 +55,7 @@ impl SessionAfterFormer {
     fn end_former(&mut self, now: Nanos) -> Result<Option<IscsiSession>, SessionEnd> {
         let Phase::Former(former) = &mut self.phase else { return Ok(None) };
         former.poll(&self.portals, now);
+        former.again.retain(|it| it.until > Some(now));
         if former.logins.is_empty()
             && let Some(next) = former.again.pop()
         {
@@ -77,7 +78,7 @@ impl SessionAfterFormer {
 /// Logins that end former sessions.
 struct FormerLogins {
     logins: Vec<FormerLogin>,
-    /// These are tried again, each alone: logins at two portals of one group may end each other.
+    /// Logins at two portals of one group may end each other. These are tried again one by one, while their wait lasts.
     again: Vec<Former>,
     began: Nanos,
     /// The end of the wait for the portals that were not reached.
@@ -90,11 +91,11 @@ impl FormerLogins {
             let (outcome, former) = (login.poll(portals, now), login.former);
             match outcome {
                 None | Some(Outcome::Ended) => {}
-                Some(Outcome::CutShort) if !login.is_last_try => self.again.push(former),
+                Some(Outcome::CutShort) if !login.is_last_try && former.until > Some(now) => self.again.push(former),
                 Some(Outcome::CutShort | Outcome::NotReached) => {
                     let portal = former.portal;
                     tracing::warn!(%portal, "not reached: a former session there cannot be ended, and is waited for");
-                    self.until = self.until.max(former.until);
+                    self.until = self.until.max(former.until.unwrap_or(now));
                 }
             }
             outcome.is_none()
@@ -133,7 +134,7 @@ impl FormerLogin {
         let connection = Connection::open(Endpoint { portal: former.portal, ..endpoint.clone() }, now);
         let connection = connection.map_err(|error| cannot_wait(&error))?;
         epoll.add(&connection.fd(), ANY).map_err(|error| cannot_wait(&error))?;
-        let connect_until = former.until.max(now + CONNECTS_WITHIN);
+        let connect_until = former.until.unwrap_or(now).max(now + CONNECTS_WITHIN);
         Ok(Self { former, connection, logged_in: false, is_last_try: false, connect_until })
     }
 
@@ -146,7 +147,7 @@ impl FormerLogin {
             portals.learn(self.former.portal, self.connection.engine().agreement());
             self.connection.engine().log_out(now);
         }
-        let late = now >= self.connect_until && self.connection.is_connecting();
+        let late = self.give_up_at().is_some_and(|it| now >= it);
         match events.last() {
             Some(Event::Ended(why)) if self.logged_in || says_that_nobody_is_there(why) => Some(Outcome::Ended),
             Some(Event::Ended(Failure::Closed | Failure::Connection { .. })) if self.connection.was_connected() => {
@@ -158,8 +159,12 @@ impl FormerLogin {
     }
 
     fn next_deadline(&self) -> Option<Nanos> {
-        let connecting = self.connection.is_connecting().then_some(self.connect_until);
-        self.connection.next_deadline().into_iter().chain(connecting).min()
+        self.connection.next_deadline().into_iter().chain(self.give_up_at()).min()
+    }
+
+    fn give_up_at(&self) -> Option<Nanos> {
+        let is_hurried = self.former.until.is_none() && !self.connection.has_heard();
+        (self.connection.is_connecting() || is_hurried).then_some(self.connect_until)
     }
 }
 

@@ -34,8 +34,8 @@ pub(super) struct Place {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Former {
     pub portal: SocketAddr,
-    /// If it is not reached, the new session waits until then.
-    pub until: Nanos,
+    /// If it is not reached, the new session waits until then. None: an earlier login has ended what was there, or has waited for it.
+    pub until: Option<Nanos>,
 }
 
 #[derive(Debug, Default)]
@@ -186,20 +186,20 @@ impl Portals {
         lock(&self.known).stopped_after = Some(stopped_after);
     }
 
-    /// Where a session may be that a login at `place` does not end: this director's last one, or one of a former
-    /// home. This director has been the vHBA's home `since` then.
+    /// Where a session may be that a login at `place` does not end: one of this director at another of its portals, or one
+    /// of a former home. This director has been the vHBA's home `since` then.
     pub(super) fn former_of(&self, place: &Place, since: Nanos, now: Nanos) -> Vec<Former> {
         let mut known = lock(&self.known);
         let since = since.max(*known.of(place.vhba).known_since.get_or_insert(now));
         let stopped = since.saturating_add(known.stopped_after.unwrap_or(USUAL).as_nanos() as Nanos);
         let (last, group) = (known.vhbas[&place.vhba].last, known.groups.get(&place.portal));
         let is_takeover = now < stopped || last.is_none_or(|it| it.admitted < since);
-        let last_at = |portal: &SocketAddr| last.filter(|it| it.portal == *portal);
-        let own = place.others.iter().filter(|it| is_takeover || last_at(it).is_some());
+        let of_others = known.others.iter().filter(|_| is_takeover);
         let is_apart = |it: &&SocketAddr| **it != place.portal && (group.is_none() || known.groups.get(it) != group);
-        let apart: BTreeSet<_> = own.chain(known.others.iter().filter(|_| is_takeover)).filter(is_apart).collect();
-        let settled = |portal| last_at(portal).map_or(0, |it| now.min(it.silent_since) + SETTLED_AFTER);
-        apart.into_iter().map(|portal| Former { portal: *portal, until: stopped.max(settled(portal)) }).collect()
+        let apart: BTreeSet<&SocketAddr> = place.others.iter().chain(of_others).filter(is_apart).collect();
+        let settled = |portal| last.filter(|it| it.portal == portal).map(|it| now.min(it.silent_since) + SETTLED_AFTER);
+        let until = |portal| settled(portal).max(is_takeover.then_some(stopped));
+        apart.into_iter().map(|portal| Former { portal: *portal, until: until(*portal) }).collect()
     }
 }
 

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use super::World;
+use super::portal::Portal;
+use crate::san::Report;
 
 #[test]
 fn sessions_at_other_portal_groups_end_before_the_login() {
@@ -57,7 +59,7 @@ fn a_former_home_s_session_is_ended_however_late_the_first_login_comes() {
 }
 
 #[test]
-fn a_hung_portal_is_waited_for_only_where_a_session_may_be() {
+fn a_hung_portal_is_waited_for_once_for_each_session_that_may_be_there() {
     let mut world = World::new(&[1, 2], 2);
     world.log_in();
     world.pass(2_000);
@@ -65,7 +67,12 @@ fn a_hung_portal_is_waited_for_only_where_a_session_may_be() {
     world.san.portals.fail(world.portals[0].address(), world.now);
     assert!(world.log_in() >= 15_000, "its last session was there");
     let took = world.log_in();
-    assert!(took < 200, "{took} ms, though its last session was at the other one");
+    assert!(took < 400, "{took} ms, though its last session was at the other one");
+    world.portals[0].close_all();
+    world.portals[0].stalled = 0;
+    world.log_in();
+    assert_eq!(world.log, ["a in", "a out", "b in"], "the session that was only waited for is ended");
+    world.portals[0].stalled = usize::MAX;
     assert!(world.take_over() >= 15_000, "a former home's session may be there");
 }
 
@@ -79,4 +86,14 @@ fn a_login_that_the_array_cuts_short_is_tried_once_more() {
         assert!(time.contains(&took), "{closes}: {took} ms");
         assert_eq!(world.log.join(", "), log);
     }
+}
+
+#[test]
+fn logins_that_are_cut_short_late_do_not_add_up() {
+    let mut world = World::new(&[1, 2, 3, 4], 1);
+    world.portals[1..].iter_mut().for_each(|it| it.stalled = usize::MAX);
+    world.begin_login();
+    assert_eq!(world.pass(10_000), []);
+    world.portals[1..].iter_mut().for_each(Portal::close_all);
+    assert_eq!(world.pass(200), [Report::LoggedIn]);
 }

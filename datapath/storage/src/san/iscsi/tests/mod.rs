@@ -63,14 +63,18 @@ impl World {
         (0..10_000).find_map(|_| self.step().pop()).expect("the session reports nothing")
     }
 
+    fn begin_login(&mut self) {
+        let identity = Identity { wwpn: "5001438000000001".parse().unwrap(), session: SessionId::of(AdapterId(1)) };
+        self.session = Some(self.san.log_in(identity, self.since, self.now).unwrap());
+    }
+
     /// Tries until it is admitted. Returns the ms that it took.
     fn log_in(&mut self) -> u64 {
-        let identity = Identity { wwpn: "5001438000000001".parse().unwrap(), session: SessionId::of(AdapterId(1)) };
         let start = self.now;
         self.log.clear();
         self.session = None;
         for _ in 0..10 {
-            self.session = Some(self.san.log_in(identity, self.since, self.now).unwrap());
+            self.begin_login();
             if self.next_report() == Report::LoggedIn {
                 return (self.now - start) / MILLISECOND;
             }

@@ -37,6 +37,10 @@ impl Portal {
         self.blocker = Some(TcpStream::connect(self.address()).unwrap());
     }
 
+    pub fn close_all(&mut self) {
+        self.connections.clear();
+    }
+
     /// Answers what has come, and writes down who comes and goes.
     pub fn serve(&mut self, log: &mut Vec<String>) {
         if self.blocker.is_some() {
