@@ -45,13 +45,16 @@ const TRIALS: [Trial; 9] = [
     trial("lab", "lio::", "", 1800),
 ];
 
+/// These run only when they are named: each takes as long as all the others.
+const ON_REQUEST: [Trial; 1] = [trial("lab", "iscsi_test_cu::the_whole_suite_at_lio", "", 4800)];
+
 /// What is run.
 #[derive(Args)]
 pub struct TrialOptions {
     /// The rails that are RDMA in place of what each test says: A, B, AB; empty: none.
     #[arg(long)]
     rails: Option<String>,
-    /// Only these: forwarding, esp, verbs, rdma, rdma_cluster, vhba_check, lio; or a part of one, as in verbs::delivery.
+    /// Only these: forwarding, esp, verbs, rdma, rdma_cluster, vhba_check, lio; or a part of one, as in verbs::delivery. iscsi_test_cu runs only when it is named.
     only: Vec<String>,
 }
 
@@ -68,7 +71,8 @@ impl TrialOptions {
 
 /// Runs them one after the other; whether all passed.
 pub fn run(options: &TrialOptions) -> Result<bool> {
-    let trials: Vec<(&Trial, &str)> = TRIALS.iter().filter_map(|it| Some((it, options.wanted(it)?))).collect();
+    let all = TRIALS.iter().chain(ON_REQUEST.iter().filter(|_| !options.only.is_empty()));
+    let trials: Vec<(&Trial, &str)> = all.filter_map(|it| Some((it, options.wanted(it)?))).collect();
     ensure!(!trials.is_empty(), "there are no such trials: {}", options.only.join(", "));
     let programs = test_programs()?;
     let mut passed = true;

@@ -5,10 +5,12 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::path::Path;
 use std::process::Command;
 use std::sync::Arc;
+use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use twinrail_chaos_tests::lab::array::{Array, Disk, Make, initiator};
 use twinrail_chaos_tests::lab::layout::ARRAY;
+use twinrail_chaos_tests::lab::setting::setting;
 use twinrail_chaos_tests::lab::storage::{PROFILE, SAN, VHBA, plan_disk, port};
 use twinrail_chaos_tests::lab::{Lab, Layout};
 use twinrail_chaos_tests::target::{Target, Vhbas};
@@ -22,6 +24,8 @@ const FIRST: u64 = 0x5001_4380_0000_0001;
 const SECOND: u64 = 0x5001_4380_0000_0002;
 /// With `timeout`: the suite has tests that wait for what does not come.
 const SUITE_SECONDS: &str = "240";
+const EMULATED_SUITE_SECONDS: &str = "2400";
+const ALL: &str = "ALL";
 
 const OF_256_BLOCKS: &str =
     "asks for 256 blocks, which the field of eight bits holds as 0: there is nothing to do, so it succeeds";
@@ -64,7 +68,7 @@ fn libiscsis_suite_agrees_with_the_san_of_files() -> Result<()> {
     let portal = serve(Target::new(TARGET, Arc::new(san)))?;
 
     let names = [FIRST, SECOND].map(|wwpn| format!("naa.{wwpn:016x}"));
-    let (outcomes, text) = run_suite(Command::new("timeout"), &names, &format!("{portal}/{TARGET}"))?;
+    let (outcomes, text) = run_suite(Command::new("timeout"), ALL, &names, &format!("{portal}/{TARGET}"))?;
     let failed = failed(&outcomes);
     println!("{} tests of libiscsi's suite, failed: {failed:?}", outcomes.len());
     let unexplained: Vec<&str> =
@@ -81,12 +85,18 @@ fn libiscsis_suite_agrees_with_the_san_of_files() -> Result<()> {
 #[test]
 #[ignore = "takes minutes: `make test-long` runs it"]
 fn what_passes_straight_at_tgt_passes_through_a_vhba() -> Result<()> {
-    compare_at(Make::Tgt)
+    compare_at(Make::Tgt, ALL)
+}
+
+#[test]
+#[ignore = "takes half an hour: `make test-guest TRIAL=iscsi_test_cu` runs it"]
+fn the_whole_suite_at_lio() -> Result<()> {
+    compare_at(Make::Lio, ALL)
 }
 
 /// Each run has an array of its own, since the suite leaves reservations and settings behind. Not for istgt: it ends the
 /// connection at one of the suite's first commands.
-fn compare_at(make: Make) -> Result<()> {
+pub fn compare_at(make: Make, tests: &str) -> Result<()> {
     in_lab(Layout { san: true, ..Layout::with_servers(1) }, |lab| {
         let cli = lab.start_cluster()?;
         let disk = plan_disk(&cli, &format!("--port {}", port(&[ARRAY])), None)?;
@@ -97,7 +107,9 @@ fn compare_at(make: Make) -> Result<()> {
         let names = wwpns.map(|it| initiator(&it));
         let on = |lab: &Lab, machine| lab.namespace(machine).map(|it| it.command(Path::new("timeout"), &[]));
         let array = make.start(lab, &disk)?;
-        let (straight, _) = run_suite(on(lab, "d1")?, &names, &format!("{ARRAY}/{}", Array::target_name(disk.target)))?;
+        let at_array = format!("{ARRAY}/{}", Array::target_name(disk.target));
+        let (straight, text) = run_suite(on(lab, "d1")?, tests, &names, &at_array)?;
+        ensure!(straight.get("ProutReserve.Simple") == Some(&true), "the array takes no reservation:\n{text}");
         drop(array);
 
         let _array = make.start(lab, &disk)?;
@@ -106,7 +118,7 @@ fn compare_at(make: Make) -> Result<()> {
         lab.stop("s1")?;
         lab.cli("s1")?.run("server leave")?;
         let portal = lab.namespace("s1")?.run(|| serve(target))?;
-        let (through, text) = run_suite(on(lab, "s1")?, &names, &format!("{portal}/{TARGET}"))?;
+        let (through, text) = run_suite(on(lab, "s1")?, tests, &names, &format!("{portal}/{TARGET}"))?;
         let (all, straight, through) = (straight.len(), failed(&straight), failed(&through));
         println!("of {all} tests, failed straight: {straight:?}; through a vHBA: {through:?}");
         let only_through: Vec<&str> = through.iter().filter(|it| !straight.contains(it)).copied().collect();
@@ -123,15 +135,23 @@ fn serve(target: Arc<Target>) -> Result<SocketAddr> {
     Ok(portal)
 }
 
-/// Runs it on LUN 1 of `PORTAL/TARGET`, by the program `timeout`. Returns the outcomes and all that it said.
-fn run_suite(mut timeout: Command, names: &[String; 2], target: &str) -> Result<(BTreeMap<String, bool>, String)> {
+/// Runs these tests on LUN 1 of `PORTAL/TARGET`, by the program `timeout`. Returns the outcomes and all that it said.
+fn run_suite(
+    mut timeout: Command,
+    tests: &str,
+    names: &[String; 2],
+    target: &str,
+) -> Result<(BTreeMap<String, bool>, String)> {
+    let seconds = if setting().emulated { EMULATED_SUITE_SECONDS } else { SUITE_SECONDS };
+    let start = Instant::now();
     let output = timeout
-        .args([SUITE_SECONDS, "iscsi-test-cu", "--dataloss", "--ignore", "--verbose", "--test=ALL"])
+        .args([seconds, "iscsi-test-cu", "--dataloss", "--ignore", "--verbose", "--test", tests])
         .args(["--initiator-name", &names[0], "--initiator-name-2", &names[1]])
         .arg(format!("iscsi://{target}/1"))
         .output()
         .context("cannot run iscsi-test-cu (Debian's libiscsi-bin)")?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    println!("the suite took {} s at {target}", start.elapsed().as_secs());
     ensure!(text.contains("Run Summary"), "the suite did not come to its end:\n{text}");
     Ok((outcomes(&text), text))
 }

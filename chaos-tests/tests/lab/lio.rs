@@ -13,10 +13,14 @@ use twinrail_chaos_tests::lab::setting::load_rest;
 use twinrail_chaos_tests::lab::storage::{PROFILE, SAN, plan_disk, port};
 
 use crate::harness::in_lab;
+use crate::iscsi_test_cu::compare_at;
 use crate::vhba_check::{needs_the_fence, stays_consistent};
 
 const FOLLOWED_WITHIN: Duration = Duration::from_secs(20);
 const TAKEOVERS: usize = 6;
+/// Of libiscsi's suite. Most of the others move megabytes in loops.
+const QUICK_TESTS: &str = "ALL.Inquiry,ALL.ModeSense6,ALL.ReadCapacity*,ALL.ReportSupportedOpcodes,ALL.Prin*,ALL.Prout*,\
+                           ALL.Reserve6,ALL.iSCSITMF,ALL.iSCSIResiduals";
 
 #[test]
 #[ignore = "needs LIO: `make test-guest` runs it"]
@@ -28,6 +32,12 @@ fn nothing_is_lost_through_takeovers_between_portal_groups() -> Result<()> {
 #[ignore = "needs LIO: `make test-guest` runs it"]
 fn without_a_fence_late_writes_are_found() -> Result<()> {
     needs_the_fence(Make::Lio, Slowness::for_the_guest)
+}
+
+#[test]
+#[ignore = "needs LIO: `make test-guest` runs it"]
+fn what_passes_of_libiscsis_suite_passes_through_a_vhba() -> Result<()> {
+    compare_at(Make::Lio, QUICK_TESTS)
 }
 
 #[test]

@@ -47,6 +47,9 @@ impl Lio {
         if !Path::new(ROOT).exists() {
             shell::run(Command::new("mount").args(["-t", "configfs", "configfs", "/sys/kernel/config"]))?;
         }
+        // Without this folder it refuses to register a key.
+        let state = std::fs::read_to_string(Path::new(ROOT).join("dbroot"))?;
+        std::fs::create_dir_all(Path::new(state.trim()).join("pr"))?;
         let target = format!("iscsi/{}", Array::target_name(disk.target));
         let initiators = disk.wwpns.iter().map(|it| initiator(it)).collect();
         let mut lio = Self { made: Vec::new(), target, initiators, _medium: attach_medium(lab, disk)? };
