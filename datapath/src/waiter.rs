@@ -49,6 +49,11 @@ impl Waiter {
         Ok(())
     }
 
+    /// A wait of no time. True: the bell has rung, or the descriptor is readable.
+    pub fn look(&mut self) -> bool {
+        self.wait(0).is_ok() && self.events.iter().next().is_some()
+    }
+
     /// Whatever the descriptor has to say.
     pub fn wait_for_bell(&mut self, until: Nanos) -> io::Result<()> {
         self.bell_alone.wait(&mut self.events, Some(left(until)))?;
@@ -93,7 +98,9 @@ mod tests {
         let start = monotonic_ns();
         waiter.wait_for_bell(start + 50_000_000).unwrap();
         assert!(monotonic_ns() >= start + 50_000_000);
+        assert!(waiter.look());
         watched.clear();
+        assert!(!waiter.look());
         waiter.bell().ring();
         let start = monotonic_ns();
         waiter.wait(start + LONG).unwrap();

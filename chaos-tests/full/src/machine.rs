@@ -243,6 +243,7 @@ impl Machine {
             timing: self.own.lock().timing,
             telemetry: Default::default(),
             trial: Default::default(),
+            vhba: Default::default(),
             name_in_file: None,
         }
     }

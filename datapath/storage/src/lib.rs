@@ -14,6 +14,7 @@ pub mod commands;
 mod deadlines;
 pub mod disks;
 pub mod nbd;
+pub mod polling;
 pub mod san;
 pub mod scsi;
 

@@ -44,6 +44,8 @@ pub struct DirectorConfig {
     #[serde(default)]
     pub timing: TimingSettings,
     #[serde(default)]
+    pub vhba: DirectorVhba,
+    #[serde(default)]
     pub telemetry: Telemetry,
     #[serde(default)]
     pub trial: Trial,
@@ -86,6 +88,19 @@ pub struct Listen {
     pub metrics: SocketAddr,
     /// See [`DirectorConfig::socket`].
     pub socket: Option<PathBuf>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct DirectorVhba {
+    /// Whether the director may poll for commands and responses that come quickly.
+    pub poll: bool,
+}
+
+impl Default for DirectorVhba {
+    fn default() -> Self {
+        Self { poll: true }
+    }
 }
 
 const METRICS_PORT: u16 = 7401;

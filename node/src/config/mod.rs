@@ -15,7 +15,7 @@ use twinrail_datapath::rail::RailKind;
 use twinrail_datapath::{RailsConfig, Tempo};
 use twinrail_proto::domain::{MAX_DIRECTORS, Name, RailAddresses, Timing};
 
-pub use director::{DirectorConfig, InitialDirector, Listen};
+pub use director::{DirectorConfig, DirectorVhba, InitialDirector, Listen};
 pub use rail::{CarrierSetting, RailChoice, Transport, Verbs, VerbsRail, rail_kinds};
 pub use security::{CipherSetting, DirectorSecurity, Mode, Protect, ServerSecurity};
 pub use server::{KnownDirector, ServerConfig, SocketMode, VhbaSettings};

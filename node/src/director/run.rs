@@ -133,6 +133,7 @@ fn vhba_setting(config: &DirectorConfig, keyring: &Keyring) -> Result<Setting, S
         data: DataPorts::open(rails, &rail_kinds(config.rail, &config.verbs))?,
         keyring: keyring.clone(),
         longest_pause: config.timing.values().longest_pause(),
+        poll: config.vhba.poll,
         skip_fence: config.trial.skip_fence,
     })
 }

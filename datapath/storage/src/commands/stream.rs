@@ -19,8 +19,8 @@ use twinrail_proto::rail::command::{Body, CommandError, Head, MAX_HEAD, PREFIX_L
 
 use super::Parcel;
 
-/// Octets read in one go beside data that is awaited: many small messages, or the beginning of a large one.
-pub const ROOM: usize = 4096;
+/// Octets read in one go beside data that is awaited: many small messages, one with 8 KiB of data, or the beginning of a large one.
+pub const ROOM: usize = 9 << 10;
 
 /// Slices of one write: heads and data of so many halves of parcels. More gain nothing measurable.
 const SLICES: usize = 64;

@@ -7,7 +7,7 @@ use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
 use super::limits;
 use crate::commands::initiator::Home;
 use crate::lock;
-use crate::nbd::{Request, Ticket};
+use crate::nbd::{Loan, Request, Ticket};
 
 /// What the vHBA's thread is told.
 pub(super) enum Order {
@@ -17,6 +17,7 @@ pub(super) enum Order {
         request: Request,
         ticket: Ticket,
     },
+    Client(Loan),
     Home(Option<Home>),
     Path(Rail, bool),
     Directors(BTreeMap<DirectorId, RailAddresses>),

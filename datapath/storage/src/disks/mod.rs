@@ -16,18 +16,17 @@
 //!   requests for the former one fail. A unit that grows stays the same disk.
 //! * **The thread is woken only when it sleeps**; it then handles all waiting work in one batch.
 
+mod clients;
 mod discovery;
 mod disk;
 mod engine;
 mod inbound;
 pub mod limits;
-mod polling;
 mod status;
 mod thread;
 mod unit;
 mod vhba;
 
-pub use polling::PollPermit;
 pub use status::{Counts, DiskState, Path};
 pub use unit::Unit;
 pub use vhba::{Changed, Vhba, VhbaConfig};

@@ -6,18 +6,23 @@ use twinrail_datapath::Nanos;
 use twinrail_datapath::Priority;
 use twinrail_datapath_sys::{Epoll, Events, awake_ns};
 
+use super::clients::Clients;
 use super::engine::Engine;
 use super::inbound::Order;
-use super::polling::Polling;
 use super::vhba::{Changed, Shared, VhbaConfig};
 use crate::batching::Batching;
 use crate::commands::Initiator;
 use crate::commands::initiator::Effect;
 use crate::commands::tcp::TcpInitiator;
 use crate::nbd::{Replies, Ticket};
+use crate::polling::Polling;
 
 const RAILS: u64 = 0;
 const WAKE: u64 = 1;
+const FIRST_CLIENT: u64 = 2;
+
+/// Further descriptors that are ready come first in the next wait.
+const READY_AT_ONCE: usize = 16;
 
 /// Everything that one vHBA's thread has.
 ///
@@ -32,6 +37,7 @@ pub(super) struct Thread {
     rails: TcpInitiator,
     engine: Engine<Ticket>,
     epoll: Epoll,
+    clients: Clients,
     polling: Polling,
     batching: Batching,
     orders: Vec<Order>,
@@ -58,7 +64,8 @@ impl Thread {
         epoll.add(&shared.inbound.wake, WAKE)?;
         shared.tell(engine.disks(), engine.path());
         let (polling, batching) = (Polling::new(poll_permit), Batching::default());
-        Ok(Self { shared, changed, rails, engine, epoll, polling, batching, orders: Vec::new(), effects: Vec::new() })
+        let (clients, orders, effects) = (Clients::new(FIRST_CLIENT..), Vec::new(), Vec::new());
+        Ok(Self { shared, changed, rails, engine, epoll, clients, polling, batching, orders, effects })
     }
 
     pub fn run(mut self) {
@@ -70,7 +77,7 @@ impl Thread {
     }
 
     fn serve(&mut self) -> io::Result<()> {
-        let mut events = Events::with_room_for(2);
+        let mut events = Events::with_room_for(READY_AT_ONCE);
         loop {
             let now = awake_ns();
             if !self.obey(now) {
@@ -78,18 +85,29 @@ impl Thread {
             }
             let busy = self.step(now)?;
             self.tell(now);
-            if busy || !self.shared.inbound.may_sleep() {
-                continue;
-            }
-            let deadline = [self.rails.next_deadline(), self.engine.next_deadline()].into_iter().flatten();
-            // What was due by now has been done, or waits for something else to happen.
-            let deadline = deadline.filter(|it| *it > now).min();
-            self.wait(&mut events, deadline)?;
-            self.shared.inbound.woken();
-            if events.iter().any(|it| it.token == WAKE) {
-                self.shared.inbound.wake.clear();
+            if !busy && self.shared.inbound.may_sleep() {
+                let deadline = [self.rails.next_deadline(), self.engine.next_deadline()].into_iter().flatten();
+                // What was due by now has been done, or waits for something else to happen.
+                self.wait(&mut events, deadline.filter(|it| *it > now).min())?;
+                self.shared.inbound.woken();
+                self.read(&events)?;
+            } else if !self.clients.is_empty() {
+                // Others may keep the thread busy for any time.
+                self.epoll.wait(&mut events, Some(Duration::ZERO))?;
+                self.read(&events)?;
             }
         }
+    }
+
+    fn read(&mut self, events: &Events) -> io::Result<()> {
+        for event in events.iter() {
+            match event.token {
+                RAILS => {}
+                WAKE => self.shared.inbound.wake.clear(),
+                client => self.clients.read(client, &self.epoll)?,
+            }
+        }
+        Ok(())
     }
 
     fn wait(&mut self, events: &mut Events, deadline: Option<Nanos>) -> io::Result<()> {
@@ -116,6 +134,7 @@ impl Thread {
                 Order::Request { lun, generation, request, ticket } => {
                     self.engine.submit(lun, generation, request, ticket, now);
                 }
+                Order::Client(loan) => self.clients.add(loan, &self.epoll),
                 Order::Home(home) => self.rails.initiator().set_home(home, now),
                 Order::Path(rail, up) => self.rails.initiator().set_path(rail, up, now),
                 Order::Directors(directors) => self.rails.set_directors(directors),

@@ -6,14 +6,14 @@ use std::thread::JoinHandle;
 use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
 
 use super::inbound::{Inbound, Order};
-use super::polling::PollPermit;
 use super::status::{Counts, DiskState, Path};
 use super::thread::Thread;
 use super::unit::Unit;
 use crate::commands::initiator::{Home, InitiatorConfig};
 use crate::commands::tcp::AgentAddresses;
 use crate::lock;
-use crate::nbd::{BlockDevice, Request, Ticket};
+use crate::nbd::{BlockDevice, Loan, Request, Ticket};
+use crate::polling::PollPermit;
 
 /// What a vHBA begins with.
 #[derive(Clone, Debug)]
@@ -151,5 +151,9 @@ impl BlockDevice for DiskHandle {
     fn submit(&self, request: Request, ticket: Ticket) {
         let Self { shared, lun, generation } = self;
         shared.inbound.put(Order::Request { lun: *lun, generation: *generation, request, ticket });
+    }
+
+    fn offer(&self, loan: Loan) {
+        self.shared.inbound.put(Order::Client(loan));
     }
 }

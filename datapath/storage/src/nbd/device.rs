@@ -3,13 +3,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::server::Connection;
-use super::{Errno, Request, Tag};
+use super::{Errno, Loan, Request, Tag};
 
 /// What stands behind an export.
 pub trait BlockDevice: Send + Sync {
     /// Takes a request over. Never waits: the ticket is completed at once or later, by any thread, in any order. Requests
     /// of one client come in their order; those of several clients come from several threads.
     fn submit(&self, request: Request, ticket: Ticket);
+
+    /// A device that has a thread may keep the loan, and read that client's requests there.
+    fn offer(&self, _loan: Loan) {}
 }
 
 /// The duty to answer a request. Dropped without a word, it answers [`Errno::Io`].

@@ -10,7 +10,8 @@
 //! * **A device may hold a request for any time**, for example while directors change. The socket stays up, and the
 //!   client waits.
 //! * **Every request is answered once.** A dropped ticket answers with an input/output error.
-//! * **Each client has its own thread**, so one client never delays another.
+//! * **Each client has its own thread**, so one client never delays another. While its load is light, the device's
+//!   thread may read its requests instead ([`Loan`]).
 //! * [`Engine`] is the protocol without I/O; [`Server`] is the socket and the threads; [`scsi`] turns requests into
 //!   commands for a LUN.
 
@@ -31,4 +32,4 @@ pub use errno::Errno;
 pub use export::{Export, ExportError, Exports};
 pub use memory::MemoryDevice;
 pub use request::{Request, Zeroing};
-pub use server::{Offer, Owner, Server, ServerConfig, ServerError, SocketError};
+pub use server::{Loan, Offer, Owner, Server, ServerConfig, ServerError, SocketError};

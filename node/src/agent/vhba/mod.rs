@@ -36,7 +36,8 @@ use twinrail_proto::rail::Incarnation;
 use twinrail_proto::rail::command::COMMAND_PORT;
 use twinrail_storage::commands::initiator::{Home, InitiatorConfig, Timeouts};
 use twinrail_storage::commands::tcp::AgentAddresses;
-use twinrail_storage::disks::{PollPermit, Vhba, VhbaConfig};
+use twinrail_storage::disks::{Vhba, VhbaConfig};
+use twinrail_storage::polling::PollPermit;
 
 use crate::config::VhbaSettings;
 pub use assigned::Assigned;

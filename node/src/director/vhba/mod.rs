@@ -32,6 +32,7 @@ use twinrail_proto::rail::command::COMMAND_PORT;
 use twinrail_raft_store::store::StateView;
 use twinrail_storage::commands::rdma::DataPorts;
 use twinrail_storage::commands::tcp::{Listening, Refusals, TcpTargets};
+use twinrail_storage::polling::{PollPermit, Polling};
 
 pub use home::Facts;
 pub use sans::Renew;
@@ -63,6 +64,7 @@ pub struct Setting {
     pub keyring: Keyring,
     /// See [`Tempo::longest_pause`](twinrail_datapath::Tempo::longest_pause).
     pub longest_pause: Duration,
+    pub poll: bool,
     pub skip_fence: bool,
 }
 
@@ -74,7 +76,7 @@ impl Vhbas {
     }
 
     pub fn start(setting: Setting) -> io::Result<Self> {
-        let Setting { own, cluster, rails, data, keyring, longest_pause, skip_fence } = setting;
+        let Setting { own, cluster, rails, data, keyring, longest_pause, poll, skip_fence } = setting;
         let longest_pause = longest_pause.as_nanos() as Nanos;
         if skip_fence {
             tracing::error!(
@@ -91,10 +93,12 @@ impl Vhbas {
             Place { targets, clock: Clock::Monotonic, director: own.clone(), cluster, longest_pause, skip_fence };
         let carrier = Carrier::new(place, Arc::clone(&shared));
         let ended = EndMark(Arc::clone(&shared));
+        let permit = PollPermit::default();
+        permit.allow(poll);
         let run = move || {
             let _ended = ended;
             Priority::Carrying.take();
-            if let Err(error) = carrier.run(waiter) {
+            if let Err(error) = carrier.run(waiter, Polling::new(permit)) {
                 tracing::error!(%error, "the thread of the vHBAs ended");
             }
         };

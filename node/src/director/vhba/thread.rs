@@ -20,6 +20,7 @@ use twinrail_datapath::{Lease, Nanos, Pause, StallGuard, Waiter};
 use twinrail_proto::domain::AdapterId;
 use twinrail_storage::batching::Batching;
 use twinrail_storage::commands::target::News;
+use twinrail_storage::polling::Polling;
 
 use super::home::{Home, Place};
 use super::homes::Homes;
@@ -76,17 +77,31 @@ impl Carrier {
     }
 
     /// Until it is told to stop, or a descriptor fails.
-    pub fn run(mut self, mut waiter: Waiter) -> io::Result<()> {
+    pub fn run(mut self, mut waiter: Waiter, mut polling: Polling) -> io::Result<()> {
         let mut batching = Batching::default();
         while !self.shared.is_stopped() {
-            batching.before_wait(self.place.targets.take_deepest(), self.place.clock.now());
+            let depth = self.place.targets.take_deepest();
+            batching.before_wait(depth, self.place.clock.now());
             // What may not be read or done now would end each wait at once.
             match self.right() {
                 Right::Wait => waiter.wait_for_bell(self.place.clock.now() + self.longest_wait())?,
-                Right::Carry | Right::Lapsed => waiter.wait(self.next_deadline())?,
+                Right::Carry | Right::Lapsed => self.wait(&mut waiter, &mut polling, depth)?,
             }
             self.turn()?;
         }
+        Ok(())
+    }
+
+    fn wait(&self, waiter: &mut Waiter, polling: &mut Polling, depth: usize) -> io::Result<()> {
+        let (until, began) = (self.next_deadline(), self.place.clock.now());
+        let look = || {
+            std::thread::yield_now();
+            waiter.look()
+        };
+        if until <= began || !polling.poll(depth, || self.place.clock.now(), look) {
+            waiter.wait(until)?;
+        }
+        polling.waited(self.place.clock.now() - began);
         Ok(())
     }
 

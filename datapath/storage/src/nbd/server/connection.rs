@@ -9,13 +9,17 @@ use twinrail_datapath_sys::{EventFd, Interest, awake_ns, wait_ready};
 
 use crate::batching::Batching;
 use crate::lock;
-use crate::nbd::{BlockDevice, End, Engine, Errno, Exports, Tag, Ticket};
+use crate::nbd::{BlockDevice, End, Engine, Errno, Exports, Loan, Tag, Ticket};
+use crate::polling::SHALLOW;
 
 /// Octets taken from the socket at once.
 const READ: usize = 256 << 10;
 
 /// Pieces that the kernel is given at once.
 const PIECES: usize = 64;
+
+/// After so many light reads in a row the socket is lent. A loan's start and end cost as much as a few requests gain.
+const LIGHT_READS: u32 = 16;
 
 /// How long a client may take to accept the last replies when the server stops.
 const FAREWELL: Duration = Duration::from_millis(500);
@@ -25,17 +29,21 @@ const FAREWELL: Duration = Duration::from_millis(500);
 /// Whoever completes a request sends its reply as far as the socket takes it, which saves a wake-up; the thread sends the
 /// rest.
 pub struct Connection {
-    stream: UnixStream,
+    pub(super) stream: UnixStream,
     wake: EventFd,
     state: Mutex<State>,
 }
 
 struct State {
     engine: Engine,
-    /// The thread is handing requests over, and will send what they bring itself.
+    /// A thread is handing requests over, and will send what they bring itself.
     corked: bool,
     /// What the thread's last wait was told.
     waits_for_input: bool,
+    /// How many reads in a row were small and left the queue shallow.
+    light_reads: u32,
+    /// There is a [`Loan`]: only its holder reads the socket and hands requests over.
+    lent: bool,
     stop: bool,
 }
 
@@ -43,6 +51,11 @@ struct State {
 enum Next {
     /// Replies that went out have made room for requests that had come before.
     HandOver,
+    Lend {
+        export: usize,
+    },
+    /// The socket is lent, and there is nothing to send.
+    Sleep,
     Wait(Interest),
     End(End),
 }
@@ -54,7 +67,8 @@ impl Connection {
         devices: Vec<Arc<dyn BlockDevice>>,
     ) -> io::Result<(Arc<Self>, JoinHandle<()>)> {
         stream.set_nonblocking(true)?;
-        let state = State { engine: Engine::new(exports), corked: false, waits_for_input: true, stop: false };
+        let engine = Engine::new(exports);
+        let state = State { engine, corked: false, waits_for_input: true, light_reads: 0, lent: false, stop: false };
         let connection = Arc::new(Self { stream, wake: EventFd::new()?, state: Mutex::new(state) });
         let for_thread = Arc::clone(&connection);
         let run = move || for_thread.run(&devices);
@@ -107,31 +121,52 @@ impl Connection {
         loop {
             let in_flight = lock(&self.state).engine.in_flight();
             batching.before_wait(in_flight, awake_ns());
-            let interest = match self.next()? {
-                Next::HandOver => {
-                    self.hand_over(devices);
-                    continue;
+            match self.next()? {
+                Next::HandOver => self.hand_over_unless_lent(devices),
+                Next::Lend { export } => {
+                    devices[export].offer(Loan { connection: Arc::clone(self), device: Arc::clone(&devices[export]) });
                 }
-                Next::Wait(interest) => interest,
+                Next::Sleep => {
+                    wait_ready([(&self.wake, Interest::READ)], None)?;
+                    self.wake.clear();
+                }
+                Next::Wait(interest) if !self.wait(interest, room)? => return Ok(End::Left),
+                Next::Wait(_) => self.hand_over_unless_lent(devices),
                 Next::End(End::Shutdown) => return self.farewell(),
                 Next::End(end) => return Ok(end),
-            };
-            let [client, woken] = wait_ready([(&self.stream, interest), (&self.wake, Interest::READ)], None)?;
-            if woken.any() {
-                self.wake.clear();
             }
-            if client.readable {
-                match (&self.stream).read(room) {
-                    Ok(0) => return Ok(End::Left),
-                    Ok(length) => lock(&self.state).engine.receive(&room[..length]),
-                    Err(error) if is_passing(&error) => {}
-                    Err(error) => return Err(error),
-                }
-            } else if client.closed {
-                return Ok(End::Left);
-            }
-            self.hand_over(devices);
         }
+    }
+
+    /// Waits, and takes what the client has sent. False: the client has left.
+    fn wait(&self, interest: Interest, room: &mut [u8]) -> io::Result<bool> {
+        let [client, woken] = wait_ready([(&self.stream, interest), (&self.wake, Interest::READ)], None)?;
+        if woken.any() {
+            self.wake.clear();
+        }
+        if client.readable { self.receive(room) } else { Ok(!client.closed) }
+    }
+
+    /// Reads once. False: the client has left.
+    pub(super) fn receive(&self, room: &mut [u8]) -> io::Result<bool> {
+        match (&self.stream).read(room) {
+            Ok(0) => return Ok(false),
+            Ok(length) => lock(&self.state).receive(&room[..length]),
+            Err(error) if is_passing(&error) => {}
+            Err(error) => return Err(error),
+        }
+        Ok(true)
+    }
+
+    pub(super) fn is_light(&self) -> bool {
+        lock(&self.state).light_reads >= LIGHT_READS
+    }
+
+    pub(super) fn end_loan(&self) {
+        let mut state = lock(&self.state);
+        (state.lent, state.light_reads) = (false, 0);
+        drop(state);
+        self.wake.wake();
     }
 
     /// Sends what can be sent, and says what else there is to do.
@@ -143,22 +178,35 @@ impl Connection {
         state.send(&self.stream)?;
         let write = !state.engine.output().is_empty();
         state.waits_for_input = state.engine.wants_input();
-        Ok(match state.engine.end() {
-            Some(End::Shutdown) => Next::End(End::Shutdown),
-            Some(end) if !write => Next::End(end.clone()),
-            _ if state.engine.has_requests() && state.engine.export().is_some() => Next::HandOver,
+        Ok(match (state.engine.end(), state.engine.export()) {
+            (Some(End::Shutdown), _) => Next::End(End::Shutdown),
+            (Some(end), _) if !write => Next::End(end.clone()),
+            _ if state.lent && write => Next::Wait(Interest { read: false, write }),
+            _ if state.lent => Next::Sleep,
+            (_, Some(_)) if state.engine.has_requests() => Next::HandOver,
+            (_, Some(export)) if state.light_reads >= LIGHT_READS => {
+                state.lent = true;
+                Next::Lend { export }
+            }
             _ => Next::Wait(Interest { read: state.waits_for_input, write }),
         })
     }
 
+    fn hand_over_unless_lent(self: &Arc<Self>, devices: &[Arc<dyn BlockDevice>]) {
+        let state = lock(&self.state);
+        if let Some(export) = state.engine.export().filter(|_| !state.lent) {
+            drop(state);
+            self.hand_over(&*devices[export]);
+        }
+    }
+
     /// Gives all requests to the device, until none is left. What it completes at once goes out together.
-    fn hand_over(self: &Arc<Self>, devices: &[Arc<dyn BlockDevice>]) {
+    pub(super) fn hand_over(self: &Arc<Self>, device: &dyn BlockDevice) {
         let mut state = lock(&self.state);
-        while let Some(export) = state.engine.export() {
-            let Some((tag, request)) = state.engine.next_request() else { break };
+        while let Some((tag, request)) = state.engine.next_request() {
             state.corked = true;
             drop(state);
-            devices[export].submit(request, Ticket::new(Arc::clone(self), tag));
+            device.submit(request, Ticket::new(Arc::clone(self), tag));
             state = lock(&self.state);
         }
         state.corked = false;
@@ -181,6 +229,12 @@ impl Connection {
 }
 
 impl State {
+    fn receive(&mut self, octets: &[u8]) {
+        self.engine.receive(octets);
+        let is_light = octets.len() < Loan::BULK && self.engine.in_flight() <= SHALLOW && self.engine.wants_input();
+        self.light_reads = if is_light { self.light_reads.saturating_add(1) } else { 0 };
+    }
+
     /// As much as the socket takes now.
     fn send(&mut self, mut stream: &UnixStream) -> io::Result<()> {
         while !self.engine.output().is_empty() {

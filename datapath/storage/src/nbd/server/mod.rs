@@ -2,6 +2,7 @@
 
 mod connection;
 mod listen;
+mod loan;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,6 +14,7 @@ use twinrail_datapath_sys::{EventFd, Interest, wait_ready};
 pub use self::connection::Connection;
 use self::listen::Listener;
 pub use self::listen::{Owner, SocketError};
+pub use self::loan::Loan;
 use super::{BlockDevice, Export, ExportError, Exports};
 use crate::lock;
 

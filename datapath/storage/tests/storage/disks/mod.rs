@@ -64,6 +64,30 @@ fn requests_wait_for_a_home_and_fail_when_none_comes_in_time() {
     served.succeeds(&["read -P 1 0 1M", "write -P 2 0 4k", "read -P 2 0 4k"]);
 }
 
+/// The vHBA's thread reads the requests of a client that sends one at a time, and the client's own thread the others.
+#[test]
+fn clients_change_between_shallow_and_deep_queues_and_leave() {
+    let mut world = World::new(8, &[(0, "disk", SIZE)]);
+    let vhba = world.vhba_at(1);
+    let served = world.serve(&vhba, 0);
+    std::thread::scope(|scope| {
+        for deep in [1, 3, 100] {
+            let mut client = served.connect();
+            scope.spawn(move || {
+                for depth in (0..200).map(|it| if it % 25 == 0 { deep } else { 1 }) {
+                    assert_eq!(errors_of_reads(&mut client, 0, depth), vec![0; depth as usize]);
+                }
+            });
+        }
+    });
+    until("all have left", || (served.server.as_ref()?.clients() == 0).then_some(()));
+
+    let mut client = served.connect();
+    (0..20).for_each(|_| assert_eq!(errors_of_reads(&mut client, 0, 1), [0]));
+    drop(vhba);
+    (0..20).for_each(|_| assert_eq!(errors_of_reads(&mut client, 0, 1), [EIO], "without a vHBA"));
+}
+
 #[test]
 fn a_remembered_disk_is_served_at_once_and_waits_until_it_is_seen() {
     let mut world = World::new(3, &[(0, "disk", SIZE)]);

@@ -1,6 +1,7 @@
 //! The NBD export: its engine by golden octets and by properties, its server by a client of ours and by real peers.
 
 mod golden;
+mod loans;
 pub mod peers;
 mod properties;
 mod refusals;

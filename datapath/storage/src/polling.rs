@@ -1,7 +1,7 @@
 //! Adaptive polling. A program that waits for each response pays for every wake-up on the way, and waking an idle
-//! processor is slow. While its recent waits were short, a vHBA's thread polls for a moment before it sleeps.
+//! processor is slow. While its recent waits were short, a thread that carries commands polls for a moment before it sleeps.
 //!
-//! The cost is bounded: one thread of a server polls at a time, it yields between two looks, and it stops for a while
+//! The cost is bounded: one thread of a machine polls at a time, it yields between two looks, and it stops for a while
 //! when another program has used the processor that it yielded.
 
 use std::sync::Arc;
@@ -14,14 +14,14 @@ const WINDOW: Nanos = 500_000;
 /// Polling begins after so many short waits in a row.
 const SHORT_WAITS: u32 = 4;
 /// With more commands in flight, one's wake-up overlaps with the work for another.
-const SHALLOW: usize = 2;
+pub(crate) const SHALLOW: usize = 2;
 /// Two looks that are so far apart show a processor that others need. A thread that sleeps would have got it back sooner.
 const DISPLACED: Nanos = 1_000_000;
 /// Polling then pauses for so many times as long, up to the longest pause.
 const PAUSE_FACTOR: Nanos = 20;
 const LONGEST_PAUSE: Nanos = 1_000_000_000;
 
-/// The right to poll, which the vHBAs of a server share. At first nobody has it.
+/// The right to poll, which the threads of a machine share. At first nobody has it.
 #[derive(Clone, Debug, Default)]
 pub struct PollPermit(Arc<Permit>);
 
@@ -47,7 +47,7 @@ impl PollPermit {
 
 /// What one thread knows of its recent waits.
 #[derive(Debug)]
-pub(super) struct Polling {
+pub struct Polling {
     permit: PollPermit,
     short_waits: u32,
     not_before: Nanos,
