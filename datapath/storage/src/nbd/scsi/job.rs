@@ -96,6 +96,11 @@ impl<T> Job<T> {
         Self { token, kind, first, next: first, end, pieces: 0, error: None, sync: fua, gathered }
     }
 
+    pub fn changes_blocks_of(&self, other: &Self) -> bool {
+        let changes = matches!(self.kind, Kind::Write { .. } | Kind::Unmap | Kind::Zero(_));
+        changes && self.first < other.end && other.first < self.end
+    }
+
     /// The next command; None: no command is left, or the job has failed.
     pub fn cut(&mut self, id: u64, facts: &UnitFacts) -> Option<Piece> {
         let left = self.end - self.next;

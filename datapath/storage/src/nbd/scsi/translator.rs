@@ -38,11 +38,16 @@ pub struct CommandTag(pub u64);
 /// Makes NBD requests into commands for one unit. `T` is what a request is known by to its owner: a ticket, say.
 ///
 /// While the unit says that it cannot, nothing at all is sent to it until the pause is over.
+///
+/// A request waits for earlier ones that change its blocks. A unit executes commands in any order, and a client cannot
+/// wait for the writes of one that was killed before it came.
 #[derive(Debug)]
 pub struct Translator<T> {
     facts: UnitFacts,
     patience: Patience,
     jobs: BTreeMap<u64, Job<T>>,
+    /// Jobs that wait for an earlier change of their blocks, the oldest first.
+    blocked: Vec<u64>,
     /// Jobs of which something is still to be cut off, the oldest first.
     uncut: VecDeque<u64>,
     /// Commands to be sent before anything is cut off.
@@ -65,6 +70,7 @@ impl<T> Translator<T> {
             facts,
             patience,
             jobs: BTreeMap::new(),
+            blocked: Vec::new(),
             uncut: VecDeque::new(),
             ready: VecDeque::new(),
             sent: BTreeMap::new(),
@@ -86,7 +92,8 @@ impl<T> Translator<T> {
     /// Another request would be begun at once.
     pub fn wants_request(&self, now: Nanos) -> bool {
         let idle = self.ready.is_empty() && self.uncut.is_empty();
-        idle && self.sent.len() < self.patience.depth && self.paused_until.is_none_or(|it| now >= it)
+        let has_room = self.sent.len().max(self.blocked.len()) < self.patience.depth;
+        idle && has_room && self.paused_until.is_none_or(|it| now >= it)
     }
 
     /// Nothing that was submitted is still to be done.
@@ -105,7 +112,7 @@ impl<T> Translator<T> {
             job.error = Some(Errno::NotSupported);
         }
         self.jobs.insert(id, job);
-        self.uncut.push_back(id);
+        self.queue(id);
         self.settle(id);
     }
 
@@ -139,15 +146,19 @@ impl<T> Translator<T> {
         }
     }
 
-    /// Nobody will ever know what became of the command: its request fails.
+    /// Nobody will ever know what became of the command: its request fails. So do the blocked ones, which would
+    /// otherwise each wait for as long again.
     pub fn lost(&mut self, tag: CommandTag) {
         if let Some(piece) = self.sent.remove(&tag) {
+            let blocked = self.blocked.drain(..).filter_map(|id| self.jobs.remove(&id));
+            self.finished.extend(blocked.map(|job| (job.token, Err(Errno::Io))));
             self.end(&piece, Some(Errno::Io));
         }
     }
 
     /// Nothing of what was begun will be done.
     pub fn fail_all(&mut self) {
+        self.blocked.clear();
         self.uncut.clear();
         self.ready.clear();
         self.sent.clear();
@@ -175,6 +186,15 @@ impl<T> Translator<T> {
     fn number(&mut self) -> u64 {
         self.next_number += 1;
         self.next_number
+    }
+
+    fn queue(&mut self, id: u64) {
+        let Some(job) = self.jobs.get(&id) else { return };
+        if self.jobs.range(..id).any(|(_, earlier)| earlier.changes_blocks_of(job)) {
+            self.blocked.push(id);
+        } else {
+            self.uncut.push_back(id);
+        }
     }
 
     fn cut(&mut self) -> Option<Piece> {
@@ -280,6 +300,7 @@ impl<T> Translator<T> {
             return;
         }
         self.finished.extend(self.jobs.remove(&id).map(Job::finish));
+        std::mem::take(&mut self.blocked).into_iter().for_each(|it| self.queue(it));
     }
 }
 

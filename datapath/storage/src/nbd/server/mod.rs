@@ -28,7 +28,8 @@ pub struct ServerConfig {
     pub mode: u32,
     /// None: whoever runs this process.
     pub owner: Option<Owner>,
-    /// Clients at one time. One more is hung up on at once.
+    /// Clients at one time. One more is hung up on at once. Together with those that have left requests at the device,
+    /// the limit is twice as high.
     pub clients: usize,
 }
 
@@ -100,7 +101,7 @@ impl Server {
 
     /// Clients that are connected now.
     pub fn clients(&self) -> usize {
-        self.shared.clients().len()
+        connected(&self.shared.clients())
     }
 }
 
@@ -149,8 +150,10 @@ impl Shared {
             }
         };
         let mut clients = self.clients();
-        if clients.len() >= self.most {
-            tracing::warn!(most = self.most, "nbd: one client too many");
+        let connected = connected(&clients);
+        if connected >= self.most || clients.len() >= 2 * self.most {
+            let left_with_requests = clients.len().saturating_sub(connected);
+            tracing::warn!(most = self.most, connected, left_with_requests, "nbd: one client too many");
             return;
         }
         let exports = Arc::clone(&lock(&self.exports));
@@ -160,10 +163,14 @@ impl Shared {
         }
     }
 
-    /// The clients whose threads still run.
+    /// The clients whose threads still run, or whose tickets the device still has.
     fn clients(&self) -> MutexGuard<'_, Clients> {
         let mut clients = lock(&self.clients);
-        clients.retain(|(_, thread)| !thread.is_finished());
+        clients.retain(|(connection, thread)| !thread.is_finished() || Arc::strong_count(connection) > 1);
         clients
     }
+}
+
+fn connected(clients: &Clients) -> usize {
+    clients.iter().filter(|(_, thread)| !thread.is_finished()).count()
 }

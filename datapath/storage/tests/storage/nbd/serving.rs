@@ -161,13 +161,33 @@ fn one_client_too_many_is_hung_up_on_and_may_come_later() {
     let first = attach(&path, "disk");
     let mut second = UnixStream::connect(&path).expect("a connection");
     assert_eq!(second.read(&mut [0; 1]).expect("the end"), 0);
-    drop(first);
+    leave(first, &server);
+    attach(&path, "disk");
+}
+
+#[test]
+fn clients_that_have_left_requests_behind_have_a_limit_too() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (server, receiver) = holding(&folder.path().join("s"));
+    let mut held = Vec::new();
+    for _ in 0..2 * config(server.path()).clients {
+        let mut client = attach(server.path(), "disk");
+        client.write_all(&request(0, 3, 1, 0, 0)).expect("sent");
+        held.push(next(&receiver));
+        leave(client, &server);
+    }
+    assert_eq!(UnixStream::connect(server.path()).expect("a connection").read(&mut [0; 1]).expect("the end"), 0);
+    held.pop();
+    attach(server.path(), "disk");
+}
+
+fn leave(only_client: UnixStream, server: &Server) {
+    drop(only_client);
     let deadline = Instant::now() + Duration::from_secs(20);
     while server.clients() > 0 {
         assert!(Instant::now() < deadline);
         std::thread::sleep(Duration::from_millis(5));
     }
-    attach(&path, "disk");
 }
 
 #[test]

@@ -343,3 +343,37 @@ fn the_table_of_verdicts() {
     let deferred = Sense { deferred: true, ..Sense::new(Key::MediumError, SenseCode::WRITE_ERROR) };
     assert_eq!(judge(&Response::check_condition(deferred), true), Verdict::AgainAfterLoss);
 }
+
+fn writing(block: u64, blocks: usize) -> Request {
+    Request::Write { offset: block * 512, data: octets(blocks * 512, 0), fua: false }
+}
+
+#[test]
+fn a_request_waits_for_earlier_changes_of_its_blocks_and_delays_no_other() {
+    let zeroes = Request::WriteZeroes { offset: 1024, length: 1024, how: Zeroing::default() };
+    for change in [writing(2, 2), zeroes, Request::Trim { offset: 1024, length: 1024, fua: false }] {
+        let mut subject = Translator::new(facts(), Patience::default());
+        subject.submit(change, 0);
+        let mut earlier = send(&mut subject, 0);
+        let read = Request::Read { offset: 4 * 512, length: 512 };
+        [writing(3, 2), read, writing(0, 2), writing(5, 1)].into_iter().for_each(|it| subject.submit(it, 0));
+        assert_eq!(words(&send(&mut subject, 0)), ["WRITE 0+2", "WRITE 5+1"]);
+        for next in ["WRITE 3+2", "READ 4+1"] {
+            subject.completed(earlier[0].0, &Response::good(), 0);
+            earlier = send(&mut subject, 0);
+            assert_eq!(words(&earlier), [next]);
+        }
+    }
+}
+
+#[test]
+fn few_requests_wait_for_a_write_and_they_fail_when_its_time_runs_out() {
+    let mut subject = translator(facts());
+    (0..4).for_each(|it| subject.submit(writing(0, 1), it));
+    let sent = send(&mut subject, 0);
+    assert!(sent.len() == 1 && !subject.wants_request(0));
+    subject.lost(sent[0].0);
+    let ends: Vec<_> = std::iter::from_fn(|| subject.next_finished()).map(|it| it.1).collect();
+    assert_eq!(ends, vec![Err(Errno::Io); 4]);
+    assert!(subject.is_idle() && subject.wants_request(0));
+}
