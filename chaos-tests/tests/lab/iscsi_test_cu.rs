@@ -12,7 +12,7 @@ use twinrail_chaos_tests::lab::array::{Array, Disk, Make, initiator};
 use twinrail_chaos_tests::lab::layout::ARRAY;
 use twinrail_chaos_tests::lab::setting::setting;
 use twinrail_chaos_tests::lab::storage::{PROFILE, SAN, VHBA, plan_disk, port};
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_chaos_tests::lab::{Lab, Layout, preload};
 use twinrail_chaos_tests::target::{Target, Vhbas};
 use twinrail_proto::domain::Wwn;
 use twinrail_storage::san::file::{DiskConfig, FileSan, FileSanConfig};
@@ -26,6 +26,11 @@ const SECOND: u64 = 0x5001_4380_0000_0002;
 const SUITE_SECONDS: &str = "240";
 const EMULATED_SUITE_SECONDS: &str = "2400";
 const ALL: &str = "ALL";
+
+/// What istgt lives through. It never answers a transfer of no octets (`ZeroBlocks`, `Alloclen`), the suite crashes at its control page
+/// (`Control-SWP`), and failed tests of reservations leave the disk reserved for all later ones.
+const FOR_ISTGT: &str = "ALL.[CEGINOSTUV]*,ALL.Mandatory,ALL.ModeSense6.*[!P],ALL.Pr[ei]*,ALL.Re[cp]*,ALL.Read[6DO]*,\
+                         ALL.ReadCapacity*.[!A]*,ALL.Read1?.[!Z]*,ALL.Write1?.[!Z]*,ALL.WriteVerify*.[!Z]*,ALL.Write[AS]*";
 
 const OF_256_BLOCKS: &str =
     "asks for 256 blocks, which the field of eight bits holds as 0: there is nothing to do, so it succeeds";
@@ -89,13 +94,18 @@ fn what_passes_straight_at_tgt_passes_through_a_vhba() -> Result<()> {
 }
 
 #[test]
+#[ignore = "takes minutes: `make test-long` runs it"]
+fn the_same_at_istgt() -> Result<()> {
+    compare_at(Make::Istgt, FOR_ISTGT)
+}
+
+#[test]
 #[ignore = "takes half an hour: `make test-guest TRIAL=iscsi_test_cu` runs it"]
 fn the_whole_suite_at_lio() -> Result<()> {
     compare_at(Make::Lio, ALL)
 }
 
-/// Each run has an array of its own, since the suite leaves reservations and settings behind. Not for istgt: it ends the
-/// connection at one of the suite's first commands.
+/// Each run has an array of its own, since the suite leaves reservations and settings behind.
 pub fn compare_at(make: Make, tests: &str) -> Result<()> {
     in_lab(Layout { san: true, ..Layout::with_servers(1) }, |lab| {
         let cli = lab.start_cluster()?;
@@ -105,11 +115,12 @@ pub fn compare_at(make: Make, tests: &str) -> Result<()> {
         let wwpns = vhbas()?.map(|it| it.wwpn);
         let disk = Disk { octets: 64 << 20, wwpns: wwpns.to_vec(), ..disk };
         let names = wwpns.map(|it| initiator(&it));
-        let on = |lab: &Lab, machine| lab.namespace(machine).map(|it| it.command(Path::new("timeout"), &[]));
+        let on = |lab: &Lab, machine| timeout_on(lab, machine, make);
         let array = make.start(lab, &disk)?;
         let at_array = format!("{ARRAY}/{}", Array::target_name(disk.target));
         let (straight, text) = run_suite(on(lab, "d1")?, tests, &names, &at_array)?;
-        ensure!(straight.get("ProutReserve.Simple") == Some(&true), "the array takes no reservation:\n{text}");
+        let proof = if make == Make::Istgt { "Write10.Simple" } else { "ProutReserve.Simple" };
+        ensure!(straight.get(proof) == Some(&true), "the array fails {proof}:\n{text}");
         drop(array);
 
         let _array = make.start(lab, &disk)?;
@@ -119,12 +130,23 @@ pub fn compare_at(make: Make, tests: &str) -> Result<()> {
         lab.cli("s1")?.run("server leave")?;
         let portal = lab.namespace("s1")?.run(|| serve(target))?;
         let (through, text) = run_suite(on(lab, "s1")?, tests, &names, &format!("{portal}/{TARGET}"))?;
+        ensure!(through.keys().eq(straight.keys()), "other tests ran through a vHBA:\n{text}");
+        let expected: Vec<&str> = NEED_A_LOGOUT.into_iter().filter(|it| straight.contains_key(*it)).collect();
         let (all, straight, through) = (straight.len(), failed(&straight), failed(&through));
         println!("of {all} tests, failed straight: {straight:?}; through a vHBA: {through:?}");
         let only_through: Vec<&str> = through.iter().filter(|it| !straight.contains(it)).copied().collect();
-        ensure!(only_through == NEED_A_LOGOUT, "these fail only through a vHBA: {only_through:?}\n{text}");
+        ensure!(only_through == expected, "these fail only through a vHBA: {only_through:?}\n{text}");
         Ok(())
     })
+}
+
+/// The program `timeout` on this machine, with what the suite needs for this array.
+fn timeout_on(lab: &Lab, machine: &str, make: Make) -> Result<Command> {
+    let mut command = lab.namespace(machine)?.command(Path::new("timeout"), &[]);
+    if make == Make::Istgt {
+        command.env("LD_PRELOAD", preload::compile(lab.run_dir(), "short_answers", include_str!("short_answers.c"))?);
+    }
+    Ok(command)
 }
 
 /// Returns its portal.
