@@ -21,22 +21,30 @@ const TAKEN_OVER: &str = "a holder has the disks";
 
 #[test]
 fn programs_do_not_notice_restarts_of_the_agent() -> Result<()> {
-    restart_under_load(Layout::with_servers(1), 4)
+    restart_under_load(Layout::with_servers(1), 4, Absence::WhileFilesAreWritten)
 }
 
 #[test]
 fn tap_devices_outlive_the_agent_too() -> Result<()> {
-    restart_under_load(Layout::with_servers(1).in_user_space(), 2)
+    restart_under_load(Layout::with_servers(1).in_user_space(), 2, Absence::WhileFilesAreWritten)
 }
 
 #[test]
 #[ignore = "the same, more often: `make test-long` runs it"]
 fn programs_do_not_notice_twenty_restarts_of_the_agent() -> Result<()> {
-    restart_under_load(Layout::with_servers(1), 20)?;
-    restart_under_load(Layout::with_servers(1).in_user_space(), 20)
+    restart_under_load(Layout::with_servers(1), 20, Absence::AsWithSystemd)?;
+    restart_under_load(Layout::with_servers(1).in_user_space(), 20, Absence::AsWithSystemd)
 }
 
-fn restart_under_load(mut layout: Layout, times: usize) -> Result<()> {
+/// How long no agent runs.
+#[derive(Clone, Copy)]
+enum Absence {
+    WhileFilesAreWritten,
+    /// The `RestartSec` of the agent's unit in node's README.
+    AsWithSystemd,
+}
+
+fn restart_under_load(mut layout: Layout, times: usize, absence: Absence) -> Result<()> {
     let _place = remnants::place()?;
     layout.server_extra.extend("[vhba]\ndevice_nodes = true".parse::<toml::Table>()?);
     Storage::deployed(layout, None, &[(1, 128), (2, 32)])?.check(|storage| {
@@ -53,8 +61,13 @@ fn restart_under_load(mut layout: Layout, times: usize) -> Result<()> {
         for time in 0..times {
             traffic.wait_for_answers()?;
             if time % 2 == 0 { lab.kill("s1") } else { lab.stop("s1") }?;
-            ensure!(cards(lab)? == before, "the cards were {before}");
-            writer.wait_for_files(8)?;
+            match absence {
+                Absence::WhileFilesAreWritten => {
+                    ensure!(cards(lab)? == before, "the cards were {before}");
+                    writer.wait_for_files(8)?;
+                }
+                Absence::AsWithSystemd => std::thread::sleep(Duration::from_millis(100)),
+            }
             start_agent(lab)?;
             writer.wait_for_files(8)?;
             fio.check()?;
