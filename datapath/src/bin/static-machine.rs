@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!   static-machine director|server NAME A,B [--recorder FILE] [--missed-hellos N] [--carrier kernel|user]
-//!                  [--lease-ms N] [--patient yes]
+//!                  [--hello-ms N] [--lease-ms N] [--patient yes]
 //! ```
 //!
 //! It reads one command per line from standard input, answers each with one line, and exits when the input ends.
@@ -64,6 +64,11 @@ fn main() -> Result<(), Failure> {
         match option {
             ["--recorder", file] => recorder = Some(file.into()),
             ["--missed-hellos", number] => rails.tempo.missed_hellos = number.parse()?,
+            ["--hello-ms", number] => {
+                let interval = Duration::from_millis(number.parse()?);
+                rails.tempo.hello_interval = interval;
+                rails.tempo.longest_pause = rails.tempo.longest_pause.max(6 * interval);
+            }
             ["--lease-ms", number] => lease_time = Duration::from_millis(number.parse()?),
             ["--patient", "yes"] => {
                 (rails.tempo.missed_hellos, rails.tempo.longest_pause, lease_time) = (6_000, PATIENCE, PATIENCE);

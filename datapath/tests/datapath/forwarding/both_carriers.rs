@@ -177,7 +177,10 @@ impl Site {
         self.receive();
         let counters = self.director.tell("counters");
         let counters = counters.split_whitespace().filter_map(|it| it.split_once('='));
-        let of_frames = counters.filter(|(name, _)| !["sent", "received", "unknown_peer"].contains(name));
+        // These count by the clock.
+        let is_timed =
+            |name: &str| ["sent", "received", "unknown_peer"].contains(&name) || name.ends_with("hold_expired");
+        let of_frames = counters.filter(|(name, _)| !is_timed(name));
         (self.received.clone(), of_frames.map(|(name, count)| (name.to_owned(), count.to_owned())).collect())
     }
 }

@@ -110,6 +110,10 @@ impl Lab {
         let addresses = format!("10.1.0.{number},10.2.0.{number}");
         command.args(["netns", "exec", &self.namespace(name), env!("CARGO_BIN_EXE_static-machine"), role, name]);
         command.arg(addresses).args(more).stdin(Stdio::piped()).stdout(Stdio::piped());
+        if is_emulated() {
+            // Hellos at their usual pace leave its kernel no time for its queues of frames, which then overflow.
+            command.args(["--hello-ms", "100"]);
+        }
         let mut child = command.spawn().expect("static-machine can be started");
         let (input, output) = (child.stdin.take(), child.stdout.take().expect("its output is piped"));
         Machine { child, input, output: BufReader::new(output) }
