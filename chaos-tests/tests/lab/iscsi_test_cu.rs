@@ -131,7 +131,7 @@ pub fn compare_at(make: Make, tests: &str) -> Result<()> {
         let portal = lab.namespace("s1")?.run(|| serve(target))?;
         let (through, text) = run_suite(on(lab, "s1")?, tests, &names, &format!("{portal}/{TARGET}"))?;
         ensure!(through.keys().eq(straight.keys()), "other tests ran through a vHBA:\n{text}");
-        let expected: Vec<&str> = NEED_A_LOGOUT.into_iter().filter(|it| straight.contains_key(*it)).collect();
+        let expected: Vec<&str> = NEED_A_LOGOUT.into_iter().filter(|it| straight.get(*it) == Some(&true)).collect();
         let (all, straight, through) = (straight.len(), failed(&straight), failed(&through));
         println!("of {all} tests, failed straight: {straight:?}; through a vHBA: {through:?}");
         let only_through: Vec<&str> = through.iter().filter(|it| !straight.contains(it)).copied().collect();
