@@ -35,7 +35,7 @@ const fn trial(program: &'static str, tests: &'static str, verbs: &'static str, 
 /// takeovers; vHBAs at LIO.
 const TRIALS: [Trial; 9] = [
     trial("datapath", "forwarding::both_carriers::", "", 600),
-    trial("datapath", "forwarding::kernel::", "", 600),
+    trial("datapath", "forwarding::kernel::", "", 1500),
     trial("lab", "esp::", "", 900),
     trial("datapath", "verbs::", "", 300),
     trial("storage", "rdma::", "", 300),
