@@ -146,12 +146,11 @@ impl<T> Translator<T> {
         }
     }
 
-    /// Nobody will ever know what became of the command: its request fails. So do the blocked ones, which would
-    /// otherwise each wait for as long again.
+    /// Nobody will ever know what became of the command: its request fails. So do those that wait for it, which
+    /// would otherwise each wait for as long again.
     pub fn lost(&mut self, tag: CommandTag) {
         if let Some(piece) = self.sent.remove(&tag) {
-            let blocked = self.blocked.drain(..).filter_map(|id| self.jobs.remove(&id));
-            self.finished.extend(blocked.map(|job| (job.token, Err(Errno::Io))));
+            self.fail_behind(piece.job);
             self.end(&piece, Some(Errno::Io));
         }
     }
@@ -195,6 +194,23 @@ impl<T> Translator<T> {
         } else {
             self.uncut.push_back(id);
         }
+    }
+
+    /// Fails the jobs that wait for this one, and those that wait for them.
+    fn fail_behind(&mut self, first: u64) {
+        let waits = |id: u64, earlier: u64| {
+            let both = self.jobs.get(&earlier).zip(self.jobs.get(&id));
+            earlier < id && both.is_some_and(|(earlier, job)| earlier.changes_blocks_of(job))
+        };
+        let mut behind = Vec::new();
+        for &id in &self.blocked {
+            if waits(id, first) || behind.iter().any(|&earlier| waits(id, earlier)) {
+                behind.push(id);
+            }
+        }
+        self.blocked.retain(|id| !behind.contains(id));
+        let failed = behind.iter().filter_map(|id| self.jobs.remove(id));
+        self.finished.extend(failed.map(|job| (job.token, Err(Errno::Io))));
     }
 
     fn cut(&mut self) -> Option<Piece> {

@@ -377,3 +377,15 @@ fn few_requests_wait_for_a_write_and_they_fail_when_its_time_runs_out() {
     assert_eq!(ends, vec![Err(Errno::Io); 4]);
     assert!(subject.is_idle() && subject.wants_request(0));
 }
+
+#[test]
+fn a_lost_write_fails_only_the_requests_that_wait_for_it() {
+    let mut subject = Translator::new(facts(), Patience::default());
+    let requests = [writing(0, 2), writing(8, 1), writing(1, 2), writing(8, 1), writing(2, 2)];
+    requests.into_iter().zip(0..).for_each(|(request, token)| subject.submit(request, token));
+    let sent = send(&mut subject, 0);
+    subject.lost(sent[0].0);
+    assert_eq!(finished(&mut subject), [2, 4, 0].map(|it| (it, Err(Errno::Io))));
+    subject.completed(sent[1].0, &Response::good(), 0);
+    assert_eq!(run(&mut subject).1, [(1, Ok(0)), (3, Ok(0))]);
+}
