@@ -7,11 +7,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::scenario::{DEVICES, network_lines, wait_until};
+use twinrail_chaos_tests::lab::scenario::{network_lines, wait_until};
 use twinrail_chaos_tests::lab::{Layout, shell};
-use twinrail_chaos_tests::nemesis::clients::spoof::Spoofer;
 use twinrail_datapath::Cause;
-use twinrail_proto::domain::MacAddress;
 
 use crate::harness::with_disk;
 
@@ -57,10 +55,6 @@ fn every_metric_that_they_name_is_exported() -> Result<()> {
         cli.run_all(network_lines())?;
         cli.run("profile create web-1 --template web")?;
         cli.run("profile deploy web-1 --server s1")?;
-        let cards = lab.address_cards("web-1", "s1")?;
-        // Nothing is counted before it happens: a frame with a MAC that is not the vNIC's is dropped.
-        let (own, foreign) = (cards[0].vnic.mac.parse()?, MacAddress::new([2, 0, 0, 0, 0, 9])?);
-        let spoofer = Spoofer::start(lab, "s1", DEVICES[0], own, foreign)?;
         let names = lab.layout.director_names();
         wait_until(TOLD_WITHIN, "all metrics that alerts and dashboard name", || {
             let told: Result<Vec<String>> = names.iter().map(|name| lab.metrics(name)).collect();
@@ -69,7 +63,11 @@ fn every_metric_that_they_name_is_exported() -> Result<()> {
             println!("not exported: {missing:?}");
             Ok(missing.is_empty())
         })?;
-        spoofer.finish().map(drop)
+        let told = names.iter().map(|name| lab.metrics(name)).collect::<Result<String>>()?;
+        for cause in ["wrong_mac", "wrong_vlan"] {
+            ensure!(told.contains(&format!("\",cause=\"{cause}\"}} 0\n")), "no adapter counts {cause} from 0");
+        }
+        Ok(())
     })
 }
 

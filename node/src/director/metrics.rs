@@ -1,10 +1,11 @@
 //! A director's Prometheus metrics: its own, those of its datapath, and those of its vHBAs.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
-use twinrail_datapath::{Counters, PathState};
+use twinrail_datapath::{Cause, Counters, PathState};
 use twinrail_proto::domain::{ResourceKind, UplinkState};
 use twinrail_security::now;
 
@@ -14,6 +15,10 @@ use super::status::{AdapterCounts, peer_name};
 use super::vhba::Facts;
 use crate::config::Mode;
 use crate::metrics::{Families, Labels};
+
+/// Each adapter has a series for these from its start: Prometheus sees no increase in the first sample of a series.
+/// With all causes, there would be fifty series for each adapter.
+const ISOLATION_CAUSES: [Cause; 2] = [Cause::WrongMac, Cause::WrongVlan];
 
 pub struct DirectorMetrics {
     pub core: SharedCore,
@@ -128,8 +133,9 @@ fn datapath(core: &Core, families: &mut Families<'_>) -> fmt::Result {
     )?;
     families.counters("octets", "Octets of frames by adapter and direction", traffic(&counters, |it| it.1))?;
     let by_adapter = counters.adapters.iter().flat_map(|(adapter, it)| {
-        let rows = it.drops.iter();
-        rows.map(move |(cause, &count)| {
+        let mut drops = BTreeMap::from(ISOLATION_CAUSES.map(|cause| (cause, 0)));
+        drops.extend(&it.drops);
+        drops.into_iter().map(move |(cause, count)| {
             (vec![("adapter", adapter.to_string()), ("cause", cause.name().to_owned())], count)
         })
     });
