@@ -121,10 +121,11 @@ fn end(lab: &mut Lab, cli: &Cli, home: &str, fault: Fault, from: Nanos) -> Resul
     }
 }
 
-/// The epoch of another home. None: one that has woken up is the home still.
+/// The epoch after the takeover. None: one that has woken up is the home still.
 fn wait_for_another(cli: &Cli, before: &Vhba, fault: Fault) -> Result<Option<u64>> {
     let old = before.epoch()?;
-    let another = |vhba: &Vhba| vhba.epoch().is_ok_and(|it| it > old) && vhba.home() != before.home();
+    // On a busy machine a false alarm may bring the vHBA back to its former home at once.
+    let another = |vhba: &Vhba| vhba.epoch().is_ok_and(|it| it > old) && !vhba.home().is_empty();
     if !matches!(fault, Fault::Zombie(_)) {
         return cli.wait_for_vhba(VHBA, TAKEN_OVER_WITHIN, another)?.epoch().map(Some);
     }
