@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use twinrail_chaos_tests::lab::layout::RailFamily;
-use twinrail_chaos_tests::lab::scenario::{Scenario, wait_until};
+use twinrail_chaos_tests::lab::scenario::{Scenario, deploy_lines, wait_until};
 use twinrail_chaos_tests::lab::traffic::{iperf, ping};
 use twinrail_chaos_tests::lab::{Lab, Layout};
 use twinrail_chaos_tests::measure::clock;
@@ -42,8 +42,14 @@ fn the_tunnel_takes_only_its_peers_packets_and_outlives_agents_and_flushes() -> 
 #[test]
 #[ignore = "needs ESP: `make test-guest` runs it"]
 fn on_ipv6_rails_it_carries_through_a_failover_and_user_space_does_for_a_server_without_it() -> Result<()> {
-    let layout = Layout { rail_family: RailFamily::V6, ..Layout::with_servers(1).with_sealed_frames() };
-    with_cards(layout, &["s1"], |lab, cards| {
+    let directors = [("d1", DirectorRole::Active), ("d2", DirectorRole::Active), ("d3", DirectorRole::Witness)];
+    let layout = Layout { rail_family: RailFamily::V6, ..Layout::of(&directors, 1).with_sealed_frames() };
+    with_cards(layout, &[], |lab, _| {
+        // In user space it sends no beacons. Those of three directors, encrypted, leave an emulated machine no time for Raft.
+        lab.stop("d3")?;
+        lab.start_with("d3", |it| _ = it.insert("carrier".into(), "user".into()))?;
+        lab.cli("d1")?.run_all(deploy_lines("web-1", "s1"))?;
+        let cards = lab.address_cards("web-1", "s1")?;
         let carries = |lab: &Lab, words: &str| {
             wait_until(DONE_WITHIN, words, || Ok(lab.any_cli()?.run("vnic show web-1/eth0")?.contains(words)))?;
             wait_until(DONE_WITHIN, "an answer", || Ok(ping(lab, &cards[0]).is_ok()))
