@@ -19,8 +19,9 @@ fn two_actives_and_a_witness() -> Result<()> {
         for (lost, other) in [("d1", "d2"), ("d2", "d1")] {
             let windows = scenario.lose_director(lost)?;
             flowed_on(&format!("{lost} lost"), &windows)?;
-            let homes = scenario.homes()?;
-            ensure!(homes.iter().all(|home| home == other), "not everything is on {other}: {homes:?}");
+            // Traffic switches ahead of the commit.
+            let moved = || Ok(scenario.homes()?.iter().all(|home| home == other));
+            wait_until(DONE_WITHIN, &format!("everything on {other}"), moved)?;
             scenario.lab.return_director(lost)?;
         }
         scenario.lab.check_flights().map(drop)
@@ -38,8 +39,8 @@ fn two_actives_and_a_hot_spare() -> Result<()> {
 
         let windows = scenario.lose_director("d2")?;
         flowed_on("the last active lost", &windows)?;
+        wait_until(DONE_WITHIN, "everything on the spare", || Ok(scenario.homes()?.iter().all(|home| home == "d3")))?;
         let homes = scenario.homes()?;
-        ensure!(homes.iter().all(|home| home == "d3"), "the spare has not stepped in: {homes:?}");
         scenario.lab.return_director("d2")?;
         ensure!(scenario.homes()? == homes, "homes went back by themselves");
         scenario.lab.check_flights().map(drop)
