@@ -7,9 +7,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::scenario::{network_lines, wait_until};
+use twinrail_chaos_tests::lab::scenario::{DEVICES, network_lines, wait_until};
 use twinrail_chaos_tests::lab::{Layout, shell};
+use twinrail_chaos_tests::nemesis::clients::spoof::Spoofer;
 use twinrail_datapath::Cause;
+use twinrail_proto::domain::MacAddress;
 
 use crate::harness::with_disk;
 
@@ -63,11 +65,16 @@ fn every_metric_that_they_name_is_exported() -> Result<()> {
             println!("not exported: {missing:?}");
             Ok(missing.is_empty())
         })?;
-        let told = names.iter().map(|name| lab.metrics(name)).collect::<Result<String>>()?;
+        let told = || names.iter().map(|name| lab.metrics(name)).collect::<Result<String>>();
         for cause in ["wrong_mac", "wrong_vlan"] {
-            ensure!(told.contains(&format!("\",cause=\"{cause}\"}} 0\n")), "no adapter counts {cause} from 0");
+            ensure!(told()?.contains(&format!("\",cause=\"{cause}\"}} 0\n")), "no adapter counts {cause} from 0");
         }
-        Ok(())
+        let cards = lab.address_cards("web-1", "s1")?;
+        let (own, foreign) = (cards[0].vnic.mac.parse()?, MacAddress::new([2, 0, 0, 0, 0, 9])?);
+        let spoofer = Spoofer::start(lab, "s1", DEVICES[0], own, foreign)?;
+        let counts = |line: &str| line.contains(",cause=\"wrong_mac\"}") && !line.ends_with(" 0");
+        wait_until(TOLD_WITHIN, "an adapter counts a wrong MAC", || Ok(told()?.lines().any(counts)))?;
+        spoofer.finish().map(drop)
     })
 }
 
