@@ -20,9 +20,12 @@ mod loops;
 mod memory;
 mod nodes;
 mod paths;
+mod procfs;
 mod report;
+mod stack;
 #[cfg(test)]
 mod tests;
+pub mod usage;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
