@@ -59,11 +59,19 @@ pub fn openers(members: &[Member]) -> Vec<String> {
 /// The number of connections to an NBD export. The kernel lists a connection in the client's network namespace, under
 /// the temporary name that the socket was bound to: `.NAME.PID`.
 pub fn clients(socket: &Path) -> usize {
-    const LISTENING: &str = "01";
     let name = socket.file_name().unwrap_or_default().to_string_lossy();
     let bound = format!(" {}", socket.with_file_name(format!(".{name}.")).display());
-    let is_client = |line: &&str| line.contains(&bound) && line.split_whitespace().nth(5) != Some(LISTENING);
+    let is_client = |line: &&str| line.contains(&bound) && has_peer(line);
     one_process_per_namespace("net").map(|it| read(it, "net/unix").lines().filter(is_client).count()).sum()
+}
+
+/// A line of `net/unix` has the reference count in field 2 and the state in field 6. An export keeps its end of a finished
+/// connection until the next client comes; that end is still in the connected state, but lacks the peer's reference.
+fn has_peer(line: &str) -> bool {
+    const CONNECTED: &str = "03";
+    const REFERENCES_WITHOUT_PEER: u32 = 2;
+    let field = |index| line.split_whitespace().nth(index).unwrap_or_default();
+    field(5) == CONNECTED && u32::from_str_radix(field(1), 16).is_ok_and(|it| it > REFERENCES_WITHOUT_PEER)
 }
 
 /// A line of `mountinfo` has the device number in field 3, the mount point in field 5, and the type and source after a
