@@ -98,6 +98,15 @@ impl Array {
         Ok(())
     }
 
+    /// Enlarges a LUN to this number of bytes. tgt reads the size only when it creates a LUN, so the LUN is created again.
+    pub fn grow(&mut self, target: &str, lun: u16, size: u64) -> Result<()> {
+        let (path, number) = (self.medium(target, lun), self.target(target)?.number);
+        let grown = File::options().write(true).open(&path).and_then(|it| it.set_len(size));
+        grown.with_context(|| format!("could not enlarge the disk {}", path.display()))?;
+        self.admin(&format!("--op delete --mode logicalunit --tid {number} --lun {lun}"))?;
+        self.show_lun(target, number, lun)
+    }
+
     /// Lets the initiator of this WWPN log in.
     pub fn admit(&mut self, target: &str, wwpn: &str) -> Result<()> {
         self.admit_initiator(target, &initiator(wwpn))

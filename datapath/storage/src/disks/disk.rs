@@ -18,6 +18,13 @@ pub(super) struct Away {
     pub timeouts: Timeouts,
 }
 
+impl Away {
+    /// From when requests fail, until a home is attached again. None: a home is attached.
+    pub fn deadline(&self) -> Option<Nanos> {
+        self.since.map(|since| self.timeouts.expiry(since, self.fencing))
+    }
+}
+
 /// One logical unit with the requests for it.
 #[derive(Debug)]
 pub(super) struct Disk<T> {
@@ -28,6 +35,8 @@ pub(super) struct Disk<T> {
     pub problem: String,
     /// The unit was seen to be the one that is remembered. Before that nothing is sent to it.
     pub confirmed: bool,
+    /// The target at which the unit was last confirmed ([`crate::san::San::array`]). None: unknown.
+    array: Option<u32>,
     /// Since when requests that were begun wait for that.
     doubted_since: Option<Nanos>,
     waiting: VecDeque<(Nanos, Request, T)>,
@@ -36,22 +45,26 @@ pub(super) struct Disk<T> {
 }
 
 impl<T> Disk<T> {
-    pub fn new(generation: u64, unit: Unit, patience: Patience, confirmed: bool) -> Self {
+    pub fn new(generation: u64, unit: Unit, patience: Patience) -> Self {
         let translator = Translator::new(unit.facts.clone(), patience);
         let (problem, waiting) = (String::new(), VecDeque::new());
-        Self { generation, unit, problem, confirmed, doubted_since: None, waiting, translator }
+        Self { generation, unit, problem, confirmed: false, array: None, doubted_since: None, waiting, translator }
     }
 
-    /// Whether clients of this disk may go on with that unit. It may be otherwise provisioned now, and have grown if its name tells it from all
-    /// other units: arrays do that while a disk is in use. Others are known by their size as well.
-    pub fn is(&self, unit: &Unit) -> bool {
+    /// Whether clients of this disk may continue with `unit`, found at the target `array`. A larger unit is the same disk if
+    /// it has a worldwide name, or the same serial number at the same target. Local names repeat from target to target.
+    pub fn is(&self, unit: &Unit, array: Option<u32>) -> bool {
         let (was, now) = (&self.unit.facts, &unit.facts);
+        let same_target = array.is_some() && array == self.array;
+        let same_serial = !unit.serial.is_empty() && unit.serial == self.unit.serial;
+        let may_grow = unit.is_named_for_good() || same_target && same_serial;
         unit.identity == self.unit.identity
             && (now.lun, now.block_length) == (was.lun, was.block_length)
-            && (now.blocks == was.blocks || now.blocks > was.blocks && unit.is_named_for_good())
+            && (now.blocks == was.blocks || now.blocks > was.blocks && may_grow)
     }
 
-    pub fn confirm(&mut self, unit: Unit) {
+    pub fn confirm(&mut self, unit: Unit, array: Option<u32>) {
+        self.array = array;
         (self.confirmed, self.doubted_since, self.problem) = (true, None, String::new());
         self.translator.set_facts(unit.facts.clone());
         self.unit = unit;
@@ -102,14 +115,58 @@ impl<T> Disk<T> {
         Some(self.doubted_since?.saturating_add(away.timeouts.longest()))
     }
 
-    /// When the first of what waits has waited for its time. It counts from when the disk could not be reached; where it can be, what waits
-    /// waits for the unit.
+    /// When the oldest waiting request fails. Without a home all requests share one deadline, so that a program does not
+    /// wait for the whole timeout again with each request.
     pub fn expiry(&self, away: &Away) -> Option<Nanos> {
         let (came, _, _) = self.waiting.front()?;
-        match away.since {
-            Some(since) => Some(away.timeouts.expiry(since.max(*came), away.fencing)),
-            None if self.confirmed => None,
-            None => Some(came.saturating_add(away.timeouts.longest())),
-        }
+        away.deadline().or_else(|| (!self.confirmed).then(|| came.saturating_add(away.timeouts.longest())))
+    }
+
+    /// When the unsent commands of requests that have begun fail.
+    pub fn commands_expiry(&self, away: &Away) -> Option<Nanos> {
+        away.deadline().filter(|_| self.confirmed && !self.translator.is_idle())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::nbd::scsi::UnitFacts;
+    use crate::scsi::Lun;
+
+    /// A unit with a local name, as tgt reports it.
+    fn unit(blocks: u64, serial: &str) -> Unit {
+        let facts = UnitFacts {
+            lun: Lun::ZERO,
+            block_length: 512,
+            blocks,
+            largest_transfer: 8,
+            force_unit_access: true,
+            write_cache: true,
+            says_cache: true,
+            short_synchronize: false,
+            write_protected: false,
+            rotational: true,
+            unmap: None,
+            write_same: None,
+        };
+        Unit { facts, identity: "naa.3000000100000001".into(), serial: serial.into(), product: "IET".into() }
+    }
+
+    #[test]
+    fn a_larger_unit_with_a_local_name_is_the_same_disk_only_at_the_same_target_with_the_same_serial() {
+        let confirmed = |serial, array| {
+            let mut disk = Disk::<()>::new(1, unit(64, serial), Patience::default());
+            disk.confirm(unit(64, serial), array);
+            disk
+        };
+        let disk = confirmed("11", Some(1));
+        assert!(disk.is(&unit(128, "11"), Some(1)));
+        assert!(disk.is(&unit(64, "11"), Some(2)), "the same size at another target");
+        assert!(!disk.is(&unit(128, "11"), Some(2)), "another target");
+        assert!(!disk.is(&unit(128, "12"), Some(1)), "another serial number");
+        assert!(!disk.is(&unit(32, "11"), Some(1)), "smaller");
+        assert!(!confirmed("", Some(1)).is(&unit(128, ""), Some(1)), "no serial number");
+        assert!(!confirmed("11", None).is(&unit(128, "11"), None), "the director does not report its target");
     }
 }

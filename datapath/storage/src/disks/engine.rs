@@ -55,6 +55,8 @@ pub(super) struct Engine<T> {
     due: Due,
     problem: String,
     attachment: Option<Attachment>,
+    /// The target from which answers come. None: unknown.
+    array: Option<u32>,
     sent: BTreeMap<CommandNumber, Sent>,
     generations: u64,
     /// The LUN that has its turn first.
@@ -83,6 +85,7 @@ impl<T> Engine<T> {
             due: Due::Nothing,
             problem: String::new(),
             attachment: None,
+            array: None,
             sent: BTreeMap::new(),
             generations: 0,
             first: 0,
@@ -93,7 +96,7 @@ impl<T> Engine<T> {
         };
         for (lun, unit) in remembered {
             if is_served(&engine.mask, lun) {
-                engine.insert(lun, unit, false);
+                engine.insert(lun, unit);
             }
         }
         engine
@@ -143,6 +146,7 @@ impl<T> Engine<T> {
     /// Gives the initiator what it may have now.
     pub fn feed(&mut self, initiator: &mut Initiator, now: Nanos) {
         self.look_at(initiator.attachment(), now);
+        self.array = initiator.array();
         self.begin_discovery(now);
         self.ask(initiator, now);
         let later: Vec<u16> = self.disks.range(self.first..).map(|it| *it.0).collect();
@@ -190,10 +194,11 @@ impl<T> Engine<T> {
     }
 
     pub fn next_deadline(&self) -> Option<Nanos> {
-        let disks = self.disks.values();
-        let disks = disks
-            .flat_map(|it| [it.expiry(&self.away), it.gives_up_at(&self.away), it.translator.next_deadline()])
-            .flatten();
+        let away = &self.away;
+        let of_disk = |it: &Disk<T>| {
+            [it.expiry(away), it.commands_expiry(away), it.gives_up_at(away), it.translator.next_deadline()]
+        };
+        let disks = self.disks.values().flat_map(of_disk).flatten();
         let discovery = match (&self.discovery, self.due, self.attachment) {
             (Some(discovery), ..) => discovery.next_deadline(),
             (None, Due::At(at), Some(_)) => Some(at),
@@ -291,9 +296,17 @@ impl<T> Engine<T> {
     /// False: the initiator takes no more now.
     fn feed_disk(&mut self, lun: u16, initiator: &mut Initiator, now: Nanos) -> bool {
         let Some(disk) = self.disks.get_mut(&lun) else { return true };
-        // Without a home a request waits here, where its time counts from when it came.
         let open = self.closed_since.is_none() && self.attachment.is_some();
         while let Some((tag, command)) = disk.next_command(open, now) {
+            // Without a home, commands wait here: the initiator would give each one a timeout of its own.
+            if let Some(deadline) = self.away.deadline() {
+                if now < deadline {
+                    disk.translator.refused(tag);
+                    break;
+                }
+                disk.translator.lost(tag);
+                continue;
+            }
             let (reads, writes) = (command.data_in_length.into(), command.data_out.len() as u64);
             match initiator.submit(command, now) {
                 Ok(number) => {
@@ -341,8 +354,8 @@ impl<T> Engine<T> {
                     && let Some(disk) = self.disks.get_mut(&lun)
                 {
                     // Other units may take long.
-                    if disk.is(unit) {
-                        disk.confirm(unit.clone());
+                    if disk.is(unit, self.array) {
+                        disk.confirm(unit.clone(), self.array);
                     } else {
                         disk.doubt(now);
                     }
@@ -376,10 +389,11 @@ impl<T> Engine<T> {
         self.problem.clear();
         self.problems.clear();
         self.remove_absent(&units, now);
+        let array = self.array;
         for (lun, found) in units {
             match (self.disks.get_mut(&lun), found) {
-                (Some(disk), Ok(unit)) if disk.is(&unit) => disk.confirm(unit),
-                (_, Ok(unit)) => self.insert(lun, unit, true),
+                (Some(disk), Ok(unit)) if disk.is(&unit, array) => disk.confirm(unit, array),
+                (_, Ok(unit)) => self.insert(lun, unit.clone()).confirm(unit, array),
                 (Some(disk), Err(problem)) => disk.problem = problem,
                 (None, Err(problem)) => _ = self.problems.insert(lun, problem),
             }
@@ -403,13 +417,14 @@ impl<T> Engine<T> {
     }
 
     /// Takes the place of whatever had this LUN: its requests end with errors, as it is gone.
-    fn insert(&mut self, lun: u16, unit: Unit, confirmed: bool) {
+    fn insert(&mut self, lun: u16, unit: Unit) -> &mut Disk<T> {
         self.generations += 1;
         if let Some(former) = self.disks.get(&lun) {
             let (was, is) = (describe(&former.unit), describe(&unit));
             tracing::warn!(lun, was, is, "another unit has this LUN now: its export is replaced");
         }
-        self.disks.insert(lun, Disk::new(self.generations, unit, self.patience, confirmed));
+        self.disks.remove(&lun);
+        self.disks.entry(lun).or_insert(Disk::new(self.generations, unit, self.patience))
     }
 }
 

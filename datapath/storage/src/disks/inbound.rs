@@ -6,6 +6,7 @@ use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
 
 use super::limits;
 use crate::commands::initiator::Home;
+use crate::commands::rdma::DataPorts;
 use crate::lock;
 use crate::nbd::{Loan, Request, Ticket};
 
@@ -21,6 +22,7 @@ pub(super) enum Order {
     Home(Option<Home>),
     Path(Rail, bool),
     Directors(BTreeMap<DirectorId, RailAddresses>),
+    Own(RailAddresses, DataPorts),
     Mask(BTreeSet<u16>),
     Rescan,
     /// Begin nothing any more.

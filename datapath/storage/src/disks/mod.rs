@@ -7,9 +7,9 @@
 //!                                                   commands::TcpInitiator
 //! ```
 //!
-//! * **I/O waits, whatever happens to directors**, and resumes when one carries the vHBA. A request fails when no home
-//!   had it for its time ([`Timeouts`](crate::commands::initiator::Timeouts)), counted from its arrival or from the
-//!   loss of the home, whichever is later.
+//! * **I/O waits, whatever happens to directors**, and resumes when one carries the vHBA. Once no home has been attached
+//!   for the timeout ([`Timeouts`](crate::commands::initiator::Timeouts)), all requests fail, and new ones fail at once
+//!   until a home is attached again.
 //! * **Nothing goes to an unverified unit.** A disk remembered from before a restart accepts requests at once, and
 //!   holds them until its unit describes itself as it did before.
 //! * **A disk never changes identity under its clients.** Another unit at the same LUN is a new generation, and

@@ -138,6 +138,7 @@ impl Thread {
                 Order::Home(home) => self.rails.initiator().set_home(home, now),
                 Order::Path(rail, up) => self.rails.initiator().set_path(rail, up, now),
                 Order::Directors(directors) => self.rails.set_directors(directors),
+                Order::Own(own, data) => self.rails.set_own(own, data, now),
                 Order::Mask(mask) => self.engine.set_mask(mask),
                 Order::Rescan => self.engine.rescan(),
                 Order::Close => self.engine.close(now),

@@ -11,6 +11,8 @@ pub struct Unit {
     pub facts: UnitFacts,
     /// The unit's world-wide name (page 83h), which identifies it wherever it is shown. Empty: it has no name.
     pub identity: String,
+    /// The unit serial number (page 80h), in hexadecimal. Empty: the unit reports none.
+    pub serial: String,
     /// Vendor and product, for people.
     pub product: String,
 }
@@ -27,17 +29,21 @@ impl Unit {
 /// As [`crate::san::file`] calls its units.
 const FILE_LUN: &str = "TWINRAIL FILE LUN";
 
-/// Room for standard INQUIRY data and for the page of designators.
+/// The Unit Serial Number page (SPC-4, 7.8.19).
+const SERIAL_NUMBER: u8 = 0x80;
+
+/// Room for standard INQUIRY data and for each page.
 const ROOM: u16 = 255;
 
 /// ```text
-///   INQUIRY ▶ INQUIRY of the designators ▶ the probe of nbd::scsi ▶ known
+///   INQUIRY ▶ INQUIRY of the designators ▶ INQUIRY of the serial number ▶ the probe of nbd::scsi ▶ known
 /// ```
 #[derive(Debug)]
 pub(super) struct Inquiry {
     question: Question,
     attempts: u32,
     identity: String,
+    serial: String,
     product: String,
     probe: Probe,
     lun: Lun,
@@ -47,6 +53,7 @@ pub(super) struct Inquiry {
 enum Question {
     Standard,
     Identification,
+    Serial,
     Probe,
 }
 
@@ -83,8 +90,8 @@ pub(super) enum InquiryError {
 
 impl Inquiry {
     pub fn new(lun: Lun) -> Self {
-        let (identity, product) = (String::new(), String::new());
-        Self { question: Question::Standard, attempts: 0, identity, product, probe: Probe::new(lun), lun }
+        let (identity, serial, product) = (String::new(), String::new(), String::new());
+        Self { question: Question::Standard, attempts: 0, identity, serial, product, probe: Probe::new(lun), lun }
     }
 
     pub fn command(&self) -> Command {
@@ -93,6 +100,7 @@ impl Inquiry {
             Question::Identification => {
                 Command::reading(self.lun, Cdb::inquiry_page(IDENTIFICATION, ROOM), ROOM.into())
             }
+            Question::Serial => Command::reading(self.lun, Cdb::inquiry_page(SERIAL_NUMBER, ROOM), ROOM.into()),
             Question::Probe => self.probe.command(),
         }
     }
@@ -109,11 +117,20 @@ impl Inquiry {
                 Ok(Some(learned)) => Ok(learned),
                 Ok(None) => {
                     self.identity = identity(&response.data_in);
-                    self.go_on(Question::Probe)
+                    self.go_on(Question::Serial)
                 }
                 // A unit may do without: then size and blocks alone tell it from another. One that is only unwell would look like another disk.
-                Err(_) if !is_unwell(response) => self.go_on(Question::Probe),
+                Err(_) if !is_unwell(response) => self.go_on(Question::Serial),
                 Err(error) => Err(error),
+            },
+            Question::Serial => match self.verdict(response, "INQUIRY of its serial number") {
+                Ok(Some(learned)) => Ok(learned),
+                Ok(None) => {
+                    self.serial = serial(&response.data_in);
+                    self.go_on(Question::Probe)
+                }
+                // The page is optional, and is needed only to recognize a unit that has grown.
+                Err(_) => self.go_on(Question::Probe),
             },
         }
     }
@@ -123,7 +140,8 @@ impl Inquiry {
             Probed::More => Learned::More,
             Probed::Wait => Learned::Wait,
             Probed::Known(facts) => {
-                Learned::Known(Unit { facts, identity: self.identity.clone(), product: self.product.clone() })
+                let (identity, serial, product) = (self.identity.clone(), self.serial.clone(), self.product.clone());
+                Learned::Known(Unit { facts, identity, serial, product })
             }
         })
     }
@@ -183,6 +201,12 @@ fn identity(page: &[u8]) -> String {
     best.1
 }
 
+/// A unit without a serial number fills the field with spaces.
+fn serial(page: &[u8]) -> String {
+    let [_, SERIAL_NUMBER, _, length, field @ ..] = page else { return String::new() };
+    hex(field[..field.len().min(usize::from(*length))].trim_ascii())
+}
+
 pub(super) fn hex(octets: &[u8]) -> String {
     octets.iter().map(|it| format!("{it:02x}")).collect()
 }
@@ -208,6 +232,14 @@ mod tests {
         assert_eq!(identity(&page(&[(1, 3, naa), (0, 1, b"ab")])), "t10.6162", "the port's own is none of it");
         for none in [&[][..], &[0, IDENTIFICATION], &[0, 0x80, 0, 2, 1, 3], &page(&[(0, 3, naa)])[..9]] {
             assert_eq!(identity(none), "");
+        }
+    }
+
+    #[test]
+    fn a_serial_number_is_read_without_its_padding() {
+        assert_eq!(serial(b"\0\x80\0\x04  ab??"), "6162");
+        for none in [&b"\0\x80"[..], b"\0\x80\0\x02  ", b"\0\x83\0\x02ab"] {
+            assert_eq!(serial(none), "");
         }
     }
 

@@ -10,6 +10,7 @@ use super::status::{Counts, DiskState, Path};
 use super::thread::Thread;
 use super::unit::Unit;
 use crate::commands::initiator::{Home, InitiatorConfig};
+use crate::commands::rdma::DataPorts;
 use crate::commands::tcp::AgentAddresses;
 use crate::lock;
 use crate::nbd::{BlockDevice, Loan, Request, Ticket};
@@ -72,6 +73,11 @@ impl Vhba {
 
     pub fn set_directors(&self, directors: BTreeMap<DirectorId, RailAddresses>) {
         self.shared.inbound.put(Order::Directors(directors));
+    }
+
+    /// Changes this server's rail addresses, and the RDMA ports that belong to them.
+    pub fn set_own(&self, own: RailAddresses, data: DataPorts) {
+        self.shared.inbound.put(Order::Own(own, data));
     }
 
     pub fn set_mask(&self, mask: BTreeSet<u16>) {

@@ -128,7 +128,8 @@ fn read(path: &Path) -> Option<Remembered> {
 
 impl From<&Unit> for StoredUnit {
     fn from(unit: &Unit) -> Self {
-        let Unit { facts, identity, product } = unit;
+        // The serial number is compared only within one run, at a known target.
+        let Unit { facts, identity, serial: _, product } = unit;
         let UnitFacts {
             lun,
             block_length,
@@ -186,7 +187,7 @@ impl StoredUnit {
                 .filter(|it| *it > 0)
                 .map(|largest| WriteSame { largest, unmaps: self.write_same_unmaps }),
         };
-        Some(Unit { facts, identity: self.identity, product: self.product })
+        Some(Unit { facts, identity: self.identity, serial: String::new(), product: self.product })
     }
 }
 
@@ -209,7 +210,7 @@ mod tests {
             unmap: Some(Unmap { largest: 5 }),
             write_same: Some(WriteSame { largest: 6, unmaps: true }),
         };
-        let unit = Unit { facts, identity: "naa.3".into(), product: "A B".into() };
+        let unit = Unit { facts, identity: "naa.3".into(), serial: String::new(), product: "A B".into() };
         let assigned = Assigned {
             profile: "web".parse().unwrap(),
             name: "fc0".parse().unwrap(),

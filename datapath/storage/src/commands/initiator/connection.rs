@@ -193,6 +193,10 @@ impl Connection {
         array != 0 && before.is_some_and(|it| it != array)
     }
 
+    pub fn array(&self) -> Option<u32> {
+        self.array.filter(|it| *it != 0)
+    }
+
     /// The link is gone: the other path is tried next, and after both a pause is made.
     pub fn lost(&mut self, now: Nanos) {
         let Some(rail) = self.rail() else { return };

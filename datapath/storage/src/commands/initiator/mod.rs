@@ -259,6 +259,11 @@ impl Initiator {
         self.connection.attachment()
     }
 
+    /// The target that the last home is logged in to ([`crate::san::San::array`]). None: the home did not report it.
+    pub fn array(&self) -> Option<u32> {
+        self.connection.array()
+    }
+
     /// Commands that were sent once more, by another connection or to another home.
     pub fn replayed(&self) -> u64 {
         self.replayed

@@ -53,6 +53,15 @@ impl TcpInitiator {
         self.addresses.directors = directors;
     }
 
+    /// This server's addresses have changed. A connection from a former address is closed, and the vHBA attaches again.
+    pub fn set_own(&mut self, own: RailAddresses, data: DataPorts, now: Nanos) {
+        let former = std::mem::replace(&mut self.addresses.own, own);
+        self.addresses.data = data;
+        if let Some(stale) = self.initiator.attachment().filter(|it| former.on(it.rail) != own.on(it.rail)) {
+            self.lose(stale.link, now);
+        }
+    }
+
     /// Readable when a turn would do something.
     pub fn fd(&self) -> BorrowedFd<'_> {
         self.epoll.as_fd()

@@ -52,15 +52,19 @@ fn requests_wait_for_a_home_and_fail_when_none_comes_in_time() {
     let vhba = world.vhba_at(1);
     let served = world.serve(&vhba, 0);
     served.succeeds(&["write -P 1 0 1M"]);
+    let began = Instant::now();
     world.directors.lose_home();
     until("the loss", || vhba.path().attached.is_none().then_some(()));
-    let began = Instant::now();
     // More at once than a unit is given: those that were not begun must not wait for those that were.
     assert_eq!(served.errors_of_reads(100), [EIO; 100]);
     let took = began.elapsed();
     assert!((world.io_timeout..2 * world.io_timeout).contains(&took), "{took:?}");
     until("all errors are counted", || (vhba.counts().errors >= 100).then_some(()));
+    let began = Instant::now();
+    assert_eq!(served.errors_of_reads(1), [EIO]);
+    assert!(began.elapsed() < world.io_timeout / 2, "a later request waited for its own timeout");
     world.move_home(2, &vhba);
+    until("the new home", || vhba.path().attached.map(drop));
     served.succeeds(&["read -P 1 0 1M", "write -P 2 0 4k", "read -P 2 0 4k"]);
 }
 
