@@ -40,7 +40,7 @@ fn programs_do_not_notice_twenty_restarts_of_the_agent() -> Result<()> {
 #[derive(Clone, Copy)]
 enum Absence {
     WhileFilesAreWritten,
-    /// The `RestartSec` of the agent's unit in node's README.
+    /// The `RestartSec` of `node/samples/twinrail-server.service`.
     AsWithSystemd,
 }
 
