@@ -248,6 +248,8 @@ fn leave(options: &cli::Options) -> anyhow::Result<()> {
         Err(error @ KernelError::Claimed(_)) => anyhow::bail!("{error}; stop it first"),
         Err(error) => return Err(error.into()),
     }
+    let unflushed = held.unflushed.join("; ");
+    anyhow::ensure!(unflushed.is_empty(), "cannot flush {unflushed}. Data that was not yet written is lost");
     Ok(())
 }
 

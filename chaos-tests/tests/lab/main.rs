@@ -52,6 +52,7 @@ mod vhba_filesystem;
 mod vhba_fio;
 mod vhba_holder;
 mod vhba_masking;
+mod vhba_mounts;
 mod vhba_peer;
 mod vhba_power_loss;
 mod vlans;

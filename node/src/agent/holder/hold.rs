@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::Notify;
-use twinrail_proto::domain::{DirectorId, Name};
+use twinrail_proto::domain::{DirectorId, Name, RailAddresses};
 use twinrail_proto::grpc::internal::v1::HolderReport;
 
 use super::channels::Channels;
@@ -28,7 +28,7 @@ pub(super) async fn hold(common: Common, mut channels: Channels) {
                 let number = message.number;
                 match Order::read(message) {
                     Ok(_) if number == 0 => followed = 0,
-                    Ok(order) => (names, followed) = (follow(&mut vhbas, order), number),
+                    Ok((order, own)) => (names, followed) = (follow(&mut vhbas, order, own), number),
                     Err(error) => tracing::error!(%error, "an order of the agent cannot be read"),
                 }
             }
@@ -46,7 +46,10 @@ pub(super) async fn hold(common: Common, mut channels: Channels) {
 }
 
 /// Returns the directors' names.
-fn follow(vhbas: &mut Vhbas, order: Order) -> BTreeMap<DirectorId, Name> {
+fn follow(vhbas: &mut Vhbas, order: Order, own: Option<RailAddresses>) -> BTreeMap<DirectorId, Name> {
+    if let Some(own) = own {
+        vhbas.set_rails(own);
+    }
     let directors = order.directors.iter().map(|(&id, (_, rails))| (id, *rails)).collect();
     vhbas.set_directors(directors, order.rail_key, order.policy);
     vhbas.allow_polling(order.polls);

@@ -12,9 +12,11 @@ use tokio::process::{Child, Command};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use twinrail_datapath::edge::tap::OpenTaps;
+use twinrail_proto::domain::Rail;
 use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderReport};
 
 use super::channels::Channels;
+use super::flush::flush_disks;
 use super::socket::{ANSWERS_WITHIN, Address, Connection};
 use crate::agent::vhba::Common;
 use crate::config::{ServerConfig, VhbaSettings, parse_server};
@@ -39,6 +41,8 @@ pub struct Launch {
 pub struct Held {
     pub vhbas: u32,
     pub vnics: u32,
+    /// For each disk that was closed with unwritten data: its device node and the reason.
+    pub unflushed: Vec<String>,
 }
 
 /// Keeps a holder for as long as there are vHBAs or TAP devices. Returns when none runs, and none is wanted or can be had.
@@ -66,7 +70,9 @@ pub(super) async fn keep(
             Some((_, HolderGreeting { busy: true, .. })) => sleep(TRY_AGAIN).await,
             Some((connection, greeting)) if !launch.fits(&greeting, &common.machine_id) => {
                 tracing::warn!(vhbas = greeting.vhbas, "the settings of the disks have changed: they are closed first");
-                stop(connection).await;
+                for problem in stop(connection).await {
+                    tracing::error!(problem, "cannot flush a disk before closing it; unwritten data is lost");
+                }
             }
             Some((connection, greeting)) => {
                 tracing::info!(vhbas = greeting.vhbas, inherited = starting.take().is_none(), "a holder has the disks");
@@ -108,8 +114,9 @@ pub fn stop_holders() -> LocalBoxFuture<'static, io::Result<Held>> {
                     "an agent is running on this machine; stop it first",
                 ));
             }
-            held = Held { vhbas: held.vhbas + greeting.vhbas, vnics: held.vnics + greeting.vnics };
-            stop(connection).await;
+            held.vhbas += greeting.vhbas;
+            held.vnics += greeting.vnics;
+            held.unflushed.extend(stop(connection).await);
         }
         Ok(held)
     })
@@ -138,10 +145,26 @@ impl Launch {
         let disks = |it: &ServerConfig| {
             // The orders say whether it polls.
             let vhba = VhbaSettings { poll: false, ..it.vhba.clone() };
-            (it.cluster.clone(), it.name.clone(), it.rails.addresses(), it.rail, it.verbs.clone(), vhba)
+            (it.cluster.clone(), it.name.clone(), it.rail, it.verbs.clone(), vhba)
         };
         let theirs = parse_server(Path::new("of the holder"), &holder.configuration);
-        holder.machine_id == machine_id && theirs.is_ok_and(|it| disks(&it) == disks(&self.config))
+        let fits = |it: ServerConfig| disks(&it) == disks(&self.config) && self.has_a_rail(holder, &it);
+        holder.machine_id == machine_id && theirs.is_ok_and(fits)
+    }
+
+    /// An older device daemon keeps the addresses that it started with, and one valid address is enough for its disks.
+    fn has_a_rail(&self, holder: &HolderGreeting, theirs: &ServerConfig) -> bool {
+        let (ours, theirs) = (self.config.rails.addresses(), theirs.rails.addresses());
+        if holder.follows_rails || ours == theirs {
+            return true;
+        }
+        let Some(rail) = Rail::ALL.into_iter().find(|&it| ours.on(it) == theirs.on(it)) else { return false };
+        tracing::warn!(
+            %rail,
+            "disks use only one rail: the running `twinrail-disks` is too old to change its address. When the disks can \
+             be unmounted, stop the agent, run `twinrail server leave`, and start the agent"
+        );
+        true
     }
 }
 
@@ -153,11 +176,13 @@ async fn greet(address: &Address) -> io::Result<Option<(Connection, HolderGreeti
     Ok(timeout(ANSWERS_WITHIN, connection.receive()).await.map_err(silent)?.ok().map(|greeting| (connection, greeting)))
 }
 
-/// When it returns, the disks are closed.
-async fn stop(mut connection: Connection) {
+/// Flushes and closes the disks. Returns what could not be flushed.
+async fn stop(mut connection: Connection) -> Vec<String> {
+    let unflushed = flush_disks(&mut connection).await;
     if connection.send(&HolderOrder { stop: true, ..HolderOrder::default() }).await.is_ok() {
         while connection.receive::<HolderReport>().await.is_ok() {}
     }
+    unflushed
 }
 
 /// Answers the orders that name no vHBA.

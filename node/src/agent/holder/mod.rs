@@ -13,6 +13,7 @@
 //! * Where no second process is wanted or can be had, `hold` runs in the agent.
 
 mod channels;
+mod flush;
 mod hold;
 mod link;
 mod order;
@@ -26,7 +27,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use twinrail_datapath::edge::tap::{OpenTaps, TapDevices};
-use twinrail_proto::domain::Name;
+use twinrail_proto::domain::{Name, RailAddresses};
 use twinrail_proto::grpc::internal::v1::{HolderOrder, HolderReport, device_report};
 
 use super::vhba::Common;
@@ -44,6 +45,7 @@ const TOO_OLD: &str = "the process `twinrail-disks` on the server is of a releas
 pub struct Holder {
     /// `[vhba] poll`. Each order carries it, so a change needs no new holder.
     pub polls: bool,
+    rails: RailAddresses,
     orders: watch::Sender<HolderOrder>,
     reports: watch::Receiver<HolderReport>,
     taps: watch::Sender<OpenTaps>,
@@ -63,7 +65,7 @@ impl Holder {
             }
             tasks.spawn(taps::share(address.of_taps(), taps.subscribe()));
         }
-        let polls = common.settings.poll;
+        let (polls, rails) = (common.settings.poll, common.rails);
         let note = note(Arc::clone(&hangs), Arc::clone(&news));
         let (mut channels, wanted) = (Channels { orders: ordered, reports: reported, news }, taps.subscribe());
         tasks.spawn(async move {
@@ -74,7 +76,7 @@ impl Holder {
             }
             hold::hold(common, channels).await;
         });
-        Self { polls, orders, reports, taps, hangs, _tasks: tasks }
+        Self { polls, rails, orders, reports, taps, hangs, _tasks: tasks }
     }
 
     /// They begin with those that the holder had.
@@ -85,7 +87,7 @@ impl Holder {
 
     pub fn order(&self, order: Order) {
         self.orders.send_if_modified(|last| {
-            let mut next = order.write(last.number);
+            let mut next = order.write(last.number, self.rails);
             let is_new = last.number == 0 || next != *last;
             next.number += u64::from(is_new);
             *last = next;

@@ -29,7 +29,7 @@ pub struct Wanted {
 }
 
 impl Order {
-    pub(super) fn write(self, number: u64) -> HolderOrder {
+    pub(super) fn write(self, number: u64, own: RailAddresses) -> HolderOrder {
         let directors = self.directors.into_iter().map(|(id, (name, rails))| DirectorPeer {
             name: name.to_string(),
             rail_a: rails.a.to_string(),
@@ -57,12 +57,26 @@ impl Order {
             protects_frames: self.policy.demands == Demands::Frames,
             aes_gcm: self.policy.cipher == Cipher::AesGcm,
             polls: self.polls,
+            rail_a: own.a.to_string(),
+            rail_b: own.b.to_string(),
         }
     }
 
-    pub(super) fn read(
-        HolderOrder { number: _, directors, vhbas, stop: _, rail_key, protects_frames, aes_gcm, polls }: HolderOrder,
-    ) -> Result<Self, WordError> {
+    /// Also returns the server's addresses, unless the agent is too old to send them.
+    pub(super) fn read(message: HolderOrder) -> Result<(Self, Option<RailAddresses>), WordError> {
+        let HolderOrder {
+            number: _,
+            directors,
+            vhbas,
+            stop: _,
+            rail_key,
+            protects_frames,
+            aes_gcm,
+            polls,
+            rail_a,
+            rail_b,
+        } = message;
+        let own = rail_a.parse().ok().zip(rail_b.parse().ok()).map(|(a, b)| RailAddresses { a, b });
         let policy = Policy {
             demands: if protects_frames { Demands::Frames } else { Demands::Nothing },
             cipher: if aes_gcm { Cipher::AesGcm } else { Cipher::Aegis },
@@ -80,7 +94,7 @@ impl Order {
             let home = home.map(|it| Home { director: DirectorId(it), epoch: Epoch(epoch) });
             order.vhbas.insert(AdapterId(adapter), Wanted { assigned, home, up: [rail_a_up, rail_b_up] });
         }
-        Ok(order)
+        Ok((order, own))
     }
 }
 

@@ -41,6 +41,7 @@ struct Process {
 pub fn run_holder(config: ServerConfig, text: String) -> LocalBoxFuture<'static, Result<(), AgentError>> {
     Box::pin(async move {
         _ = std::fs::write("/proc/self/comm", NAME);
+        avoid_oom_killer(&config);
         // The kernel sends SIGHUP to a stopped process whose agent dies.
         let _hangup = signal(SignalKind::hangup()).map_err(AgentError::Holder)?;
         let common = Common::open(&config, machine_id(&config.state_dir)?)?;
@@ -48,7 +49,8 @@ pub fn run_holder(config: ServerConfig, text: String) -> LocalBoxFuture<'static,
         let (listener, for_taps) = Address::of(&config.state_dir).and_then(listen).map_err(AgentError::Holder)?;
         let (stored, taps) = watch::channel(OpenTaps::new());
         let ((orders, ordered), (reported, reports)) = (watch::channel(<_>::default()), watch::channel(<_>::default()));
-        let greeting = HolderGreeting { configuration: text, machine_id: common.machine_id.clone(), ..<_>::default() };
+        let machine_id = common.machine_id.clone();
+        let greeting = HolderGreeting { configuration: text, machine_id, follows_rails: true, ..<_>::default() };
         let mut process = Process { listener, greeting, orders, reports, taps };
         tracing::info!(pid = std::process::id(), "a process holds the disks");
         // The disks are closed before the sockets: whoever stops it knows from the end of the connection that they are gone.
@@ -62,6 +64,15 @@ pub fn run_holder(config: ServerConfig, text: String) -> LocalBoxFuture<'static,
         tracing::info!("the holder of the disks ends");
         Ok(())
     })
+}
+
+/// Killing this process would free little memory, and would discard every dirty page of its disks.
+fn avoid_oom_killer(config: &ServerConfig) {
+    if let Err(error) = std::fs::write("/proc/self/oom_score_adj", "-1000")
+        && config.vhba.device_nodes
+    {
+        tracing::warn!(%error, "cannot protect `twinrail-disks` from the OOM killer; it needs CAP_SYS_RESOURCE");
+    }
 }
 
 impl Process {

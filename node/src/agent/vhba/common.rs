@@ -1,3 +1,4 @@
+use twinrail_datapath::rail::RailKind;
 use twinrail_proto::domain::{Name, RailAddresses};
 use twinrail_proto::rail::ClusterTag;
 use twinrail_storage::commands::rdma::DataPorts;
@@ -11,7 +12,9 @@ pub struct Common {
     pub cluster: ClusterTag,
     pub server: Name,
     pub machine_id: String,
+    /// The addresses at the start; see [`super::Vhbas::set_rails`].
     pub rails: RailAddresses,
+    pub kinds: [RailKind; 2],
     /// By which command data go on rails over verbs.
     pub data: DataPorts,
     pub settings: VhbaSettings,
@@ -20,13 +23,14 @@ pub struct Common {
 
 impl Common {
     pub fn open(config: &ServerConfig, machine_id: String) -> Result<Self, AgentError> {
-        let rails = config.rails.addresses();
+        let (rails, kinds) = (config.rails.addresses(), rail_kinds(config.rail, &config.verbs));
         Ok(Self {
             cluster: ClusterTag::of(&config.cluster),
             server: config.name.clone(),
             machine_id,
             rails,
-            data: DataPorts::open(rails, &rail_kinds(config.rail, &config.verbs))?,
+            data: DataPorts::open(rails, &kinds)?,
+            kinds,
             settings: config.vhba.clone(),
             memory: LunMemory::open(&config.state_dir)?,
         })

@@ -12,7 +12,7 @@ use bytes::Bytes;
 use fuser::{
     BackgroundSession, Config, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags, Generation, INodeNo,
     KernelConfig, LockOwner, MountOption, OpenFlags, ReplyAttr, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
-    ReplyOpen, ReplyWrite, WriteFlags,
+    ReplyOpen, ReplyWrite, ReplyXattr, WriteFlags,
 };
 use parking_lot::Mutex;
 use twinrail_storage::nbd::{self, BlockDevice, Request, Ticket, Zeroing};
@@ -138,6 +138,15 @@ impl Filesystem for Luns {
             Some(shown) => reply.attr(&FORGET_AT_ONCE, &attributes(inode.0, &shown)),
             None => reply.error(Errno::ENOENT),
         }
+    }
+
+    /// After ENOSYS the kernel stops asking. The default implementation replies the same, but logs a warning.
+    fn getxattr(&self, _request: &fuser::Request, _inode: INodeNo, _name: &OsStr, _size: u32, reply: ReplyXattr) {
+        reply.error(Errno::ENOSYS);
+    }
+
+    fn listxattr(&self, _request: &fuser::Request, _inode: INodeNo, _size: u32, reply: ReplyXattr) {
+        reply.error(Errno::ENOSYS);
     }
 
     /// Nothing is cached between the loop device and the LUN: another server may write to it.

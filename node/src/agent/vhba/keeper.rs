@@ -1,6 +1,6 @@
 //! One vHBA's thread for slow work: sockets, files, devices.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -16,7 +16,7 @@ use super::memory::Remembered;
 use super::nodes::Nodes;
 use super::{Assigned, Common, paths};
 
-/// How soon what did not work is tried again.
+/// How soon what did not work is tried again, and how often the pins of device nodes are checked.
 const RETRY: Duration = Duration::from_secs(1);
 
 /// What the thread is to do next.
@@ -89,6 +89,8 @@ struct Thread {
     common: Arc<Common>,
     folder: PathBuf,
     vhba: Arc<Vhba>,
+    /// The LUN mask that the vHBA has been given.
+    mask: BTreeSet<u16>,
     exports: Exports,
     /// None: device nodes are not asked for.
     nodes: Option<Nodes>,
@@ -109,12 +111,14 @@ impl Keeper {
     ) -> std::io::Result<Self> {
         let folder = assigned.folder(&common.settings.run_dir);
         let nodes = common.settings.device_nodes.then(|| Nodes::new(&common.machine_id, adapter, &folder));
+        let mask = assigned.mask.clone();
         let shared = Arc::new(Shared { assigned: Mutex::new(assigned), told: Mutex::default() });
         let mut thread = Thread {
             adapter,
             common: Arc::clone(common),
             folder,
             vhba,
+            mask,
             exports: Exports::default(),
             nodes,
             written: None,
@@ -133,6 +137,11 @@ impl Keeper {
         self.bell.look();
     }
 
+    /// Starts what dropping it waits for.
+    pub fn stop(&self) {
+        self.bell.wish(Wish::Stop);
+    }
+
     pub fn release(&self) {
         self.bell.wish(Wish::Release);
     }
@@ -149,7 +158,7 @@ impl Keeper {
 
 impl Drop for Keeper {
     fn drop(&mut self) {
-        self.bell.wish(Wish::Stop);
+        self.stop();
         if self.thread.take().is_some_and(|it| it.join().is_err()) {
             tracing::error!("a thread that keeps a vHBA's exports had panicked");
         }
@@ -168,8 +177,9 @@ impl Thread {
         }
     }
 
-    /// Returns whether something did not work.
+    /// Returns whether to look again after [`RETRY`].
     fn look(&mut self) -> bool {
+        self.apply_mask();
         let disks = self.vhba.disks();
         self.exports.follow(&disks, &self.vhba, &self.folder, self.common.settings.socket_mode.0);
         if let Some(nodes) = &mut self.nodes {
@@ -178,8 +188,20 @@ impl Thread {
         self.remember(&disks);
         let places = disks.keys().map(|&lun| (lun, self.place(lun))).collect();
         self.tell(Told { disks, places, problem: self.problem.clone(), ended: false });
-        let nodes = self.nodes.as_ref().is_some_and(|it| !it.problems.is_empty());
-        nodes || !self.exports.problems.is_empty() || !self.problem.is_empty()
+        self.nodes.is_some() || !self.exports.problems.is_empty() || !self.problem.is_empty()
+    }
+
+    /// A LUN takes no writes once the mask hides it, so it is flushed first.
+    fn apply_mask(&mut self) {
+        let mask = self.shared.assigned.lock().mask.clone();
+        if mask == self.mask {
+            return;
+        }
+        if let Some(nodes) = &self.nodes {
+            nodes.flush(|lun| !mask.is_empty() && !mask.contains(&lun), &self.vhba);
+        }
+        self.vhba.set_mask(mask.clone());
+        self.mask = mask;
     }
 
     fn place(&self, lun: u16) -> Place {
@@ -191,7 +213,7 @@ impl Thread {
     }
 
     fn close(&mut self) {
-        self.nodes.iter_mut().for_each(Nodes::close);
+        self.nodes.iter_mut().for_each(|it| it.close(&self.vhba));
         self.exports.close();
         self.nodes = None;
     }
@@ -213,7 +235,7 @@ impl Thread {
 
     /// The kernel writes what it still has for a device node while I/O goes on; then what has begun ends.
     fn release(&mut self) {
-        self.nodes.iter_mut().for_each(Nodes::close);
+        self.nodes.iter_mut().for_each(|it| it.close(&self.vhba));
         self.vhba.quiesce();
         self.close();
         if let Err(error) = self.common.memory.forget(self.adapter) {

@@ -4,6 +4,8 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
+use super::stack;
+
 #[derive(Debug, thiserror::Error)]
 pub enum LoopError {
     #[error("cannot run {program}: {source}; device nodes need Debian's packages mount and util-linux")]
@@ -25,6 +27,12 @@ pub fn resize(device: &Path, file: &Path) -> Result<(), LoopError> {
     // Kernels before 6.16 take the size that was last asked for.
     let _size = file.metadata();
     run("losetup", &["--set-capacity"], Some(device)).map(drop)
+}
+
+/// Compares only the file's name, which is unique: its directory depends on the mount namespace.
+pub fn is_attached(device: &Path, file: &Path) -> bool {
+    let backing = device.file_name().and_then(|it| stack::backing_file(&it.to_string_lossy()));
+    backing.is_some_and(|it| Path::new(it.trim_end_matches(" (deleted)")).file_name() == file.file_name())
 }
 
 /// One that is in use goes as soon as it is not.

@@ -9,9 +9,10 @@
 //! * Exports are there from the start on, as they were before ([`memory`]); their I/O waits for a home.
 //! * A vHBA that is no longer assigned finishes its work, then its exports go, then [`Vhbas::profiles`] lacks its
 //!   profile. Only then is a release acknowledged.
-//! * When they are dropped, exports go and the memory of them stays.
+//! * When they are dropped, device nodes are flushed, exports go and the memory of them stays.
 
 mod assigned;
+mod closes;
 mod common;
 mod exports;
 mod files;
@@ -20,6 +21,7 @@ mod loops;
 mod memory;
 mod nodes;
 mod paths;
+mod pin;
 mod procfs;
 mod report;
 mod stack;
@@ -38,11 +40,13 @@ use twinrail_proto::grpc::internal::v1::device_report;
 use twinrail_proto::rail::Incarnation;
 use twinrail_proto::rail::command::COMMAND_PORT;
 use twinrail_storage::commands::initiator::{Home, InitiatorConfig, Timeouts};
+use twinrail_storage::commands::rdma::DataPorts;
 use twinrail_storage::commands::tcp::AgentAddresses;
 use twinrail_storage::disks::{Vhba, VhbaConfig};
 use twinrail_storage::polling::PollPermit;
 
 use crate::config::VhbaSettings;
+use crate::telemetry::error_text;
 pub use assigned::Assigned;
 pub use common::Common;
 use keeper::Keeper;
@@ -51,6 +55,10 @@ pub use memory::{LunMemory, LunMemoryError};
 
 /// A vHBA that is going waits so long for its home to take the kernel's last writes.
 const LAST_WRITES: Duration = Duration::from_secs(2);
+
+/// A flush before disks are closed gives up when no director has served them for this long; the unwritten data is lost.
+/// It is enough to reconnect over the other rail, and does not hold up a shutdown for `io_timeout_s`.
+pub const FLUSH_WITHOUT_DIRECTOR: Duration = Duration::from_secs(10);
 
 /// Where its commands go.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -63,6 +71,8 @@ pub struct Way {
 /// All vHBAs that this server has.
 pub struct Vhbas {
     common: Arc<Common>,
+    rails: RailAddresses,
+    data: DataPorts,
     directors: BTreeMap<DirectorId, RailAddresses>,
     keyring: Keyring,
     poll_permit: PollPermit,
@@ -92,6 +102,8 @@ impl Vhbas {
             tracing::warn!(%error, "what a former agent left of device nodes is not removed");
         }
         let mut vhbas = Self {
+            rails: common.rails,
+            data: common.data.clone(),
             common: Arc::new(common),
             directors: BTreeMap::new(),
             keyring: Keyring::default(),
@@ -111,6 +123,21 @@ impl Vhbas {
         self.poll_permit.allow(allowed);
     }
 
+    /// Changes this server's addresses without closing a disk. Call [`Self::set_directors`] next: keys depend on addresses.
+    pub fn set_rails(&mut self, rails: RailAddresses) {
+        if rails == self.rails {
+            return;
+        }
+        match DataPorts::open(rails, &self.common.kinds) {
+            Ok(data) => (self.rails, self.data) = (rails, data),
+            Err(error) => {
+                return tracing::error!(error = error_text(&error), "disks cannot use the new rail addresses");
+            }
+        }
+        tracing::info!(a = %rails.a, b = %rails.b, "disks use the new rail addresses");
+        self.running.values().for_each(|it| it.vhba.set_own(rails, self.data.clone()));
+    }
+
     /// With a key, new connections are sealed.
     pub fn set_directors(
         &mut self,
@@ -119,7 +146,7 @@ impl Vhbas {
         policy: Policy,
     ) {
         self.keyring.set_policy(policy);
-        self.keyring.set(self.common.rails, directors.values().filter_map(|it| Some((*it, key?))));
+        self.keyring.set(self.rails, directors.values().filter_map(|it| Some((*it, key?))));
         if self.directors != directors {
             self.running.values().for_each(|it| it.vhba.set_directors(directors.clone()));
             self.directors = directors;
@@ -177,10 +204,10 @@ impl Vhbas {
             timeouts: timeouts(&self.common.settings),
         };
         let addresses = AgentAddresses {
-            own: self.common.rails,
+            own: self.rails,
             directors: self.directors.clone(),
             port: COMMAND_PORT,
-            data: self.common.data.clone(),
+            data: self.data.clone(),
             keyring: self.keyring.clone(),
         };
         let poll_permit = self.poll_permit.clone();
@@ -214,6 +241,13 @@ impl Vhbas {
     }
 }
 
+impl Drop for Vhbas {
+    /// All vHBAs flush at the same time.
+    fn drop(&mut self) {
+        self.running.values().for_each(|it| it.keeper.stop());
+    }
+}
+
 impl Running {
     fn release(&mut self) {
         self.keeper.release();
@@ -227,7 +261,6 @@ impl Running {
 
     fn adopt(&mut self, assigned: &Assigned, way: Way) {
         if self.assigned.mask != assigned.mask {
-            self.vhba.set_mask(assigned.mask.clone());
             self.keeper.assign(assigned.clone());
             self.assigned = assigned.clone();
         }

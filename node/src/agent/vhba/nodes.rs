@@ -4,19 +4,27 @@
 //!   /dev/loopN ── loop driver, direct I/O ──▶ FOLDER/disks/twinrail-MACHINE-ADAPTER-lunM ── FUSE ──▶ BlockDevice
 //! ```
 //!
-//! A link beside the sockets has the same name each time: `FOLDER/lunM` to `/dev/loopN`.
+//! A link beside the sockets has the same name each time: `FOLDER/lunM` to `/dev/loopN`. The link exists only while the
+//! device is pinned ([`super::pin`]), so it never leads to another disk. A device is flushed before it is removed.
 //!
 //! Names of files and mounts carry this machine's id, so that exactly the leftovers of a killed agent are found.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::{Duration, Instant};
 
 use twinrail_proto::domain::AdapterId;
 use twinrail_storage::disks::{DiskState, Unit, Vhba};
 
+use super::closes::Closes;
 use super::files::{DiskFile, Files};
-use super::loops;
+use super::pin::Pin;
+use super::{FLUSH_WITHOUT_DIRECTOR, loops, usage};
+
+/// How often a flush checks whether a director still serves the vHBA.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The largest block of a loop device: a page.
 const LARGEST_BLOCK: u32 = 4096;
@@ -33,6 +41,7 @@ struct Node {
     /// What the loop device is on.
     file: PathBuf,
     device: PathBuf,
+    pin: Pin,
 }
 
 impl Node {
@@ -49,6 +58,7 @@ pub struct Nodes {
     /// Of the vHBA.
     folder: PathBuf,
     files: Option<Files>,
+    closes: Option<Closes>,
     devices: BTreeMap<u16, Node>,
     /// Why a LUN has no device node.
     pub problems: BTreeMap<u16, String>,
@@ -58,13 +68,15 @@ impl Nodes {
     pub fn new(machine_id: &str, adapter: AdapterId, folder: &Path) -> Self {
         let prefix = format!("{}{}", prefix(machine_id), adapter.0);
         let (devices, problems) = (BTreeMap::new(), BTreeMap::new());
-        Self { prefix, folder: folder.to_owned(), files: None, devices, problems }
+        Self { prefix, folder: folder.to_owned(), files: None, closes: None, devices, problems }
     }
 
     /// Makes and removes what it takes. What did not work is tried again by the next call.
     pub fn follow(&mut self, disks: &BTreeMap<u16, DiskState>, vhba: &Vhba) {
+        self.restore_pins();
         let gone: Vec<u16> =
             self.devices.iter().filter(|(lun, it)| !it.serves(disks.get(lun))).map(|(lun, _)| *lun).collect();
+        self.flush(|lun| gone.contains(&lun), vhba);
         for lun in gone {
             let remade = |it: &Node| disks.get(&lun).is_some_and(|state| state.generation == it.generation);
             // Whoever still reads by the former device goes on.
@@ -90,8 +102,37 @@ impl Nodes {
         self.devices.get(&lun).map(|it| it.device.as_path())
     }
 
-    /// Lets all devices go. What the kernel still has for them is written first.
-    pub fn close(&mut self) {
+    /// Flushes the device nodes of the selected LUNs. Returns false if it stopped waiting because no director serves
+    /// the vHBA; the writes are then still pending.
+    pub fn flush(&self, selected: impl Fn(u16) -> bool, vhba: &Vhba) -> bool {
+        let (running, finished) = mpsc::channel::<()>();
+        for (&lun, node) in self.devices.iter().filter(|(lun, _)| selected(**lun)) {
+            let (device, running) = (node.device.clone(), running.clone());
+            let warn = move |error| tracing::warn!(lun, %error, "cannot flush a device node before removing it");
+            let flush = move || {
+                usage::flush_for_removal(&device).unwrap_or_else(warn);
+                drop(running);
+            };
+            std::thread::Builder::new().name("vhba-flush".into()).spawn(flush).map_or_else(warn, drop);
+        }
+        drop(running);
+        let mut last_served = Instant::now();
+        while finished.recv_timeout(CHECK_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            if vhba.path().attached.is_some() {
+                last_served = Instant::now();
+            } else if last_served.elapsed() >= FLUSH_WITHOUT_DIRECTOR {
+                tracing::warn!(directory = ?self.folder, "cannot flush device nodes: no director serves the vHBA");
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Flushes and removes all device nodes. If no director takes the writes, all I/O of the vHBA fails.
+    pub fn close(&mut self, vhba: &Vhba) {
+        if !self.flush(|_| true, vhba) {
+            vhba.abandon();
+        }
         let luns: Vec<u16> = self.devices.keys().copied().collect();
         luns.into_iter().for_each(|lun| self.remove(lun, true));
     }
@@ -124,32 +165,70 @@ impl Nodes {
         let shown = file(&self.prefix, lun, generation, unit, vhba);
         let (size, read_only) = (shown.size, shown.read_only);
         let file = files.show(lun, shown);
-        match loops::attach(&file, block, read_only) {
-            Ok(device) => {
-                tracing::info!(lun, ?device, "a device node is there");
-                if let Err(error) = link(&self.folder, lun, &device) {
-                    tracing::warn!(lun, ?device, %error, "a device node has no link");
-                }
-                Ok(Node { generation, size, read_only, file, device })
+        let (device, pin) = attach(&file, block, read_only, &link_of(&self.folder, lun))
+            .inspect_err(|_| files.hide(lun, generation))?;
+        tracing::info!(lun, ?device, "a device node is there");
+        if let Err(error) = self.watch(&device) {
+            tracing::warn!(lun, ?device, %error, "cannot watch a device node; closing it will not flush its cache");
+        }
+        if let Err(error) = link(&self.folder, lun, &device) {
+            tracing::warn!(lun, ?device, %error, "a device node has no link");
+        }
+        Ok(Node { generation, size, read_only, file, device, pin })
+    }
+
+    fn watch(&mut self, device: &Path) -> std::io::Result<()> {
+        let closes = self.closes.take().map_or_else(Closes::start, Ok)?;
+        self.closes.insert(closes).watch(device)
+    }
+
+    /// Replaces pins whose process was killed. A device that was detached meanwhile is removed, to be created again.
+    fn restore_pins(&mut self) {
+        let mut detached = Vec::new();
+        for (&lun, node) in &mut self.devices {
+            if node.pin.holds() {
+                continue;
             }
-            Err(error) => {
-                files.hide(lun, generation);
-                Err(error.to_string())
+            match Pin::new(&node.device, &node.file, &link_of(&self.folder, lun)) {
+                Ok(pin) => node.pin = pin,
+                Err(_) if !loops::is_attached(&node.device, &node.file) => detached.push(lun),
+                Err(error) => tracing::warn!(lun, device = ?node.device, %error, "cannot pin a device node"),
             }
         }
+        detached.into_iter().for_each(|lun| self.remove(lun, false));
     }
 
     fn remove(&mut self, lun: u16, hide: bool) {
-        let Some(Node { generation, device, .. }) = self.devices.remove(&lun) else { return };
+        let Some(Node { generation, file, device, pin, .. }) = self.devices.remove(&lun) else { return };
         // Before another disk can have the number.
         let _gone = std::fs::remove_file(link_of(&self.folder, lun));
-        match loops::detach(&device) {
-            Ok(()) => tracing::info!(lun, ?device, "a device node goes"),
-            Err(error) => tracing::warn!(lun, ?device, %error, "a device node does not go"),
-        }
+        self.closes.iter().for_each(|it| it.forget(&device));
+        detach(&device, &file);
+        drop(pin);
+        tracing::info!(lun, ?device, "a device node goes");
         if let Some(files) = self.files.as_ref().filter(|_| hide) {
             files.hide(lun, generation);
         }
+    }
+}
+
+fn attach(file: &Path, block: u32, read_only: bool, link: &Path) -> Result<(PathBuf, Pin), String> {
+    let device = loops::attach(file, block, read_only).map_err(|it| it.to_string())?;
+    match Pin::new(&device, file, link) {
+        Ok(pin) => Ok((device, pin)),
+        Err(error) => {
+            detach(&device, file);
+            Err(format!("cannot pin loop device {}: {error}", device.display()))
+        }
+    }
+}
+
+/// Leaves the device alone if its number belongs to another file by now.
+fn detach(device: &Path, file: &Path) {
+    if loops::is_attached(device, file)
+        && let Err(error) = loops::detach(device)
+    {
+        tracing::warn!(?device, %error, "cannot detach a loop device");
     }
 }
 

@@ -2,6 +2,7 @@
 
 #[path = "../../../../datapath/storage/tests/storage/disks/directors.rs"]
 mod directors;
+mod mounts;
 #[path = "../../../../datapath/storage/tests/storage/streams/session.rs"]
 mod session;
 
@@ -64,6 +65,7 @@ impl World {
             server: name("s1"),
             machine_id: self.machine_id(),
             rails: addresses(self.test, 9),
+            kinds: <_>::default(),
             data: DataPorts::default(),
             settings,
             memory: LunMemory::open(self.folder.path()).unwrap(),

@@ -72,6 +72,11 @@ pub fn flush(device: &Path) -> io::Result<()> {
     result
 }
 
+/// Like [`flush`], but an unused device with a clean cache needs no director.
+pub fn flush_for_removal(device: &Path) -> io::Result<()> {
+    if device_uses(device).is_empty() { write_back(device) } else { flush(device) }
+}
+
 /// Writes and drops the device's page cache, as its last close would. Sends nothing to the array if the cache is clean.
 pub(super) fn write_back(device: &Path) -> io::Result<()> {
     run("blockdev", &["--flushbufs"], device)

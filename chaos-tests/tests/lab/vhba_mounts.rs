@@ -1,0 +1,123 @@
+//! A mounted disk loses no data when its server shuts down, changes a rail address, or when its LUN grows.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use rustix::process::{Signal, kill_process};
+use twinrail_chaos_tests::lab::files::FileWriter;
+use twinrail_chaos_tests::lab::scenario::wait_until;
+use twinrail_chaos_tests::lab::storage::{LunView, Storage, TARGET, VHBA};
+use twinrail_chaos_tests::lab::{Lab, Layout, Process, shell};
+
+use crate::harness::with_disk;
+
+const DONE_WITHIN: Duration = Duration::from_secs(40);
+
+/// The test gets the link to the device node of a LUN of 16 MiB on s1.
+fn with_device_node(test: impl FnOnce(&mut Storage, &Path) -> Result<()>) -> Result<()> {
+    let server_extra = "[vhba]\ndevice_nodes = true".parse()?;
+    with_disk(Layout { server_extra, ..Layout::with_servers(1) }, |storage| {
+        let link: PathBuf = storage.lab.export(&storage.cli()?, 1)?.with_extension("");
+        wait_for_link(&link)?;
+        test(storage, &link)
+    })
+}
+
+fn wait_for_link(link: &Path) -> Result<()> {
+    wait_until(DONE_WITHIN, "the link to the device node", || Ok(link.exists()))
+}
+
+/// Copies a new file `name` to a new file system without syncing it. The mount lasts as long as the process.
+fn mount_and_write(lab: &Lab, device: &Path, name: &str) -> Result<Process> {
+    let script = format!(
+        "cd {0}; head -c 3M /dev/urandom > {name}; mkdir {name}.mount; mkfs.ext4 -qF {1}; mount {1} {name}.mount
+         cp {name} {name}.mount; echo written; exec sleep 600",
+        lab.run_dir().display(),
+        device.display()
+    );
+    let process = lab.spawn("s1", name, Path::new("sh"), &["-euc", &script])?;
+    wait_until(DONE_WITHIN, "the file", || Ok(lab.log(name)?.contains("written")))?;
+    Ok(process)
+}
+
+/// Reads the file from a copy of the array's disk, after replaying the journal.
+fn array_has(storage: &Storage, name: &str) -> bool {
+    let script = "cp $0 $1.copy; e2fsck -fy $1.copy; debugfs -R \"cat /$1\" $1.copy | cmp - $1";
+    let mut command = Command::new("sh");
+    command.current_dir(storage.lab.run_dir()).args(["-c", script]).arg(storage.array.medium(TARGET, 1)).arg(name);
+    shell::run(&mut command).is_ok()
+}
+
+#[test]
+fn leave_and_sigterm_flush_mounted_disks() -> Result<()> {
+    with_device_node(|storage, link| {
+        let mount = mount_and_write(&storage.lab, link, "before-leave")?;
+        storage.lab.stop("s1")?;
+        storage.lab.cli("s1")?.run("server leave")?;
+        let after_leave = array_has(storage, "before-leave");
+        drop(mount);
+
+        storage.lab.start("s1")?;
+        wait_for_link(link)?;
+        let _mount = mount_and_write(&storage.lab, link, "before-sigterm")?;
+        storage.lab.stop("s1")?;
+        kill_process(storage.lab.holder("s1")?.context("no device daemon runs")?, Signal::TERM)?;
+        wait_until(DONE_WITHIN, "the exit of the device daemon", || Ok(storage.lab.holder("s1")?.is_none()))?;
+        let after_sigterm = array_has(storage, "before-sigterm");
+        let warns = storage.lab.log("s1")?.contains("getxattr");
+        ensure!(after_leave && after_sigterm && !warns, "leave: {after_leave}, SIGTERM: {after_sigterm}, {warns}");
+        Ok(())
+    })
+}
+
+#[test]
+fn the_device_daemon_is_exempt_from_the_oom_killer_and_leaves_no_link_if_killed() -> Result<()> {
+    with_device_node(|Storage { lab, .. }, link| {
+        let daemon = lab.holder("s1")?.context("no device daemon runs")?;
+        let is_exempt = std::fs::read_to_string(format!("/proc/{daemon}/oom_score_adj"))?.trim() == "-1000";
+        let lacks_capability = lab.log("s1")?.contains("from the OOM killer");
+        lab.kill("s1")?;
+        lab.kill_holder("s1")?;
+        wait_until(DONE_WITHIN, "the removal of the link", || Ok(!link.is_symlink()))?;
+        ensure!(is_exempt != lacks_capability, "exempt: {is_exempt}; refusal logged: {lacks_capability}");
+        Ok(())
+    })
+}
+
+#[test]
+fn a_mounted_disk_survives_a_new_rail_address_and_then_uses_it() -> Result<()> {
+    const NEW: &str = "10.71.1.199";
+    with_device_node(|storage, link| {
+        let (cli, lab) = (storage.cli()?, &mut storage.lab);
+        let mut writer = FileWriter::start(lab, "s1", link)?;
+        writer.wait_for_files(8)?;
+        lab.stop("s1")?;
+        lab.namespace("s1")?.script(&format!("ip -4 addr flush dev railA; ip addr add {NEW}/24 dev railA"))?;
+        lab.start_with("s1", |file| file["rails"]["a"] = NEW.into())?;
+        writer.wait_for_files(8)?;
+        cli.wait_until("server show s1", DONE_WITHIN, |it| it["rails"]["a"] == NEW)?;
+        writer.wait_for_files(8)?;
+        lab.namespace("s1")?.script("ip link set railB down")?;
+        writer.wait_for_files(8)?;
+        writer.finish().map(drop)
+    })
+}
+
+#[test]
+fn a_mounted_lun_of_tgt_grows() -> Result<()> {
+    const SIZE: u64 = 32 << 20;
+    with_device_node(|storage, link| {
+        let (cli, device) = (storage.cli()?, link.read_link()?);
+        let _mount = mount_and_write(&storage.lab, link, "before-growth")?;
+        storage.array.grow(TARGET, 1, SIZE)?;
+        cli.run(&format!("vhba rescan {VHBA}"))?;
+        let has_grown = |it: &LunView| it.octets == SIZE.to_string() && !it.device.as_os_str().is_empty();
+        cli.wait_for_vhba(VHBA, DONE_WITHIN, |it| it.luns.iter().any(has_grown))?;
+        ensure!(link.read_link()? == device, "the device node was replaced");
+        let size = shell::run(Command::new("blockdev").args(["--flushbufs", "--getsize64"]).arg(&device))?;
+        ensure!(size.trim() == SIZE.to_string() && array_has(storage, "before-growth"), "size {size}, or no file");
+        Ok(())
+    })
+}
