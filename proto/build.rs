@@ -26,6 +26,11 @@ fn main() -> Result<(), Box<dyn Error>> {
     std::fs::write(out.join("twinrail_descriptor.bin"), public(&all).encode_to_vec())?;
     let mut prost = tonic_prost_build::Config::new();
     prost.enable_type_names();
+    // The agent stores it.
+    prost.type_attribute(
+        ".twinrail.internal.v1.HeldAdapter",
+        "#[derive(serde::Serialize, serde::Deserialize)] #[serde(default)]",
+    );
     tonic_prost_build::configure().btree_map(".").include_file("twinrail.rs").compile_fds_with_config(all, prost)?;
     Ok(())
 }

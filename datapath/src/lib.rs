@@ -61,7 +61,7 @@ pub use counters::{AdapterCounters, Counters, Traffic};
 pub use director::{
     Carry, DirectorAdapter, DirectorDatapath, DirectorTable, LONGEST_HOLD, LanPort, Pace, SteppedDirector,
 };
-pub use edge::kernel::port_state;
+pub use edge::kernel::{mac_of, port_state};
 pub use error::{EdgeError, KernelError, Problem, PublishReport, StartError};
 pub use event::{Event, Events};
 pub use kernel::{Carrier, remove_remnants};

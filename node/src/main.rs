@@ -78,6 +78,10 @@ enum ServerVerb {
     Client(cli::ServerCommand),
     /// Makes this machine a server of a secure cluster, with a token: writes its keys and its configuration, and starts its agent.
     Join(join::ServerJoin),
+    /// Show this server's adapters and whether they are ready. Runs on the server, without credentials.
+    Status,
+    /// Wait until this server's adapters are ready, for at most --timeout. Runs on the server, without credentials.
+    Wait(agent::Wait),
     /// Removes the network cards, the disks and the kernel's programs that a stopped agent has left on this machine.
     Leave,
     /// Holds the disks of the agent that starts it, with the configuration from standard input.
@@ -103,6 +107,12 @@ fn main() -> ExitCode {
             run_client(options, cli::Request::Director(command))
         }
         Command::Server(ServerArguments { command: Some(ServerVerb::Leave), .. }) => exit_code(leave(&options)),
+        Command::Server(ServerArguments { command: Some(ServerVerb::Status), .. }) => {
+            ask_agent(agent::show_status(&options))
+        }
+        Command::Server(ServerArguments { command: Some(ServerVerb::Wait(wait)), .. }) => {
+            ask_agent(agent::wait_until_ready(&options, wait))
+        }
         Command::Server(ServerArguments { command: Some(ServerVerb::HoldDisks), .. }) => {
             exit_code(run_server(Path::new("/dev/stdin"), agent::run_holder))
         }
@@ -156,6 +166,18 @@ fn run_client(options: cli::Options, request: cli::Request) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     match runtime {
         Ok(runtime) => runtime.block_on(cli::run(options, request, Arguments::command())),
+        Err(error) => exit_code(Err(error.into())),
+    }
+}
+
+/// A server that is not ready in time gives exit code 3, like a change that has not taken effect in time.
+fn ask_agent(command: impl Future<Output = Result<(), agent::StatusError>>) -> ExitCode {
+    match tokio::runtime::Builder::new_current_thread().enable_all().build().map(|it| it.block_on(command)) {
+        Ok(Err(error @ agent::StatusError::NotReady { .. })) => {
+            eprintln!("twinrail: {error}");
+            ExitCode::from(3)
+        }
+        Ok(done) => exit_code(done.map_err(Into::into)),
         Err(error) => exit_code(Err(error.into())),
     }
 }

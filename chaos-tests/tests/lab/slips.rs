@@ -30,7 +30,7 @@ fn a_deployed_vnic_is_asked_about_and_comes_back_as_it_was() -> Result<()> {
 
         let Err(said) = at_terminal(namespace, &cli, "vnic delete web-1/eth1", "n") else { bail!("it did not ask") };
         let said = format!("{said:#}");
-        ensure!(said.contains("web-1/eth1 on s1") && said.contains("nothing was changed"), "{said}");
+        ensure!(said.contains("web-1/eth1 on server s1") && said.contains("nothing was changed"), "{said}");
         ensure!(cli.json("vnic show web-1/eth1")?["mac"] == before["mac"], "it was deleted");
         at_terminal(namespace, &cli, "vnic delete web-1/eth1", "y")?;
         ensure!(cli.run("vnic show web-1/eth1").is_err(), "it is still there");
@@ -40,7 +40,7 @@ fn a_deployed_vnic_is_asked_about_and_comes_back_as_it_was() -> Result<()> {
         cli.run("vnic delete web-1/eth1")?;
         made_again(&format!("--mac {}", before["mac"].as_str().unwrap_or_default()))?;
         let said = at_terminal(namespace, &cli, "vnic delete web-1/eth1 --yes", "")?;
-        ensure!(!said.contains("traffic"), "it asked all the same: {said}");
+        ensure!(!said.contains("Continue?"), "it asked all the same: {said}");
         Ok(())
     })
 }
@@ -70,7 +70,7 @@ fn a_template_that_takes_deployed_vnics_away_is_asked_about() -> Result<()> {
         let Err(said) = at_terminal(namespace, &cli, "template update site --remove-vnic eth8", "n") else {
             bail!("it did not ask")
         };
-        ensure!(format!("{said:#}").contains("the traffic of site-1/eth8 on s1."), "{said:#}");
+        ensure!(format!("{said:#}").contains("site-1/eth8 on server s1: the NIC is removed"), "{said:#}");
         cli.run("vnic show site-1/eth8").map(drop)
     })
 }

@@ -222,7 +222,7 @@ fn restart_without(lab: &mut Lab, setting: &str) -> Result<()> {
 /// Returns the program on s1, whose write waits.
 fn move_away_and_write(lab: &Lab, former: &Path) -> Result<Process> {
     let cli = lab.any_cli()?;
-    cli.run(&format!("profile move {PROFILE} --server s2"))?;
+    cli.run(&format!("profile move {PROFILE} --server s2 --force"))?;
     wait_until(DONE_WITHIN, "the disk on s2", || Ok(lab.export(&cli, 1)? != former))?;
     let arguments = ["-oL", "qemu-io", "-f", "raw", "-c", "length", "-c", "write -P 0xee 0 64k", &nbd(former)];
     let late = lab.spawn("s1", "late", Path::new("stdbuf"), &arguments)?;

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use twinrail_datapath_sys::{
     LinkSettings, PacketSocket, ReceiveQueue, SendQueue, StrippedTag, configure_link, interface_flags, interface_index,
+    link_facts,
 };
 use twinrail_proto::domain::UplinkState;
 use twinrail_proto::rail::VlanTag;
@@ -115,6 +116,11 @@ pub fn port_state(device: &str) -> Option<UplinkState> {
         Ok(_) => Some(UplinkState::Down),
         Err(error) => is_missing(&error).then_some(UplinkState::Missing),
     }
+}
+
+/// The current MAC of a network device. None: there is no such device, or it cannot be read.
+pub fn mac_of(device: &str) -> Option<[u8; 6]> {
+    interface_index(device).and_then(link_facts).ok().map(|it| it.mac)
 }
 
 /// Whether that is the answer for a device that is not there.

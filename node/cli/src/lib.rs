@@ -8,7 +8,7 @@
 //!            endpoints    the directors that may be asked, one after the other until one answers
 //!            connect      one connection: with the user's `credentials`, open, or by the socket
 //!            output       tables for people, JSON (Protobuf's mapping) for programs, plans for --dry-run
-//!            confirm      what is asked before traffic is cut, where somebody can answer
+//!            confirm      questions and warnings about what a change disrupts
 //!            failure      what went wrong, in words, with what was probably meant
 //! ```
 //!
@@ -41,7 +41,8 @@ use futures::future::LocalBoxFuture;
 use twinrail_proto::grpc::v1;
 
 pub use noun::{ClusterCommand, DirectorCommand, ServerCommand};
-pub use options::{CaFile, Consent, Format, Options, Precondition};
+pub use options::{CaFile, Format, Options, Precondition};
+pub use output::{render, say, table};
 pub use text::read_secret;
 
 use failure::Failure;

@@ -30,6 +30,12 @@ pub struct Options {
     /// Only say what a change would do.
     #[arg(long, global = true)]
     pub(crate) dry_run: bool,
+    /// Do not ask before a change that disrupts running servers.
+    #[arg(long, global = true)]
+    pub(crate) yes: bool,
+    /// Make a change even if a disk is in use or the target server cannot take the profile. File systems are flushed first.
+    #[arg(long, global = true)]
+    pub(crate) force: bool,
     /// Read what the asked director has, without asking a quorum.
     #[arg(long, global = true)]
     pub(crate) stale: bool,
@@ -42,6 +48,10 @@ impl Options {
     /// Only what a change would do is to be said.
     pub fn dry_run(&self) -> bool {
         self.dry_run
+    }
+
+    pub fn timeout(&self) -> Duration {
+        self.timeout
     }
 
     pub fn format(&self) -> Format {
@@ -78,14 +88,6 @@ pub struct CaFile {
     /// Of a secure cluster: the file with the CA's key [default: the backup's name with .ca added]
     #[arg(long, value_name = "FILE")]
     pub ca_file: Option<PathBuf>,
-}
-
-/// Of verbs that may cut the traffic of deployed adapters.
-#[derive(Args, Debug)]
-pub struct Consent {
-    /// Delete deployed adapters without asking.
-    #[arg(long)]
-    pub(crate) yes: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]

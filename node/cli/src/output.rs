@@ -10,9 +10,9 @@ use serde_json::Value;
 use twinrail_proto::grpc::json::to_json;
 use twinrail_proto::grpc::v1;
 
-use super::Format;
 use super::session::Session;
 use super::text::{NOTHING, short, word};
+use super::{Format, confirm};
 
 /// A resource that people read.
 pub trait Readable: Message + Name {
@@ -116,10 +116,14 @@ pub fn describe<T: Readable>(item: &T, now: SystemTime) -> String {
 
 /// What a change did or would do.
 fn tell(outcome: &v1::Outcome, done: &str) -> String {
-    let v1::Outcome { revision, validate_only, replayed, effects } = outcome;
+    let v1::Outcome { revision, validate_only, replayed, effects, disruptions, pending: _ } = outcome;
     match (validate_only, replayed) {
         (true, _) if effects.is_empty() => "nothing would change".to_owned(),
-        (true, _) => format!("{}\n\ndry run: nothing was changed", render(&plan(effects))),
+        (true, _) if disruptions.is_empty() => format!("{}\n\ndry run: nothing was changed", render(&plan(effects))),
+        (true, _) => {
+            let disruptions = confirm::describe(outcome, usize::MAX);
+            format!("{}\n\n{disruptions}\n\ndry run: nothing was changed", render(&plan(effects)))
+        }
         (false, true) => format!("{done} at revision {revision} already, by an earlier call with this request id"),
         // Leadership is not replicated state: its transfer has no revision.
         (false, false) if *revision == 0 => done.to_owned(),
@@ -165,7 +169,7 @@ mod tests {
     #[test]
     fn a_plan_says_what_would_change() {
         let effects = vec![effect("mtu", Some("1500"), Some("9000")), effect("", None, None)];
-        let outcome = v1::Outcome { revision: 7, validate_only: true, replayed: false, effects };
+        let outcome = v1::Outcome { revision: 7, validate_only: true, effects, ..Default::default() };
         insta::assert_snapshot!(tell(&outcome, "updated"));
         assert_eq!(tell(&v1::Outcome { effects: Vec::new(), ..outcome }, "updated"), "nothing would change");
     }

@@ -20,7 +20,7 @@ const MAX_ANSWER: usize = 64 << 20;
 pub const PAGE_SIZE: i32 = 1000;
 
 pub struct Session {
-    options: Options,
+    pub(crate) options: Options,
     request_id: String,
     actor: String,
     endpoints: Endpoints,
@@ -135,6 +135,10 @@ impl Session {
         self.options.dry_run
     }
 
+    pub fn force(&self) -> bool {
+        self.options.force
+    }
+
     pub fn timeout(&self) -> Duration {
         self.options.timeout
     }
@@ -203,6 +207,25 @@ macro_rules! list_all {
     }};
 }
 
+/// Sends a change request. At a terminal it is previewed and confirmed first. Evaluates to `Result<Response, Failure>`.
+macro_rules! submit {
+    ($session:expr, $client:ident.$method:ident($request:expr)) => {
+        async {
+            let (session, request): (&$crate::session::Session, _) = ($session, $request);
+            if session.is_interactive() {
+                let mut preview = Clone::clone(&request);
+                preview.validate_only = true;
+                let plan = session.$client().$method(session.ask(preview)).await?.into_inner().outcome;
+                session.confirm(&plan.unwrap_or_default())?;
+            }
+            let response = session.$client().$method(session.ask(request)).await?.into_inner();
+            response.outcome.iter().for_each(|it| session.warn(it));
+            Ok::<_, $crate::failure::Failure>(response)
+        }
+        .await
+    };
+}
+
 /// Sends a change with the command's id, or asks what it would do (`--dry-run`), and answers the response:
 /// `send!(session, pools.delete_pool(DeletePoolRequest { name, etag }))`.
 macro_rules! send {
@@ -213,7 +236,7 @@ macro_rules! send {
             request_id: session.request_id().to_owned(),
             validate_only: session.dry_run(),
         };
-        session.$client().$method(session.ask(request)).await?.into_inner()
+        $crate::session::submit!(session, $client.$method(request))?
     }};
 }
 
@@ -233,7 +256,7 @@ macro_rules! act {
     }};
 }
 
-pub(super) use {act, change, list_all, send};
+pub(super) use {act, change, list_all, send, submit};
 
 /// As this machine's own list has it; `uid-1000` where it is not in there.
 fn user_name(uid: u32) -> String {

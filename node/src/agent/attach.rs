@@ -1,11 +1,13 @@
 //! The stream to one director. It is attached whenever a path is up, on any rail that works.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Code;
@@ -19,6 +21,7 @@ use twinrail_proto::grpc::internal::v1::{
 
 use super::copy::CopyMark;
 use super::followed::Followed;
+use super::inspector::Inspector;
 use crate::clock;
 use crate::link::{Identity, Links, PathTable, broken_connection, path_ended};
 use crate::log_throttle::LogThrottle;
@@ -50,6 +53,9 @@ pub struct Attacher {
     /// See [`Followed`].
     pub followed: Arc<Followed>,
     pub refusals: Arc<LogThrottle>,
+    /// The result of the last attempt to attach to each director: the refusal's text, if there was one.
+    pub sessions: Arc<Mutex<BTreeMap<Name, Result<(), String>>>>,
+    pub inspector: Arc<Inspector>,
     pub copy: Arc<CopyMark>,
     /// What every director must know: releases and device reports. Each stream sends the newest.
     pub said: watch::Receiver<Arc<Vec<AgentMessage>>>,
@@ -65,7 +71,10 @@ pub(crate) async fn stay_attached(attacher: Attacher, director: Name) {
         // A director that has not heard of this server yet does not answer its hellos: it is called all the same.
         let _ = tokio::time::timeout(UNTRIED, paths.wait_for(|path_table| path_table.alive(&machine))).await;
         let called = Instant::now();
-        match attach_once(&attacher, &director, untried).await {
+        let refusal = attach_once(&attacher, &director, untried).await;
+        let problem = refusal.as_ref().filter(|it| !broken_connection(it)).map_or("no connection", |it| it.message());
+        attacher.sessions.lock().insert(director.clone(), Err(problem.to_owned()));
+        match refusal {
             Some(status) => {
                 if attacher.refusals.due(&format!("{director}: {}", status.message()), Instant::now()) {
                     tracing::warn!(%director, problem = status.message(), "not attached");
@@ -124,6 +133,8 @@ async fn attach_once(attacher: &Attacher, director: &Name, untried: Rail) -> Opt
     };
     mark(attacher, false).await;
     tracing::info!(%director, %rail, "attached");
+    attacher.sessions.lock().insert(director.clone(), Ok(()));
+    let mut inspections = JoinSet::new();
     let mut said = attacher.said.clone();
     let mut paths = attacher.links.paths().clone();
     said.mark_changed();
@@ -131,9 +142,16 @@ async fn attach_once(attacher: &Attacher, director: &Name, untried: Rail) -> Opt
     loop {
         tokio::select! {
             message = stream.next() => match message {
+                Some(Ok(DirectorMessage { inspection: Some(inspection), .. })) => {
+                    let (inspector, has) = (attacher.inspector.clone(), attacher.has.lock().clone());
+                    inspections.spawn(async move { inspector.inspect(inspection, &has).await });
+                }
                 Some(Ok(message)) => attacher.heard.send(message).await.ok()?,
                 Some(Err(_)) | None => return drop_channel(attacher, director, rail),
             },
+            Some(Ok(result)) = inspections.join_next() => {
+                sender.send(AgentMessage { message: Some(Message::Inspected(result)) }).await.ok()?;
+            }
             Ok(()) = said.changed() => {
                 let messages = said.borrow_and_update().clone();
                 for message in messages.iter() {

@@ -63,6 +63,7 @@ pub fn read(message: wire::DirectorMessage) -> Result<Heard, WordError> {
         rail_key: _,
         certificate: _,
         clock: _,
+        inspection: _,
     } = message;
     let (mut devices, mut vhbas) = (BTreeMap::new(), BTreeMap::new());
     let profiles = profiles.into_iter().map(|it| profile(it, &mut devices, &mut vhbas)).collect::<Result<_, _>>()?;
@@ -88,11 +89,12 @@ pub fn mask(luns: Vec<u32>) -> Result<BTreeSet<u16>, WordError> {
 /// What this server has by an assignment.
 pub fn held(message: &wire::DirectorMessage) -> Vec<wire::HeldAdapter> {
     let mut held = Vec::new();
-    for wire::AssignedProfile { name: profile, vnics, vhbas, .. } in &message.profiles {
+    for wire::AssignedProfile { name: profile, vnics, vhbas, releasing, bound_since, .. } in &message.profiles {
         let adapter = |adapter, name: &str| wire::HeldAdapter {
             adapter,
             profile: profile.clone(),
             name: name.to_owned(),
+            bound_since: if *releasing { 0 } else { *bound_since },
             ..Default::default()
         };
         held.extend(vnics.iter().map(|it| wire::HeldAdapter { mac: it.mac.clone(), ..adapter(it.adapter, &it.name) }));

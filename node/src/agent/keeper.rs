@@ -11,7 +11,7 @@ use tokio::sync::{Notify, mpsc};
 use twinrail_failover::agent::Memory;
 use twinrail_proto::domain::{Name, Revision};
 
-use super::memory;
+use super::memory::{self, Learnt};
 use super::state_dir::StateError;
 
 /// Results that wait to be taken; each is followed by a write, so there is never more than one.
@@ -25,13 +25,13 @@ pub type Durable = BTreeMap<Name, Revision>;
 /// What is to be written, and what waits for it. Newer memory replaces older that was not written yet.
 #[derive(Default)]
 struct Pending {
-    memory: Option<Memory>,
+    memory: Option<(Memory, Learnt)>,
     acknowledge: Durable,
 }
 
 impl Pending {
     /// What came meanwhile is newer.
-    fn put_back(&mut self, memory: Option<Memory>, acknowledge: Durable) {
+    fn put_back(&mut self, memory: Option<(Memory, Learnt)>, acknowledge: Durable) {
         self.memory = self.memory.take().or(memory);
         let newer = std::mem::replace(&mut self.acknowledge, acknowledge);
         self.acknowledge.extend(newer);
@@ -53,8 +53,8 @@ impl Keeper {
         (keeper, results)
     }
 
-    pub fn persist(&self, memory: &Memory) {
-        self.pending.lock().memory = Some(memory.clone());
+    pub fn persist(&self, memory: &Memory, learnt: &Learnt) {
+        self.pending.lock().memory = Some((memory.clone(), learnt.clone()));
         self.wake.notify_one();
     }
 
@@ -101,11 +101,11 @@ mod tests {
         let (keeper, mut results) = Keeper::start(folder.path().to_owned());
         let memory = Memory { revision: Revision(9), ..Memory::default() };
         let profile: Name = "web".parse().unwrap();
-        keeper.persist(&memory);
+        keeper.persist(&memory, &Learnt::default());
         keeper.acknowledge(profile.clone(), Revision(8));
         let durable = results.recv().await.unwrap().unwrap();
         assert_eq!(durable, Durable::from([(profile, Revision(8))]));
-        assert_eq!(memory::read(folder.path()).unwrap(), memory);
+        assert_eq!(memory::read(folder.path()).unwrap().0, memory);
     }
 
     #[tokio::test]
@@ -114,7 +114,7 @@ mod tests {
         let missing = folder.path().join("later");
         let (keeper, mut results) = Keeper::start(missing.clone());
         let profile: Name = "web".parse().unwrap();
-        keeper.persist(&Memory { revision: Revision(9), ..Memory::default() });
+        keeper.persist(&Memory { revision: Revision(9), ..Memory::default() }, &Learnt::default());
         keeper.acknowledge(profile.clone(), Revision(8));
         assert!(results.recv().await.unwrap().is_err());
         std::fs::create_dir(&missing).unwrap();
@@ -124,6 +124,6 @@ mod tests {
             }
         };
         assert_eq!(durable, Durable::from([(profile, Revision(8))]));
-        assert_eq!(memory::read(&missing).unwrap().revision, Revision(9));
+        assert_eq!(memory::read(&missing).unwrap().0.revision, Revision(9));
     }
 }

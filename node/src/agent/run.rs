@@ -9,7 +9,7 @@ use futures::future::LocalBoxFuture;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 use twinrail_datapath::edge::Devices;
-use twinrail_datapath::{Event, Machine, Problem, PublishReport, ServerConfig as DatapathConfig, ServerDatapath};
+use twinrail_datapath::{Event, Machine, ServerConfig as DatapathConfig, ServerDatapath};
 use twinrail_failover::agent::{Agent, Assignment, Effect, Refusal, Route};
 use twinrail_failover::ahead;
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses, Revision};
@@ -17,6 +17,7 @@ use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::{
     AgentMessage, AttachRequest, DeviceReport, DirectorMessage, Released, device_report,
 };
+use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_storage::commands::initiator::Home;
 
 use super::attach::{Attacher, stay_attached};
@@ -25,16 +26,20 @@ use super::convert::{self, Device};
 use super::copy::CopyMark;
 use super::error::AgentError;
 use super::holder::{Holder, Launch, Order, Wanted};
+use super::inspector::Inspector;
 use super::keeper::{Durable, Keeper};
 use super::keys::Keys;
-use super::memory;
+use super::memory::{self, Learnt};
+use super::nics;
 use super::state_dir::{LINGERS, StateError, lock, machine_id};
+use super::status::{self, Facts, Status};
 use super::table::server_table;
 use super::timing::AgentTiming;
 use super::vhba::{Assigned, Common};
 use crate::config::{CarrierSetting, ServerConfig, rail_kinds, rails_config};
 use crate::link::{Identity, Links, PathTable};
 use crate::problems::Problems;
+use crate::reason::{problem, texts};
 use crate::telemetry::error_text;
 use crate::ways::{self, Ways};
 use crate::{clock, stop};
@@ -60,8 +65,11 @@ struct Runner {
     directors: BTreeMap<Name, RailAddresses>,
     devices: BTreeMap<AdapterId, Device>,
     released: BTreeMap<Name, Revision>,
-    /// What was said of every device last: what is wrong with it, or nothing.
-    reported: BTreeMap<AdapterId, String>,
+    learnt: Learnt,
+    /// The vNICs of the last table, each with the reason why its device could not be created.
+    reported: BTreeMap<AdapterId, Option<Problem>>,
+    /// The vNICs whose devices were set down or given another MAC.
+    disabled: BTreeMap<AdapterId, Problem>,
     carriers: Carriers,
     problems: Problems,
     timing: AgentTiming,
@@ -102,12 +110,20 @@ async fn run_until_told(
     let _lock = lock(&config.state_dir, LINGERS).await?;
     let (news, mut events) = mpsc::channel(DATAPATH_NEWS);
     let (heard_sender, mut heard) = mpsc::channel(HEARD);
-    let agent = Agent::new(memory::read(&config.state_dir)?);
+    let (memory, learnt) = memory::read(&config.state_dir)?;
+    let (_status_socket, mut status_requests) = status::serve(launch.is_some());
     let (keeper, mut durable) = Keeper::start(config.state_dir.clone());
     let vhba_news = Arc::new(Notify::new());
     let holder = Holder::start(Common::open(&config, machine_id.clone())?, launch, vhba_news.clone()).await;
     let devices = devices.unwrap_or_else(|| Box::new(holder.tap_devices()));
-    let mut runner = Runner::start(&config, devices, (agent, keeper, holder, keys), machine_id, news, heard_sender)?;
+    let mut runner = Runner::start(
+        &config,
+        devices,
+        (Agent::new(memory), learnt, keeper, holder, keys),
+        machine_id,
+        news,
+        heard_sender,
+    )?;
     runner.publish();
     tracing::info!(server = %config.name, cluster = %config.cluster, "running");
     let mut refresh = tokio::time::interval(REFRESH_PATHS);
@@ -135,9 +151,10 @@ async fn run_until_told(
             _ = refresh.tick() => {
                 runner.look_at_paths();
                 runner.timing.keep(&runner.datapath);
+                runner.disabled = nics::disabled(&runner.devices);
                 runner.look_at_carriers();
                 // What had the name of a device may be gone.
-                if runner.reported.values().any(|problem| !problem.is_empty()) {
+                if runner.reported.values().any(Option::is_some) {
                     runner.publish();
                 }
             }
@@ -145,6 +162,7 @@ async fn run_until_told(
                 runner.rails = runner.ways.look(&runner.directors);
                 runner.say();
             }
+            Some(reply) = status_requests.recv() => drop(reply.send(runner.status(&config))),
             () = vhba_news.notified() => runner.look_at_vhbas(),
             () = clock::sleep_until(deadline) => {
                 let effects = runner.agent.tick(clock::now());
@@ -162,7 +180,7 @@ impl Runner {
     fn start(
         config: &ServerConfig,
         devices: Box<dyn Devices>,
-        (agent, keeper, holder, keys): (Agent, Keeper, Holder, Keys),
+        (agent, learnt, keeper, holder, keys): (Agent, Learnt, Keeper, Holder, Keys),
         machine_id: String,
         news: mpsc::Sender<Event>,
         heard: mpsc::Sender<DirectorMessage>,
@@ -187,15 +205,19 @@ impl Runner {
             machine_id,
             rail_a: rails.a.to_string(),
             rail_b: rails.b.to_string(),
+            inspects: true,
             ..AttachRequest::default()
         };
+        let configured = config.directors.iter().map(|it| (it.name.clone(), it.rails())).collect();
         let attacher = Attacher {
             identity,
             links,
             request,
             bound_to: Arc::new(agent.memory().bound_to().into()),
             remembers: Arc::new(agent.memory().founded.into()),
-            has: Arc::default(),
+            has: Arc::new(learnt.has.clone().into()),
+            sessions: Arc::default(),
+            inspector: Arc::new(Inspector::new(hears.clone())),
             followed: Arc::default(),
             refusals: Arc::default(),
             copy: Arc::new(CopyMark::open(config.state_dir.clone(), rails)),
@@ -211,7 +233,9 @@ impl Runner {
             said,
             attacher,
             streams: BTreeMap::new(),
-            directors: config.directors.iter().map(|it| (it.name.clone(), it.rails())).collect(),
+            directors: learnt.directors_to_call(&configured),
+            learnt: Learnt { configured, directors: BTreeMap::new(), ..learnt },
+            disabled: BTreeMap::new(),
             devices: BTreeMap::new(),
             released: BTreeMap::new(),
             reported: BTreeMap::new(),
@@ -251,8 +275,11 @@ impl Runner {
         if !effects.iter().any(refused) {
             changed |=
                 self.assigned_vhbas.is_none() || self.devices != heard.devices || self.directors != heard.directors;
+            if self.devices != heard.devices {
+                self.disabled.clear();
+            }
             self.devices = heard.devices;
-            *self.attacher.has.lock() = has;
+            self.attacher.has.lock().clone_from(&has);
             self.assigned_vhbas = Some(heard.vhbas);
             self.director_ids = heard.director_ids;
             if let Some(timing) = heard.timing {
@@ -260,6 +287,10 @@ impl Runner {
             }
             if !heard.directors.is_empty() {
                 self.directors = heard.directors;
+            }
+            if (&self.learnt.directors, &self.learnt.has) != (&self.directors, &has) {
+                (self.learnt.directors, self.learnt.has) = (self.directors.clone(), has);
+                self.keeper.persist(self.agent.memory(), &self.learnt);
             }
         }
         tracing::debug!(%from, revision = revision.0, ?effects, "assigned");
@@ -350,7 +381,7 @@ impl Runner {
                 }
                 Effect::Create { adapter, .. } => tracing::info!(adapter = adapter.0, "created"),
                 Effect::Remove { adapter } => tracing::info!(adapter = adapter.0, "removed"),
-                Effect::Persist => self.keeper.persist(self.agent.memory()),
+                Effect::Persist => self.keeper.persist(self.agent.memory(), &self.learnt),
                 Effect::AcknowledgeRelease { profile, revision } => self.acknowledge_release(profile, revision),
                 Effect::Refuse(Refusal::OldRevision { .. }) => {}
                 Effect::Refuse(refusal) => tracing::warn!(%refusal, "an assignment was refused"),
@@ -393,11 +424,11 @@ impl Runner {
     /// Gives the datapath the table that fits what is known now.
     fn publish(&mut self) {
         let table = server_table(&self.agent, &self.directors, &self.devices, self.assigned_vhbas.is_some());
-        let mut devices: BTreeMap<AdapterId, String> = table.adapters.iter().map(|it| (it.id, String::new())).collect();
+        let mut devices: BTreeMap<_, _> = table.adapters.iter().map(|it| (it.id, None)).collect();
         self.keys.set_directors(&self.directors);
         let report = self.datapath.publish(table);
         self.problems.tell(&report.problems, "the assignment");
-        devices.extend(device_problems(report));
+        devices.extend(nics::failed(report).map(|(id, problem)| (id, Some(problem))));
         if devices != self.reported {
             self.reported = devices;
             self.look_at_carriers();
@@ -413,25 +444,50 @@ impl Runner {
         }
     }
 
-    fn machine_problems(&self) -> Vec<String> {
-        let others = [self.unwritten.clone(), self.holder.problem(), self.holder.too_old(), self.keys.problem()]
-            .into_iter()
-            .flatten();
-        self.rails.iter().cloned().chain(self.timing.overruled()).chain(others).collect()
+    fn machine_problems(&self) -> Vec<Problem> {
+        let rails = self.rails.iter().map(|text| (Reason::RailMisrouted, Some(text.clone())));
+        let others = [
+            (Reason::TimingOverridden, self.timing.overruled()),
+            (Reason::StateDirUnwritable, self.unwritten.clone()),
+            (Reason::DeviceDaemonHung, self.holder.problem()),
+            (Reason::DeviceDaemonOutdated, self.holder.too_old()),
+            (Reason::ClockSkew, self.keys.problem()),
+        ];
+        rails.chain(others).filter_map(|(reason, text)| Some(problem(reason, text?))).collect()
+    }
+
+    fn device_report(&self) -> DeviceReport {
+        let vnics = self.reported.iter().map(|(id, failed)| {
+            let Problem { reason, text } = failed.as_ref().or(self.disabled.get(id)).cloned().unwrap_or_default();
+            let carrier = self.carriers.of(*id);
+            device_report::Device { adapter: id.0, problem: text, reason, carrier, ..Default::default() }
+        });
+        let mut vhbas = self.holder.reports();
+        if self.holder.problem().is_some() {
+            vhbas.iter_mut().for_each(|it| it.set_reason(Reason::DeviceDaemonHung));
+        }
+        let problems = self.machine_problems();
+        DeviceReport { devices: vnics.chain(vhbas).collect(), rails: texts(&problems), problems }
+    }
+
+    fn status(&self, config: &ServerConfig) -> Status {
+        Status::of(&Facts {
+            config,
+            directors: &self.directors,
+            sessions: &self.attacher.sessions.lock(),
+            up: &self.up,
+            has: &self.learnt.has,
+            vhbas: self.assigned_vhbas.as_ref(),
+            homes: self.agent.routes().filter_map(|(id, route)| Some((id, route.home.clone()?))).collect(),
+            report: self.device_report(),
+        })
     }
 
     fn say(&self) {
         let released = self.released.iter().map(|(profile, revision)| {
             Message::Released(Released { profile: profile.to_string(), revision: revision.0 })
         });
-        let devices = self.reported.iter().map(|(id, problem)| device_report::Device {
-            adapter: id.0,
-            problem: problem.clone(),
-            carrier: self.carriers.of(*id),
-            ..Default::default()
-        });
-        let devices = devices.chain(self.holder.reports());
-        let devices = Message::Devices(DeviceReport { devices: devices.collect(), rails: self.machine_problems() });
+        let devices = Message::Devices(self.device_report());
         let messages = released.chain([devices]).map(|message| AgentMessage { message: Some(message) });
         let messages: Vec<AgentMessage> = messages.collect();
         self.said.send_if_modified(|said| {
@@ -442,11 +498,4 @@ impl Runner {
             new
         });
     }
-}
-
-fn device_problems(report: PublishReport) -> impl Iterator<Item = (AdapterId, String)> {
-    report.problems.into_iter().filter_map(|problem| match problem {
-        Problem::Device { adapter, source } => Some((adapter, error_text(&source))),
-        _ => None,
-    })
 }

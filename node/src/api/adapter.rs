@@ -173,8 +173,11 @@ impl Api {
     ) -> Result<T::Message, Status> {
         let (profile, name) = checked(|problems| parse_adapter(T::KIND, name, &NAME, problems))?;
         let mut message = self.find_adapter::<T>(head, &profile, &name, stale_ok).await?;
-        let Parts { network, device, .. } = T::parts(&mut message);
+        let Parts { id, home, network, device } = T::parts(&mut message);
         self.explain_homeless(device, network);
+        if T::KIND == AdapterKind::Vnic {
+            self.add_drops(id, home, device).await;
+        }
         if let Some(vhba) = T::as_vhba(&mut message) {
             self.add_session(vhba).await;
         }
@@ -305,13 +308,13 @@ impl Api {
         Address { profile, name, if_match: _ }: Address,
         intent: Intent,
     ) -> Result<Changed<T::Message>, Status> {
-        let applied = self.change(head, intent).await?;
-        let adapter = match event_of::<Profile>(&applied, &profile) {
+        let checked = self.change(head, intent).await?;
+        let adapter = match event_of::<Profile>(&checked.applied, &profile) {
             Some((after, stamp)) => after.and_then(|it| Some(self.show(it, T::of(it).get(&name)?, stamp.modified))),
             // The change changed nothing: the adapter was so already.
             None => Some(self.find_adapter::<T>(head.head(), &profile, &name, false).await?),
         };
-        Ok((adapter, head.outcome(applied)))
+        Ok((adapter, head.outcome(checked)))
     }
 
     /// An adapter with its device.

@@ -11,7 +11,7 @@ use twinrail_raft_store::state::{Applied, Change, Effect, RequestId, State};
 
 use super::gate::Admitted;
 use super::{Api, status};
-use crate::director::{Caller, Intent, LeaderRequest, Permit, StateRef, new_request_id};
+use crate::director::{Caller, Checked, GuardError, Intent, LeaderRequest, Permit, StateRef, new_request_id};
 
 /// The default deadline of a call: longer than an election, short enough that nobody waits for ever.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -41,6 +41,7 @@ pub struct ChangeHead {
     head: Head,
     request_id: String,
     validate_only: bool,
+    force: bool,
     asked: Option<u64>,
 }
 
@@ -61,13 +62,17 @@ impl Head {
         &self.actor
     }
 
+    pub fn deadline(&self) -> Instant {
+        self.deadline
+    }
+
     /// None: the caller needs no role.
     pub fn permit(&self) -> Option<&Permit> {
         self.permit.as_ref()
     }
 
     pub fn change(self, request_id: String, validate_only: bool) -> ChangeHead {
-        ChangeHead { head: self, request_id, validate_only, asked: None }
+        ChangeHead { head: self, request_id, validate_only, force: false, asked: None }
     }
 }
 
@@ -79,17 +84,25 @@ impl Api {
         denial.map_or(Ok(state), |it| Err(status::denied(it.to_string())))
     }
 
-    pub(crate) async fn change(&self, head: &ChangeHead, intent: Intent) -> Result<Applied, Status> {
-        let ChangeHead { head: Head { actor, permit, deadline }, request_id, validate_only, asked } = head.clone();
+    pub(crate) async fn change(&self, head: &ChangeHead, intent: Intent) -> Result<Checked, Status> {
+        let ChangeHead { head: Head { actor, permit, deadline }, request_id, validate_only, force, asked } =
+            head.clone();
         let request_id = if request_id.is_empty() { new_request_id() } else { RequestId(request_id) };
         let request = LeaderRequest { intent, request_id, actor, validate_only, asked, permit };
-        self.cluster.call(request, deadline).await.map_err(status::of_call)
+        self.cluster.call_checked(request, force, deadline).await.map_err(|error| match error {
+            GuardError::Call(error) => status::of_call(error),
+            GuardError::Blocked(blockers) => status::blocked(&blockers),
+        })
     }
 }
 
 impl ChangeHead {
     pub fn head(&self) -> &Head {
         &self.head
+    }
+
+    pub fn forced(self, force: bool) -> Self {
+        Self { force, ..self }
     }
 
     /// With a digest of what the client sent, where the intent is made from more than that.
@@ -107,13 +120,15 @@ impl ChangeHead {
     }
 
     /// What the change did, for the answer.
-    pub fn outcome(&self, applied: Applied) -> v1::Outcome {
+    pub fn outcome(&self, Checked { applied, disruptions, pending }: Checked) -> v1::Outcome {
         let Applied { revision, replayed, events: _, effects } = applied;
         v1::Outcome {
             revision: revision.0,
             validate_only: self.validate_only,
             replayed,
             effects: effects.into_iter().map(effect).collect(),
+            disruptions,
+            pending,
         }
     }
 }

@@ -5,13 +5,13 @@ use twinrail_proto::domain::{AdapterId, Name, Profile, Rail, ResourceKey, Resour
 use twinrail_proto::grpc::convert::{Path, Problems, parse_reference};
 use twinrail_proto::grpc::internal::v1 as internal;
 use twinrail_proto::grpc::v1;
+use twinrail_proto::grpc::v1::Reason;
+use twinrail_raft_store::state::State;
 
 use super::Api;
+use super::call::Head;
 use crate::director::{DeviceState, VhbaReport};
-
-/// Why a device waits, as long as nobody is asked for more.
-const HOMELESS: &str = "nobody carries it";
-const NOT_TAKEN: &str = "its home does not take the server's commands yet";
+use crate::reason::{problem, reason_if, reason_of};
 
 impl Api {
     /// Of an adapter of this profile.
@@ -28,9 +28,12 @@ impl Api {
     }
 
     /// For all adapters of a profile that was written already.
-    pub fn add_devices(&self, profile: &mut v1::Profile) {
-        let server = profile.binding.as_ref().map(|it| it.server.as_str()).unwrap_or_default();
-        let Some(server) = parse(ResourceKind::Server, server) else { return };
+    pub fn add_devices(&self, state: &State, profile: &mut v1::Profile) {
+        let Some(binding) = &mut profile.binding else { return };
+        let Some(server) = parse(ResourceKind::Server, &binding.server) else { return };
+        if let Some(known) = state.servers().get(&server) {
+            binding.set_server_state(self.cluster.server_state(&known.value));
+        }
         for vnic in profile.vnics.values_mut() {
             let name = vnic.device.take().unwrap_or_default().name;
             let device = self.device_on(&server, AdapterId(vnic.adapter_id), vnic.home.as_ref(), &vnic.lan);
@@ -44,19 +47,22 @@ impl Api {
         }
     }
 
-    /// What this director was told of the machine.
-    pub fn with_problems(&self, mut server: v1::Server) -> v1::Server {
-        server.problems =
-            parse(ResourceKind::Server, &server.name).map(|it| self.cluster.problems_of(&it)).unwrap_or_default();
-        server
+    /// Adds what a pending release is waiting for. It reads the state, so the caller must not hold it.
+    pub(crate) async fn add_blockers(&self, head: &Head, profile: &mut v1::Profile) {
+        let pending = profile.binding.as_mut().filter(|it| it.pending);
+        if let Some((binding, name)) = pending.zip(parse(ResourceKind::Profile, &profile.name)) {
+            binding.blockers = self.cluster.blockers_of(&name, head.deadline()).await;
+        }
     }
 
-    /// What this director knows of its own machine.
-    pub fn with_own_problems(&self, mut director: v1::Director) -> v1::Director {
-        if parse(ResourceKind::Director, &director.name).as_ref() == Some(self.cluster.own()) {
-            director.problems = self.cluster.own_problems();
+    /// Adds the frames of a vNIC that its home has dropped.
+    pub(crate) async fn add_drops(&self, id: AdapterId, home: Option<&v1::Home>, device: &mut Option<v1::Device>) {
+        if let Some((device, home)) =
+            device.as_mut().zip(home.and_then(|it| parse(ResourceKind::Director, &it.director)))
+            && let Some(drops) = self.cluster.count_drops(id, &home).await
+        {
+            (device.wrong_mac_frames, device.wrong_vlan_frames) = (drops.wrong_mac, drops.wrong_vlan);
         }
-        director
     }
 
     /// What the agent of its server says of a vHBA.
@@ -68,6 +74,7 @@ impl Api {
                 && let Some(device) = vhba.device.as_mut().filter(|it| it.state() == v1::DeviceState::Up)
             {
                 device.set_state(v1::DeviceState::Pending);
+                device.set_reason(Reason::LunMissing);
                 device.problem = problem;
             }
         }
@@ -80,12 +87,16 @@ impl Api {
         let session = self.cluster.vhba_session(AdapterId(vhba.adapter_id), &home).await;
         vhba.session = Some(match session {
             Ok(session) => write_session(session, director),
-            Err(problem) => v1::VhbaSession { director, phase: "unknown".into(), problem, ..Default::default() },
+            Err(problem) => {
+                let reason = Reason::DirectorUnreachable.into();
+                v1::VhbaSession { director, phase: "unknown".into(), problem, reason, ..Default::default() }
+            }
         });
         let session = vhba.session.as_ref().filter(|it| !it.problem.is_empty());
-        if let (Some(device), Some(v1::VhbaSession { problem, target, .. })) =
-            (waiting(&mut vhba.device, NOT_TAKEN), session)
+        if let (Some(device), Some(v1::VhbaSession { problem, target, reason, .. })) =
+            (waiting(&mut vhba.device, Reason::HomeNotReady), session)
         {
+            device.reason = *reason;
             let san = vhba.san.rsplit('/').next().unwrap_or_default();
             let target = if target.is_empty() { String::new() } else { format!(" to {target}") };
             device.problem = format!(
@@ -105,7 +116,7 @@ impl Api {
 
     async fn explain_vhba(&self, vhba: &mut v1::Vhba) {
         self.explain_homeless(&mut vhba.device, &vhba.san);
-        if waiting(&mut vhba.device, NOT_TAKEN).is_some() {
+        if waiting(&mut vhba.device, Reason::HomeNotReady).is_some() {
             self.add_session(vhba).await;
             // Only a vHBA that is asked for by itself shows it.
             vhba.session = None;
@@ -114,30 +125,31 @@ impl Api {
 
     /// The same of one adapter that nobody carries.
     pub fn explain_homeless(&self, device: &mut Option<v1::Device>, network: &str) {
-        if let (Some(device), Some(key)) = (waiting(device, HOMELESS), key_of(network)) {
+        if let (Some(device), Some(key)) = (waiting(device, Reason::NoHome), key_of(network)) {
             device.problem = self.cluster.why_homeless(&key);
         }
     }
 
     fn device_on(&self, server: &Name, adapter: AdapterId, home: Option<&v1::Home>, network: &str) -> v1::Device {
-        let device = write_device(self.cluster.device(server, adapter), server, self.cluster.own());
-        let device = v1::Device { carrier: self.cluster.carrier(server, adapter), ..device };
-        let pending = |problem: &str| v1::Device {
-            state: v1::DeviceState::Pending.into(),
-            problem: problem.to_owned(),
-            ..Default::default()
-        };
-        let connected = |it: &VhbaReport| !it.path.director.is_empty();
-        // An agent that is not attached, or cannot make the device, has said more than that.
-        match device.problem.is_empty() {
-            true if is_homeless(home) || self.is_carried_by_nobody(home, network) => pending(HOMELESS),
-            true => match self.cluster.vhba(server, adapter) {
-                Some(report) if !connected(&report) => pending(NOT_TAKEN),
-                Some(report) => useless(&report).map_or(device, |problem| pending(&problem)),
-                None => device,
-            },
-            false => device,
+        if let Some(problem) = self.cluster.contact_problem(server) {
+            return write_device(v1::DeviceState::Pending, problem);
         }
+        let pending = |reason, text: &str| write_device(v1::DeviceState::Pending, problem(reason, text));
+        let device = match (self.cluster.device(server, adapter), self.cluster.vhba(server, adapter)) {
+            (DeviceState::Failed(problem), _) => write_device(state_for(problem.reason()), problem),
+            _ if is_homeless(home) || self.is_carried_by_nobody(home, network) => {
+                return pending(Reason::NoHome, "nobody carries it");
+            }
+            (DeviceState::Unattached | DeviceState::Unheard, _) => pending(Reason::DeviceNotReported, ""),
+            (DeviceState::Up, Some(report)) if report.path.director.is_empty() => {
+                pending(Reason::HomeNotReady, "its home does not take the server's commands yet")
+            }
+            (DeviceState::Up, report) => match report.as_ref().and_then(useless) {
+                Some(problem) => write_device(v1::DeviceState::Pending, problem),
+                None => write_device(v1::DeviceState::Up, v1::Problem::default()),
+            },
+        };
+        v1::Device { carrier: self.cluster.carrier(server, adapter), ..device }
     }
 
     /// It stays with a home that is dead, or whose port on the LAN is lost, where no other director can take it.
@@ -158,10 +170,11 @@ fn is_homeless(home: Option<&v1::Home>) -> bool {
 }
 
 /// What is wrong with the disks of a vHBA, if none of them can be used. Arrays show a controller beside them, which has no size.
-fn useless(report: &VhbaReport) -> Option<String> {
+fn useless(report: &VhbaReport) -> Option<v1::Problem> {
     let mut disks = report.luns.iter().filter(|it| it.octets > 0);
     let first = disks.clone().next()?;
-    disks.all(|it| !it.problem.is_empty()).then(|| format!("LUN {}: {}", first.lun, first.problem))
+    let text = format!("LUN {}: {}", first.lun, first.problem);
+    disks.all(|it| !it.problem.is_empty()).then(|| problem(reason_of(first.reason, &text), text))
 }
 
 /// The LUNs that the vHBA's server is to get and the SAN does not show, and what to do.
@@ -179,31 +192,31 @@ fn not_shown(vhba: &v1::Vhba) -> Option<String> {
 }
 
 /// The device, if it waits for that.
-fn waiting<'a>(device: &'a mut Option<v1::Device>, reason: &str) -> Option<&'a mut v1::Device> {
-    device.as_mut().filter(|it| it.problem == reason)
+fn waiting(device: &mut Option<v1::Device>, reason: Reason) -> Option<&mut v1::Device> {
+    device.as_mut().filter(|it| it.reason() == reason)
 }
 
 /// None: nothing is named.
-fn parse(kind: ResourceKind, name: &str) -> Option<Name> {
+pub(super) fn parse(kind: ResourceKind, name: &str) -> Option<Name> {
     parse_reference(kind, name, &Path::Root("name"), &mut Problems::default())
 }
 
-fn write_device(state: DeviceState, server: &Name, own: &Name) -> v1::Device {
-    let (state, problem) = match state {
-        DeviceState::Unattached => {
-            let problem = format!("the agent of server {server} is not attached to {own}, the director that was asked");
-            (v1::DeviceState::Pending, problem)
-        }
-        DeviceState::Unheard => (v1::DeviceState::Pending, String::new()),
-        DeviceState::Up => (v1::DeviceState::Up, String::new()),
-        DeviceState::Failed(problem) => (v1::DeviceState::Failed, problem),
-    };
-    v1::Device { state: state.into(), problem, ..Default::default() }
+/// Of a device for which the agent reports this problem.
+fn state_for(reason: Reason) -> v1::DeviceState {
+    match reason {
+        Reason::LinkDown | Reason::WrongMac => v1::DeviceState::Down,
+        _ => v1::DeviceState::Failed,
+    }
+}
+
+fn write_device(state: v1::DeviceState, v1::Problem { reason, text }: v1::Problem) -> v1::Device {
+    v1::Device { state: state.into(), problem: text, reason, ..Default::default() }
 }
 
 fn write_lun(lun: internal::Lun) -> v1::VhbaLun {
-    let internal::Lun { lun, octets, block_length, export, device, problem, read_only, product } = lun;
-    v1::VhbaLun { lun, octets, block_length, product, read_only, export, device, problem }
+    let internal::Lun { lun, octets, block_length, export, device, problem, read_only, product, reason } = lun;
+    let reason = reason_of(reason, &problem).into();
+    v1::VhbaLun { lun, octets, block_length, product, read_only, export, device, problem, reason }
 }
 
 fn write_path(path: internal::VhbaPath) -> v1::VhbaPath {
@@ -214,6 +227,7 @@ fn write_path(path: internal::VhbaPath) -> v1::VhbaPath {
     v1::VhbaPath {
         director,
         rail: rail.map(Rail::to_string).unwrap_or_default(),
+        reason: reason_if(Reason::HomeNotReady, &refusal),
         refusal,
         held,
         commands,
@@ -240,12 +254,14 @@ fn write_session(session: internal::VhbaSession, director: String) -> v1::VhbaSe
         held,
         target,
         phases,
+        server_connected: _,
     } = session;
     let phases = phases.into_iter().map(|internal::PhaseTime { phase, ms }| v1::PhaseTime { phase, ms });
     v1::VhbaSession {
         director,
         phase,
         phase_ms,
+        reason: reason_if(Reason::SanSessionFailed, &problem),
         problem,
         target,
         luns,
@@ -264,23 +280,6 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_device_is_written_with_what_is_wrong() {
-        use DeviceState::{Failed, Unattached, Unheard, Up};
-        let (server, own) = (Name::new("s1").unwrap(), Name::new("d1").unwrap());
-        let seen = |state| {
-            let device = write_device(state, &server, &own);
-            (device.state(), device.problem)
-        };
-        let taken = || Failed("the name is taken".into());
-        assert_eq!(seen(Up), (v1::DeviceState::Up, String::new()));
-        assert_eq!(seen(Unheard), (v1::DeviceState::Pending, String::new()));
-        assert_eq!(seen(taken()), (v1::DeviceState::Failed, "the name is taken".into()));
-        let (state, problem) = seen(Unattached);
-        assert_eq!(state, v1::DeviceState::Pending);
-        assert!(problem.contains("server s1 is not attached to d1"), "{problem}");
-    }
-
-    #[test]
     fn a_vhba_is_useless_when_none_of_its_disks_can_be_used() {
         let lun =
             |lun, octets, problem: &str| internal::Lun { lun, octets, problem: problem.into(), ..Default::default() };
@@ -288,7 +287,7 @@ mod tests {
         let controller = || lun(0, 0, "the unit is not a disk");
         assert_eq!(said(&[controller()]), None);
         assert_eq!(said(&[controller(), lun(1, 9, "too long"), lun(2, 9, "")]), None);
-        assert_eq!(said(&[controller(), lun(1, 9, "too long")]).as_deref(), Some("LUN 1: too long"));
+        assert_eq!(said(&[controller(), lun(1, 9, "too long")]), Some(problem(Reason::Unknown, "LUN 1: too long")));
     }
 
     #[test]

@@ -95,6 +95,7 @@ mod tests {
                 phase: BindingPhase::Active,
                 renamed: Default::default(),
                 since: None,
+                pending: None,
             }),
         }
     }

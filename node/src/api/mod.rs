@@ -12,6 +12,7 @@
 //!               page           page tokens
 //!               adapter        the same for vNICs and vHBAs, which live below a profile
 //!               device         how adapters' devices are on their servers, as the agents say
+//!               machine        servers' states and paths, and the problems of machines
 //!               update         updates of a part of what is there
 //!               targets        what the portals of arrays show
 //!               input          adapters and profiles as clients give them ──▶ specs
@@ -33,6 +34,7 @@ mod event;
 mod gate;
 mod host_names;
 mod input;
+mod machine;
 mod overview;
 mod page;
 mod permissions;

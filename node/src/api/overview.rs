@@ -1,8 +1,8 @@
 //! The cluster's status, from this director's view and the replicated state.
 
-use twinrail_proto::domain::{Rail, ResourceKind, Revision, UplinkState};
+use twinrail_proto::domain::{ResourceKind, Revision, UplinkState};
 use twinrail_proto::grpc::convert::{
-    duration, reference, resource_name, write_admin_state, write_director_role, write_timing,
+    duration, reference, resource_name, write_admin_state, write_director_role, write_rail, write_timing,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::State;
@@ -39,6 +39,8 @@ pub fn write_cluster(
         waits_for: waits_for.clone(),
         timing: Some(write_timing(&state.timing().unwrap_or(*timing))),
         losses_tolerated: u32::try_from(status.losses_tolerated()).unwrap_or(u32::MAX),
+        server_counts: Vec::new(),
+        unhealthy_servers: Vec::new(),
     }
 }
 
@@ -112,14 +114,10 @@ fn write_uplink(uplink: &UplinkStatus) -> v1::Uplink {
 
 pub fn write_path(own: &str, path: &PathStatus) -> v1::Path {
     let PathStatus { peer, rail, up, since, round_trip } = path;
-    let rail = match rail {
-        Rail::A => v1::Rail::A,
-        Rail::B => v1::Rail::B,
-    };
     v1::Path {
         director: own.to_owned(),
         peer: peer.clone(),
-        rail: rail.into(),
+        rail: write_rail(*rail).into(),
         up: *up,
         unchanged_for: Some(duration(*since)),
         round_trip: round_trip.map(duration),

@@ -41,7 +41,7 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("twinrail.v1.PoolService", "CreatePool UpdatePool RenamePool DeletePool", NETWORK_OR_STORAGE),
     ("twinrail.v1.ProfileService", "ListProfiles GetProfile", READ),
     ("twinrail.v1.ProfileService", "CreateProfile RenameProfile DeleteProfile", SERVERS),
-    ("twinrail.v1.ProfileService", "DeployProfile UndeployProfile MoveProfile", SERVERS),
+    ("twinrail.v1.ProfileService", "DeployProfile UndeployProfile MoveProfile CancelRelease", SERVERS),
     ("twinrail.v1.QosPolicyService", "ListQosPolicies GetQosPolicy", READ),
     ("twinrail.v1.QosPolicyService", "CreateQosPolicy UpdateQosPolicy", NETWORK_OR_STORAGE),
     ("twinrail.v1.QosPolicyService", "RenameQosPolicy DeleteQosPolicy", NETWORK_OR_STORAGE),

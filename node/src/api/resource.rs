@@ -272,12 +272,12 @@ impl Api {
         name: Name,
         intent: Intent,
     ) -> Result<Changed<T::Message>, Status> {
-        let applied = self.change(head, intent).await?;
-        let resource = match event_of::<T>(&applied, &name) {
+        let checked = self.change(head, intent).await?;
+        let resource = match event_of::<T>(&checked.applied, &name) {
             Some((value, stamp)) => value.map(|value| value.write(stamp)),
             // The change changed nothing: the resource was so already.
             None => Some(self.find::<T>(head.head(), &name, false).await?),
         };
-        Ok((resource, head.outcome(applied)))
+        Ok((resource, head.outcome(checked)))
     }
 }

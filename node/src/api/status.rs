@@ -6,6 +6,7 @@ use std::time::Duration;
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, FieldViolation, StatusExt};
 use twinrail_proto::grpc::convert::{FieldError, clip};
+use twinrail_proto::grpc::v1::{Disruption, Reason};
 use twinrail_raft_store::state::{Rejection, RejectionKind};
 
 use crate::director::{CallError, WatchError};
@@ -14,6 +15,8 @@ use crate::director::{CallError, WatchError};
 pub const DOMAIN: &str = "twinrail.v1";
 /// Most octets of a message: it travels in a header, of which hyper takes 16 KiB in all. What is longer is cut.
 const MAX_MESSAGE: usize = 1024;
+/// Blockers that an error names.
+const MAX_BLOCKERS: usize = 3;
 /// When to call again after nobody led: elections take about a third of a second.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
@@ -40,6 +43,24 @@ pub fn of_call(error: CallError) -> Status {
         CallError::HomeSilent { .. } => status(Code::Unavailable, message, info("HOME_UNREACHED", None)),
         CallError::Storage(_) => status(Code::Internal, message, info("STORE_FAILED", None)),
     }
+}
+
+/// The message has room for a few blockers; `validate_only` returns them all.
+pub fn blocked(blockers: &[Disruption]) -> Status {
+    let (named, others) = blockers.split_at(blockers.len().min(MAX_BLOCKERS));
+    let mut details = info("CHANGE_BLOCKED", named.first().map(|it| it.resource.as_str()));
+    let mut texts = Vec::new();
+    for blocker in named {
+        let text = clip(blocker.text.clone(), MAX_MESSAGE / (MAX_BLOCKERS + 1));
+        details.add_precondition_failure_violation(blocker.reason().as_str_name(), &blocker.resource, &text);
+        texts.push(text);
+    }
+    texts.extend((!others.is_empty()).then(|| format!("and {} more", others.len())));
+    let advice = match blockers.iter().all(|it| it.reason() == Reason::DiskFlushing) {
+        true => "Try again, with a longer timeout",
+        false => "Resolve this and try again, or use --force",
+    };
+    status(Code::FailedPrecondition, format!("the change is blocked: {}. {advice}", texts.join("; ")), details)
 }
 
 pub fn unauthenticated(problem: String) -> Status {

@@ -21,6 +21,7 @@ use twinrail_proto::domain::Rail;
 use twinrail_proto::grpc::internal::v1::agent_service_server::AgentServiceServer;
 use twinrail_proto::grpc::internal::v1::backup_service_server::BackupServiceServer;
 use twinrail_proto::grpc::internal::v1::home_service_server::HomeServiceServer;
+use twinrail_proto::grpc::internal::v1::inspection_service_server::InspectionServiceServer;
 use twinrail_proto::grpc::internal::v1::join_service_server::JoinServiceServer;
 use twinrail_proto::grpc::internal::v1::leader_service_server::LeaderServiceServer;
 use twinrail_raft_store::store::{StateView, Store};
@@ -52,6 +53,7 @@ use super::raft::peers::Peers;
 use super::raft::peers_task::ask_for_stores;
 use super::raft::{self, Network, RaftEndpoint, RaftSettings, watch_leader};
 use super::restart;
+use super::safety::{InspectionEndpoint, release_when_safe};
 use super::servers::agents::AgentEndpoint;
 use super::servers::claims::ClaimBook;
 use super::servers::hub::AgentHub;
@@ -129,6 +131,8 @@ impl Director {
             own: own.name.clone(),
             own_id: own.id,
             store_id,
+            started: clock::now(),
+            first_report: Default::default(),
             raft,
             state: store.view,
             store: store.counters,
@@ -163,6 +167,7 @@ impl Director {
         director.spawn("uplinks", watch_ports(core.clone()));
         director.spawn("SANs", watch_portals(core.clone()));
         director.spawn("timing", store_timing(core.clone()));
+        director.spawn("pending releases", release_when_safe(director.cluster()));
         director.spawn("membership", membership::follow_directors(core.clone()));
         director.spawn("election", async move {
             look_around(&core).await;
@@ -196,12 +201,14 @@ impl Director {
                 .max_decoding_message_size(raft::MAX_MESSAGE)
                 .max_encoding_message_size(raft::MAX_MESSAGE);
             let homes = HomeServiceServer::new(HomeEndpoint { core: core.clone() });
+            let inspections = InspectionServiceServer::new(InspectionEndpoint { core: core.clone() });
             let agents = AgentServiceServer::new(AgentEndpoint { core: core.clone() });
             let backups = BackupServiceServer::new(BackupEndpoint { cluster: Cluster::new(core.clone()) });
             let served = server()
                 .add_service(InterceptedService::new(raft, peer_check.clone()))
                 .add_service(InterceptedService::new(leader, peer_check.clone()))
                 .add_service(InterceptedService::new(homes, peer_check.clone()))
+                .add_service(InterceptedService::new(inspections, peer_check.clone()))
                 .add_service(InterceptedService::new(backups, peer_check))
                 .add_service(InterceptedService::new(agents, PeerCheck::new(&core, Kind::Server)))
                 .add_service(JoinServiceServer::new(JoinEndpoint { cluster: Cluster::new(core.clone()) }))

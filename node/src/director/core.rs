@@ -1,9 +1,10 @@
 //! The handles that all parts of a director share.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
+use twinrail_failover::Moment;
 use twinrail_proto::domain::{Name, Revision, UnixMillis};
 use twinrail_raft_store::raft::{Raft, Vote};
 use twinrail_raft_store::store::{Counters, StateView};
@@ -30,6 +31,9 @@ pub struct Core {
     pub own: Name,
     pub own_id: u64,
     pub store_id: String,
+    pub started: Moment,
+    /// When the first server reported to this director after a restore or recovery.
+    pub first_report: OnceLock<Moment>,
     pub raft: Raft,
     pub state: StateView,
     pub store: Arc<Counters>,

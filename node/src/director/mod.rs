@@ -9,6 +9,7 @@
 //!   founding           founds, recovers, restores or joins a cluster
 //!   raft               consensus: the network, elections, voters
 //!   calls              the API's calls, on their way to the leader
+//!   safety             what a change would disrupt; releases that wait until they are safe
 //!   placement          watches ports, commits plans
 //!   carrying           tables and leases for the datapath
 //!   servers            the agents' streams
@@ -29,6 +30,7 @@ mod placement;
 mod raft;
 mod restart;
 mod run;
+mod safety;
 mod servers;
 mod status;
 mod vhba;
@@ -48,6 +50,7 @@ pub use founding::recover::{Consent, RecoverError, recover, restore};
 pub use raft::RaftSettings;
 pub use raft::peers::Vote;
 pub use run::run;
+pub use safety::{Checked, GuardError};
 pub use servers::hub::{DeviceState, VhbaReport};
 pub use status::{AdapterCounts, ClusterStatus, DirectorStatus, PathStatus, UplinkStatus};
 pub use vhba::Vhbas;

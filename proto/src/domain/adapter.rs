@@ -122,6 +122,28 @@ pub struct Binding {
     /// older release has bound it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<Revision>,
+    /// A release that waits until it is safe. Only while the binding is active.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pending: Option<PendingRelease>,
+}
+
+/// A move or undeployment that was requested but would lose data or stop the profile if it began now.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PendingRelease {
+    /// None: the profile is to be undeployed.
+    pub to: Option<Name>,
+    /// It waits only for the server to flush its file systems.
+    pub force: bool,
+}
+
+impl Binding {
+    /// The server to which the profile is moving, or is waiting to move.
+    pub fn target(&self) -> Option<&Name> {
+        match &self.phase {
+            BindingPhase::Active => self.pending.as_ref()?.to.as_ref(),
+            BindingPhase::Releasing { to } => to.as_ref(),
+        }
+    }
 }
 
 /// Names under which a server goes on to know what has other ones now: a device that is up keeps its name, and so does the folder of a

@@ -18,8 +18,8 @@ mod uplink;
 
 pub use access::{KeyId, Role, User};
 pub use adapter::{
-    Adapter, AdapterKind, Binding, BindingPhase, Home, MacSource, Profile, Renamed, TrafficState, Vhba, VhbaTemplate,
-    Vnic, VnicSettings, VnicTemplate, WwnSource,
+    Adapter, AdapterKind, Binding, BindingPhase, Home, MacSource, PendingRelease, Profile, Renamed, TrafficState, Vhba,
+    VhbaTemplate, Vnic, VnicSettings, VnicTemplate, WwnSource,
 };
 pub use allowed_macs::{AllowedMacs, AllowedMacsError};
 pub use cluster::{AdminState, Director, DirectorRole, Rail, RailAddresses, Server};

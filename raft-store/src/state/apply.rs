@@ -76,6 +76,9 @@ impl State {
         {
             self.tell_more_than(revision);
         }
+        if let Operation::StopAwaiting { server } = &command.operation {
+            self.record.awaited_servers.retain(|it| server.as_ref().is_some_and(|server| server != it));
+        }
         self.remember(command, &changes);
         let Changes { revision, events, effects, .. } = changes;
         Applied { revision, replayed: false, events, effects }

@@ -137,6 +137,15 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         ReleaseProfile { profile, to: Some(to), .. } => {
             ("release", format!("profiles/{profile}"), format!(", then to {to}"))
         }
+        DeferRelease { profile, release, .. } => {
+            let target = release.to.as_ref().map(|to| format!(" to {to}")).unwrap_or_default();
+            ("release", format!("profiles/{profile}"), format!("{target} when that is safe"))
+        }
+        CancelRelease { profile, .. } => on("cancel the release of", ResourceKind::Profile, profile),
+        KeepBinding { profile, server, .. } => {
+            ("keep", format!("profiles/{profile}"), format!(" on {server}, which reports that it runs there"))
+        }
+        StopAwaiting { .. } => ("stop awaiting", "servers".to_owned(), String::new()),
         CompleteRelease { profile, from, .. } => {
             ("complete the release of", format!("profiles/{profile}"), format!(" from {from}"))
         }

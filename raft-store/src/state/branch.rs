@@ -9,8 +9,11 @@
 //! to another branch by taking its whole state, and only if that loses no change made by people
 //! ([`State::would_lose`]).
 
-use twinrail_proto::domain::{AdapterId, DirectorId, Name, Revision, UnixMillis};
+use std::collections::BTreeSet;
 
+use twinrail_proto::domain::{AdapterId, DirectorId, Name, Profile, Revision, UnixMillis};
+
+use super::index::Index;
 use super::limits::MAX_AUDIT_ENTRIES;
 use super::{AuditEntry, Branch, State};
 
@@ -136,7 +139,25 @@ impl State {
         // One that was never carried may have been since.
         for profile in self.record.profiles.values_mut() {
             profile.value.homes_mut().for_each(|(_, home)| home.epoch.0 = further(home.epoch.0, ahead));
+            // It may have been cancelled since.
+            profile.value.binding.iter_mut().for_each(|binding| binding.pending = None);
         }
+        self.index = Index::build(&self.record);
+        let claimed = self.record.servers.values().filter(|it| it.value.machine_id.is_some());
+        self.record.awaited_servers = claimed.map(|it| it.value.name.clone()).collect();
+    }
+
+    /// The servers whose reports a restored or recovered cluster awaits. Until there are none, no server gets an assignment:
+    /// a profile may be running on another server than the state says.
+    pub fn awaited_servers(&self) -> &BTreeSet<Name> {
+        &self.record.awaited_servers
+    }
+
+    /// Whether a binding that began at `since` was lost with the newest history, and can still be adopted.
+    pub fn has_lost_binding(&self, profile: &Profile, since: Revision) -> bool {
+        let after_branch = self.record.branches.last().is_some_and(|it| since > it.from);
+        let is_newer = profile.binding.as_ref().is_none_or(|it| it.since < Some(since));
+        !self.record.awaited_servers.is_empty() && after_branch && is_newer
     }
 
     /// The revision as servers are told it.

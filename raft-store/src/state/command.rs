@@ -3,8 +3,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
     AdapterId, AdapterKind, AdminState, Director, DirectorId, Epoch, FailoverCause, FailoverReceipt, HomeMove, KeyId,
-    Lan, LunChoice, MacAddress, MacSource, Name, PhaseTime, Pool, PoolRanges, QosPolicy, RailAddresses, ResourceKey,
-    ResourceKind, Revision, SanPort, SanSpec, Server, Template, Timing, UnixMillis, User, VnicSettings, Wwn, WwnSource,
+    Lan, LunChoice, MacAddress, MacSource, Name, PendingRelease, PhaseTime, Pool, PoolRanges, QosPolicy, RailAddresses,
+    Renamed, ResourceKey, ResourceKind, Revision, SanPort, SanSpec, Server, Template, Timing, UnixMillis, User,
+    VnicSettings, Wwn, WwnSource,
 };
 
 use super::{Former, RequestId};
@@ -306,6 +307,30 @@ pub enum Operation {
         to: Option<Name>,
         if_match: Option<Revision>,
     },
+    /// Records a release that must wait until it is safe. The binding stays active; the target is checked and reserved now.
+    /// When already Releasing: the same as `ReleaseProfile`.
+    DeferRelease {
+        profile: Name,
+        release: PendingRelease,
+        if_match: Option<Revision>,
+    },
+    /// Removes a pending release.
+    CancelRelease {
+        profile: Name,
+        if_match: Option<Revision>,
+    },
+    /// After a restore or recovery: a server runs this profile by a binding that the state has lost. Ignored unless the state still
+    /// awaits reports and `since` is newer than the binding that it has.
+    KeepBinding {
+        profile: Name,
+        server: Name,
+        since: Revision,
+        renamed: Renamed,
+    },
+    /// After a restore or recovery: the state no longer awaits the report of this server. None: of any server.
+    StopAwaiting {
+        server: Option<Name>,
+    },
     /// Releasing → Active on the target, or unbound. Every adapter's epoch grows by one. An adapter that `homes` does not
     /// name keeps its home and successors (with no target: loses them; `homes` may then name none). `from` is the server that let go,
     /// `revision` the profile's, as the one who proposes it saw it (so that a late acknowledgement does nothing).
@@ -369,7 +394,9 @@ impl Vocabulary {
     pub const RULES_6: Self = Self(11);
     /// Users, and the keys of servers.
     pub const ACCESS: Self = Self(12);
-    pub const NEWEST: Self = Self::ACCESS;
+    /// Everything that is new in release 0.3.
+    pub const RELEASE_0_3: Self = Self(13);
+    pub const NEWEST: Self = Self::RELEASE_0_3;
 }
 
 impl Command {
@@ -407,6 +434,10 @@ impl Operation {
     /// Directors that know less cannot read it: it is proposed when all know as much.
     pub fn vocabulary(&self) -> Vocabulary {
         match self {
+            Self::DeferRelease { .. }
+            | Self::CancelRelease { .. }
+            | Self::KeepBinding { .. }
+            | Self::StopAwaiting { .. } => Vocabulary::RELEASE_0_3,
             Self::AttachServer { key: Some(_), .. }
             | Self::JoinServer { .. }
             | Self::CreateUser(_)

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-use twinrail_proto::domain::{AdapterId, BindingPhase, Name, Profile, Revision};
+use twinrail_proto::domain::{AdapterId, Name, Profile, Revision};
 
 use super::RequestId;
 use super::identity::Ledger;
@@ -78,10 +78,5 @@ pub(super) fn indexed_alike(before: &Profile, after: &Profile) -> bool {
 
 /// The servers where a profile takes room: its own, and the one that it is on its way to.
 pub(super) fn occupied(profile: &Profile) -> impl Iterator<Item = &Name> {
-    let binding = profile.binding.as_ref();
-    let target = binding.and_then(|binding| match &binding.phase {
-        BindingPhase::Active => None,
-        BindingPhase::Releasing { to } => to.as_ref(),
-    });
-    binding.map(|binding| &binding.server).into_iter().chain(target)
+    profile.binding.iter().flat_map(|binding| [Some(&binding.server), binding.target()]).flatten()
 }

@@ -99,6 +99,9 @@ impl State {
 
     /// What every director can read for certain, also one that nobody has seen lately: it is in what they all have to read.
     pub fn vocabulary(&self) -> Vocabulary {
+        if !self.record.awaited_servers.is_empty() {
+            return Vocabulary::RELEASE_0_3;
+        }
         self.record.timing.map_or(Vocabulary::FIRST_RELEASE, |_| Vocabulary::ONE_TIMING)
     }
 

@@ -87,6 +87,9 @@ pub(super) struct Record {
     /// By how much the revisions that servers are told are ahead of this cluster's.
     #[serde(skip_serializing_if = "is_zero")]
     pub told_ahead: u64,
+    /// After a restore or recovery: the servers that have not reported their profiles yet.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub awaited_servers: BTreeSet<Name>,
     pub answers: BTreeMap<Revision, Answer>,
     pub audit: VecDeque<AuditEntry>,
 }

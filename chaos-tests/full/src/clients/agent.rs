@@ -100,6 +100,7 @@ fn said(server: u8, address: u8) -> (Says, mpsc::UnboundedReceiver<AgentMessage>
         remembers: 0,
         copy: false,
         has: Vec::new(),
+        inspects: false,
     };
     _ = says.unbounded_send(AgentMessage { message: Some(Message::Attach(attach)) });
     (says, said)

@@ -116,6 +116,8 @@ pub const CALLS: &[Call] = &[
     answers("ServerService/DeleteServer", r#"{"name": "servers/s9"}"#, &[("/outcome/effects/0/resource", r#""servers/s9""#)]),
     answers("ProfileService/DeployProfile", r#"{"name": "profiles/db-1", "server": "servers/s2"}"#, &[("/profile/binding/server", r#""servers/s2""#)]),
     refuses("ProfileService/DeployProfile", r#"{"name": "profiles/db-1", "server": "servers/s3"}"#, &["PreconditionFailure", "PROFILE_ALREADY_BOUND"]),
+    answers("ProfileService/MoveProfile", r#"{"name": "profiles/db-1", "server": "servers/s3", "validateOnly": true}"#, &[("/outcome/disruptions", "null")]),
+    refuses("ProfileService/CancelRelease", r#"{"name": "profiles/db-1"}"#, &["PreconditionFailure", "NOTHING_PENDING"]),
     answers("ProfileService/MoveProfile", r#"{"name": "profiles/db-1", "server": "servers/s3"}"#, &[("/profile/binding/target", r#""servers/s3""#)]),
     answers("ProfileService/GetProfile", r#"{"name": "profiles/db-1"}"#, &[("/binding/server", r#""servers/s3""#), ("/binding/state", r#""BINDING_STATE_ACTIVE""#)]),
 

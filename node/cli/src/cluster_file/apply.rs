@@ -8,6 +8,7 @@ use clap::Args;
 use serde_json::json;
 use tonic::Code;
 use twinrail_proto::domain::Name;
+use twinrail_proto::grpc::json::to_json;
 use twinrail_proto::grpc::v1;
 
 use super::check::{check, referred};
@@ -17,6 +18,7 @@ use super::secrets::take_secrets;
 use super::step::{Change, Difference, Step};
 use super::{ClusterFile, Failure, format};
 use crate::Format;
+use crate::confirm::{describe, is_refused};
 use crate::failure::problems_of;
 use crate::noun::follow_all;
 use crate::output::{print_json, say};
@@ -48,10 +50,11 @@ impl Apply {
         give_ports(&mut file, &present);
         let described = present.describe()?;
         let steps = steps(&file, &present, &described).map_err(|problems| wrong(&source, problems))?;
-        try_all(session, &steps, &referred(&[&described, &file]))
+        let disruptions = try_all(session, &steps, &referred(&[&described, &file]))
             .await?
             .map_err(|problems| wrong(&source, problems))?;
-        let mut report = Report { json: session.format() == Format::Json, ..Report::default() };
+        check_disruptions(session, &disruptions, &source)?;
+        let mut report = Report { json: session.format() == Format::Json, disruptions, ..Report::default() };
         let done = perform(session, &steps, &mut report).await;
         report.end(session.dry_run(), done.is_ok());
         if !steps.is_empty() {
@@ -60,6 +63,27 @@ impl Apply {
         }
         done
     }
+}
+
+/// What each step disrupts, by the step's resource.
+type Disruptions = BTreeMap<String, Vec<v1::Disruption>>;
+
+fn as_plan(disruptions: &Disruptions) -> v1::Outcome {
+    v1::Outcome { disruptions: disruptions.values().flatten().cloned().collect(), ..Default::default() }
+}
+
+/// Asks once for the whole file, and begins nothing if a step is blocked.
+fn check_disruptions(session: &Session, disruptions: &Disruptions, source: &str) -> Result<(), Failure> {
+    let plan = as_plan(disruptions);
+    if is_refused(&plan) && !session.dry_run() {
+        let blockers: String =
+            plan.disruptions.iter().filter(|it| it.blocking).map(|it| format!("\n  {}", it.text)).collect();
+        let advice = "Resolve this and try again, or use --force";
+        return Err(Failure::Stopped(format!(
+            "{source}: a change is blocked; nothing was changed{blockers}\n{advice}"
+        )));
+    }
+    if session.is_interactive() { session.confirm(&plan) } else { Ok(()) }
 }
 
 /// What messages call the file, and its octets.
@@ -117,8 +141,8 @@ async fn try_all(
     session: &Session,
     steps: &[Step],
     references: &BTreeMap<String, BTreeSet<String>>,
-) -> Result<Result<(), Vec<String>>, Failure> {
-    let mut problems = Vec::new();
+) -> Result<Result<Disruptions, Vec<String>>, Failure> {
+    let (mut problems, mut disruptions) = (Vec::new(), Disruptions::new());
     let mut changed = BTreeSet::new();
     for step in steps {
         let waits = waits(&step.resource, references, &changed);
@@ -129,12 +153,12 @@ async fn try_all(
                     problems.extend(problems_of(&status).into_iter().map(|it| format!("{}: {it}", step.resource)));
                 }
                 Err(failure) => return Err(failure),
-                Ok(_) => {}
+                Ok(plan) => disruptions.entry(step.resource.clone()).or_default().extend(plan.disruptions),
             }
         }
         changed.extend((step.change != Change::Unchanged).then(|| step.resource.clone()));
     }
-    Ok(if problems.is_empty() { Ok(()) } else { Err(problems) })
+    Ok(if problems.is_empty() { Ok(disruptions) } else { Err(problems) })
 }
 
 /// Whether one of these resources matters to it. A pool may not have what another one has.
@@ -157,7 +181,7 @@ async fn perform(session: &Session, steps: &[Step], report: &mut Report) -> Resu
 /// An error comes with how many of its calls were done.
 async fn take(session: &Session, step: &Step) -> Result<(), (usize, Failure)> {
     for (done, call) in step.calls.iter().enumerate() {
-        call.clone().send(session, false).await.map_err(|why| (done, why.into()))?;
+        session.warn(&call.clone().send(session, false).await.map_err(|why| (done, why.into()))?);
     }
     Ok(())
 }
@@ -207,6 +231,7 @@ pub fn fields(differences: &[Difference]) -> String {
 #[derive(Default)]
 struct Report {
     json: bool,
+    disruptions: Disruptions,
     items: Vec<serde_json::Value>,
     /// Created, updated, unchanged.
     counts: [usize; 3],
@@ -223,7 +248,11 @@ impl Report {
         if self.json {
             let field = |it: &Difference| json!({ "field": it.field, "before": it.before, "after": it.after });
             let fields: Vec<_> = step.differences.iter().map(field).collect();
-            self.items.push(json!({ "resource": step.resource, "change": change, "fields": fields }));
+            let mut item = json!({ "resource": step.resource, "change": change, "fields": fields });
+            if let Some(disruptions) = self.disruptions.get(&step.resource).filter(|it| !it.is_empty()) {
+                item["disruptions"] = disruptions.iter().map(to_json).collect();
+            }
+            self.items.push(item);
             return;
         }
         say(format_args!("{change:9}  {}{}", step.resource, fields(&step.differences)));
@@ -231,6 +260,10 @@ impl Report {
 
     fn end(self, dry_run: bool, whole: bool) {
         let [created, updated, unchanged] = self.counts;
+        let plan = as_plan(&self.disruptions);
+        if dry_run && !self.json && !plan.disruptions.is_empty() {
+            say(format_args!("\n{}", describe(&plan, usize::MAX)));
+        }
         match (dry_run, created + updated) {
             _ if self.json => print_json(&self.items.into()),
             (true, 0) => say("\nnothing would change"),

@@ -30,45 +30,45 @@ pub enum Call {
 impl Call {
     /// What a request can have beside these fields keeps its default.
     #[allow(clippy::needless_update)]
-    pub async fn send(self, session: &Session, validate_only: bool) -> Result<(), Status> {
-        let request_id = uuid::Uuid::new_v4().to_string();
+    pub async fn send(self, session: &Session, validate_only: bool) -> Result<v1::Outcome, Status> {
+        let (request_id, force) = (uuid::Uuid::new_v4().to_string(), session.force());
         macro_rules! send {
             ($client:ident.$method:ident($Request:ident { $($field:ident),* })) => {{
                 let request = v1::$Request { $($field: $field.into(),)* request_id, validate_only, ..Default::default() };
-                session.$client().$method(session.ask(request)).await?;
+                session.$client().$method(session.ask(request)).await?.into_inner().outcome
             }};
         }
         // What does not differ is not named: a field that this program does not know stays as it is.
         macro_rules! update {
-            ($client:ident: $get:ident($Get:ident), $update:ident($Update:ident { $one:ident })) => {{
+            ($client:ident: $get:ident($Get:ident), $update:ident($Update:ident { $one:ident $(, $force:ident)? })) => {{
                 let request = v1::$Get { name: $one.name.clone(), ..Default::default() };
                 let present = session.$client().$get(session.ask(request)).await?.into_inner();
                 let update_mask = changes(&present, &$one);
-                send!($client.$update($Update { $one, update_mask }));
+                send!($client.$update($Update { $one, update_mask $(, $force)? }))
             }};
         }
-        match self {
+        let outcome = match self {
             Self::CreateLan(lan_id, lan) => send!(lans.create_lan(CreateLanRequest { lan_id, lan })),
             Self::UpdateLan(lan) => update!(lans: get_lan(GetLanRequest), update_lan(UpdateLanRequest { lan })),
             Self::CreateSan(san_id, san) => send!(sans.create_san(CreateSanRequest { san_id, san })),
-            Self::UpdateSan(san) => update!(sans: get_san(GetSanRequest), update_san(UpdateSanRequest { san })),
+            Self::UpdateSan(san) => update!(sans: get_san(GetSanRequest), update_san(UpdateSanRequest { san, force })),
             Self::CreatePool(pool_id, pool) => send!(pools.create_pool(CreatePoolRequest { pool_id, pool })),
             Self::UpdatePool(pool) => update!(pools: get_pool(GetPoolRequest), update_pool(UpdatePoolRequest { pool })),
             Self::CreateQosPolicy(qos_policy_id, qos_policy) => {
-                send!(qos_policies.create_qos_policy(CreateQosPolicyRequest { qos_policy_id, qos_policy }));
+                send!(qos_policies.create_qos_policy(CreateQosPolicyRequest { qos_policy_id, qos_policy }))
             }
             Self::UpdateQosPolicy(qos_policy) => {
-                update!(qos_policies: get_qos_policy(GetQosPolicyRequest), update_qos_policy(UpdateQosPolicyRequest { qos_policy }));
+                update!(qos_policies: get_qos_policy(GetQosPolicyRequest), update_qos_policy(UpdateQosPolicyRequest { qos_policy }))
             }
             Self::CreateTemplate(template_id, template) => {
-                send!(templates.create_template(CreateTemplateRequest { template_id, template }));
+                send!(templates.create_template(CreateTemplateRequest { template_id, template }))
             }
             Self::UpdateTemplate(template) => {
-                update!(templates: get_template(GetTemplateRequest), update_template(UpdateTemplateRequest { template }));
+                update!(templates: get_template(GetTemplateRequest), update_template(UpdateTemplateRequest { template, force }))
             }
             Self::CreateProfile(request) => {
                 let request = v1::CreateProfileRequest { request_id, validate_only, ..*request };
-                session.profiles().create_profile(session.ask(request)).await?;
+                session.profiles().create_profile(session.ask(request)).await?.into_inner().outcome
             }
             Self::CreateVnic(parent, vnic_id, vnic) => {
                 send!(vnics.create_vnic(CreateVnicRequest { parent, vnic_id, vnic }))
@@ -77,8 +77,10 @@ impl Call {
             Self::CreateVhba(parent, vhba_id, vhba) => {
                 send!(vhbas.create_vhba(CreateVhbaRequest { parent, vhba_id, vhba }))
             }
-            Self::UpdateVhba(vhba) => update!(vhbas: get_vhba(GetVhbaRequest), update_vhba(UpdateVhbaRequest { vhba })),
-        }
-        Ok(())
+            Self::UpdateVhba(vhba) => {
+                update!(vhbas: get_vhba(GetVhbaRequest), update_vhba(UpdateVhbaRequest { vhba, force }))
+            }
+        };
+        Ok(outcome.unwrap_or_default())
     }
 }

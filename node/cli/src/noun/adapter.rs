@@ -1,7 +1,5 @@
 //! The verbs that `vnic` and `vhba` share. An adapter is named PROFILE/ADAPTER.
 
-use std::collections::BTreeSet;
-
 use clap::{Args, Subcommand};
 use tonic::Code;
 use twinrail_proto::domain::ResourceKind;
@@ -10,10 +8,10 @@ use twinrail_proto::grpc::v1;
 
 use super::settle::follow;
 use super::verbs::{Content, Create};
+use crate::Precondition;
 use crate::failure::Failure;
-use crate::session::{Session, act, change, list_all, send};
+use crate::session::{Session, act, change, list_all, send, submit};
 use crate::text::{NOTHING, full, word};
-use crate::{Consent, Precondition};
 
 /// The verbs of both kinds; `C` is what an adapter is made of.
 #[derive(Subcommand, Debug)]
@@ -37,8 +35,6 @@ pub enum AdapterCommand<C: Args> {
     Delete {
         #[arg(value_name = "PROFILE/ADAPTER")]
         name: String,
-        #[command(flatten)]
-        consent: Consent,
         #[command(flatten)]
         precondition: Precondition,
     },
@@ -99,7 +95,7 @@ macro_rules! adapter_command {
     (
         $run:ident, $Message:ident, $one:ident, $id:ident, $many:ident: $list:ident $ListRequest:ident, $get:ident $GetRequest:ident,
         $create:ident $CreateRequest:ident, $update:ident $UpdateRequest:ident, $delete:ident $DeleteRequest:ident,
-        $move:ident $MoveRequest:ident, $rename:ident $RenameRequest:ident
+        $move:ident $MoveRequest:ident, $rename:ident $RenameRequest:ident $(, $force:ident)?
     ) => {
         pub(crate) async fn $run<C>(command: AdapterCommand<C>, session: &Session) -> Result<(), Failure>
         where
@@ -145,21 +141,22 @@ macro_rules! adapter_command {
                         let update_mask = Some(changes(&present, &it));
                         it.etag = if wanted.is_empty() { it.etag } else { wanted.clone() };
                         let (request_id, validate_only) = (session.request_id().to_owned(), session.dry_run());
-                        let request = v1::$UpdateRequest { $one: Some(it), update_mask, request_id, validate_only };
-                        match client.$update(session.ask(request)).await {
-                            Err(status)
+                        let request = v1::$UpdateRequest {
+                            $one: Some(it), update_mask, request_id, validate_only, $($force: session.force())?
+                        };
+                        match submit!(session, $many.$update(request)) {
+                            Err(Failure::Refused(status))
                                 if status.code() == Code::Aborted && wanted.is_empty() && attempts.next().is_some() => {
                             }
-                            answer => break answer?.into_inner(),
+                            answer => break answer?,
                         }
                     };
                     response.$one = followed(&name, response.$one, wait).await?;
                     session.print_changed(&response, response.$one.as_ref(), response.outcome.as_ref(), "updated");
                 }
-                AdapterCommand::Delete { name, consent, precondition } => {
+                AdapterCommand::Delete { name, precondition } => {
                     let (name, etag) = (resource(&name)?, precondition.etag());
-                    consent.obtain(session, BTreeSet::from([name.clone()])).await?;
-                    act!(session, $many.$delete($DeleteRequest { name, etag }), "deleted");
+                    act!(session, $many.$delete($DeleteRequest { name, etag $(, $force: session.force())? }), "deleted");
                 }
                 AdapterCommand::Rename { name, new_name: new_id, precondition } => {
                     let (name, etag) = (resource(&name)?, precondition.etag());
@@ -186,7 +183,7 @@ adapter_command!(
 adapter_command!(
     run_vhba, Vhba, vhba, vhba_id, vhbas: list_vhbas ListVhbasRequest, get_vhba GetVhbaRequest,
     create_vhba CreateVhbaRequest, update_vhba UpdateVhbaRequest, delete_vhba DeleteVhbaRequest,
-    move_vhba_home MoveVhbaHomeRequest, rename_vhba RenameVhbaRequest
+    move_vhba_home MoveVhbaHomeRequest, rename_vhba RenameVhbaRequest, force
 );
 
 pub fn epoch(home: Option<&v1::Home>) -> String {

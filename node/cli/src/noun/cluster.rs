@@ -9,6 +9,7 @@ use prost_types::FieldMask;
 use twinrail_proto::grpc::v1;
 
 use super::drain::{homes, moved};
+use super::server;
 use crate::CaFile;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
@@ -309,6 +310,9 @@ impl Readable for v1::Cluster {
             waits_for => ("WAITS", format!("{} belongs to no cluster: {waits_for}", short(&self.answered_by))),
         };
         facts.insert(5, lost);
+        let servers: Vec<String> =
+            self.server_counts.iter().map(|it| format!("{} {}", it.servers, server::state(it.state()))).collect();
+        facts.extend((!servers.is_empty()).then(|| ("servers", servers.join(", "))));
         facts.extend(carriers(&self.directors).map(|it| ("carrier", it)));
         facts.extend(security(&self.directors));
         let refused = self.directors.iter().filter(|it| !it.vote_problem.is_empty());
@@ -351,7 +355,15 @@ impl Readable for v1::Cluster {
             "PATHS FROM HERE",
             "UPLINKS",
         ];
-        vec![("directors", table(&headings, self.directors.iter().map(director_row)))]
+        let mut parts = vec![("directors", table(&headings, self.directors.iter().map(director_row)))];
+        if !self.unhealthy_servers.is_empty() {
+            let row = |it: &v1::ServerStatus| {
+                vec![short(&it.server), server::state(it.state()), server::paths(&it.paths), it.profiles.to_string()]
+            };
+            let rows = self.unhealthy_servers.iter().map(row);
+            parts.push(("unhealthy servers", table(&["SERVER", "STATE", "PATHS", "PROFILES"], rows)));
+        }
+        parts
     }
 }
 

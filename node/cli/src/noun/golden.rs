@@ -65,6 +65,7 @@ fn a_profile() {
             server: "servers/s1".into(),
             state: v1::BindingState::Releasing.into(),
             target: "servers/s4".into(),
+            ..Default::default()
         }),
         etag: "42".into(),
         create_time: at(0),

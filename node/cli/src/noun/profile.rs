@@ -7,10 +7,10 @@ use comfy_table::Table;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
 
-use super::settle::{Goal, binding, get, settle};
-use super::stamp_facts;
+use super::settle::{Goal, binding, get, pending_text, settle};
 use super::vhba::{VhbaWords, vhba_row};
 use super::vnic::{VnicWords, vnic_row};
+use super::{server, stamp_facts};
 use crate::Precondition;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
@@ -64,6 +64,12 @@ pub enum ProfileCommand {
         name: String,
         #[command(flatten)]
         how: Binding,
+    },
+    /// Cancel a move or undeployment that is pending. The profile stays where it is.
+    Cancel {
+        name: String,
+        #[command(flatten)]
+        precondition: Precondition,
     },
     /// Moves one to another server, identities and all, and waits until it is there.
     Move {
@@ -122,6 +128,10 @@ impl ProfileCommand {
             }
             Self::Deploy { name, server, how } => deploy(session, &name, &server, how).await?,
             Self::Undeploy { name, how } => undeploy(session, &name, how).await?,
+            Self::Cancel { name, precondition } => {
+                let (name, etag) = (full(ResourceKind::Profile, &name), precondition.etag());
+                change!(session, profiles.cancel_release(CancelReleaseRequest { name, etag }), profile, "cancelled");
+            }
             Self::Move { name, server, how } => move_to(session, &name, &server, how).await?,
         }
         Ok(())
@@ -158,27 +168,57 @@ async fn deploy(session: &Session, name: &str, server: &str, how: Binding) -> Re
 
 async fn undeploy(session: &Session, name: &str, how: Binding) -> Result<(), Failure> {
     let (name, etag) = (full(ResourceKind::Profile, name), how.precondition.etag());
-    let mut response = send!(session, profiles.undeploy_profile(UndeployProfileRequest { name: name.clone(), etag }));
-    if !how.no_wait && !session.dry_run() {
-        response.profile = Some(settle(session, &name, &Goal::Nowhere).await?);
-    }
-    session.print_changed(&response, response.profile.as_ref(), response.outcome.as_ref(), "undeployed");
+    let mut response =
+        send!(session, profiles.undeploy_profile(UndeployProfileRequest { name, etag, force: session.force() }));
+    let is_done =
+        follow_release(session, how.no_wait, &Goal::Nowhere, &mut response.profile, &mut response.outcome).await?;
+    let done = if is_done { "undeployed" } else { "undeployment recorded" };
+    session.print_changed(&response, response.profile.as_ref(), response.outcome.as_ref(), done);
     Ok(())
 }
 
 async fn move_to(session: &Session, name: &str, server: &str, how: Binding) -> Result<(), Failure> {
     let (name, server) = (full(ResourceKind::Profile, name), full(ResourceKind::Server, server));
     let (goal, etag) = (Goal::On(server.clone()), how.precondition.etag());
-    let mut response = send!(session, profiles.move_profile(MoveProfileRequest { name: name.clone(), server, etag }));
-    if !how.no_wait && !session.dry_run() {
-        response.profile = Some(settle(session, &name, &goal).await?);
-    }
-    session.print_changed(&response, response.profile.as_ref(), response.outcome.as_ref(), "moved");
+    let mut response =
+        send!(session, profiles.move_profile(MoveProfileRequest { name, server, etag, force: session.force() }));
+    let is_done = follow_release(session, how.no_wait, &goal, &mut response.profile, &mut response.outcome).await?;
+    let done = if is_done { "moved" } else { "move recorded" };
+    session.print_changed(&response, response.profile.as_ref(), response.outcome.as_ref(), done);
     Ok(())
 }
 
+/// Waits for a move or undeployment and updates its response. False: it is still pending.
+async fn follow_release(
+    session: &Session,
+    no_wait: bool,
+    goal: &Goal,
+    profile: &mut Option<v1::Profile>,
+    outcome: &mut Option<v1::Outcome>,
+) -> Result<bool, Failure> {
+    let (Some(profile), Some(outcome)) = (profile, outcome.as_mut().filter(|it| !it.validate_only)) else {
+        return Ok(true);
+    };
+    let blockers = || outcome.disruptions.iter().filter(|it| it.blocking);
+    if no_wait {
+        if outcome.pending {
+            eprintln!("warning: {}", pending_text(profile, blockers()));
+        }
+        return Ok(!outcome.pending);
+    }
+    blockers().for_each(|it| eprintln!("waiting: {}", it.text));
+    *profile = settle(session, &profile.name, goal).await?;
+    outcome.disruptions.retain(|it| !it.blocking);
+    outcome.pending = false;
+    Ok(true)
+}
+
+fn server_state(profile: &v1::Profile) -> String {
+    server::state(profile.binding.as_ref().map(v1::Binding::server_state).unwrap_or_default())
+}
+
 impl Readable for v1::Profile {
-    const HEADINGS: &'static [&'static str] = &["NAME", "TEMPLATE", "SERVER", "VNICS", "VHBAS", "AGE"];
+    const HEADINGS: &'static [&'static str] = &["NAME", "TEMPLATE", "SERVER", "VNICS", "VHBAS", "AGE", "SERVER STATE"];
 
     fn row(&self, now: SystemTime) -> Vec<String> {
         vec![
@@ -188,12 +228,15 @@ impl Readable for v1::Profile {
             self.vnics.len().to_string(),
             self.vhbas.len().to_string(),
             age(self.create_time.as_ref(), now),
+            server_state(self),
         ]
     }
 
     fn facts(&self, now: SystemTime) -> Vec<(&'static str, String)> {
         let mut facts =
             vec![("name", short(&self.name)), ("template", short(&self.template)), ("server", binding(self))];
+        facts.extend(self.binding.as_ref().map(|_| ("server state", server_state(self))));
+        facts.extend(self.binding.iter().flat_map(|it| &it.blockers).map(|it| ("WAITING", it.text.clone())));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts
     }

@@ -3,6 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use clap::Args;
+use comfy_table::Table;
 use tokio::time::{Instant, sleep};
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::update::changes;
@@ -12,9 +13,9 @@ use super::stamp_facts;
 use super::verbs::{self, Content, Noun, Update, Verb};
 use crate::Precondition;
 use crate::failure::Failure;
-use crate::output::Readable;
-use crate::session::{PAGE_SIZE, Session, change, send};
-use crate::text::{NOTHING, age, full, or_nothing, short, yes};
+use crate::output::{Readable, table};
+use crate::session::{PAGE_SIZE, Session, change, send, submit};
+use crate::text::{NOTHING, age, full, or_nothing, short, word, yes};
 
 /// An agent that lives needs less to attach anew.
 const ATTACHES_WITHIN: Duration = Duration::from_secs(2);
@@ -100,7 +101,12 @@ impl Update for ServerChange {
             etag = response.server.filter(|_| !session.dry_run()).map(|it| it.etag).unwrap_or_default();
         }
         let name = full(ResourceKind::Server, name);
-        change!(session, servers.forget_machine(ForgetMachineRequest { name, etag }), server, "updated");
+        change!(
+            session,
+            servers.forget_machine(ForgetMachineRequest { name, etag, force: session.force() }),
+            server,
+            "updated"
+        );
         Ok(())
     }
 }
@@ -120,9 +126,9 @@ async fn update(
     if !etag.is_empty() {
         server.etag = etag;
     }
-    let validate_only = session.dry_run();
-    let request = v1::UpdateServerRequest { server: Some(server), update_mask, request_id, validate_only };
-    Ok(session.servers().update_server(session.ask(request)).await?.into_inner())
+    let (validate_only, force) = (session.dry_run(), session.force());
+    let request = v1::UpdateServerRequest { server: Some(server), update_mask, request_id, validate_only, force };
+    submit!(session, servers.update_server(request))
 }
 
 /// A server that was renamed, once its machine is heard under the new name, or does not come.
@@ -151,18 +157,29 @@ fn rails(server: &v1::Server) -> (String, String) {
 }
 
 impl Readable for v1::Server {
-    const HEADINGS: &'static [&'static str] = &["NAME", "RAIL A", "RAIL B", "SPARE", "MAX ADAPTERS", "AGE"];
+    const HEADINGS: &'static [&'static str] =
+        &["NAME", "RAIL A", "RAIL B", "SPARE", "MAX ADAPTERS", "AGE", "STATE", "PATHS"];
 
     fn row(&self, now: SystemTime) -> Vec<String> {
         let (a, b) = rails(self);
         let age = age(self.create_time.as_ref(), now);
-        vec![short(&self.name), a, b, yes(self.spare), self.max_adapters.to_string(), age]
+        vec![
+            short(&self.name),
+            a,
+            b,
+            yes(self.spare),
+            self.max_adapters.to_string(),
+            age,
+            state(self.state()),
+            paths(&self.paths),
+        ]
     }
 
     fn facts(&self, now: SystemTime) -> Vec<(&'static str, String)> {
         let (a, b) = rails(self);
         let mut facts = vec![
             ("name", short(&self.name)),
+            ("state", state(self.state())),
             ("machine", or_nothing(&self.machine_id)),
             ("rail A", a),
             ("rail B", b),
@@ -173,5 +190,33 @@ impl Readable for v1::Server {
         facts.extend(self.problems.iter().map(|it| ("problem", it.clone())));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts
+    }
+
+    fn parts(&self, _now: SystemTime) -> Vec<(&'static str, Table)> {
+        let row = |both: &[v1::ServerPath]| {
+            let on = |rail| if both.iter().any(|it| it.rail() == rail && it.up) { "up" } else { "DOWN" }.to_owned();
+            vec![short(&both[0].director), on(v1::Rail::A), on(v1::Rail::B)]
+        };
+        let rows = self.paths.chunk_by(|one, other| one.director == other.director).map(row);
+        Vec::from_iter((!self.paths.is_empty()).then(|| ("paths", table(&["DIRECTOR", "RAIL A", "RAIL B"], rows))))
+    }
+}
+
+/// States that need attention are in capitals.
+pub fn state(state: v1::ServerState) -> String {
+    let name = word(state.as_str_name(), "SERVER_STATE_");
+    match state {
+        v1::ServerState::Unspecified => NOTHING.to_owned(),
+        v1::ServerState::Unclaimed | v1::ServerState::Online => name,
+        v1::ServerState::Degraded | v1::ServerState::Offline => name.to_uppercase(),
+    }
+}
+
+/// `5/6 up`
+pub fn paths(paths: &[v1::ServerPath]) -> String {
+    match paths.iter().filter(|it| it.up).count() {
+        _ if paths.is_empty() => NOTHING.to_owned(),
+        0 => "none up".to_owned(),
+        up => format!("{up}/{} up", paths.len()),
     }
 }

@@ -15,6 +15,9 @@ use crate::text::{NOTHING, short};
 /// Between two looks: a move takes some tens of milliseconds.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
+/// Between two looks at a pending release: each one makes its server inspect the disks.
+const LOOK_AT_PENDING: Duration = Duration::from_millis(500);
+
 /// A change of an adapter is in force within this, if nothing stands in its way.
 const MOMENT: Duration = Duration::from_secs(1);
 
@@ -40,10 +43,30 @@ pub fn binding(profile: &v1::Profile) -> String {
         None => NOTHING.to_owned(),
         Some(binding) if binding.state() == v1::BindingState::Releasing => {
             let to = if binding.target.is_empty() { "nowhere".to_owned() } else { short(&binding.target) };
-            format!("{} > {to}", short(&binding.server))
+            format!("{} > {to}{}", short(&binding.server), if binding.pending { " (pending)" } else { "" })
         }
         Some(binding) => short(&binding.server),
     }
+}
+
+fn is_pending(profile: &v1::Profile) -> bool {
+    profile.binding.as_ref().is_some_and(|it| it.pending)
+}
+
+/// Why a release is pending, and what to do about it.
+pub fn pending_text<'a>(profile: &v1::Profile, blockers: impl Iterator<Item = &'a v1::Disruption>) -> String {
+    let (name, binding) = (short(&profile.name), profile.binding.clone().unwrap_or_default());
+    let change = if binding.target.is_empty() {
+        "undeployment".to_owned()
+    } else {
+        format!("move to {}", short(&binding.target))
+    };
+    let blockers: String = blockers.map(|it| format!("\n  {}", it.text)).collect();
+    format!(
+        "the {change} is pending, and profile {name} stays on server {} for now{blockers}\n\
+         It proceeds by itself as soon as it is safe. To cancel it, run `twinrail profile cancel {name}`; to proceed now, repeat the command with --force.",
+        short(&binding.server)
+    )
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -64,10 +87,22 @@ pub(crate) async fn settle(session: &Session, name: &str, goal: &Goal) -> Result
 async fn look(session: &Session, profile: &str, adapter: Option<&str>) -> Result<v1::Profile, Failure> {
     let mut profile = get(session, profile, false).await?;
     if let Some(adapter) = adapter {
+        ignore_pending(&mut profile);
         profile.vnics.retain(|_, it| it.name == adapter);
         profile.vhbas.retain(|_, it| it.name == adapter);
     }
     Ok(profile)
+}
+
+/// While a release is pending, other changes take effect on the profile's current server.
+fn ignore_pending(profile: &mut v1::Profile) {
+    if let Some(binding) = profile.binding.as_mut().filter(|it| it.pending) {
+        *binding = v1::Binding {
+            server: binding.server.clone(),
+            state: v1::BindingState::Active.into(),
+            ..Default::default()
+        };
+    }
 }
 
 async fn settle_adapter(
@@ -88,6 +123,11 @@ async fn settle_adapter(
                 sleep(3 * LOOK_AGAIN).await;
             }
             Progress::Overtaken(problem) => return Err(Failure::NotInForce(problem)),
+            Progress::Missing(_) if is_pending(&profile) && Instant::now() >= end => {
+                let blockers = profile.binding.iter().flat_map(|it| &it.blockers);
+                return Err(Failure::NotInForce(pending_text(&profile, blockers)));
+            }
+            Progress::Missing(_) if is_pending(&profile) => sleep(LOOK_AT_PENDING).await,
             Progress::Missing(what) if Instant::now() >= end => {
                 let waited = humantime::format_duration(session.timeout());
                 return Err(Failure::NotInForce(format!("the change is committed, but after {waited} {what}")));
@@ -107,7 +147,7 @@ pub(crate) async fn follow(session: &Session, profile: &str, adapter: &str, wait
         // The change is made, whatever becomes of these questions.
         return Ok(matches!(timeout(2 * MOMENT, say_what_waits(session, profile, adapter)).await, Ok(Ok(true))));
     }
-    match goal(&get(session, profile, false).await?) {
+    match goal(&look(session, profile, Some(adapter)).await?) {
         Some(goal) => settle_adapter(session, profile, Some(adapter), &goal).await.map(|_| true),
         None => Ok(false),
     }
@@ -151,9 +191,13 @@ async fn who_waits(
     within: Duration,
     concerns: impl Fn(&v1::Profile) -> bool,
 ) -> Result<Vec<String>, Failure> {
-    let waits = |it: &v1::Profile| match goal(it).map(|goal| progress(it, &goal)) {
-        Some(Progress::Missing(what)) => Some(what),
-        _ => None,
+    let waits = |it: &v1::Profile| {
+        let mut profile = it.clone();
+        ignore_pending(&mut profile);
+        match goal(&profile).map(|goal| progress(&profile, &goal)) {
+            Some(Progress::Missing(what)) => Some(what),
+            _ => None,
+        }
     };
     let start = Instant::now();
     loop {
@@ -214,7 +258,7 @@ fn progress(profile: &v1::Profile, goal: &Goal) -> Progress {
             devices(profile, &short(server)).or_else(|| homes(profile)).map_or(Progress::There, Progress::Missing)
         }
         _ => Progress::Overtaken(format!(
-            "profile {} was sent elsewhere meanwhile: {}",
+            "another command has cancelled or replaced this change; profile {} is now at: {}",
             short(&profile.name),
             binding(profile)
         )),
@@ -240,7 +284,7 @@ fn devices(profile: &v1::Profile, server: &str) -> Option<String> {
     let mut waiting: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for (name, v1::Device { problem, .. }, state) in told.map(|(name, device)| (short(name), device, device.state())) {
         match state {
-            v1::DeviceState::Unspecified | v1::DeviceState::Up => {}
+            v1::DeviceState::Unspecified | v1::DeviceState::Up | v1::DeviceState::Down => {}
             v1::DeviceState::Failed => missing.push(format!("server {server}'s agent cannot make {name}: {problem}")),
             v1::DeviceState::Pending if problem.is_empty() => {
                 missing.push(format!("server {server}'s agent has not made {name}"));
@@ -273,6 +317,7 @@ mod tests {
             server: server.into(),
             state: state.into(),
             target: target.into(),
+            ..Default::default()
         });
         v1::Profile {
             name: "profiles/web-1".into(),

@@ -12,13 +12,12 @@ use super::stamp_facts;
 use super::verbs::{Create, Noun, Resource, Update, present};
 use super::vhba::VhbaWords;
 use super::vnic::{VnicWords, mtu_text, vlan_text};
-use crate::confirm::deleted;
+use crate::Precondition;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::Session;
 use crate::spec::{by_name, each, not_both, take_away};
 use crate::text::{age, short, word};
-use crate::{Consent, Precondition};
 
 impl Noun for v1::Template {
     type Create = NewTemplate;
@@ -50,8 +49,6 @@ pub struct TemplateChange {
     /// Takes a vHBA away; may be repeated.
     #[arg(long, value_name = "NAME")]
     remove_vhba: Vec<String>,
-    #[command(flatten)]
-    consent: Consent,
     #[command(flatten)]
     precondition: Precondition,
     /// Come back when it is in force for all profiles on servers.
@@ -101,7 +98,7 @@ impl Create<v1::Template> for NewTemplate {
 
 impl Update for TemplateChange {
     async fn run(self, session: &Session, name: &str) -> Result<(), Failure> {
-        let Self { mode, adapters, remove_vnic, remove_vhba, consent, precondition, wait } = self;
+        let Self { mode, adapters, remove_vnic, remove_vhba, precondition, wait } = self;
         let v1::Template { vnics, vhbas, .. } = adapters.read()?;
         not_both("vnic", &vnics, &remove_vnic)?;
         not_both("vhba", &vhbas, &remove_vhba)?;
@@ -116,17 +113,6 @@ impl Update for TemplateChange {
         template.vhbas.extend(vhbas);
         let mask = changes(&present, &template);
         template.etag = precondition.or(template.etag);
-        let removes = !remove_vnic.is_empty() || !remove_vhba.is_empty();
-        if removes && consent.is_wanted(session) {
-            let preview = v1::UpdateTemplateRequest {
-                template: Some(template.clone()),
-                update_mask: Some(mask.clone()),
-                request_id: session.request_id().to_owned(),
-                validate_only: true,
-            };
-            let previewed = session.templates().update_template(session.ask(preview)).await?.into_inner();
-            consent.obtain(session, deleted(previewed.outcome.as_ref())).await?;
-        }
         let updates = template.mode() == v1::TemplateMode::Updating;
         template.update(session, mask).await?;
         follow_all(session, wait, |it| updates && it.template == present.name).await

@@ -161,7 +161,7 @@ pub trait Resource: Readable + Clone + Default {
 macro_rules! resources {
     ($(
         $Message:ident $one:ident $id:ident $many:ident: $list:ident $ListRequest:ident, $get:ident $GetRequest:ident,
-        $create:ident $CreateRequest:ident, $update:ident $UpdateRequest:ident, $rename:ident $RenameRequest:ident,
+        $create:ident $CreateRequest:ident, $update:ident $UpdateRequest:ident $({ $force:ident })?, $rename:ident $RenameRequest:ident,
         $delete:ident $DeleteRequest:ident;
     )*) => {$(
         impl Resource for v1::$Message {
@@ -186,7 +186,7 @@ macro_rules! resources {
 
             async fn update(self, session: &Session, mask: FieldMask) -> Result<(), Failure> {
                 let update_mask = Some(mask);
-                change!(session, $many.$update($UpdateRequest { $one: Some(self), update_mask }), $one, "updated");
+                change!(session, $many.$update($UpdateRequest { $one: Some(self), update_mask $(, $force: session.force())? }), $one, "updated");
                 Ok(())
             }
 
@@ -208,12 +208,12 @@ resources! {
         create_director CreateDirectorRequest, update_director UpdateDirectorRequest,
         rename_director RenameDirectorRequest, delete_director DeleteDirectorRequest;
     Server server server_id servers: list_servers ListServersRequest, get_server GetServerRequest,
-        create_server CreateServerRequest, update_server UpdateServerRequest, rename_server RenameServerRequest,
+        create_server CreateServerRequest, update_server UpdateServerRequest { force }, rename_server RenameServerRequest,
         delete_server DeleteServerRequest;
     Lan lan lan_id lans: list_lans ListLansRequest, get_lan GetLanRequest, create_lan CreateLanRequest,
         update_lan UpdateLanRequest, rename_lan RenameLanRequest, delete_lan DeleteLanRequest;
     San san san_id sans: list_sans ListSansRequest, get_san GetSanRequest, create_san CreateSanRequest,
-        update_san UpdateSanRequest, rename_san RenameSanRequest, delete_san DeleteSanRequest;
+        update_san UpdateSanRequest { force }, rename_san RenameSanRequest, delete_san DeleteSanRequest;
     Pool pool pool_id pools: list_pools ListPoolsRequest, get_pool GetPoolRequest, create_pool CreatePoolRequest,
         update_pool UpdatePoolRequest, rename_pool RenamePoolRequest, delete_pool DeletePoolRequest;
     QosPolicy qos_policy qos_policy_id qos_policies: list_qos_policies ListQosPoliciesRequest,
@@ -221,7 +221,7 @@ resources! {
         update_qos_policy UpdateQosPolicyRequest, rename_qos_policy RenameQosPolicyRequest,
         delete_qos_policy DeleteQosPolicyRequest;
     Template template template_id templates: list_templates ListTemplatesRequest, get_template GetTemplateRequest,
-        create_template CreateTemplateRequest, update_template UpdateTemplateRequest,
+        create_template CreateTemplateRequest, update_template UpdateTemplateRequest { force },
         rename_template RenameTemplateRequest, delete_template DeleteTemplateRequest;
     User user user_id users: list_users ListUsersRequest, get_user GetUserRequest, create_user CreateUserRequest,
         update_user UpdateUserRequest, rename_user RenameUserRequest, delete_user DeleteUserRequest;

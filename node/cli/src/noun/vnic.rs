@@ -196,9 +196,19 @@ impl Readable for v1::Vnic {
         ];
         facts.extend((!self.allowed_macs.is_empty()).then(|| ("further MACs", self.allowed_macs.join(", "))));
         facts.extend(self.device.iter().flat_map(|it| &it.carrier).flat_map(carrier_facts));
+        facts.extend(self.device.iter().flat_map(drop_facts));
         facts.push(("etag", or_nothing(&self.etag)));
         facts
     }
+}
+
+fn drop_facts(device: &v1::Device) -> impl Iterator<Item = (&'static str, String)> {
+    let drops = [
+        (device.wrong_mac_frames, "a source MAC that is not allowed (see --allow-mac)"),
+        (device.wrong_vlan_frames, "a VLAN that is not allowed (see --trunk)"),
+    ];
+    let text = |(frames, cause)| ("DROPPED", format!("{frames} frames at its current home, for {cause}"));
+    drops.into_iter().filter(|(frames, _)| *frames > 0).map(text)
 }
 
 fn carrier_facts(it: &v1::Carrier) -> Vec<(&'static str, String)> {

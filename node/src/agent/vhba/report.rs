@@ -5,10 +5,12 @@ use std::path::PathBuf;
 
 use twinrail_proto::domain::{AdapterId, DirectorId, Name};
 use twinrail_proto::grpc::internal::v1 as wire;
+use twinrail_proto::grpc::v1::Reason;
 use twinrail_storage::disks::{Counts, DiskState, Path};
 
 use super::exports::Place;
 use super::keeper::Told;
+use crate::reason::reason_if;
 
 pub fn device(
     adapter: AdapterId,
@@ -23,6 +25,7 @@ pub fn device(
     wire::device_report::Device {
         carrier: None,
         adapter: adapter.0,
+        reason: reason_if(Reason::LunDiscoveryFailed, &problem),
         problem,
         luns: luns.collect(),
         vhba: Some(vhba_path(path, counts, names)),
@@ -41,6 +44,10 @@ fn lun(lun: u16, state: &DiskState, place: &Place) -> wire::Lun {
         export: text(socket),
         device: text(device),
         problem: [problem, place_problem].into_iter().find(|it| !it.is_empty()).cloned().unwrap_or_default(),
+        reason: match problem.is_empty() {
+            true => reason_if(Reason::LunExportFailed, place_problem),
+            false => Reason::LunUnusable.into(),
+        },
         read_only: facts.is_some_and(|it| it.write_protected),
         product: unit.as_ref().map_or_else(String::new, |it| it.product.clone()),
     }

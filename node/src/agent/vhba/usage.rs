@@ -78,7 +78,7 @@ pub fn flush_for_removal(device: &Path) -> io::Result<()> {
 }
 
 /// Writes and drops the device's page cache, as its last close would. Sends nothing to the array if the cache is clean.
-pub(super) fn write_back(device: &Path) -> io::Result<()> {
+pub fn write_back(device: &Path) -> io::Result<()> {
     run("blockdev", &["--flushbufs"], device)
 }
 

@@ -9,7 +9,7 @@ use crate::api::page::Page;
 
 macro_rules! adapter_service {
     (
-        $module:ident::$service:ident of $type:ident { $one:ident, $id:ident, $many:ident }:
+        $module:ident::$service:ident of $type:ident { $one:ident, $id:ident, $many:ident $(, $force:ident)? }:
         $list:ident, $ListRequest:ident, $ListResponse:ident;
         $get:ident, $GetRequest:ident;
         $create:ident, $CreateRequest:ident, $CreateResponse:ident;
@@ -43,15 +43,15 @@ macro_rules! adapter_service {
             }
 
             async fn $update(&self, request: Request<v1::$UpdateRequest>) -> Reply<v1::$UpdateResponse> {
-                let (head, v1::$UpdateRequest { $one, update_mask, request_id, validate_only }) = Head::split(request);
-                let head = head.change(request_id, validate_only);
+                let (head, v1::$UpdateRequest { $one, update_mask, request_id, validate_only $(, $force)? }) = Head::split(request);
+                let head = head.change(request_id, validate_only)$(.forced($force))?;
                 let ($one, outcome) = self.update_adapter::<$type>(&head, $one, update_mask.as_ref()).await?;
                 Ok(Response::new(v1::$UpdateResponse { $one, outcome: Some(outcome) }))
             }
 
             async fn $delete(&self, request: Request<v1::$DeleteRequest>) -> Reply<v1::$DeleteResponse> {
-                let (head, v1::$DeleteRequest { name, etag, request_id, validate_only }) = Head::split(request);
-                let head = head.change(request_id, validate_only);
+                let (head, v1::$DeleteRequest { name, etag, request_id, validate_only $(, $force)? }) = Head::split(request);
+                let head = head.change(request_id, validate_only)$(.forced($force))?;
                 let outcome = self.delete_adapter::<$type>(&head, &name, &etag).await?;
                 Ok(Response::new(v1::$DeleteResponse { outcome: Some(outcome) }))
             }
@@ -88,7 +88,7 @@ adapter_service! {
 }
 
 adapter_service! {
-    vhba_service_server::VhbaService of Vhba { vhba, vhba_id, vhbas }:
+    vhba_service_server::VhbaService of Vhba { vhba, vhba_id, vhbas, force }:
     list_vhbas, ListVhbasRequest, ListVhbasResponse;
     get_vhba, GetVhbaRequest;
     create_vhba, CreateVhbaRequest, CreateVhbaResponse;

@@ -25,7 +25,7 @@ impl v1::cluster_service_server::ClusterService for Api {
         let status = self.cluster.status();
         let adapters = self.cluster.count_adapters(&status);
         let state = self.read(&head, true).await?;
-        Ok(Response::new(write_cluster(&status, adapters, &state, with_state_hash)))
+        Ok(Response::new(self.with_servers(&state, write_cluster(&status, adapters, &state, with_state_hash))))
     }
 
     async fn update_cluster(&self, request: Request<v1::UpdateClusterRequest>) -> Reply<v1::UpdateClusterResponse> {
@@ -56,7 +56,7 @@ impl v1::cluster_service_server::ClusterService for Api {
         let status = self.cluster.status();
         let adapters = self.cluster.count_adapters(&status);
         let state = self.read(head.head(), false).await?;
-        let cluster = write_cluster(&status, adapters, &state, false);
+        let cluster = self.with_servers(&state, write_cluster(&status, adapters, &state, false));
         Ok(Response::new(v1::UpdateClusterResponse { cluster: Some(cluster), outcome: Some(head.outcome(applied)) }))
     }
 

@@ -16,15 +16,15 @@ use crate::director::Intent;
 standard_service! {
     server_service_server::ServerService of Server:
     list_servers, ListServersRequest, ListServersResponse { servers };
-    get_server, GetServerRequest, Server + with_problems;
+    get_server, GetServerRequest, Server + with_condition;
     create_server, CreateServerRequest { server_id, server }, CreateServerResponse;
-    update_server, UpdateServerRequest, UpdateServerResponse;
+    update_server, UpdateServerRequest { force }, UpdateServerResponse;
     delete_server, DeleteServerRequest, DeleteServerResponse;
     rename_server, RenameServerRequest, RenameServerResponse;
     also {
         async fn forget_machine(&self, request: Request<v1::ForgetMachineRequest>) -> Reply<v1::ForgetMachineResponse> {
-            let (head, v1::ForgetMachineRequest { name, etag, request_id, validate_only }) = Head::split(request);
-            let head = head.change(request_id, validate_only);
+            let (head, v1::ForgetMachineRequest { name, etag, request_id, validate_only, force }) = Head::split(request);
+            let head = head.change(request_id, validate_only).forced(force);
             let (server, if_match) = addressed(ResourceKind::Server, &name, &etag)?;
             let operation = Operation::ForgetMachine { server: server.clone(), if_match };
             let (server, outcome) = self.change_resource::<Server>(&head, server, Intent::Apply(operation)).await?;
@@ -49,7 +49,7 @@ standard_service! {
     list_sans, ListSansRequest, ListSansResponse { sans };
     get_san, GetSanRequest, San;
     create_san, CreateSanRequest { san_id, san }, CreateSanResponse;
-    update_san, UpdateSanRequest, UpdateSanResponse;
+    update_san, UpdateSanRequest { force }, UpdateSanResponse;
     delete_san, DeleteSanRequest, DeleteSanResponse;
     rename_san, RenameSanRequest, RenameSanResponse;
     also {
@@ -86,7 +86,7 @@ standard_service! {
     list_templates, ListTemplatesRequest, ListTemplatesResponse { templates };
     get_template, GetTemplateRequest, Template;
     create_template, CreateTemplateRequest { template_id, template }, CreateTemplateResponse;
-    update_template, UpdateTemplateRequest, UpdateTemplateResponse;
+    update_template, UpdateTemplateRequest { force }, UpdateTemplateResponse;
     delete_template, DeleteTemplateRequest, DeleteTemplateResponse;
     rename_template, RenameTemplateRequest, RenameTemplateResponse;
     also {}

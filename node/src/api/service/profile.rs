@@ -32,7 +32,7 @@ impl v1::profile_service_server::ProfileService for Api {
         let profiles = state.profiles().iter().filter(|(_, found)| wanted(&found.value));
         let write = |(_, found): (&Name, &Versioned<Profile>)| {
             let mut profile = found.value.write(stamp(found));
-            self.add_devices(&mut profile);
+            self.add_devices(&state, &mut profile);
             profile
         };
         let Page { items, next_page_token, total_size } = pager.cut(profiles, |(name, _)| (*name).clone(), write);
@@ -43,8 +43,9 @@ impl v1::profile_service_server::ProfileService for Api {
     async fn get_profile(&self, request: Request<v1::GetProfileRequest>) -> Reply<v1::Profile> {
         let (head, v1::GetProfileRequest { name, stale_ok }) = Head::split(request);
         let mut profile = self.get::<Profile>(&head, &name, stale_ok).await?;
-        self.add_devices(&mut profile);
+        self.add_devices(&self.cluster.local_state(), &mut profile);
         self.explain(&mut profile).await;
+        self.add_blockers(&head, &mut profile).await;
         Ok(Response::new(profile))
     }
 
@@ -88,7 +89,7 @@ impl v1::profile_service_server::ProfileService for Api {
         let (head, v1::RenameProfileRequest { name, new_id, etag, request_id, validate_only }) = Head::split(request);
         let head = head.change(request_id, validate_only);
         let (mut profile, outcome) = self.rename::<Profile>(&head, (&name, &new_id, &etag)).await?;
-        profile.iter_mut().for_each(|profile| self.add_devices(profile));
+        profile.iter_mut().for_each(|profile| self.add_devices(&self.cluster.local_state(), profile));
         Ok(Response::new(v1::RenameProfileResponse { profile, outcome: Some(outcome) }))
     }
 
@@ -106,8 +107,8 @@ impl v1::profile_service_server::ProfileService for Api {
         &self,
         request: Request<v1::UndeployProfileRequest>,
     ) -> Reply<v1::UndeployProfileResponse> {
-        let (head, v1::UndeployProfileRequest { name, etag, request_id, validate_only }) = Head::split(request);
-        let head = head.change(request_id, validate_only);
+        let (head, v1::UndeployProfileRequest { name, etag, request_id, validate_only, force }) = Head::split(request);
+        let head = head.change(request_id, validate_only).forced(force);
         let (profile, if_match) = addressed(ResourceKind::Profile, &name, &etag)?;
         let operation = Operation::ReleaseProfile { profile: profile.clone(), to: None, if_match };
         let (profile, outcome) = self.change_profile(&head, profile, operation).await?;
@@ -115,12 +116,22 @@ impl v1::profile_service_server::ProfileService for Api {
     }
 
     async fn move_profile(&self, request: Request<v1::MoveProfileRequest>) -> Reply<v1::MoveProfileResponse> {
-        let (head, v1::MoveProfileRequest { name, server, etag, request_id, validate_only }) = Head::split(request);
-        let head = head.change(request_id, validate_only);
+        let (head, v1::MoveProfileRequest { name, server, etag, request_id, validate_only, force }) =
+            Head::split(request);
+        let head = head.change(request_id, validate_only).forced(force);
         let (profile, server, if_match) = read_target(&name, &server, &etag)?;
         let operation = Operation::ReleaseProfile { profile: profile.clone(), to: Some(server), if_match };
         let (profile, outcome) = self.change_profile(&head, profile, operation).await?;
         Ok(Response::new(v1::MoveProfileResponse { profile, outcome: Some(outcome) }))
+    }
+
+    async fn cancel_release(&self, request: Request<v1::CancelReleaseRequest>) -> Reply<v1::CancelReleaseResponse> {
+        let (head, v1::CancelReleaseRequest { name, etag, request_id, validate_only }) = Head::split(request);
+        let head = head.change(request_id, validate_only);
+        let (profile, if_match) = addressed(ResourceKind::Profile, &name, &etag)?;
+        let operation = Operation::CancelRelease { profile: profile.clone(), if_match };
+        let (profile, outcome) = self.change_profile(&head, profile, operation).await?;
+        Ok(Response::new(v1::CancelReleaseResponse { profile, outcome: Some(outcome) }))
     }
 }
 
@@ -141,7 +152,7 @@ impl Api {
         operation: Operation,
     ) -> Result<Changed<v1::Profile>, Status> {
         let (mut profile, outcome) = self.change_resource::<Profile>(head, profile, Intent::Apply(operation)).await?;
-        profile.iter_mut().for_each(|profile| self.add_devices(profile));
+        profile.iter_mut().for_each(|profile| self.add_devices(&self.cluster.local_state(), profile));
         Ok((profile, outcome))
     }
 }

@@ -9,7 +9,7 @@ macro_rules! standard_service {
         $list:ident, $ListRequest:ident, $ListResponse:ident { $many:ident };
         $get:ident, $GetRequest:ident, $Message:ident $(+ $add:ident)?;
         $create:ident, $CreateRequest:ident { $id:ident, $one:ident }, $CreateResponse:ident;
-        $update:ident, $UpdateRequest:ident, $UpdateResponse:ident;
+        $update:ident, $UpdateRequest:ident $({ $force:ident })?, $UpdateResponse:ident;
         $delete:ident, $DeleteRequest:ident, $DeleteResponse:ident;
         $rename:ident, $RenameRequest:ident, $RenameResponse:ident;
         also { $($also:tt)* }
@@ -40,8 +40,8 @@ macro_rules! standard_service {
             }
 
             async fn $update(&self, request: Request<v1::$UpdateRequest>) -> Reply<v1::$UpdateResponse> {
-                let (head, v1::$UpdateRequest { $one, update_mask, request_id, validate_only }) = Head::split(request);
-                let head = head.change(request_id, validate_only);
+                let (head, v1::$UpdateRequest { $one, update_mask, request_id, validate_only $(, $force)? }) = Head::split(request);
+                let head = head.change(request_id, validate_only)$(.forced($force))?;
                 $(let $one = $prepare($one).await?;)?
                 let ($one, outcome) = self.update::<$type>(&head, $one, update_mask.as_ref()).await?;
                 Ok(Response::new(v1::$UpdateResponse { $one, outcome: Some(outcome) }))

@@ -8,8 +8,8 @@ use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
 use parking_lot::MappedRwLockReadGuard;
 use tokio::time::Instant;
-use twinrail_datapath::Machine;
 use twinrail_proto::domain::{AdapterId, Name, Revision};
+use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_raft_store::raft::TypeConfig;
 use twinrail_raft_store::state::{Operation, State};
 
@@ -20,6 +20,7 @@ use crate::director::core::Core;
 use crate::director::placement::planning::unreadable;
 use crate::director::servers::hub::{DeviceState, VhbaReport};
 use crate::director::status::ClusterStatus;
+use crate::reason::problem;
 
 /// How long a call waits before it looks again for a leader when nothing says that there is one.
 const LOOK_AGAIN: Duration = Duration::from_millis(25);
@@ -97,6 +98,11 @@ impl Cluster {
         Ok(self.core.state.read())
     }
 
+    /// The state that this director has applied.
+    pub fn local_state(&self) -> StateRef<'_> {
+        self.core.state.read()
+    }
+
     async fn catch_up(&self, deadline: Instant) -> Result<(), CallError> {
         let started = Instant::now();
         let mut leaders = Leaders::of(&self.core);
@@ -156,32 +162,8 @@ impl Cluster {
         self.core.agents.device(server, adapter)
     }
 
-    /// What is wrong with a server's machine, as this director was told.
-    pub fn problems_of(&self, server: &Name) -> Vec<String> {
-        let (former, has_come) = {
-            let state = self.core.state.read();
-            let known = state.servers().get(server).map(|it| &it.value);
-            (known.and_then(|it| it.renamed_from.clone()), known.is_some_and(|it| it.machine_id.is_some()))
-        };
-        let heard = self.core.links.paths().borrow().alive(&Machine::Server(server.clone()));
-        let former = former.map(|it| {
-            format!(
-                "its machine has `name = \"{it}\"` in its configuration still, which goes on working: write `name = \"{server}\"` \
-                 there and restart its agent; until then no other server can be called '{it}'"
-            )
-        });
-        let silent = (has_come && !heard && !self.core.agents.attached(server)).then(|| {
-            format!("its agent is not attached to director {}: is the machine on, does the agent run, and are its cables in?", self.core.own)
-        });
-        let open = (self.core.security.mode.has_keys() && self.core.agents.is_open(server)).then(|| {
-            format!("its agent is open: `twinrail token create --server {server}`, then `twinrail server join` there, and restart it")
-        });
-        let others = self.core.claims.copy_of(server).into_iter().chain(self.core.agents.rail_problems(server));
-        former.into_iter().chain(silent).chain(open).chain(others).collect()
-    }
-
     /// What is wrong with this director's machine.
-    pub fn own_problems(&self) -> Vec<String> {
+    pub fn own_problems(&self) -> Vec<Problem> {
         let Core { config, own, rail_problems, .. } = &*self.core;
         let name = config.name_in_file.as_ref().map(|it| {
             format!(
@@ -189,7 +171,9 @@ impl Cluster {
                  [[directors]] of all machines"
             )
         });
-        rail_problems.lock().iter().cloned().chain(self.core.overruled_timing()).chain(name).collect()
+        let rails: Vec<Problem> = rail_problems.lock().iter().map(|it| problem(Reason::RailMisrouted, it)).collect();
+        let timing = self.core.overruled_timing().map(|it| problem(Reason::TimingOverridden, it));
+        rails.into_iter().chain(timing).chain(name.map(|it| problem(Reason::OldNameInConfiguration, it))).collect()
     }
 
     pub fn status(&self) -> ClusterStatus {

@@ -168,7 +168,7 @@ fn waits_for_majority<T>(written: &Result<T, RaftError<TypeConfig, ClientWriteEr
     matches!(written, Err(RaftError::APIError(ClientWriteError::ForwardToLeader(it))) if it.reason == ForwardReason::LeaseExpired)
 }
 
-fn digest_of_intent(intent: &Intent) -> u64 {
+pub(in crate::director) fn digest_of_intent(intent: &Intent) -> u64 {
     digest(&encode("an intent", intent).map(|payload| payload.data).unwrap_or_default())
 }
 

@@ -20,6 +20,7 @@ use twinrail_raft_store::state::{Operation, Rejection, State};
 use super::claims::{ClaimError, known_elsewhere};
 use super::held::{REGISTER_TIMEOUT, lay_to_rest};
 use super::renewal::Renewal;
+use super::reported::settle_bindings;
 use crate::clock;
 use crate::director::access::caller::{Caller, Certified};
 use crate::director::access::security::Refusal;
@@ -163,9 +164,10 @@ impl AgentService for AgentEndpoint {
         let server = self.register(&machine, attach.copy).await?;
         self.core.claims.settled(&server, machine.rails);
         lay_to_rest(&self.core, &server, &attach.has).await?;
-        let (session, wake) = self.core.agents.attach(&server);
-        tracing::info!(%server, session, "an agent attached");
+        settle_bindings(&self.core, &server, &attach.has).await?;
         let (sender, receiver) = mpsc::channel(OUTGOING);
+        let (session, wake) = self.core.agents.attach(&server, attach.inspects.then(|| sender.downgrade()));
+        tracing::info!(%server, session, "an agent attached");
         let core = self.core.clone();
         let certified = core.security.keys.clone().zip(caller.certified());
         let renewal = certified.map(|(keys, it)| Renewal::new(keys, machine.called.clone(), it.certificate.clone()));
@@ -236,6 +238,7 @@ async fn listen(core: &Core, machine: &Attaching, server: &Name, session: u64, m
                 send(AgentEvent::Released { profile, revision: Revision(revision) }).await;
             }
             Message::Devices(report) => core.agents.on_devices(server, session, report),
+            Message::Inspected(result) => core.agents.on_inspected(server, session, result),
             Message::Attach(_) => break,
         }
     }

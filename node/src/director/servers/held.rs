@@ -73,7 +73,10 @@ impl Identities {
         all
     }
 
-    fn add(&mut self, HeldAdapter { adapter, profile, name, mac, wwpn, wwnn, san }: &HeldAdapter) -> Option<()> {
+    fn add(
+        &mut self,
+        HeldAdapter { adapter, profile, name, mac, wwpn, wwnn, san, bound_since: _ }: &HeldAdapter,
+    ) -> Option<()> {
         // No adapter has 0, and the numbers of new ones must not run out.
         if !(1..u32::MAX / 2).contains(adapter) {
             return None;

@@ -5,17 +5,29 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, mpsc, oneshot};
+use tonic::Status;
+use twinrail_control::ServerPath;
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Revision};
 use twinrail_proto::grpc::internal::v1::device_report::Device;
-use twinrail_proto::grpc::internal::v1::{DeviceReport, Lun, PathReport, VhbaPath};
-use twinrail_proto::grpc::v1::Carrier;
+use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
+use twinrail_proto::grpc::internal::v1::{
+    DeviceReport, DirectorMessage, Inspection, InspectionResult, Lun, PathReport, VhbaPath,
+};
+use twinrail_proto::grpc::v1::{Carrier, Problem, Reason};
 use twinrail_security::Seconds;
+
+use crate::director::control::convert::server_paths;
+use crate::reason::{problem, reason_of};
+
+/// The stream to an agent. It does not keep the stream open.
+type Outgoing = mpsc::WeakSender<Result<DirectorMessage, Status>>;
 
 #[derive(Default)]
 pub struct AgentHub {
     agents: Mutex<BTreeMap<Name, Attached>>,
     sessions: AtomicU64,
+    inspections: AtomicU64,
 }
 
 /// One agent's stream, and its last reports.
@@ -27,8 +39,12 @@ struct Attached {
     devices: BTreeMap<AdapterId, DeviceState>,
     vhbas: BTreeMap<AdapterId, VhbaReport>,
     carriers: BTreeMap<AdapterId, Carrier>,
-    /// The problems of the server's rails.
-    rails: Vec<String>,
+    paths: Vec<ServerPath>,
+    problems: Vec<Problem>,
+    /// None: the agent is of a release that cannot inspect.
+    outgoing: Option<Outgoing>,
+    /// By the number of the inspection.
+    awaited: BTreeMap<u64, oneshot::Sender<InspectionResult>>,
     /// None: the agent has no certificate.
     certificate_ends: Option<Seconds>,
 }
@@ -48,8 +64,8 @@ pub enum DeviceState {
     /// The agent has not spoken of it.
     Unheard,
     Up,
-    /// Why the agent cannot make it.
-    Failed(String),
+    /// Why the agent cannot create it, or why it passes no traffic.
+    Failed(Problem),
 }
 
 impl AgentHub {
@@ -95,9 +111,35 @@ impl AgentHub {
         }
     }
 
-    /// What the server's agent said of its rails.
-    pub fn rail_problems(&self, server: &Name) -> Vec<String> {
-        self.agents.lock().get(server).map(|agent| agent.rails.clone()).unwrap_or_default()
+    /// The problems that the server's agent reported.
+    pub fn problems(&self, server: &Name) -> Vec<Problem> {
+        self.agents.lock().get(server).map(|agent| agent.problems.clone()).unwrap_or_default()
+    }
+
+    /// The paths that the server's agent reported.
+    pub fn paths(&self, server: &Name) -> Vec<ServerPath> {
+        self.agents.lock().get(server).map(|agent| agent.paths.clone()).unwrap_or_default()
+    }
+
+    /// Sends an inspection to the server's agent and waits for the result. The caller sets the timeout.
+    pub async fn inspect(&self, server: &Name, inspection: Inspection) -> Result<InspectionResult, Contact> {
+        let (number, (sender, result)) = (self.inspections.fetch_add(1, Ordering::Relaxed), oneshot::channel());
+        let outgoing = {
+            let mut agents = self.agents.lock();
+            let agent = agents.get_mut(server).ok_or(Contact::Recent)?;
+            let outgoing = agent.outgoing.as_ref().ok_or(Contact::OldAgent)?.upgrade().ok_or(Contact::Recent)?;
+            agent.awaited.retain(|_, it| !it.is_closed());
+            agent.awaited.insert(number, sender);
+            outgoing
+        };
+        let inspection = Some(Inspection { number, ..inspection });
+        outgoing.send(Ok(DirectorMessage { inspection, ..Default::default() })).await.map_err(|_| Contact::Recent)?;
+        drop(outgoing);
+        result.await.map_err(|_| Contact::Recent)
+    }
+
+    pub(super) fn on_inspected(&self, server: &Name, session: u64, result: InspectionResult) {
+        self.update(server, session, |agent| _ = agent.awaited.remove(&result.number).map(|it| it.send(result)));
     }
 
     /// What the server's agent said of this vHBA.
@@ -111,11 +153,11 @@ impl AgentHub {
     }
 
     /// Returns the number of the new session, and what wakes its stream.
-    pub(super) fn attach(&self, server: &Name) -> (u64, Arc<Notify>) {
+    pub(super) fn attach(&self, server: &Name, outgoing: Option<Outgoing>) -> (u64, Arc<Notify>) {
         let mut agents = self.agents.lock();
         let (session, wake) = (self.sessions.fetch_add(1, Ordering::Relaxed), Arc::new(Notify::new()));
         wake.notify_one();
-        agents.insert(server.clone(), Attached { session, wake: wake.clone(), ..Attached::default() });
+        agents.insert(server.clone(), Attached { session, wake: wake.clone(), outgoing, ..Attached::default() });
         (session, wake)
     }
 
@@ -129,17 +171,23 @@ impl AgentHub {
 
     pub(super) fn on_paths(&self, server: &Name, session: u64, report: &PathReport) {
         let followed = (Revision(report.followed_revision), Epoch(report.followed_epoch));
-        self.update(server, session, |agent| agent.followed = followed);
+        self.update(server, session, |agent| (agent.followed, agent.paths) = (followed, server_paths(report)));
     }
 
     /// Each report is complete: a device that it does not name is not there.
     pub(super) fn on_devices(&self, server: &Name, session: u64, report: DeviceReport) {
         self.update(server, session, |agent| {
-            (agent.devices, agent.vhbas, agent.rails) = (BTreeMap::new(), BTreeMap::new(), report.rails);
-            agent.carriers.clear();
-            for Device { adapter, problem, luns, vhba, carrier } in report.devices {
+            (agent.devices, agent.vhbas, agent.carriers) = Default::default();
+            agent.problems = match report.problems.is_empty() {
+                true => report.rails.into_iter().map(|text| problem(Reason::Unknown, text)).collect(),
+                false => report.problems,
+            };
+            for Device { adapter, problem: text, luns, vhba, carrier, reason } in report.devices {
                 agent.carriers.extend(carrier.map(|it| (AdapterId(adapter), it)));
-                let state = if problem.is_empty() { DeviceState::Up } else { DeviceState::Failed(problem) };
+                let state = match reason_of(reason, &text) {
+                    Reason::Unspecified => DeviceState::Up,
+                    reason => DeviceState::Failed(problem(reason, text)),
+                };
                 agent.devices.insert(AdapterId(adapter), state);
                 agent.vhbas.extend(vhba.map(|path| (AdapterId(adapter), VhbaReport { luns, path })));
             }
@@ -164,16 +212,19 @@ mod tests {
         let device = |adapter| hub.device(&server, AdapterId(adapter));
         let say = |session, said: &[(u32, &str)]| {
             let devices = said.iter().map(|&(adapter, it)| Device { adapter, problem: it.into(), ..Device::default() });
-            hub.on_devices(&server, session, DeviceReport { devices: devices.collect(), rails: Vec::new() });
+            hub.on_devices(&server, session, DeviceReport { devices: devices.collect(), ..DeviceReport::default() });
         };
         assert_eq!(device(1), DeviceState::Unattached);
-        let (session, _) = hub.attach(&server);
+        let (session, _) = hub.attach(&server, None);
         assert_eq!(device(1), DeviceState::Unheard);
         say(session, &[(1, ""), (2, "the name is taken")]);
-        assert_eq!((device(1), device(2)), (DeviceState::Up, DeviceState::Failed("the name is taken".into())));
+        assert_eq!(
+            (device(1), device(2)),
+            (DeviceState::Up, DeviceState::Failed(problem(Reason::Unknown, "the name is taken")))
+        );
         say(session, &[(2, "")]);
         assert_eq!((device(1), device(2)), (DeviceState::Unheard, DeviceState::Up));
-        let (newer, _) = hub.attach(&server);
+        let (newer, _) = hub.attach(&server, None);
         say(session, &[(1, "")]);
         assert_eq!(device(1), DeviceState::Unheard, "a session that was replaced says nothing any more");
         hub.detach(&server, session);

@@ -5,11 +5,15 @@
 //!   hub          the attached agents' streams and device reports
 //!   claims       machines that ask for another machine's name
 //!   held         identities that servers hold and a restored cluster does not know
+//!   reported     profiles that servers run and a restored cluster has elsewhere
+//!   condition    each server's state, paths and problems
 //! ```
 
 pub mod agents;
 pub mod assignment;
 pub mod claims;
+mod condition;
 pub mod held;
 pub mod hub;
 mod renewal;
+mod reported;

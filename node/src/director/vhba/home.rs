@@ -104,6 +104,7 @@ pub struct Facts {
     pub target: String,
     pub phases: Vec<(Phase, Duration)>,
     pub admitted: bool,
+    pub server_connected: bool,
 }
 
 impl Home {
@@ -211,6 +212,7 @@ impl Home {
         let now = place.clock.now();
         let target = place.targets.look_at(self.adapter);
         let held = target.as_ref().map_or(0, |it| it.held().0 as u64);
+        let server_connected = target.as_ref().is_some_and(|it| it.link().is_some());
         let counters = target.map_or(self.counted, |it| sum(self.counted, it.counters()));
         Facts {
             epoch: self.wanted.epoch,
@@ -225,6 +227,7 @@ impl Home {
             target: self.wanted.port.description(),
             phases: self.phases(now),
             admitted: self.admission.is_some(),
+            server_connected,
         }
     }
 

@@ -53,6 +53,7 @@ fn session(adapter: AdapterId, facts: &Facts) -> VhbaSession {
         target,
         phases,
         admitted: _,
+        server_connected,
     } = facts;
     VhbaSession {
         adapter: adapter.0,
@@ -69,6 +70,7 @@ fn session(adapter: AdapterId, facts: &Facts) -> VhbaSession {
         held: *held,
         target: target.clone(),
         phases: phase_times(phases),
+        server_connected: *server_connected,
     }
 }
 

@@ -18,6 +18,7 @@ pub fn write_director(director: &Director, stamp: Stamp) -> v1::Director {
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
         problems: Vec::new(),
+        problem_details: Vec::new(),
     }
 }
 
@@ -34,6 +35,7 @@ pub fn read_director(message: v1::Director, name: Name, at: &Path<'_>, problems:
         create_time: _,
         update_time: _,
         problems: _,
+        problem_details: _,
     } = message;
     let id = read_id(id, &at.field("id"), problems);
     let role = read_role(role, &at.field("role"), problems);

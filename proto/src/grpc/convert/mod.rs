@@ -41,7 +41,7 @@ pub use pool::{DEFAULT_QUARANTINE_SECONDS, read_pool, write_pool};
 pub use profile::write_profile;
 pub use qos_policy::{read_qos_policy, write_qos_policy};
 pub use san::{read_luns, read_san, write_luns, write_san};
-pub use server::{read_rail_addresses, read_server, write_rail_addresses, write_server};
+pub use server::{read_rail_addresses, read_server, write_rail, write_rail_addresses, write_server};
 pub use stamp::{Stamp, duration, etag, parse_etag, timestamp};
 pub use template::{read_map, read_template, write_template};
 pub use timing::{read_timing, write_timing};

@@ -24,15 +24,16 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
     }
 }
 
+/// A pending release shows as RELEASING: clients wait in that state until the profile has left its server.
 fn write_binding(binding: &Binding) -> v1::Binding {
-    let Binding { server, phase, renamed: _, since: _ } = binding;
-    let (state, target) = match phase {
-        BindingPhase::Active => (v1::BindingState::Active, None),
-        BindingPhase::Releasing { to } => (v1::BindingState::Releasing, to.as_ref()),
-    };
+    let Binding { server, phase, renamed: _, since: _, pending } = binding;
+    let stays = *phase == BindingPhase::Active && pending.is_none();
     v1::Binding {
         server: resource_name(ResourceKind::Server, server),
-        state: state.into(),
-        target: reference(ResourceKind::Server, target),
+        state: if stays { v1::BindingState::Active } else { v1::BindingState::Releasing }.into(),
+        target: reference(ResourceKind::Server, binding.target()),
+        pending: pending.is_some(),
+        blockers: Vec::new(),
+        server_state: v1::ServerState::Unspecified.into(),
     }
 }

@@ -1,6 +1,6 @@
 use std::net::IpAddr;
 
-use crate::domain::{MAX_ADAPTERS_PER_SERVER, Name, RailAddresses, ResourceKind, Server};
+use crate::domain::{MAX_ADAPTERS_PER_SERVER, Name, Rail, RailAddresses, ResourceKind, Server};
 use crate::grpc::v1;
 
 use super::{Path, Problems, Stamp, etag, resource_name, timestamp};
@@ -20,6 +20,9 @@ pub fn write_server(server: &Server, stamp: Stamp) -> v1::Server {
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
         problems: Vec::new(),
+        problem_details: Vec::new(),
+        state: v1::ServerState::Unspecified.into(),
+        paths: Vec::new(),
         key: key.map(String::from).unwrap_or_default(),
     }
 }
@@ -35,6 +38,9 @@ pub fn read_server(message: v1::Server, name: Name, at: &Path<'_>, problems: &mu
         create_time: _,
         update_time: _,
         problems: _,
+        problem_details: _,
+        state: _,
+        paths: _,
         key: _,
     } = message;
     let machine_id = read_machine_id(machine_id, &at.field("machine_id"), problems);
@@ -93,4 +99,11 @@ fn read_max_adapters(number: u32, at: &Path<'_>, problems: &mut Problems) -> Opt
         return None;
     }
     Some(if number == 0 { most } else { number })
+}
+
+pub fn write_rail(rail: Rail) -> v1::Rail {
+    match rail {
+        Rail::A => v1::Rail::A,
+        Rail::B => v1::Rail::B,
+    }
 }

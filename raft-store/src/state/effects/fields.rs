@@ -181,9 +181,13 @@ impl Described for Profile {
     }
 }
 
-fn binding_text(Binding { server, phase, renamed: _, since: _ }: &Binding) -> String {
+fn binding_text(Binding { server, phase, renamed: _, since: _, pending }: &Binding) -> String {
     match phase {
-        BindingPhase::Active => server.to_string(),
+        BindingPhase::Active => match pending.as_ref().map(|it| &it.to) {
+            None => server.to_string(),
+            Some(Some(to)) => format!("{server} (move to {to} pending)"),
+            Some(None) => format!("{server} (undeployment pending)"),
+        },
         BindingPhase::Releasing { to: Some(to) } => format!("{server} (releasing, then {to})"),
         BindingPhase::Releasing { to: None } => format!("{server} (releasing)"),
     }

@@ -17,11 +17,12 @@ pub(super) fn check(state: &State) -> Vec<String> {
             let clash = profile.vnics.keys().find(|name| !devices.insert((server, name)));
             problems.extend(clash.map(|name| format!("{server} has two devices {name}")));
         }
-        let to_itself = profile.binding.as_ref().is_some_and(
-            |binding| matches!(&binding.phase, BindingPhase::Releasing { to: Some(to) } if *to == binding.server),
-        );
-        if to_itself {
+        let Some(binding) = &profile.binding else { continue };
+        if binding.target() == Some(&binding.server) {
             problems.push(format!("{} moves to the server that it is on", profile.name));
+        }
+        if binding.pending.is_some() && binding.phase != BindingPhase::Active {
+            problems.push(format!("{} has a pending release and one in progress", profile.name));
         }
     }
     for (server, used) in used {

@@ -1,6 +1,8 @@
 //! Bindings of profiles to servers. Room and device names on the servers are checked when the draft is finished.
 
-use twinrail_proto::domain::{Binding, BindingPhase, HomeMove, Name, Profile, Renamed, Revision, Server};
+use twinrail_proto::domain::{
+    Binding, BindingPhase, HomeMove, Name, PendingRelease, Profile, Renamed, Revision, Server,
+};
 
 use super::homes::{arrive, leave};
 use crate::state::Rejection;
@@ -25,7 +27,7 @@ pub(super) fn bind(
 
 fn begin(draft: &mut Draft<'_>, profile: &Name, server: Name, homes: &[HomeMove]) -> Result<(), Rejection> {
     let since = (draft.rules > 4).then_some(draft.revision);
-    let binding = Binding { server, phase: BindingPhase::Active, renamed: Renamed::default(), since };
+    let binding = Binding { server, phase: BindingPhase::Active, renamed: Renamed::default(), since, pending: None };
     draft.edit::<Profile>(profile)?.binding = Some(binding);
     arrive(draft, profile, homes)
 }
@@ -37,6 +39,32 @@ pub(super) fn release(
     to: Option<&Name>,
     if_match: Option<Revision>,
 ) -> Result<(), Rejection> {
+    let binding = releasable(draft, profile, to, if_match)?;
+    (binding.phase, binding.pending) = (BindingPhase::Releasing { to: to.cloned() }, None);
+    Ok(())
+}
+
+pub(super) fn defer(
+    draft: &mut Draft<'_>,
+    profile: &Name,
+    release: &PendingRelease,
+    if_match: Option<Revision>,
+) -> Result<(), Rejection> {
+    let binding = releasable(draft, profile, release.to.as_ref(), if_match)?;
+    match &mut binding.phase {
+        BindingPhase::Active => binding.pending = Some(release.clone()),
+        BindingPhase::Releasing { to } => to.clone_from(&release.to),
+    }
+    Ok(())
+}
+
+/// The binding of a profile that may be released to `to`.
+fn releasable<'d>(
+    draft: &'d mut Draft<'_>,
+    profile: &Name,
+    to: Option<&Name>,
+    if_match: Option<Revision>,
+) -> Result<&'d mut Binding, Rejection> {
     draft.check_etag::<Profile>(profile, if_match)?;
     if let Some(to) = to {
         draft.refer::<Server>(to, || "server".to_owned())?;
@@ -47,8 +75,41 @@ pub(super) fn release(
     if to == Some(&binding.server) {
         return Err(Rejection::SameServer { profile: profile.clone(), server: binding.server.clone() });
     }
-    binding.phase = BindingPhase::Releasing { to: to.cloned() };
-    Ok(())
+    Ok(binding)
+}
+
+pub(super) fn cancel(draft: &mut Draft<'_>, profile: &Name, if_match: Option<Revision>) -> Result<(), Rejection> {
+    draft.check_etag::<Profile>(profile, if_match)?;
+    let pending = draft.edit::<Profile>(profile)?.binding.as_mut().and_then(|it| it.pending.take());
+    pending.map(drop).ok_or_else(|| Rejection::NothingPending { profile: profile.clone() })
+}
+
+/// The binding keeps the revision and the names that the server knows, so that the server closes no disk and no NIC.
+pub(super) fn keep(
+    draft: &mut Draft<'_>,
+    profile: &Name,
+    server: &Name,
+    since: Revision,
+    renamed: &Renamed,
+) -> Result<(), Rejection> {
+    draft.refer::<Server>(server, || "server".to_owned())?;
+    let kept = draft.require::<Profile>(profile)?;
+    if !draft.base.has_lost_binding(kept, since) {
+        return Ok(());
+    }
+    // A profile with one of the same device names must have left this server before this one came.
+    let is_older = |it: &Profile| it.binding.as_ref().is_some_and(|it| it.since < Some(since));
+    let clashes = |it: &Profile| it.name != *profile && it.vnics.keys().any(|name| kept.vnics.contains_key(name));
+    let displaced = draft.base.profiles_on(server).filter(|it| is_older(it) && clashes(it));
+    for name in displaced.map(|it| it.name.clone()).collect::<Vec<_>>() {
+        let displaced = draft.edit::<Profile>(&name)?;
+        displaced.binding = None;
+        leave(displaced);
+    }
+    let (server, renamed, since) = (server.clone(), renamed.clone(), Some(since));
+    let binding = Binding { server, phase: BindingPhase::Active, renamed, since, pending: None };
+    draft.edit::<Profile>(profile)?.binding = Some(binding);
+    arrive(draft, profile, &[])
 }
 
 /// The server has let go, or can do nothing any more.

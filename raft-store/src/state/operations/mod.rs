@@ -116,6 +116,11 @@ fn run_on_profiles(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         }
         BindProfile { profile, server, homes, if_match } => bindings::bind(draft, profile, server, homes, *if_match),
         ReleaseProfile { profile, to, if_match } => bindings::release(draft, profile, to.as_ref(), *if_match),
+        DeferRelease { profile, release, if_match } => bindings::defer(draft, profile, release, *if_match),
+        CancelRelease { profile, if_match } => bindings::cancel(draft, profile, *if_match),
+        KeepBinding { profile, server, since, renamed } => bindings::keep(draft, profile, server, *since, renamed),
+        // `State::commit` does it: the set of awaited servers is not a resource.
+        StopAwaiting { .. } => Ok(()),
         CompleteRelease { profile, from, homes, revision } => {
             bindings::complete_release(draft, profile, from, homes, *revision)
         }

@@ -139,6 +139,7 @@ fn visit_profile(profile: &mut Profile, visit: impl Fn(ResourceKind, &mut Name))
         if let BindingPhase::Releasing { to: Some(target) } = &mut binding.phase {
             visit(ResourceKind::Server, target);
         }
+        binding.pending.iter_mut().flat_map(|it| &mut it.to).for_each(|it| visit(ResourceKind::Server, it));
     }
     for vnic in profile.vnics.values_mut() {
         visit(ResourceKind::Lan, &mut vnic.settings.lan);

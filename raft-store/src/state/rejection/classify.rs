@@ -65,6 +65,7 @@ impl Rejection {
             Self::AlreadyBound { .. } => (FailedPrecondition, "PROFILE_ALREADY_BOUND"),
             Self::StillBound { .. } => (FailedPrecondition, "PROFILE_STILL_BOUND"),
             Self::NotBound { .. } => (FailedPrecondition, "PROFILE_NOT_BOUND"),
+            Self::NothingPending { .. } => (FailedPrecondition, "NOTHING_PENDING"),
             Self::SameServer { .. } => (InvalidArgument, "SAME_SERVER"),
             Self::ServerIsSpare { .. } => (FailedPrecondition, "SERVER_IS_SPARE"),
             Self::ServerFull { .. } => (ResourceExhausted, "SERVER_FULL"),
@@ -152,6 +153,7 @@ impl Rejection {
             | Self::AlreadyBound { profile, .. }
             | Self::StillBound { profile, .. }
             | Self::NotBound { profile }
+            | Self::NothingPending { profile }
             | Self::SameServer { profile, .. } => Some((ResourceKind::Profile, profile)),
             Self::ServerIsSpare { server, .. }
             | Self::ServerFull { server, .. }

@@ -90,6 +90,8 @@ pub enum Rejection {
     StillBound { profile: Name, server: Name },
     #[error("profile '{profile}' is bound to no server; deploy it to one first")]
     NotBound { profile: Name },
+    #[error("profile '{profile}' has no pending move or undeployment; a release that has begun cannot be cancelled")]
+    NothingPending { profile: Name },
     #[error("profile '{profile}' is on server '{server}' already; name another server")]
     SameServer { profile: Name, server: Name },
     #[error(

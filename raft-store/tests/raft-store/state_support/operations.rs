@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, AdminState, Director, DirectorId, DirectorRole, Epoch, HomeMove, Lan, Name, Pool,
-    PoolRanges, QosPolicy, RailAddresses, ResourceKey, ResourceKind, Revision, SanPort, SanSpec, Server, Template,
-    TemplateMode, Timing, UnixMillis,
+    AdapterId, AdapterKind, AdminState, Director, DirectorId, DirectorRole, Epoch, HomeMove, Lan, Name, PendingRelease,
+    Pool, PoolRanges, QosPolicy, RailAddresses, ResourceKey, ResourceKind, Revision, SanPort, SanSpec, Server,
+    Template, TemplateMode, Timing, UnixMillis,
 };
 use twinrail_raft_store::state::{Former, Operation, ProfileSpec, State};
 
@@ -133,6 +133,12 @@ fn parse_profiles(verb: &str, words: &mut Line<'_>, state: &State, if_match: Opt
             let profile = words.name();
             Operation::ReleaseProfile { profile, to: words.next_plain().map(name), if_match }
         }
+        "defer" => {
+            let profile = words.name();
+            let release = PendingRelease { to: words.next_plain().map(name), force: false };
+            Operation::DeferRelease { profile, release, if_match }
+        }
+        "cancel" => Operation::CancelRelease { profile: words.name(), if_match },
         "complete" => {
             let (profile, from) = (words.name(), words.next());
             let from = if from == "." { present_server(state, &profile) } else { name(from) };

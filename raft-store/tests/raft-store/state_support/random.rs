@@ -113,6 +113,8 @@ fn bindings() -> impl Strategy<Value = String> {
         2 => (profile(), server(), homes()).prop_map(|(profile, server, homes)| format!("bind {profile} {server}{homes}")),
         2 => (profile(), server()).prop_map(|(profile, server)| format!("release {profile} {server}")),
         1 => profile().prop_map(|profile| format!("release {profile}")),
+        1 => (profile(), server()).prop_map(|(profile, server)| format!("defer {profile} {server}")),
+        1 => profile().prop_map(|profile| format!("cancel {profile}")),
         5 => (profile(), select(vec![".", ".", ".", "s1"]), homes()).prop_map(|(profile, server, homes)| format!("complete {profile} {server}{homes}")),
     ]
 }

@@ -1,0 +1,147 @@
+//! Answers to the directors' inspections: whether disks are in use, and whether device names are free.
+//!
+//! The agent inspects disks itself, from the paths in the device daemon's report. That works with a daemon of any release,
+//! and with one that hangs.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::sync::{Mutex, watch};
+use tokio::time::{sleep, timeout};
+use twinrail_datapath::port_state;
+use twinrail_proto::domain::UplinkState;
+use twinrail_proto::grpc::internal::v1::agent_message::Message;
+use twinrail_proto::grpc::internal::v1::inspection::Disks;
+use twinrail_proto::grpc::internal::v1::{
+    AgentMessage, Finding, HeldAdapter, Inspection, InspectionResult, device_report,
+};
+use twinrail_proto::grpc::v1::Reason;
+
+use super::flushes::Flushes;
+use super::vhba::usage::{Use, uses};
+
+/// How long to wait for the device daemon to report a vHBA that has just been assigned.
+const REPORTED_WITHIN: Duration = Duration::from_secs(1);
+/// The connection of a program that has just ended takes a moment to close.
+const CLOSED_WITHIN: Duration = Duration::from_millis(100);
+
+pub struct Inspector {
+    said: watch::Receiver<Arc<Vec<AgentMessage>>>,
+    /// Held while disks are probed: two probes would see each other as users.
+    probing: Mutex<()>,
+    flushes: Flushes,
+}
+
+/// A LUN that a change takes away.
+#[derive(Clone)]
+struct Disk {
+    adapter: u32,
+    lun: u32,
+    device: Option<PathBuf>,
+    socket: Option<PathBuf>,
+    /// The number of commands that its vHBA has completed.
+    commands: u64,
+}
+
+impl Inspector {
+    /// `said`: the agent's reports.
+    pub fn new(said: watch::Receiver<Arc<Vec<AgentMessage>>>) -> Self {
+        Self { said, probing: Mutex::default(), flushes: Flushes::default() }
+    }
+
+    /// `has`: the adapters that are assigned to this server.
+    pub async fn inspect(&self, inspection: Inspection, has: &[HeldAdapter]) -> InspectionResult {
+        let Inspection { number, disks, flush, force, device_names } = inspection;
+        let mut findings = taken_names(device_names, has);
+        let (disks, unreported) = self.find(&disks).await;
+        let unknown = "cannot check whether its disks are in use: the device daemon has not reported them";
+        findings.extend(unreported.into_iter().map(|it| finding(it, Reason::DiskUseUnknown, unknown.to_owned())));
+        let uses = self.probe(&disks).await;
+        for (disk, uses) in disks.iter().zip(&uses) {
+            findings.extend(uses.iter().map(|it| disk.used_by(it)));
+        }
+        if flush && (force || findings.is_empty()) {
+            let flushes = disks.iter().zip(&uses).map(|(disk, uses)| self.flush(disk, !uses.is_empty()));
+            findings.extend(join_all(flushes).await.into_iter().flatten());
+        }
+        InspectionResult { number, findings }
+    }
+
+    /// The LUNs in question, and the vHBAs of which nothing is known.
+    async fn find(&self, asked: &[Disks]) -> (Vec<Disk>, Vec<u32>) {
+        let mut said = self.said.clone();
+        let has_all = |said: &Arc<Vec<AgentMessage>>| asked.iter().all(|it| reported(said, it.adapter).is_some());
+        _ = timeout(REPORTED_WITHIN, said.wait_for(has_all)).await.is_ok();
+        let (said, mut disks, mut unreported) = (said.borrow().clone(), Vec::new(), Vec::new());
+        for Disks { adapter, kept_luns } in asked {
+            let Some(vhba) = reported(&said, *adapter) else {
+                unreported.push(*adapter);
+                continue;
+            };
+            let path = |it: &String| (!it.is_empty()).then(|| PathBuf::from(it));
+            disks.extend(vhba.luns.iter().filter(|it| !kept_luns.contains(&it.lun)).map(|it| Disk {
+                adapter: *adapter,
+                lun: it.lun,
+                device: path(&it.device),
+                socket: path(&it.export),
+                commands: vhba.vhba.as_ref().map_or(0, |it| it.commands),
+            }));
+        }
+        (disks, unreported)
+    }
+
+    /// The uses of each disk.
+    async fn probe(&self, disks: &[Disk]) -> Vec<Vec<Use>> {
+        if disks.is_empty() {
+            return Vec::new();
+        }
+        let _alone = self.probing.lock().await;
+        let probe = async || {
+            let disks = disks.to_vec();
+            let all =
+                move || disks.iter().map(|it| uses(it.device.as_deref(), it.socket.as_deref())).collect::<Vec<_>>();
+            tokio::task::spawn_blocking(all).await.expect("probing a disk does not panic")
+        };
+        let first = probe().await;
+        if first.iter().flatten().all(|it| matches!(it, Use::Mounted(_))) {
+            return first;
+        }
+        sleep(CLOSED_WITHIN).await;
+        probe().await
+    }
+
+    async fn flush(&self, disk: &Disk, is_in_use: bool) -> Option<Finding> {
+        let (reason, text) = self.flushes.flush(disk.device.as_deref()?, is_in_use, disk.commands).await.err()?;
+        Some(finding(disk.adapter, reason, format!("LUN {} {text}", disk.lun)))
+    }
+}
+
+impl Disk {
+    fn used_by(&self, user: &Use) -> Finding {
+        let reason = if matches!(user, Use::Mounted(_)) { Reason::DiskMounted } else { Reason::DiskInUse };
+        finding(self.adapter, reason, format!("LUN {} is {user}", self.lun))
+    }
+}
+
+/// Clashes between two vNICs are refused by the replicated state, so only the server's own devices count.
+fn taken_names(names: BTreeMap<u32, String>, has: &[HeldAdapter]) -> Vec<Finding> {
+    let is_vnic = |name: &String| has.iter().any(|it| !it.mac.is_empty() && it.name == *name);
+    let exists = |name: &String| port_state(name).is_some_and(|it| it != UplinkState::Missing);
+    let taken = names.into_iter().filter(|(_, name)| exists(name) && !is_vnic(name));
+    let text = |name| format!("the server has its own device named {name}; rename that device or the vNIC");
+    taken.map(|(adapter, name)| finding(adapter, Reason::DeviceNameTaken, text(name))).collect()
+}
+
+fn reported(said: &[AgentMessage], adapter: u32) -> Option<&device_report::Device> {
+    said.iter().find_map(|it| match &it.message {
+        Some(Message::Devices(report)) => report.devices.iter().find(|it| it.adapter == adapter),
+        _ => None,
+    })
+}
+
+fn finding(adapter: u32, reason: Reason, text: String) -> Finding {
+    Finding { adapter, reason: reason.into(), text }
+}

@@ -1,0 +1,43 @@
+//! Problems of the vNICs' network devices on this server.
+
+use std::collections::BTreeMap;
+
+use twinrail_datapath::{EdgeError, Problem as DatapathProblem, PublishReport, mac_of, port_state};
+use twinrail_proto::domain::{AdapterId, UplinkState};
+use twinrail_proto::grpc::v1::{Problem, Reason};
+
+use super::convert::Device;
+use crate::reason::problem;
+use crate::telemetry::error_text;
+
+/// The devices that could not be created or configured.
+pub fn failed(report: PublishReport) -> impl Iterator<Item = (AdapterId, Problem)> {
+    report.problems.into_iter().filter_map(|it| {
+        let DatapathProblem::Device { adapter, source } = it else { return None };
+        let is_taken = matches!(source, EdgeError::NameTaken { .. });
+        Some((
+            adapter,
+            problem(if is_taken { Reason::DeviceNameTaken } else { Reason::DeviceFailed }, error_text(&source)),
+        ))
+    })
+}
+
+/// The devices that an administrator has changed so that they pass no traffic. One that was renamed or moved to another network
+/// namespace is not examined.
+pub fn disabled(devices: &BTreeMap<AdapterId, Device>) -> BTreeMap<AdapterId, Problem> {
+    devices.iter().filter_map(|(id, device)| Some((*id, why_disabled(device)?))).collect()
+}
+
+fn why_disabled(Device { name, mac, further_macs, .. }: &Device) -> Option<Problem> {
+    if port_state(name.as_str())? == UplinkState::Down {
+        return Some(problem(
+            Reason::LinkDown,
+            format!("the NIC is down on the server; run `ip link set {name} up` there"),
+        ));
+    }
+    let present = mac_of(name.as_str()).filter(|it| !further_macs && *it != mac.octets())?;
+    let present = present.map(|it| format!("{it:02x}")).join(":");
+    let text =
+        format!("its MAC was changed to {present} on the server, so its frames are dropped; set it back to {mac}");
+    Some(problem(Reason::WrongMac, text))
+}

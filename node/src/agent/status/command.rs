@@ -1,0 +1,114 @@
+//! The commands `server status` and `server wait`.
+
+use std::io::{self, ErrorKind};
+use std::time::Duration;
+
+use clap::Args;
+use tokio::time::{Instant, sleep};
+use twinrail_cli::{Format, Options, render, say, table};
+
+use super::document::{Adapter, Director, Problem, Status};
+use super::fetch;
+
+const CHECK_EVERY: Duration = Duration::from_millis(100);
+
+#[derive(Args)]
+pub struct Wait {
+    /// Wait until this profile is on this server and ready, and ignore the others.
+    #[arg(long, value_name = "NAME")]
+    profile: Option<String>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum StatusError {
+    #[error("no agent is running on this machine, or it is of release 0.2 or older")]
+    NoAgent,
+    #[error("cannot get the agent's status: {0}")]
+    Fetch(io::Error),
+    #[error("not ready after {}:\n  {}", humantime::format_duration(*waited), causes.join("\n  "))]
+    NotReady { waited: Duration, causes: Vec<String> },
+}
+
+pub async fn show_status(options: &Options) -> Result<(), StatusError> {
+    print(&status().await?, options.format());
+    Ok(())
+}
+
+/// Also waits for the agent to start.
+pub async fn wait_until_ready(options: &Options, Wait { profile }: Wait) -> Result<(), StatusError> {
+    let (profile, waited) = (profile.as_deref().map(|it| it.trim_start_matches("profiles/")), options.timeout());
+    let started = Instant::now();
+    loop {
+        let status = status().await;
+        let causes = status.as_ref().map_or_else(|error| vec![error.to_string()], |it| not_ready(it, profile));
+        match status {
+            Ok(status) if causes.is_empty() => {
+                print(&status, options.format());
+                return Ok(());
+            }
+            _ if started.elapsed() >= waited => return Err(StatusError::NotReady { waited, causes }),
+            _ => sleep(CHECK_EVERY).await,
+        }
+    }
+}
+
+async fn status() -> Result<Status, StatusError> {
+    fetch().await.map_err(|error| match error.kind() {
+        ErrorKind::ConnectionRefused => StatusError::NoAgent,
+        _ => StatusError::Fetch(error),
+    })
+}
+
+fn not_ready(status: &Status, profile: Option<&str>) -> Vec<String> {
+    if !status.assigned {
+        let directors = status
+            .directors
+            .iter()
+            .filter_map(|it| Some(format!("director {}: {}", it.name, it.problem.as_ref()?.text)));
+        return ["no director has sent an assignment yet".to_owned()].into_iter().chain(directors).collect();
+    }
+    let adapters = || status.adapters.iter().filter(|it| profile.is_none_or(|profile| it.profile == profile));
+    match profile {
+        Some(profile) if adapters().next().is_none() => {
+            vec![format!("profile {profile} has no adapters on this server")]
+        }
+        _ => adapters()
+            .filter_map(|it| Some(format!("{}/{}: {}", it.profile, it.name, it.problem.as_ref()?.text)))
+            .collect(),
+    }
+}
+
+fn print(status: &Status, format: Format) {
+    if format == Format::Json {
+        return say(format_args!("{:#}", serde_json::json!(status)));
+    }
+    let ready = if status.ready { "ready" } else { "NOT READY" };
+    say(format_args!("server {} of cluster {}: {ready}", status.server, status.cluster));
+    status.problems.iter().for_each(|it| say(format_args!("problem: {}", it.text)));
+    let directors = table(&["DIRECTOR", "RAIL A", "RAIL B", "SESSION"], status.directors.iter().map(director_row));
+    say(format_args!("\n{}\n", render(&directors)));
+    match status.adapters.as_slice() {
+        [] if status.assigned => say("no adapters are assigned"),
+        [] => say("no director has sent an assignment yet"),
+        adapters => say(render(&table(&["ADAPTER", "HOME", "DISKS", "STATE"], adapters.iter().map(adapter_row)))),
+    }
+}
+
+fn director_row(it: &Director) -> Vec<String> {
+    let [a, b] = [it.rail_a_up, it.rail_b_up].map(|up| if up { "up" } else { "DOWN" }.to_owned());
+    vec![it.name.clone(), a, b, state(it.problem.as_ref(), "attached")]
+}
+
+fn adapter_row(it: &Adapter) -> Vec<String> {
+    let disks = it
+        .luns
+        .iter()
+        .map(|it| format!("LUN {}: {}", it.lun, if it.device.is_empty() { &it.export } else { &it.device }));
+    let disks = if it.luns.is_empty() { "-".to_owned() } else { disks.collect::<Vec<_>>().join("\n") };
+    let home = it.home.clone().unwrap_or_else(|| "-".to_owned());
+    vec![format!("{}/{}", it.profile, it.name), home, disks, state(it.problem.as_ref(), "ready")]
+}
+
+fn state(problem: Option<&Problem>, good: &str) -> String {
+    problem.map_or_else(|| good.to_owned(), |it| format!("not {good}: {}", it.text))
+}

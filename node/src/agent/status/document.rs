@@ -1,0 +1,167 @@
+//! The status of a server: what is assigned, what is ready, and why not.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use twinrail_proto::domain::{AdapterId, Name, Rail};
+use twinrail_proto::grpc::internal::v1::device_report::Device;
+use twinrail_proto::grpc::internal::v1::{DeviceReport, HeldAdapter};
+use twinrail_proto::grpc::v1::Reason;
+
+use crate::agent::memory::Directors;
+use crate::agent::vhba::Assigned;
+use crate::config::ServerConfig;
+use crate::reason::reason_of;
+
+/// What the agent knows.
+pub struct Facts<'a> {
+    pub config: &'a ServerConfig,
+    pub directors: &'a Directors,
+    pub sessions: &'a BTreeMap<Name, Result<(), String>>,
+    /// The paths that are up.
+    pub up: &'a BTreeSet<(Name, Rail)>,
+    pub has: &'a [HeldAdapter],
+    /// None: no director has sent an assignment since the agent started.
+    pub vhbas: Option<&'a BTreeMap<AdapterId, Assigned>>,
+    pub homes: BTreeMap<AdapterId, Name>,
+    pub report: DeviceReport,
+}
+
+/// This is the output of `server status --output json`: fields are only added.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Status {
+    pub server: String,
+    pub cluster: String,
+    /// A director has sent an assignment since the agent started. Until then `adapters` are those of the last run.
+    pub assigned: bool,
+    /// Assigned, and all adapters are ready.
+    pub ready: bool,
+    pub problems: Vec<Problem>,
+    pub directors: Vec<Director>,
+    pub adapters: Vec<Adapter>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Problem {
+    /// The name of a `twinrail.v1.Reason`.
+    pub reason: String,
+    pub text: String,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Director {
+    pub name: String,
+    pub rail_a_up: bool,
+    pub rail_b_up: bool,
+    pub attached: bool,
+    pub problem: Option<Problem>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Adapter {
+    pub profile: String,
+    pub name: String,
+    /// `vnic` or `vhba`.
+    pub kind: String,
+    pub home: Option<String>,
+    pub ready: bool,
+    pub problem: Option<Problem>,
+    pub luns: Vec<Lun>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Lun {
+    pub lun: u32,
+    pub export: String,
+    pub device: String,
+}
+
+impl Status {
+    pub fn of(facts: &Facts<'_>) -> Self {
+        let adapters: Vec<Adapter> = facts.has.iter().map(|it| facts.adapter(it)).collect();
+        let assigned = facts.vhbas.is_some();
+        Self {
+            server: facts.config.name.to_string(),
+            cluster: facts.config.cluster.clone(),
+            assigned,
+            ready: assigned && adapters.iter().all(|it| it.ready),
+            problems: facts.report.problems.iter().map(|it| problem(it.reason(), &it.text)).collect(),
+            directors: facts.directors.keys().map(|it| facts.director(it)).collect(),
+            adapters,
+        }
+    }
+}
+
+impl Facts<'_> {
+    fn director(&self, name: &Name) -> Director {
+        let [rail_a_up, rail_b_up] = Rail::ALL.map(|rail| self.up.contains(&(name.clone(), rail)));
+        let problem = match self.sessions.get(name) {
+            Some(Ok(())) => None,
+            Some(Err(cause)) => Some(problem(Reason::AgentNotAttached, cause)),
+            None => Some(problem(Reason::AgentNotAttached, "connecting")),
+        };
+        Director { name: name.to_string(), rail_a_up, rail_b_up, attached: problem.is_none(), problem }
+    }
+
+    fn adapter(&self, held: &HeldAdapter) -> Adapter {
+        let id = AdapterId(held.adapter);
+        let device = self.report.devices.iter().find(|it| it.adapter == held.adapter);
+        let problem = self.adapter_problem(id, device);
+        let luns = device.iter().flat_map(|it| &it.luns);
+        Adapter {
+            profile: held.profile.clone(),
+            name: held.name.clone(),
+            kind: if held.mac.is_empty() { "vhba" } else { "vnic" }.to_owned(),
+            home: self.homes.get(&id).map(Name::to_string),
+            ready: problem.is_none(),
+            problem,
+            luns: luns.map(|it| Lun { lun: it.lun, export: it.export.clone(), device: it.device.clone() }).collect(),
+        }
+    }
+
+    fn adapter_problem(&self, id: AdapterId, device: Option<&Device>) -> Option<Problem> {
+        let Some(vhbas) = self.vhbas else {
+            return Some(problem(Reason::AgentNotAttached, "no director has confirmed it since the agent started"));
+        };
+        let Some(device) = device else { return Some(problem(Reason::DeviceNotReported, "its device does not exist")) };
+        match self.homes.get(&id) {
+            _ if !device.problem.is_empty() => {
+                Some(problem(reason_of(device.reason, &device.problem), &device.problem))
+            }
+            None => Some(problem(Reason::NoHome, "no director serves it; see `twinrail profile show`")),
+            Some(home) if !self.up.iter().any(|(director, _)| director == home) => {
+                Some(problem(Reason::PathDown, &format!("no path to its home, director {home}")))
+            }
+            Some(_) => disk_problem(device, &vhbas.get(&id)?.mask, self.config.vhba.device_nodes),
+        }
+    }
+}
+
+/// A vHBA is ready when it has a disk, and every disk that it should have can be opened.
+fn disk_problem(vhba: &Device, mask: &BTreeSet<u16>, device_nodes: bool) -> Option<Problem> {
+    if vhba.vhba.as_ref().is_none_or(|it| it.director.is_empty()) {
+        return Some(problem(Reason::HomeNotReady, "its home does not accept commands yet; see `twinrail vhba show`"));
+    }
+    if let Some(lun) = mask.iter().find(|lun| !vhba.luns.iter().any(|it| it.lun == u32::from(**lun))) {
+        return Some(problem(Reason::LunMissing, &format!("the SAN does not present LUN {lun}")));
+    }
+    if vhba.luns.is_empty() {
+        return Some(problem(Reason::LunMissing, "the SAN presents no disk"));
+    }
+    vhba.luns.iter().find_map(|it| match it.problem.as_str() {
+        "" if it.export.is_empty() || device_nodes && it.device.is_empty() => {
+            Some(problem(Reason::DeviceNotReported, &format!("LUN {} is being set up", it.lun)))
+        }
+        "" => None,
+        text => Some(problem(reason_of(it.reason, text), &format!("LUN {}: {text}", it.lun))),
+    })
+}
+
+fn problem(reason: Reason, text: &str) -> Problem {
+    Problem { reason: reason.as_str_name().to_owned(), text: text.to_owned() }
+}

@@ -1,0 +1,52 @@
+//! What the answering director knows about servers and about itself, beyond the replicated state.
+
+use std::collections::BTreeMap;
+
+use twinrail_proto::domain::ResourceKind;
+use twinrail_proto::grpc::convert::resource_name;
+use twinrail_proto::grpc::v1;
+use twinrail_raft_store::state::State;
+
+use super::Api;
+use super::device::parse;
+use crate::reason::texts;
+
+impl Api {
+    pub fn with_condition(&self, mut message: v1::Server) -> v1::Server {
+        let known = |name| self.cluster.local_state().servers().get(&name).map(|it| it.value.clone());
+        if let Some(server) = parse(ResourceKind::Server, &message.name).and_then(known) {
+            message.set_state(self.cluster.server_state(&server));
+            message.paths = server.rails.map(|_| self.cluster.server_paths(&server.name)).unwrap_or_default();
+            message.problem_details = self.cluster.server_problems(&server);
+            message.problems = texts(&message.problem_details);
+        }
+        message
+    }
+
+    /// A director knows the problems of its own machine only.
+    pub fn with_own_problems(&self, mut director: v1::Director) -> v1::Director {
+        if parse(ResourceKind::Director, &director.name).as_ref() == Some(self.cluster.own()) {
+            director.problem_details = self.cluster.own_problems();
+            director.problems = texts(&director.problem_details);
+        }
+        director
+    }
+
+    pub fn with_servers(&self, state: &State, mut cluster: v1::Cluster) -> v1::Cluster {
+        let mut counts: BTreeMap<v1::ServerState, u32> = BTreeMap::new();
+        for server in state.servers().values().map(|it| &it.value) {
+            let condition = self.cluster.server_state(server);
+            *counts.entry(condition).or_default() += 1;
+            if matches!(condition, v1::ServerState::Degraded | v1::ServerState::Offline) {
+                cluster.unhealthy_servers.push(v1::ServerStatus {
+                    server: resource_name(ResourceKind::Server, &server.name),
+                    state: condition.into(),
+                    paths: self.cluster.server_paths(&server.name),
+                    profiles: state.profiles_on(&server.name).count() as u32,
+                });
+            }
+        }
+        let count = |(state, servers): (v1::ServerState, u32)| v1::ServerCount { state: state.into(), servers };
+        v1::Cluster { server_counts: counts.into_iter().map(count).collect(), ..cluster }
+    }
+}

@@ -1,0 +1,350 @@
+//! What a change would do to deployed adapters, derived from the state before and after it. No I/O.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use twinrail_proto::domain::{
+    AdapterId, AdapterKind, BindingPhase, Director, IscsiLogin, Lan, LunNumber, Name, Profile, Resource, San, SanFiles,
+    SanKind, Server, Vhba, VlanMode, Vnic,
+};
+use twinrail_proto::grpc::internal::v1::inspection::Disks;
+use twinrail_proto::grpc::v1::Reason;
+use twinrail_raft_store::state::{Event, State};
+
+#[derive(Debug, Default, PartialEq)]
+pub struct Impact {
+    /// By the server on which the adapters run. It counts only for servers that turn out to be running.
+    pub servers: BTreeMap<Name, OnServer>,
+    /// LANs with deployed vNICs: the directors that get another port, and that port.
+    pub ports: BTreeMap<Name, BTreeMap<Name, String>>,
+    /// Directors that get other rail addresses.
+    pub readdressed: Vec<Name>,
+}
+
+#[derive(Debug, Default, PartialEq)]
+pub struct OnServer {
+    pub stops: Vec<(AdapterId, Reason, String)>,
+    /// The disks that leave the server.
+    pub disks: Vec<Disks>,
+    pub moves: Option<Move>,
+}
+
+#[derive(Debug, PartialEq)]
+pub struct Move {
+    pub to: Name,
+    /// The NICs that the target must create.
+    pub device_names: BTreeMap<u32, String>,
+}
+
+impl Impact {
+    /// `events`: of the change's preview.
+    pub fn of(state: &State, events: &[Event]) -> Self {
+        let mut impact = Self::default();
+        for event in events {
+            impact.add(state, event);
+        }
+        impact
+    }
+
+    /// Of a release of this profile. `to`: None for an undeployment.
+    pub fn of_release(profile: &Profile, to: Option<&Name>) -> Self {
+        let mut impact = Self::default();
+        impact.release(profile, to);
+        impact
+    }
+
+    fn add(&mut self, state: &State, event: &Event) -> Option<()> {
+        let name = &event.key.name;
+        match event.resource.as_ref()? {
+            Resource::Profile(after) => self.profile(&state.profiles().get(name)?.value, after),
+            Resource::Server(after) => self.server(state, &state.servers().get(name)?.value, after),
+            Resource::Lan(after) => self.lan(state, &state.lans().get(name)?.value, after),
+            Resource::San(after) => self.san(state, &state.sans().get(name)?.value, after),
+            Resource::Director(after) => self.director(&state.directors().get(name)?.value, after),
+            _ => {}
+        }
+        Some(())
+    }
+
+    /// None: the profile is not running on any server.
+    fn on(&mut self, profile: &Profile) -> Option<&mut OnServer> {
+        let binding = profile.binding.as_ref().filter(|it| it.phase == BindingPhase::Active)?;
+        Some(self.servers.entry(binding.server.clone()).or_default())
+    }
+
+    fn release(&mut self, profile: &Profile, to: Option<&Name>) {
+        let Some(server) = self.on(profile) else { return };
+        let Some(to) = to else { return server.remove_all(profile) };
+        server.disks.extend(profile.vhbas.values().map(|it| disks(it, [])));
+        let device_names = profile.vnics.values().map(|it| (it.id.0, it.name.to_string())).collect();
+        server.moves = Some(Move { to: to.clone(), device_names });
+    }
+
+    fn profile(&mut self, before: &Profile, after: &Profile) {
+        if let Some(BindingPhase::Releasing { to }) = after.binding.as_ref().map(|it| &it.phase) {
+            return self.release(before, to.as_ref());
+        }
+        let Some(server) = self.on(before) else { return };
+        for vnic in before.vnics.values() {
+            match after.vnics.values().find(|it| it.id == vnic.id) {
+                Some(after) => {
+                    server.stops.extend(vnic_change(vnic, after).map(|it| (vnic.id, Reason::VnicChanged, it)))
+                }
+                None => server.remove_vnic(vnic),
+            }
+        }
+        for vhba in before.vhbas.values() {
+            let same_disks = |it: &&Vhba| (it.id, it.wwpn, &it.san) == (vhba.id, vhba.wwpn, &vhba.san);
+            match after.vhbas.values().find(same_disks).map(|it| &it.luns.mask) {
+                Some(mask) if mask.is_empty() || !vhba.luns.mask.is_empty() && vhba.luns.mask.is_subset(mask) => {}
+                Some(mask) => server.remove_luns(vhba, mask.iter().copied(), "LUNs outside the new mask are removed"),
+                None => server.remove_vhba(vhba),
+            }
+        }
+    }
+
+    fn server(&mut self, state: &State, before: &Server, after: &Server) {
+        for profile in state.profiles_on(&before.name) {
+            let Some(server) = self.on(profile) else { continue };
+            if before.machine_id != after.machine_id {
+                server.remove_all(profile);
+            } else if before.rails != after.rails {
+                let text = "traffic stops until the server is reached at its new addresses";
+                server.stops.extend(profile.adapters().map(|it| (it.id, Reason::AddressChanged, text.to_owned())));
+            }
+        }
+    }
+
+    /// Whether the new ports work is known only to their directors: see `assess`.
+    fn lan(&mut self, state: &State, before: &Lan, after: &Lan) {
+        let changed =
+            after.uplinks.iter().filter(|(director, port)| before.uplinks.get(*director).is_some_and(|it| it != *port));
+        let changed: BTreeMap<Name, String> =
+            changed.map(|(director, port)| (director.clone(), port.clone())).collect();
+        let mut adapters = deployed(state).flat_map(Profile::adapters);
+        if !changed.is_empty() && adapters.any(|it| it.kind == AdapterKind::Vnic && *it.network == after.name) {
+            self.ports.insert(after.name.clone(), changed);
+        }
+    }
+
+    fn san(&mut self, state: &State, before: &San, after: &San) {
+        for profile in deployed(state) {
+            for vhba in profile.vhbas.values().filter(|it| it.san == before.name) {
+                if let (Some(home), Some(server)) = (&vhba.home.director, self.on(profile)) {
+                    server.san_change(vhba, home, &before.kind, &after.kind);
+                }
+            }
+        }
+    }
+
+    fn director(&mut self, before: &Director, after: &Director) {
+        self.readdressed.extend((before.rails != after.rails).then(|| after.name.clone()));
+    }
+}
+
+impl OnServer {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    fn remove_all(&mut self, profile: &Profile) {
+        profile.vnics.values().for_each(|it| self.remove_vnic(it));
+        profile.vhbas.values().for_each(|it| self.remove_vhba(it));
+    }
+
+    fn remove_vnic(&mut self, vnic: &Vnic) {
+        self.stops.push((vnic.id, Reason::AdapterRemoved, "the NIC is removed, and its traffic stops".to_owned()));
+    }
+
+    fn remove_vhba(&mut self, vhba: &Vhba) {
+        self.stops.push((vhba.id, Reason::AdapterRemoved, "all disks are removed".to_owned()));
+        self.disks.push(disks(vhba, []));
+    }
+
+    fn remove_luns(&mut self, vhba: &Vhba, kept: impl IntoIterator<Item = LunNumber>, text: &str) {
+        self.stops.push((vhba.id, Reason::LunsRemoved, text.to_owned()));
+        self.disks.push(disks(vhba, kept));
+    }
+
+    fn san_change(&mut self, vhba: &Vhba, home: &Name, before: &SanKind, after: &SanKind) {
+        match (before, after) {
+            (SanKind::Files { folder, files, .. }, SanKind::Files { folder: new_folder, files: new_files, .. })
+                if folder == new_folder =>
+            {
+                let luns = |files: &SanFiles| files.masks.get(&vhba.wwpn).cloned().unwrap_or_default();
+                let (luns, new_luns) = (luns(files), luns(new_files));
+                let kept: BTreeSet<LunNumber> =
+                    luns.keys().copied().filter(|it| luns.get(it) == new_luns.get(it)).collect();
+                if kept.len() < luns.len() {
+                    self.remove_luns(vhba, kept, "LUNs are removed or replaced by other disks");
+                }
+            }
+            (SanKind::Iscsi { ports, login }, SanKind::Iscsi { ports: new_ports, login: new_login }) => {
+                let (Some(port), Some(new_port)) = (ports.get(home), new_ports.get(home)) else { return };
+                let credentials = |it: &IscsiLogin| {
+                    (it.vhba_chap.get(&vhba.wwpn).or(it.chap.as_ref()).cloned(), it.target_chap.clone(), it.digests)
+                };
+                let loses_portal = port.portals.iter().any(|it| !new_port.portals.contains(it));
+                if port.target != new_port.target {
+                    self.remove_luns(
+                        vhba,
+                        [],
+                        &format!("the disks are replaced by those of target {}", new_port.target),
+                    );
+                } else if loses_portal || credentials(login) != credentials(new_login) {
+                    let text = format!("director {home} logs in again at {new_port}; I/O stops if that fails");
+                    self.stops.push((vhba.id, Reason::SanLoginChanged, text));
+                }
+            }
+            _ => self.remove_luns(vhba, [], "the disks are replaced by those at the new port"),
+        }
+    }
+}
+
+pub fn deployed(state: &State) -> impl Iterator<Item = &Profile> {
+    state.profiles().values().map(|it| &it.value).filter(|it| it.binding.is_some())
+}
+
+fn disks(vhba: &Vhba, kept: impl IntoIterator<Item = LunNumber>) -> Disks {
+    Disks { adapter: vhba.id.0, kept_luns: kept.into_iter().map(|it| it.get().into()).collect() }
+}
+
+/// The changes that interrupt existing traffic, if there are any.
+fn vnic_change(before: &Vnic, after: &Vnic) -> Option<String> {
+    let (old, new) = (&before.settings, &after.settings);
+    let keeps_vlans = match (&old.vlan, &new.vlan) {
+        (VlanMode::Trunk(old), VlanMode::Trunk(new)) => old.is_subset(new),
+        (old, new) => old == new,
+    };
+    let keeps_macs = new.allowed_macs.is_any()
+        || !old.allowed_macs.is_any() && old.allowed_macs.listed().all(|it| new.allowed_macs.contains(it));
+    let changes = [
+        (before.mac != after.mac).then(|| format!("the MAC changes to {}", after.mac)),
+        (old.lan != new.lan).then(|| format!("the LAN changes to {}", new.lan)),
+        (!keeps_vlans).then(|| format!("the VLAN setting changes to {}", new.vlan)),
+        (new.mtu.get() < old.mtu.get()).then(|| format!("the MTU drops to {}", new.mtu.get())),
+        (!keeps_macs).then(|| "allowed MACs are removed".to_owned()),
+    ];
+    let changes: Vec<String> = changes.into_iter().flatten().collect();
+    (!changes.is_empty()).then(|| format!("{}; existing connections may stop", changes.join(", ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use twinrail_proto::domain::{
+        Binding, Home, IscsiPort, LunChoice, MacAddress, MacSource, Mtu, SanDigests, VlanId, VnicSettings, Wwn,
+        WwnSource,
+    };
+
+    use super::*;
+
+    fn name(text: &str) -> Name {
+        Name::new(text).unwrap()
+    }
+
+    fn lun(number: u32) -> LunNumber {
+        LunNumber::new(number).unwrap()
+    }
+
+    fn trunk(vlans: &[u32]) -> VlanMode {
+        VlanMode::Trunk(vlans.iter().map(|it| VlanId::try_from(*it).unwrap()).collect())
+    }
+
+    /// On s1, with vNIC 1 and vHBA 2.
+    fn running() -> Profile {
+        let mac = MacAddress::from_u64(0x0200_0000_0001).unwrap();
+        let settings = VnicSettings { vlan: trunk(&[10]), ..VnicSettings::on(name("prod")) };
+        let (mac_source, home) = (MacSource::Fixed(mac), Home::default());
+        let vnic = Vnic { name: name("eth0"), id: AdapterId(1), mac, mac_source, settings, home: home.clone() };
+        let [wwpn, wwnn] = [1, 2].map(|it| Wwn::new(0x5001_4380_0000_0000 + it).unwrap());
+        let (wwn_source, luns) =
+            (WwnSource::Fixed { wwpn, wwnn }, LunChoice { mask: [lun(1), lun(2)].into(), boot: None });
+        let vhba = Vhba {
+            name: name("hba0"),
+            id: AdapterId(2),
+            wwpn,
+            wwnn,
+            wwn_source,
+            san: name("a"),
+            qos: None,
+            luns,
+            home,
+        };
+        let (phase, renamed) = (BindingPhase::Active, Default::default());
+        Profile {
+            name: name("db"),
+            template: None,
+            vnics: [(name("eth0"), vnic)].into(),
+            vhbas: [(name("hba0"), vhba)].into(),
+            binding: Some(Binding { server: name("s1"), phase, renamed, since: None, pending: None }),
+        }
+    }
+
+    /// The reasons, and for each vHBA that loses disks the LUNs that it keeps.
+    fn summary(server: &OnServer) -> (Vec<Reason>, Vec<Vec<u32>>) {
+        (server.stops.iter().map(|it| it.1).collect(), server.disks.iter().map(|it| it.kept_luns.clone()).collect())
+    }
+
+    fn after(edit: impl FnOnce(&mut Vnic, &mut Vhba)) -> (Vec<Reason>, Vec<Vec<u32>>) {
+        let (mut changed, mut impact) = (running(), Impact::default());
+        edit(changed.vnics.get_mut(&name("eth0")).unwrap(), changed.vhbas.get_mut(&name("hba0")).unwrap());
+        impact.profile(&running(), &changed);
+        summary(&impact.servers[&name("s1")])
+    }
+
+    #[test]
+    fn changes_that_only_add_disrupt_nothing() {
+        let nothing = (vec![], vec![]);
+        assert_eq!(after(|vnic, _| vnic.settings.vlan = trunk(&[10, 20])), nothing);
+        assert_eq!(after(|vnic, _| vnic.settings.mtu = Mtu::try_from(9000).unwrap()), nothing);
+        assert_eq!(after(|vnic, vhba| (vnic.settings.qos, vhba.qos) = (Some(name("q")), Some(name("q")))), nothing);
+        assert_eq!(after(|_, vhba| vhba.luns.mask.clear()), nothing);
+        assert_eq!(after(|_, vhba| _ = vhba.luns.mask.insert(lun(3))), nothing);
+    }
+
+    #[test]
+    fn changes_that_take_something_away_are_listed() {
+        let changed = (vec![Reason::VnicChanged], vec![]);
+        assert_eq!(after(|vnic, _| vnic.settings.vlan = trunk(&[20])), changed);
+        assert_eq!(after(|vnic, _| vnic.settings.lan = name("test")), changed);
+        assert_eq!(after(|vnic, _| vnic.settings.mtu = Mtu::try_from(1400).unwrap()), changed);
+        assert_eq!(after(|_, vhba| vhba.luns.mask = [lun(2)].into()), (vec![Reason::LunsRemoved], vec![vec![2]]));
+        let removed = (vec![Reason::AdapterRemoved], vec![vec![]]);
+        assert_eq!(after(|_, vhba| vhba.san = name("b")), removed);
+        assert_eq!(after(|_, vhba| vhba.wwpn = vhba.wwnn), removed);
+    }
+
+    #[test]
+    fn a_move_stops_nothing_but_takes_the_disks_and_needs_the_device_names() {
+        let server = &Impact::of_release(&running(), Some(&name("s2"))).servers[&name("s1")];
+        assert_eq!(summary(server), (vec![], vec![vec![]]));
+        assert_eq!(server.moves, Some(Move { to: name("s2"), device_names: [(1, "eth0".to_owned())].into() }));
+        assert_eq!(Impact::of_release(&Profile { binding: None, ..running() }, None), Impact::default());
+    }
+
+    #[test]
+    fn a_change_of_a_san_takes_disks_away_only_if_it_leads_to_other_ones() {
+        let vhba = &running().vhbas[&name("hba0")];
+        let change = |before: &SanKind, after: &SanKind| {
+            let mut server = OnServer::default();
+            server.san_change(vhba, &name("d1"), before, after);
+            summary(&server)
+        };
+        let array = |portals: &[u8], target: &str, header| {
+            let portals = portals.iter().map(|it| ([192, 0, 2, *it], 3260).into()).collect();
+            let login = IscsiLogin { digests: SanDigests { header, data: false }, ..Default::default() };
+            SanKind::Iscsi { ports: [(name("d1"), IscsiPort { portals, target: target.into() })].into(), login }
+        };
+        let (before, new_login) = (array(&[1], "iqn.a", false), (vec![Reason::SanLoginChanged], vec![]));
+        assert_eq!(change(&before, &array(&[1, 2], "iqn.a", false)), (vec![], vec![]));
+        assert_eq!(change(&before, &array(&[2], "iqn.a", false)), new_login);
+        assert_eq!(change(&before, &array(&[1], "iqn.a", true)), new_login);
+        assert_eq!(change(&before, &array(&[1], "iqn.b", false)), (vec![Reason::LunsRemoved], vec![vec![]]));
+        let files = |disks: &[&str]| {
+            let luns = (1..).zip(disks).map(|(number, disk)| (lun(number), name(disk))).collect();
+            let files = SanFiles { masks: [(vhba.wwpn, luns)].into(), ..Default::default() };
+            SanKind::Files { director: name("d1"), folder: "/san".into(), files }
+        };
+        assert_eq!(change(&files(&["a"]), &files(&["a", "b"])), (vec![], vec![]));
+        assert_eq!(change(&files(&["a", "b"]), &files(&["a", "c"])), (vec![Reason::LunsRemoved], vec![vec![1]]));
+    }
+}

@@ -1,0 +1,149 @@
+//! Questions about servers, ports and counters, answered by this director or by the one that can see them.
+
+use std::time::Duration;
+
+use tonic::transport::Channel;
+use tonic::{Request, Response, Status};
+use twinrail_datapath::{Cause, Machine};
+use twinrail_proto::domain::{AdapterId, Name, Rail, UplinkState};
+use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
+use twinrail_proto::grpc::internal::v1::inspection_service_client::InspectionServiceClient;
+use twinrail_proto::grpc::internal::v1::inspection_service_server::InspectionService;
+use twinrail_proto::grpc::internal::v1::{
+    CountDropsRequest, CountDropsResponse, InspectPortRequest, InspectPortResponse, InspectServerRequest,
+    InspectServerResponse, Inspection,
+};
+
+use crate::agent::LONGEST_RETRY;
+use crate::clock;
+use crate::director::calls::cluster::Cluster;
+use crate::director::core::{Core, SharedCore};
+
+/// A server that has been silent for this long is considered off. An agent restarts in a fraction of it.
+const OFF_AFTER: Duration = Duration::from_secs(3);
+/// After its start, a director may take this long to hear from every running server.
+pub(super) const HEARS_ALL_WITHIN: Duration = LONGEST_RETRY.saturating_mul(2);
+/// Longer than an agent takes for the slowest inspection.
+const AGENT_TIMEOUT: Duration = Duration::from_secs(4);
+/// For a director to answer from what it has in memory.
+const DIRECTOR_TIMEOUT: Duration = Duration::from_millis(500);
+
+impl Cluster {
+    /// Asks the server's agent, through another director if it is not attached to this one.
+    pub(super) async fn inspect(&self, server: &Name, inspection: Inspection) -> InspectServerResponse {
+        let core = self.core();
+        let mut best = core.inspect(server, inspection.clone()).await;
+        let others: Vec<Name> = core.state.read().directors().keys().filter(|it| **it != core.own).cloned().collect();
+        let request = InspectServerRequest { server: server.to_string(), inspection: Some(inspection) };
+        for director in others {
+            if best.contact() > Contact::Recent {
+                break;
+            }
+            let call = |mut client: Client, request| async move { client.inspect_server(request).await };
+            let answer = self.ask(&director, AGENT_TIMEOUT + DIRECTOR_TIMEOUT, &request, call).await;
+            best = answer.filter(|it| it.contact() > best.contact()).unwrap_or(best);
+        }
+        best
+    }
+
+    /// The state of a network device on a director. None: it cannot be determined.
+    pub(super) async fn inspect_port(&self, director: &Name, device: &str) -> Option<UplinkState> {
+        if director == self.own() {
+            return self.core().frames.port_state(device);
+        }
+        let call = |mut client: Client, request| async move { client.inspect_port(request).await };
+        let answer =
+            self.ask(director, DIRECTOR_TIMEOUT, &InspectPortRequest { device: device.to_owned() }, call).await;
+        UplinkState::parse(&answer?.state)
+    }
+
+    /// The frames of a vNIC that its home has dropped for a wrong MAC or VLAN. None: the home does not answer.
+    pub(crate) async fn count_drops(&self, adapter: AdapterId, home: &Name) -> Option<CountDropsResponse> {
+        if home == self.own() {
+            return Some(self.core().count_drops(adapter));
+        }
+        let call = |mut client: Client, request| async move { client.count_drops(request).await };
+        self.ask(home, DIRECTOR_TIMEOUT, &CountDropsRequest { adapter: adapter.0 }, call).await
+    }
+
+    /// None: the director is unreachable, or of a release without this service.
+    async fn ask<M: Clone, A, F: Future<Output = Result<Response<A>, Status>>>(
+        &self,
+        director: &Name,
+        timeout: Duration,
+        message: &M,
+        call: impl Fn(Client, Request<M>) -> F,
+    ) -> Option<A> {
+        let core = self.core();
+        let call = |channel| call(Client::new(channel), core.identity.request(message.clone()));
+        core.links.call(director, timeout, call).await.ok().map(Response::into_inner)
+    }
+}
+
+type Client = InspectionServiceClient<Channel>;
+
+impl Core {
+    async fn inspect(&self, server: &Name, inspection: Inspection) -> InspectServerResponse {
+        let mut findings = Vec::new();
+        let contact = if !self.hears(server) || !self.agents.attached(server) {
+            if self.is_off(server) { Contact::Off } else { Contact::Recent }
+        } else if inspection.disks.is_empty() && inspection.device_names.is_empty() {
+            Contact::Inspected
+        } else {
+            match tokio::time::timeout(AGENT_TIMEOUT, self.agents.inspect(server, inspection)).await {
+                Ok(Ok(result)) => {
+                    findings = result.findings;
+                    Contact::Inspected
+                }
+                Ok(Err(contact)) => contact,
+                Err(_) => Contact::NoAnswer,
+            }
+        };
+        InspectServerResponse { contact: contact.into(), findings }
+    }
+
+    fn is_off(&self, server: &Name) -> bool {
+        if self.state.read().servers().get(server).is_none_or(|it| it.value.machine_id.is_none()) {
+            return true;
+        }
+        let (paths, machine) = (self.links.paths().borrow().clone(), Machine::Server(server.clone()));
+        match Rail::ALL.into_iter().filter_map(|rail| paths.last_heard(&machine, rail)).max() {
+            Some(heard) => !paths.alive(&machine) && clock::now().since(heard) >= OFF_AFTER,
+            None => clock::now().since(self.started) >= HEARS_ALL_WITHIN,
+        }
+    }
+
+    fn count_drops(&self, adapter: AdapterId) -> CountDropsResponse {
+        let drops = self.frames.counters().adapters.remove(&adapter).unwrap_or_default().drops;
+        let count = |cause| drops.get(&cause).copied().unwrap_or(0);
+        CountDropsResponse { wrong_mac: count(Cause::WrongMac), wrong_vlan: count(Cause::WrongVlan) }
+    }
+}
+
+pub struct InspectionEndpoint {
+    pub core: SharedCore,
+}
+
+#[tonic::async_trait]
+impl InspectionService for InspectionEndpoint {
+    async fn inspect_server(
+        &self,
+        request: Request<InspectServerRequest>,
+    ) -> Result<Response<InspectServerResponse>, Status> {
+        let InspectServerRequest { server, inspection } = request.into_inner();
+        let server = Name::new(server).map_err(|error| Status::invalid_argument(format!("server: {error}")))?;
+        Ok(Response::new(self.core.inspect(&server, inspection.unwrap_or_default()).await))
+    }
+
+    async fn inspect_port(
+        &self,
+        request: Request<InspectPortRequest>,
+    ) -> Result<Response<InspectPortResponse>, Status> {
+        let state = self.core.frames.port_state(&request.get_ref().device);
+        Ok(Response::new(InspectPortResponse { state: state.map(|it| it.to_string()).unwrap_or_default() }))
+    }
+
+    async fn count_drops(&self, request: Request<CountDropsRequest>) -> Result<Response<CountDropsResponse>, Status> {
+        Ok(Response::new(self.core.count_drops(AdapterId(request.get_ref().adapter))))
+    }
+}

@@ -1,0 +1,20 @@
+//! The check of a change against the running servers (rule 12: look before acting).
+//!
+//! ```text
+//!   change ──preview──▶ impact ──inspect servers and ports──▶ disruptions ──▶ none blocks: commit
+//!                                                                         ├─▶ a release is blocked: record it as pending
+//!                                                                         └─▶ another change is blocked: refuse it
+//! ```
+//!
+//! The director that receives a call runs the check. It asks the agents each time instead of relying on their periodic
+//! reports, because a script mounts a disk and moves its profile within milliseconds.
+
+mod assess;
+mod guard;
+mod impact;
+mod inspect;
+mod pending;
+
+pub use guard::{Checked, GuardError};
+pub use inspect::InspectionEndpoint;
+pub(crate) use pending::release_when_safe;

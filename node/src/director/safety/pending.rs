@@ -1,0 +1,91 @@
+//! Pending releases. The leader checks each one periodically, and begins it when nothing blocks it.
+
+use std::time::Duration;
+
+use futures::future::join_all;
+use tokio::time::{Instant, sleep};
+use twinrail_proto::domain::{Name, PendingRelease, Profile, Revision};
+use twinrail_proto::grpc::v1::Disruption;
+use twinrail_raft_store::state::{Operation, Versioned};
+
+use super::assess::Mode;
+use super::impact::Impact;
+use super::inspect::HEARS_ALL_WITHIN;
+use crate::director::calls::cluster::Cluster;
+
+/// Each check makes a server look through its mounts and processes.
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+/// For one check, through every director if necessary.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
+
+struct Pending {
+    profile: Name,
+    server: Name,
+    revision: Revision,
+    release: PendingRelease,
+    impact: Impact,
+}
+
+impl Pending {
+    fn of(profile: &Versioned<Profile>) -> Option<Self> {
+        let binding = profile.value.binding.as_ref()?;
+        let release = binding.pending.clone()?;
+        let impact = Impact::of_release(&profile.value, release.to.as_ref());
+        let (server, revision) = (binding.server.clone(), profile.modified);
+        Some(Self { profile: profile.value.name.clone(), server, revision, release, impact })
+    }
+}
+
+pub(crate) async fn release_when_safe(cluster: Cluster) {
+    let (core, mut leads_since) = (cluster.core(), Instant::now());
+    loop {
+        sleep(CHECK_EVERY).await;
+        if !core.leads() || !core.reaches_majority() {
+            leads_since = Instant::now();
+            continue;
+        }
+        let mut pending: Vec<Pending> = core.state.read().profiles().values().filter_map(Pending::of).collect();
+        // After an outage of the rails, a silent server may only be slower to come back than the directors.
+        pending.retain(|it| core.hears(&it.server) || leads_since.elapsed() >= HEARS_ALL_WITHIN);
+        join_all(pending.into_iter().map(|it| cluster.release_if_safe(it))).await;
+    }
+}
+
+impl Cluster {
+    /// What the profile's pending release is waiting for.
+    pub(crate) async fn blockers_of(&self, profile: &Name, deadline: Instant) -> Vec<Disruption> {
+        let Some(pending) = self.core().state.read().profiles().get(profile).and_then(Pending::of) else {
+            return Vec::new();
+        };
+        // A forced release waits for a flush, which only a flushing inspection reports.
+        self.blockers(&pending, pending.release.force, deadline).await
+    }
+
+    async fn release_if_safe(&self, pending: Pending) {
+        if !self.blockers(&pending, true, Instant::now() + CHECK_TIMEOUT).await.is_empty() {
+            return;
+        }
+        let Pending { profile, revision, release, .. } = pending;
+        // The revision keeps a release that was cancelled meanwhile from beginning.
+        let operation =
+            Operation::ReleaseProfile { profile: profile.clone(), to: release.to, if_match: Some(revision) };
+        if let Ok(Ok(_)) = self.core().propose(self.core().own_command(operation)).await {
+            tracing::info!(%profile, "a pending release is no longer blocked, and begins");
+        }
+    }
+
+    async fn blockers(&self, pending: &Pending, flush: bool, deadline: Instant) -> Vec<Disruption> {
+        let force = pending.release.force;
+        // The target first: inspecting an idle disk opens it exclusively, which could make a `mount` fail.
+        let moves = pending.impact.servers.values().find_map(|it| it.moves.as_ref());
+        if let Some(moves) = moves.filter(|_| !force) {
+            let blockers = self.assess_target(moves, deadline).await;
+            if !blockers.is_empty() {
+                return blockers;
+            }
+        }
+        let mut disruptions = self.assess(&pending.impact, Mode { flush, force, deadline }).await;
+        disruptions.retain(|it| it.blocking);
+        disruptions
+    }
+}

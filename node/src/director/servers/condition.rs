@@ -1,0 +1,96 @@
+//! The state, paths and problems of each server, as this director sees them.
+
+use twinrail_datapath::Machine;
+use twinrail_proto::domain::{Name, Rail, ResourceKind, Server};
+use twinrail_proto::grpc::convert::{resource_name, write_rail};
+use twinrail_proto::grpc::v1::{Problem, Reason, ServerPath, ServerState};
+
+use crate::director::calls::cluster::Cluster;
+use crate::director::core::Core;
+use crate::reason::problem;
+
+impl Core {
+    /// Whether a path to the server is up. The agent's stream outlasts a power cut by many seconds; paths do not.
+    pub fn hears(&self, server: &Name) -> bool {
+        self.links.paths().borrow().alive(&Machine::Server(server.clone()))
+    }
+}
+
+/// None of these reads the replicated state, so the caller may hold it.
+impl Cluster {
+    pub fn server_state(&self, Server { name: server, machine_id, .. }: &Server) -> ServerState {
+        let core = self.core();
+        if machine_id.is_none() {
+            ServerState::Unclaimed
+        } else if !core.hears(server) {
+            ServerState::Offline
+        } else if core.agents.attached(server) && self.paths_down(server).is_empty() {
+            ServerState::Online
+        } else {
+            ServerState::Degraded
+        }
+    }
+
+    pub fn server_paths(&self, server: &Name) -> Vec<ServerPath> {
+        let path = |(director, rail, up)| ServerPath {
+            director: resource_name(ResourceKind::Director, &director),
+            rail: write_rail(rail).into(),
+            up,
+        };
+        self.paths_of(server).into_iter().map(path).collect()
+    }
+
+    pub fn server_problems(&self, server: &Server) -> Vec<Problem> {
+        let (core, name) = (self.core(), &server.name);
+        let former = server.renamed_from.as_ref().map(|it| {
+            let text = format!(
+                "its machine has `name = \"{it}\"` in its configuration still, which goes on working: write `name = \"{name}\"` \
+                 there and restart its agent; until then no other server can be called '{it}'"
+            );
+            problem(Reason::OldNameInConfiguration, text)
+        });
+        let open = (core.security.mode.has_keys() && core.agents.is_open(name)).then(|| {
+            let text = format!("its agent is open: `twinrail token create --server {name}`, then `twinrail server join` there, and restart it");
+            problem(Reason::AgentInsecure, text)
+        });
+        let copy = core.claims.copy_of(name).map(|text| problem(Reason::ServerCopied, text));
+        let contact =
+            server.machine_id.as_ref().and_then(|_| self.contact_problem(name).or_else(|| self.path_problem(name)));
+        [former, contact, open, copy].into_iter().flatten().chain(core.agents.problems(name)).collect()
+    }
+
+    /// Why this director has no current reports from the server.
+    pub fn contact_problem(&self, server: &Name) -> Option<Problem> {
+        let (core, own) = (self.core(), self.own());
+        let text = format!("the agent of server {server} is not attached to director {own}");
+        if !core.hears(server) {
+            let text = format!("{text}, and the server does not answer: check its power, its agent and its cables");
+            return Some(problem(Reason::ServerOffline, text));
+        }
+        (!core.agents.attached(server))
+            .then(|| problem(Reason::AgentNotAttached, format!("{text}: see `twinrail server status` there")))
+    }
+
+    fn path_problem(&self, server: &Name) -> Option<Problem> {
+        let down: Vec<String> =
+            self.paths_down(server).iter().map(|(director, rail)| format!("{director} on rail {rail}")).collect();
+        (!down.is_empty()).then(|| problem(Reason::PathDown, format!("no path to {}", down.join(", "))))
+    }
+
+    /// Paths to a director that is off are not the server's problem.
+    fn paths_down(&self, server: &Name) -> Vec<(Name, Rail)> {
+        let runs = |director: &Name| director == self.own() || self.core().control.is_alive(director);
+        let down = self.paths_of(server).into_iter().filter(|(director, _, up)| !up && runs(director));
+        down.map(|(director, rail, _)| (director, rail)).collect()
+    }
+
+    fn paths_of(&self, server: &Name) -> Vec<(Name, Rail, bool)> {
+        let core = self.core();
+        let reported = if core.hears(server) { core.agents.paths(server) } else { Vec::new() };
+        if !reported.is_empty() {
+            return reported;
+        }
+        let (paths, machine) = (core.links.paths().borrow(), Machine::Server(server.clone()));
+        Rail::ALL.map(|rail| (core.own.clone(), rail, paths.up(&machine, rail))).into()
+    }
+}
