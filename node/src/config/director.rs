@@ -11,7 +11,7 @@ use super::rail::check_rails;
 use super::security::{DirectorSecurity, Mode, folder};
 use super::{
     CarrierSetting, Check, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, check_cluster,
-    check_directors,
+    check_directors, check_path,
 };
 
 /// `twinrail director --config FILE`.
@@ -173,6 +173,10 @@ impl DirectorConfig {
 impl Check for DirectorConfig {
     fn check(&self) -> Result<(), Problem> {
         check_cluster(&self.cluster)?;
+        check_path("data_dir", Some(&self.data_dir))?;
+        check_path("security.dir", self.security.as_ref().and_then(|it| it.dir.as_deref()))?;
+        check_path("listen.socket", self.listen.socket.as_deref())?;
+        check_path("trial.flight_recorder", self.trial.flight_recorder.as_deref())?;
         check_rails(self.rail, &self.verbs)?;
         check_directors(self.directors.iter().map(|it| (&it.name, Some(it.id), it.rail_a, it.rail_b)))?;
         let Some(own) = self.own() else {

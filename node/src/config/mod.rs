@@ -184,6 +184,18 @@ fn check_cluster(cluster: &str) -> Result<(), Problem> {
     Name::new(cluster).map(|_| ()).map_err(|error| Problem::new("cluster", error.to_string()))
 }
 
+/// A leading `~` is refused, not expanded: a service and an operator's shell can have different home directories, and
+/// a `data_dir` that depends on the user would look like a lost store.
+pub(crate) fn check_path(field: &str, path: Option<&Path>) -> Result<(), Problem> {
+    let Some(path) = path.filter(|it| it.as_os_str().as_encoded_bytes().starts_with(b"~")) else { return Ok(()) };
+    let path = path.display();
+    let problem = format!(
+        "`~` is not expanded in \"{path}\": write an absolute path. If files already exist in ./{path} below the working \
+         directory, move them there first"
+    );
+    Err(Problem::new(field, problem))
+}
+
 /// Names, ids and addresses in a list of directors must differ, and the list must have one to nine.
 fn check_directors<'a>(
     directors: impl ExactSizeIterator<Item = (&'a Name, Option<u64>, IpAddr, IpAddr)>,

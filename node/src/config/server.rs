@@ -8,7 +8,7 @@ use super::rail::check_rails;
 use super::security::{Mode, ServerSecurity, folder};
 use super::{
     CarrierSetting, Check, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, check_cluster,
-    check_directors,
+    check_directors, check_path,
 };
 
 /// `twinrail server --config FILE`.
@@ -142,6 +142,10 @@ impl ServerConfig {
 impl Check for ServerConfig {
     fn check(&self) -> Result<(), Problem> {
         check_cluster(&self.cluster)?;
+        check_path("state_dir", Some(&self.state_dir))?;
+        check_path("security.dir", self.security.as_ref().and_then(|it| it.dir.as_deref()))?;
+        check_path("vhba.run_dir", Some(&self.vhba.run_dir))?;
+        check_path("trial.flight_recorder", self.trial.flight_recorder.as_deref())?;
         check_rails(self.rail, &self.verbs)?;
         check_directors(self.directors.iter().map(|it| (&it.name, None, it.rail_a, it.rail_b)))?;
         self.mode().check(&self.rails)?;

@@ -107,3 +107,28 @@ fn a_missing_file_is_named() {
     let error = load::<DirectorConfig>(Path::new("/nonexistent.toml")).unwrap_err().to_string();
     assert!(error.contains("/nonexistent.toml"), "{error}");
 }
+
+#[test]
+fn a_path_that_begins_with_a_tilde_is_refused() {
+    let server = std::fs::read_to_string("samples/server.toml").unwrap();
+    let with = |sample: &str, field: &str, path: &str| {
+        let mut file: toml::Table = sample.parse().unwrap();
+        let (table, key) = match field.split_once('.') {
+            Some((section, key)) => {
+                (file.entry(section).or_insert(toml::Table::new().into()).as_table_mut().unwrap(), key)
+            }
+            None => (&mut file, field),
+        };
+        table.insert(key.to_owned(), path.into());
+        file.to_string()
+    };
+    for field in ["data_dir", "security.dir", "listen.socket", "trial.flight_recorder"] {
+        let error = load_text::<DirectorConfig>(&with(&sample(), field, "~/x")).unwrap_err().to_string();
+        assert!(error.contains(&format!("{field}: `~` is not expanded")), "{error}");
+    }
+    for field in ["state_dir", "security.dir", "vhba.run_dir", "trial.flight_recorder"] {
+        let error = load_text::<ServerConfig>(&with(&server, field, "~anna/x")).unwrap_err().to_string();
+        assert!(error.contains(&format!("{field}: `~` is not expanded")), "{error}");
+    }
+    load_text::<DirectorConfig>(&with(&sample(), "data_dir", "./~/x")).unwrap();
+}
