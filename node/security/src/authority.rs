@@ -12,12 +12,11 @@ use ring::digest::{SHA256, digest};
 use ring::hmac;
 use ring::rand::SystemRandom;
 use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject;
 use time::OffsetDateTime;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::ParsedExtension;
 
-use crate::certificate::{BACKDATED, first_certificate, pem};
+use crate::certificate::{BACKDATED, all_certificates, first_certificate, pem};
 use crate::{Certificate, Kind, Principal, PrivateKey, PublicKey, Seconds, SecurityError, files, passphrase};
 
 /// Of certificates, unless a director's configuration says otherwise.
@@ -41,11 +40,19 @@ impl Fingerprint {
     pub fn of_pem(text: &str) -> Result<Self, SecurityError> {
         first_certificate(text).map(|it| Self::of(&it))
     }
+
+    /// Whether the directory has the certificate of a different CA.
+    pub fn conflicts_with(self, folder: &Path) -> bool {
+        let present = files::read(folder, files::CA_CERTIFICATE, |text| Ok(all_certificates(text))).unwrap_or_default();
+        !present.is_empty() && present.iter().all(|it| Self::of(it) != self)
+    }
 }
 
 pub struct Authority {
     issuer: Issuer<'static, KeyPair>,
     pub(crate) certificate: CertificateDer<'static>,
+    /// The issuers of an intermediate CA, ending with the root. Only standard clients need them.
+    chain: Vec<CertificateDer<'static>>,
     /// Its name, in DER.
     subject: Vec<u8>,
     /// When the CA's own certificate ends.
@@ -75,8 +82,10 @@ impl Authority {
     fn in_chain(text: &str, key: PrivateKey) -> Result<Self, SecurityError> {
         let public = key.public().der();
         let is_of_key = |der: &CertificateDer<'_>| parse(der).is_ok_and(|it| it.public_key().raw == public);
-        let found = CertificateDer::pem_slice_iter(text.as_bytes()).flatten().find(is_of_key);
-        Self::new(found.map_or_else(|| first_certificate(text), Ok)?, key)
+        let mut others = all_certificates(text);
+        let own = others.iter().position(is_of_key).map(|at| others.remove(at));
+        let authority = Self::new(own.map_or_else(|| first_certificate(text), Ok)?, key)?;
+        Ok(Self { chain: issuers(&authority.certificate, others), ..authority })
     }
 
     fn new(certificate: CertificateDer<'static>, key: PrivateKey) -> Result<Self, SecurityError> {
@@ -95,7 +104,7 @@ impl Authority {
                 params.key_identifier_method = KeyIdMethod::PreSpecified(id.0.into());
             }
         }
-        Ok(Self { issuer: Issuer::new(params, key.0), certificate, subject, not_after })
+        Ok(Self { issuer: Issuer::new(params, key.0), certificate, chain: Vec::new(), subject, not_after })
     }
 
     /// Why standard clients refuse its certificates. Twinrail's own programs look at neither.
@@ -130,17 +139,18 @@ impl Authority {
         files::write(folder, files::CA_KEY, self.issuer.key().serialize_pem().as_bytes())
     }
 
+    /// The CA's certificate, followed by those of its issuers.
     pub fn certificate_pem(&self) -> String {
-        pem(&self.certificate)
+        std::iter::once(&self.certificate).chain(&self.chain).map(|it| pem(it)).collect()
     }
 
-    /// The certificate and the key.
+    /// The certificates and the key.
     pub fn secret_pem(&self) -> String {
         self.certificate_pem() + &self.issuer.key().serialize_pem()
     }
 
     pub fn from_secret_pem(text: &str) -> Result<Self, SecurityError> {
-        Self::new(first_certificate(text)?, PrivateKey::from_pem(text)?)
+        Self::in_chain(text, PrivateKey::from_pem(text)?)
     }
 
     /// For a backup.
@@ -214,6 +224,19 @@ impl Authority {
 
 fn parse(der: &[u8]) -> Result<X509Certificate<'_>, SecurityError> {
     x509_parser::parse_x509_certificate(der).map(|it| it.1).map_err(|_| SecurityError::NoCertificate)
+}
+
+/// The chain of issuers above `certificate`, in order. Unrelated candidates are dropped.
+fn issuers(certificate: &[u8], mut candidates: Vec<CertificateDer<'static>>) -> Vec<CertificateDer<'static>> {
+    let issued = |issuer: &[u8], child: &[u8]| match (parse(issuer), parse(child)) {
+        (Ok(issuer), Ok(child)) => issuer.subject().as_raw() == child.issuer().as_raw(),
+        _ => false,
+    };
+    let mut chain: Vec<CertificateDer<'static>> = Vec::new();
+    while let Some(at) = candidates.iter().position(|it| issued(it, chain.last().map_or(certificate, |last| last))) {
+        chain.push(candidates.remove(at));
+    }
+    chain
 }
 
 /// Each part behind its length, so that other parts never make the same octets.

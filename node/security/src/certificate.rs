@@ -161,6 +161,10 @@ pub(crate) fn first_certificate(text: &str) -> Result<CertificateDer<'static>, S
     CertificateDer::from_pem_slice(text.as_bytes()).map_err(|_| SecurityError::NoCertificate)
 }
 
+pub(crate) fn all_certificates(text: &str) -> Vec<CertificateDer<'static>> {
+    CertificateDer::pem_slice_iter(text.as_bytes()).flatten().collect()
+}
+
 pub(crate) fn pem(certificate: &[u8]) -> String {
     /// Makes the 64 characters of a line (RFC 7468).
     const LINE: usize = 48;

@@ -9,7 +9,7 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer};
 use rustls::sign::CertifiedKey;
 
-use crate::certificate::{first_certificate, pem};
+use crate::certificate::{all_certificates, first_certificate, pem};
 use crate::{Certificate, PublicKey, SecurityError, files};
 
 /// A P-256 key. It is made where it is used.
@@ -57,10 +57,11 @@ impl Credentials {
         files::read(folder, files::CERTIFICATE, |certificate| Self::new(folder, authority, key, certificate))
     }
 
-    /// Writes all three files. The certificates are in PEM.
+    /// Writes all three files. The certificates are in PEM. `authority` is the CA, followed by its issuers.
     pub fn create(folder: &Path, authority: &str, key: PrivateKey, certificate: &str) -> Result<Self, SecurityError> {
         let created = Self::new(folder, first_certificate(authority)?, key, certificate)?;
-        files::write(folder, files::CA_CERTIFICATE, pem(&created.authority).as_bytes())?;
+        let chain: String = all_certificates(authority).iter().map(|it| pem(it)).collect();
+        files::write(folder, files::CA_CERTIFICATE, chain.as_bytes())?;
         created.save()?;
         files::write(folder, files::KEY, created.key.0.serialize_pem().as_bytes())?;
         Ok(created)

@@ -2,7 +2,7 @@
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, fchown};
 use std::path::Path;
 
 use crate::SecurityError;
@@ -22,18 +22,43 @@ pub fn create_folder(folder: &Path) -> Result<(), SecurityError> {
     DirBuilder::new().recursive(true).mode(0o700).create(folder).map_err(cannot("create", folder))
 }
 
-/// The file is durable when this returns.
+/// Creates the directory, and writes and removes a test file in it. Call this before a step that cannot be repeated.
+pub fn check_writable(folder: &Path) -> Result<(), SecurityError> {
+    create_folder(folder)?;
+    let path = folder.join(format!("write-test.{}", std::process::id()));
+    _ = fs::remove_file(&path);
+    // Not empty: a full file system can still create an empty file.
+    let written = File::create_new(&path).and_then(|mut file| file.write_all(b"test").and_then(|()| file.sync_all()));
+    _ = fs::remove_file(&path);
+    written.map_err(cannot("write in", folder))
+}
+
+/// The file is durable when this returns. It keeps the owner and group of the file that it replaces.
 pub fn write(folder: &Path, name: &str, contents: &[u8]) -> Result<(), SecurityError> {
     create_folder(folder)?;
     let (path, unfinished) = (folder.join(name), folder.join(format!("{name}.{}.new", std::process::id())));
     _ = fs::remove_file(&unfinished);
     let written = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&unfinished).and_then(|mut file| {
+        keep_owner(&file, folder, &path)?;
         file.write_all(contents)?;
         file.sync_all()?;
         fs::rename(&unfinished, &path)?;
         File::open(folder)?.sync_all()
     });
     written.inspect_err(|_| _ = fs::remove_file(&unfinished)).map_err(cannot("write", &path))
+}
+
+fn keep_owner(new: &File, folder: &Path, replaced: &Path) -> io::Result<()> {
+    let Ok(old) = replaced.symlink_metadata() else { return Ok(()) };
+    // In a world-writable directory any user could create the file first, and so receive the key.
+    if folder.metadata()?.mode() & 0o002 != 0 {
+        return Ok(());
+    }
+    match fchown(new, Some(old.uid()), Some(old.gid())) {
+        // Only root can change the owner, and only to a user that its user namespace maps.
+        Err(error) if matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::InvalidInput) => Ok(()),
+        changed => changed,
+    }
 }
 
 /// An error of `parse` gets the file's path.

@@ -1,4 +1,4 @@
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -135,4 +135,40 @@ fn a_token_holds_for_its_ca_its_scope_and_its_time_and_not_when_altered() {
 fn a_ca_that_has_ended_is_named() {
     let ours = authority();
     assert_eq!((ours.flaw(now()), ours.flaw(ours.not_after + 1).is_some()), (None, true));
+}
+
+#[test]
+fn files_that_root_replaces_keep_their_owner() {
+    let (ours, folder) = (authority(), tempfile::tempdir().unwrap());
+    let paths = [files::CA_CERTIFICATE, files::CERTIFICATE, files::KEY].map(|it| folder.path().join(it));
+    let owners = || paths.each_ref().map(|it| it.metadata().map(|it| (it.uid(), it.gid())).unwrap());
+    let first = credentials(folder.path(), &ours, &ours, now());
+    paths.iter().for_each(|it| chown(it, Some(1_234), Some(5_678)).unwrap());
+    first.save().unwrap();
+    assert_eq!(owners(), [(1_234, 5_678); 3], "after a renewal");
+    credentials(folder.path(), &ours, &ours, now());
+    assert_eq!(owners(), [(1_234, 5_678); 3], "with a new key");
+    std::fs::set_permissions(folder.path(), PermissionsExt::from_mode(0o1777)).unwrap();
+    credentials(folder.path(), &ours, &ours, now());
+    assert_eq!(owners(), [(0, 0); 3], "any user may have created the old files here");
+}
+
+#[test]
+fn the_chain_of_an_intermediate_ca_reaches_other_directors_and_clients() {
+    let params = |name: &str| {
+        let mut params = rcgen::CertificateParams::default();
+        params.distinguished_name.push(rcgen::DnType::CommonName, name);
+        params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
+        params
+    };
+    let [root_key, key] = [(); 2].map(|()| PrivateKey::generate().unwrap().0);
+    let root = certificate::pem(params("root").self_signed(&root_key).unwrap().der());
+    let signed = params("fabric").signed_by(&key, &rcgen::Issuer::new(params("root"), root_key)).unwrap();
+    let (own, folder) = (certificate::pem(signed.der()), tempfile::tempdir().unwrap());
+    let unordered = format!("{root}{}{own}", authority().certificate_pem());
+    files::write(folder.path(), files::CA_CERTIFICATE, unordered.as_bytes()).unwrap();
+    files::write(folder.path(), files::CA_KEY, key.serialize_pem().as_bytes()).unwrap();
+    let joined = Authority::from_secret_pem(&Authority::read(folder.path()).unwrap().unwrap().secret_pem()).unwrap();
+    credentials(folder.path(), &joined, &joined, now());
+    assert_eq!(std::fs::read_to_string(folder.path().join(files::CA_CERTIFICATE)).unwrap(), own + &root);
 }

@@ -20,7 +20,7 @@ use crate::text::{age, full, or_nothing, short, time, word, yes};
 pub enum UserCommand {
     #[command(flatten)]
     Standard(Verb<v1::User>),
-    /// Writes a new key, its certificate and the CA's certificate for a user. The user's former key stops working.
+    /// Writes a new key, its certificate and the CA's certificate chain for a user. The user's former key stops working.
     Certificate {
         name: String,
         /// The folder for ca.crt, client.crt and client.key [default: ~/.config/twinrail]
@@ -110,7 +110,7 @@ async fn certify(session: &Session, name: &str, folder: &Path) -> Result<(), Fai
         return Err(Failure::Usage(format!("{} has {other}: name another folder by --dir", folder.display())));
     }
     if !session.dry_run() {
-        files::create_folder(folder).map_err(stopped)?;
+        files::check_writable(folder).map_err(stopped)?;
     }
     let key = PrivateKey::generate().map_err(stopped)?;
     let response =
