@@ -120,13 +120,17 @@ fn main() -> ExitCode {
             run_client(options, cli::Request::Server(command))
         }
         Command::Client(cli::Client::Cluster(cli::ClusterCommand::Recover { config, yes })) => {
-            exit_code(on_this_machine(&config, |config| director::recover(config, consent(&options, yes))))
+            exit_code(on_this_machine(&options, &config, |config| director::recover(config, consent(&options, yes))))
         }
         Command::Client(cli::Client::Cluster(cli::ClusterCommand::Backup { file, config, ca })) => {
-            exit_code(on_this_machine(&config, |config| director::back_up(config, &file, ca, options.dry_run())))
+            exit_code(on_this_machine(&options, &config, |config| {
+                director::back_up(config, &file, ca, options.dry_run())
+            }))
         }
         Command::Client(cli::Client::Cluster(cli::ClusterCommand::Restore { file, config, ca, yes })) => {
-            exit_code(on_this_machine(&config, |config| director::restore(config, &file, ca, consent(&options, yes))))
+            exit_code(on_this_machine(&options, &config, |config| {
+                director::restore(config, &file, ca, consent(&options, yes))
+            }))
         }
         Command::Client(command) => run_client(options, cli::Request::Client(command)),
         Command::Director(_) | Command::Server(_) => unreachable!("clap asks for --config or a verb"),
@@ -193,8 +197,9 @@ fn run_director(path: &Path) -> anyhow::Result<()> {
 
 /// What asks no cluster, but is about this machine's director.
 fn on_this_machine<'a, E>(
+    options: &cli::Options,
     path: &Path,
-    work: impl FnOnce(DirectorConfig) -> LocalBoxFuture<'a, Result<String, E>>,
+    work: impl FnOnce(DirectorConfig) -> LocalBoxFuture<'a, Result<director::Report, E>>,
 ) -> anyhow::Result<()>
 where
     E: std::error::Error + Send + Sync + 'static,
@@ -202,9 +207,16 @@ where
     say_damage();
     let config = config::load_director(path)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let done = runtime.block_on(work(config))?;
-    if !done.is_empty() {
-        println!("{done}");
+    let report = runtime.block_on(work(config))?;
+    let to_stderr = report.to_stderr;
+    let output = match options.format() {
+        cli::Format::Table => report.text,
+        cli::Format::Json => format!("{:#}", report.into_json()),
+    };
+    if to_stderr {
+        eprintln!("{output}");
+    } else {
+        println!("{output}");
     }
     Ok(())
 }

@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use anyhow::{Result, ensure};
+use serde_json::Value;
 use twinrail_chaos_tests::lab::Layout;
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
 use twinrail_chaos_tests::lab::scenario::{deploy_lines, eventually};
@@ -22,7 +23,13 @@ fn a_cluster_is_restored_from_a_backup() -> Result<()> {
         let backup = format!("cluster backup {} --config {}", file.display(), config("d2"));
         let restore = |file: &Path| format!("cluster restore {} --yes --config {}", file.display(), config("d3"));
         let cli = lab.cli("d2")?;
-        println!("{}", cli.run(&backup)?);
+        let stream =
+            format!("cluster backup - --ca-file {0}.ca --config {1} --output json", file.display(), config("d2"));
+        let script = format!("{} {stream} 2>&1 > {}", cli.program().display(), file.display());
+        let streamed: Value = serde_json::from_str(&lab.namespace("d2")?.script(&script)?)?;
+        ensure!(streamed["sizeBytes"] == file.metadata()?.len(), "standard output is not the backup alone: {streamed}");
+        let saved = cli.json(&backup)?;
+        ensure!(saved["caFile"] == format!("{}.ca", file.display()) && saved["revision"].is_string(), "{saved}");
         ensure!(std::fs::metadata(&file)?.permissions().mode() & 0o777 == 0o600, "others can read the SANs' secrets");
         cli.must_fail(&restore(&file), "the cluster is alive")?;
         cli.run_all(deploy_lines("later", "s2"))?;
@@ -37,8 +44,10 @@ fn a_cluster_is_restored_from_a_backup() -> Result<()> {
         })?;
         lose_store(lab, "d2")?;
         cli.must_fail(&restore.1, "is not a backup")?;
-        println!("{}", cli.run(&format!("{} --dry-run", restore.0))?);
-        println!("{}", cli.run(&restore.0)?);
+        ensure!(cli.json(&format!("{} --dry-run", restore.0))?["dryRun"] == true, "the dry run is not marked");
+        let restored = cli.json(&restore.0)?;
+        ensure!(restored["revision"] == saved["revision"], "{restored} is not {saved}");
+        ensure!(restored["quarantinedIdentities"]["macs"].as_u64() > Some(0), "{restored}");
         cli.must_fail(&restore.0, "there is a cluster's state")?;
         lab.start("d3")?;
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| cluster.leader() == "d3")?;

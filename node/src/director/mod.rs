@@ -47,6 +47,7 @@ pub use carrying::frame_path::FramePath;
 pub use error::DirectorError;
 pub use founding::backup::{TakeError, back_up};
 pub use founding::recover::{Consent, RecoverError, recover, restore};
+pub use founding::report::Report;
 pub use raft::RaftSettings;
 pub use raft::peers::Vote;
 pub use run::run;

@@ -11,6 +11,7 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::future::LocalBoxFuture;
 use futures::stream::{self, BoxStream};
+use serde_json::json;
 use tokio::time::Instant;
 use tonic::transport::Endpoint;
 use tonic::{Request, Response, Status};
@@ -22,6 +23,7 @@ use twinrail_proto::grpc::internal::v1::{Payload, ReadBackupRequest};
 use twinrail_raft_store::store::{Backup, BackupError};
 
 use super::ca_file::{CaFileError, Place};
+use super::report::Report;
 use crate::config::{DirectorConfig, INTERNAL_PORT};
 use crate::director::access::caller::Caller;
 use crate::director::access::start::{KeysError, read_keys};
@@ -83,13 +85,13 @@ pub enum TakeError {
     Write { file: String, source: io::Error },
 }
 
-/// Answers what is in the file; nothing where that went to standard output. `-` is standard output.
+/// Writes a backup to `file`. `-` is standard output.
 pub fn back_up(
     config: DirectorConfig,
     file: &Path,
     ca: CaFile,
     dry_run: bool,
-) -> LocalBoxFuture<'_, Result<String, TakeError>> {
+) -> LocalBoxFuture<'_, Result<Report, TakeError>> {
     Box::pin(async move {
         let security = read_keys(&config)?;
         let beside = Some(file).filter(|it| !is_stream(it));
@@ -98,10 +100,20 @@ pub fn back_up(
         let Revision(revision) = Backup::read(&contents)?.revision();
         let (cluster, name) = (&config.cluster, file.display().to_string());
         check_target(file).map_err(|source| TakeError::Write { file: name.clone(), source })?;
+        let ca_path = ca.as_ref().map(|(place, _)| place.path.as_path());
+        let to_stderr = is_stream(file) || ca_path.is_some_and(is_stream);
+        let fields = json!({
+            "cluster": cluster,
+            "revision": revision.to_string(),
+            "file": name,
+            "sizeBytes": contents.len(),
+            "caFile": ca_path.map(Path::to_string_lossy),
+            "dryRun": dry_run,
+        });
         if dry_run {
-            return Ok(format!(
-                "dry run, nothing was written: {name} would have cluster {cluster} at revision {revision}"
-            ));
+            let text =
+                format!("dry run, nothing was written: {name} would have cluster {cluster} at revision {revision}");
+            return Ok(Report::new(text, fields));
         }
         let written = if is_stream(file) { write_stream(file, &contents) } else { write_private(file, &contents) };
         written.map_err(|source| TakeError::Write { file: name.clone(), source })?;
@@ -115,11 +127,7 @@ pub fn back_up(
             written.map_err(|source| TakeError::Write { file: name.clone(), source })?;
             done += &format!(". {name} has the CA's key, encrypted: `restore` needs both files and the passphrase");
         }
-        if is_stream(file) {
-            eprintln!("{done}");
-            return Ok(String::new());
-        }
-        Ok(done)
+        Ok(Report { text: done, fields, to_stderr })
     })
 }
 

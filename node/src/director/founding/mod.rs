@@ -19,3 +19,4 @@ pub mod look_around;
 pub mod recover;
 pub mod rejoin;
 pub mod remembering;
+pub mod report;

@@ -7,6 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures::future::LocalBoxFuture;
+use serde_json::{Value, json};
 use tonic::transport::Endpoint;
 use twinrail_cli::CaFile;
 use twinrail_proto::domain::{Director, DirectorId, Name, api_address};
@@ -19,6 +20,7 @@ use super::backup::is_stream;
 use super::bootstrap::record;
 use super::ca_file::{CaFileError, Place};
 use super::living;
+use super::report::Report;
 use crate::clock::unix_millis;
 use crate::config::DirectorConfig;
 use crate::director::access::security::Security;
@@ -27,6 +29,8 @@ use crate::link::Dial;
 
 const ANSWERS_WITHIN: Duration = Duration::from_secs(3);
 const NEXT: &str = "Start it first, wait until `twinrail cluster show` says that it leads, and then start the others";
+const PROFILES_STAY: &str = "A profile that was moved or deployed later stays on the server that reports it; `twinrail cluster audit` \
+                             lists each one. Adapters return once all servers have reported, or 15 s after the first one has.";
 
 /// What was said to the question whether it shall be done.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,7 +78,7 @@ pub enum RecoverError {
 }
 
 /// Answers what to do next.
-pub fn recover(mut config: DirectorConfig, consent: Consent) -> LocalBoxFuture<'static, Result<String, RecoverError>> {
+pub fn recover(mut config: DirectorConfig, consent: Consent) -> LocalBoxFuture<'static, Result<Report, RecoverError>> {
     Box::pin(async move {
         let known = known_directors(&config.data_dir)?;
         config.follow_names(known.all.iter());
@@ -82,18 +86,22 @@ pub fn recover(mut config: DirectorConfig, consent: Consent) -> LocalBoxFuture<'
         let votes = usize::from(known.voters.contains(&own));
         refuse_where_enough_are_left(&config, &read_keys(&config)?.dial(), &known, votes).await?;
         let what = format!("the state in {}", config.data_dir.display());
+        let mut fields = common_fields(&config, &known.all, consent);
         if !agreed(&config, &what, &known.all, consent)? {
-            return Ok(would(&config, &what));
+            return Ok(Report::new(would(&config, &what), fields));
         }
         let survivor = go_on_alone(&config.data_dir, unix_millis())?;
-        Ok(format!(
+        fields["revision"] = survivor.revision.0.to_string().into();
+        fields["formerStore"] = survivor.kept.to_string_lossy().into();
+        let text = format!(
             "director {} has all changes up to revision {} and is a cluster of its own. {NEXT}, with an empty data_dir, or with their stores where \
-             these have no newer changes: they join it by themselves. Identities that they may have given away without it are not given again for a day. Its former store is in {}{}",
+             these have no newer changes: they join it by themselves. Identities that they may have given away without it are not given again for a day. Its former store is in {}.{}",
             config.name,
             survivor.revision.0,
             survivor.kept.display(),
-            moved(&config, &known.all)
-        ))
+            notes(&config, &known.all)
+        );
+        Ok(Report::new(text, fields))
     })
 }
 
@@ -103,7 +111,7 @@ pub fn restore(
     file: &Path,
     ca: CaFile,
     consent: Consent,
-) -> LocalBoxFuture<'_, Result<String, RecoverError>> {
+) -> LocalBoxFuture<'_, Result<Report, RecoverError>> {
     Box::pin(async move {
         let name = || file.display().to_string();
         let source = if file == Path::new("-") { Path::new("/dev/stdin") } else { file };
@@ -128,24 +136,60 @@ pub fn restore(
         backup.fits(&config.data_dir, &identity).map_err(unusable)?;
         let made = humantime::format_rfc3339_seconds(std::time::UNIX_EPOCH + Duration::from_millis(backup.last_at()));
         let what = format!("the backup in {}, whose last change is of {made},", name());
+        let mut fields = common_fields(&config, &known.all, consent);
+        fields["file"] = name().into();
+        fields["revision"] = backup.revision().0.to_string().into();
+        fields["lastChangeTime"] = made.to_string().into();
         if !agreed(&config, &what, &known.all, consent)? {
-            return Ok(would(&config, &what));
+            return Ok(Report::new(would(&config, &what), fields));
         }
         if let Some(keys) = &security.keys {
             keys.authority.write(&config.security_dir()).map_err(KeysError::from)?;
         }
         let restored = backup.restore(&config.data_dir, &identity, unix_millis()).map_err(unusable)?;
         let resting: Vec<String> = restored.resting.iter().map(|(pool, count)| format!("{count} of {pool}")).collect();
-        Ok(format!(
+        fields["quarantinedIdentities"] =
+            restored.resting.iter().map(|(pool, count)| (pool.as_str(), *count)).collect();
+        let text = format!(
             "director {} has all changes up to revision {} and is a cluster of its own. {NEXT}, with an empty data_dir: they join it by \
              themselves. What was changed after that is lost. \
-             Identities that may have been given away after it are not given again for a day: {}. Where more were, those may be given twice{}",
+             Identities that may have been given away after it are not given again for a day: {}. Where more were, those may be given twice.{}",
             config.name,
             restored.revision.0,
             if resting.is_empty() { "there are no pools".to_owned() } else { resting.join(", ") },
-            moved(&config, &known.all)
-        ))
+            notes(&config, &known.all)
+        );
+        Ok(Report::new(text, fields))
     })
+}
+
+fn common_fields(config: &DirectorConfig, known: &[Director], consent: Consent) -> Value {
+    json!({
+        "cluster": config.cluster,
+        "director": config.name.as_str(),
+        "dataDir": config.data_dir.to_string_lossy(),
+        "addressUpdates": address_updates(config, known),
+        "dryRun": consent == Consent::DryRun,
+    })
+}
+
+/// The lines that follow the summary of a recovery or a restore.
+fn notes(config: &DirectorConfig, known: &[Director]) -> String {
+    let mut notes = format!("\n{PROFILES_STAY}");
+    if config.mode().has_keys() {
+        notes += "\nA director that has lost the CA waits for a token: run `twinrail token create --director NAME` here, and \
+                  `twinrail director join --config FILE` there.";
+    }
+    let commands = address_updates(config, known);
+    if !commands.is_empty() {
+        notes += &format!(
+            "\n[[directors]] in {}'s configuration and the state have different addresses. Where the configuration is right, tell the cluster as soon \
+             as it leads, and before you start the others:\n  {}",
+            config.name,
+            commands.join("\n  ")
+        );
+    }
+    notes
 }
 
 fn security_with(config: &DirectorConfig, authority: Option<Authority>) -> Result<Security, KeysError> {
@@ -191,25 +235,17 @@ async fn refuse_where_enough_are_left(
 }
 
 /// What is left to do where the configuration has other addresses than the state: both are out of date now and then, so an operator decides.
-fn moved(config: &DirectorConfig, known: &[Director]) -> String {
+fn address_updates(config: &DirectorConfig, known: &[Director]) -> Vec<String> {
     let listed = config.directors.iter().map(record);
     let elsewhere = listed.filter(|listed| {
         let same = |it: &Director| it.rails == listed.rails && it.api_address == listed.api_address;
         known.iter().any(|it| it.name == listed.name && !same(it))
     });
-    let commands: String = elsewhere
+    elsewhere
         .map(|Director { name, rails, api_address, .. }| {
-            format!("\n  twinrail director update {name} --rail-a {} --rail-b {} --api {api_address}", rails.a, rails.b)
+            format!("twinrail director update {name} --rail-a {} --rail-b {} --api {api_address}", rails.a, rails.b)
         })
-        .collect();
-    if commands.is_empty() {
-        return commands;
-    }
-    format!(
-        ".\n[[directors]] in {}'s configuration and the state have different addresses. Where the configuration is right, tell the cluster as soon \
-         as it leads, and before you start the others:{commands}",
-        config.name
-    )
+        .collect()
 }
 
 /// As the store or the backup knows them, and as the configuration does: one of them may be out of date.
@@ -243,7 +279,10 @@ fn agreed(config: &DirectorConfig, what: &str, all: &[Director], consent: Consen
 }
 
 fn would(config: &DirectorConfig, what: &str) -> String {
-    format!("dry run, nothing was changed: this would make {what} the state of cluster {}", config.cluster)
+    format!(
+        "dry run, nothing was changed: this would make {what} the state of cluster {}.\n{PROFILES_STAY}",
+        config.cluster
+    )
 }
 
 fn warn(config: &DirectorConfig, what: &str, all: &[Director]) {
@@ -262,6 +301,7 @@ fn warn(config: &DirectorConfig, what: &str, all: &[Director]) {
 }
 
 fn confirm(config: &DirectorConfig) -> Result<(), RecoverError> {
+    eprintln!("{PROFILES_STAY}");
     eprint!("The cluster's name, to go on: ");
     io::stderr().flush()?;
     let mut answer = String::new();
