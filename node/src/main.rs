@@ -98,7 +98,7 @@ fn main() -> ExitCode {
             exit_code(get_keys(&options, join::join_director(arguments)))
         }
         Command::Director(DirectorArguments { command: Some(DirectorVerb::CreateCa { config }), .. }) => {
-            exit_code(get_keys(&options, Box::pin(async move { join::create_ca(&config) })))
+            exit_code(get_keys(&options, join::create_ca(config)))
         }
         Command::Server(ServerArguments { command: Some(ServerVerb::Join(arguments)), .. }) => {
             exit_code(get_keys(&options, join::join_server(arguments)))

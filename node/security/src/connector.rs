@@ -1,6 +1,7 @@
 //! Connections to a director over TLS, for tonic's `connect_with_connector`.
 
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -13,7 +14,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use twinrail_proto::domain::api_address::API_PORT;
 
-use crate::{SecurityError, Trust};
+use crate::{Fingerprint, SecurityError, Trust};
 
 /// A connection with or without TLS.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -71,6 +72,17 @@ impl Connector {
         (self.report)(&uri, problem);
         Err(io::Error::other(problem))
     }
+}
+
+/// Whether a TLS server at this address presents a CA other than `own`; with `None`, any CA. Nothing but the handshake
+/// is sent. The answer is not authenticated, so it is only a reason to wait or to refuse.
+pub async fn presents_another_ca(address: SocketAddr, own: Option<Fingerprint>) -> bool {
+    let uri = format!("http://{address}").parse();
+    // No certificate has this hash.
+    let connector = Connector::new(Trust::Joining(own.unwrap_or(Fingerprint([0; 32]))));
+    let (Ok(connector), Ok(uri)) = (connector, uri) else { return false };
+    let Err(error) = connector.connect(uri).await else { return false };
+    error.get_ref().and_then(|it| it.downcast_ref()) == Some(&HandshakeError::OtherAuthority)
 }
 
 async fn tcp(uri: &Uri) -> io::Result<TcpStream> {

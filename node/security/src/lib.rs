@@ -22,7 +22,7 @@ mod token;
 
 pub use authority::{Authority, Fingerprint, LIFETIME};
 pub use certificate::{Certificate, DateError, Kind, Principal, PublicKey, Seconds, now};
-pub use connector::{Connector, HandshakeError, Stream};
+pub use connector::{Connector, HandshakeError, Stream, presents_another_ca};
 pub use credentials::{Credentials, PrivateKey};
 pub use error::SecurityError;
 pub use tls::{DirectorCertificate, Trust, acceptor, presented};

@@ -53,6 +53,11 @@ impl Learnt {
     }
 }
 
+/// Whether an agent with this state directory has been attached to a cluster.
+pub fn remembers_cluster(folder: &Path) -> bool {
+    folder.join(FILE).exists()
+}
+
 pub fn read(folder: &Path) -> Result<(Memory, Learnt), StateError> {
     let path = folder.join(FILE);
     let text = match std::fs::read(&path) {

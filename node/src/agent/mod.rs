@@ -30,6 +30,7 @@ mod vhba;
 pub(crate) use attach::LONGEST_RETRY;
 pub use error::AgentError;
 pub use holder::{run_holder, stop_holders};
+pub(crate) use memory::remembers_cluster;
 pub use run::{run, run_on};
 pub(crate) use state_dir::is_running;
 pub use status::{StatusError, Wait, show_status, wait_until_ready};

@@ -37,6 +37,7 @@ mod vhba;
 
 pub use access::caller::{Caller, Certified, Proof};
 pub use access::permit::Permit;
+pub(crate) use access::probe::{Membership, director_with_another_ca, membership};
 pub use access::security::{Refusal, Security};
 pub use assembly::{Director, Environment};
 pub use calls::cluster::{Cluster, StateRef};

@@ -8,6 +8,7 @@ use twinrail_security::{Authority, Kind, files};
 
 use super::redeem::{JoinError, TokenSource};
 use crate::config::{DirectorConfig, load_director};
+use crate::director::{Membership, director_with_another_ca, membership};
 
 #[derive(Args)]
 pub struct DirectorJoin {
@@ -30,7 +31,15 @@ pub fn join_director(arguments: DirectorJoin) -> LocalBoxFuture<'static, Result<
                 holder.name, holder.cluster, config.name, config.cluster
             )));
         }
-        files::create_folder(&folder)?;
+        if given.token.authority.conflicts_with(&folder) {
+            let issuer = &given.token.directors[0].0;
+            let problem = format!(
+                "the token is from director {issuer}, which has another CA. If {issuer} was reinstalled, run `twinrail token create \
+                 --director {issuer}` here and `twinrail director join` on {issuer}"
+            );
+            refuse_if_member(&config, &problem).await?;
+        }
+        files::check_writable(&folder)?;
         let had_one = folder.join(files::CA_KEY).exists();
         Authority::from_secret_pem(&given.redeem(Vec::new()).await?.authority)?.write(&folder)?;
         let next =
@@ -40,17 +49,45 @@ pub fn join_director(arguments: DirectorJoin) -> LocalBoxFuture<'static, Result<
 }
 
 /// For a cluster that has been open.
-pub fn create_ca(path: &Path) -> Result<String, JoinError> {
-    let config = secure(path)?;
-    let folder = config.security_dir();
-    if Authority::read(&folder)?.is_some() {
-        return Err(JoinError::Unfit(format!("{} has a CA already", folder.display())));
-    }
-    Authority::create(&config.cluster, &folder)?;
-    Ok(format!(
-        "{} has a new CA. Restart this director; then `twinrail token create --director NAME` lets each other one in",
-        folder.display()
-    ))
+pub fn create_ca(path: PathBuf) -> LocalBoxFuture<'static, Result<String, JoinError>> {
+    Box::pin(async move {
+        let config = secure(&path)?;
+        let folder = config.security_dir();
+        if Authority::read(&folder)?.is_some() {
+            return Err(JoinError::Unfit(format!("{} has a CA already", folder.display())));
+        }
+        let advice = format!(
+            "To get the cluster's CA, run `twinrail token create --director {}` on a director that has it, and `twinrail director \
+             join` here",
+            config.name
+        );
+        if let Some(other) = director_with_another_ca(&config, None).await {
+            let problem = format!("director {other} already has a CA. {advice}");
+            refuse_if_member(&config, &problem).await?;
+            eprintln!("warning: {problem}");
+        } else if folder.join(files::CA_CERTIFICATE).exists() {
+            let problem = format!("{} has a CA certificate without its key. {advice}", folder.display());
+            refuse_if_member(&config, &problem).await?;
+        }
+        Authority::create(&config.cluster, &folder)?;
+        Ok(format!(
+            "{} has a new CA. Restart this director; then `twinrail token create --director NAME` lets each other one in",
+            folder.display()
+        ))
+    })
+}
+
+/// With another CA a member would lose its peers and its servers. A director with an empty store has nothing to lose.
+async fn refuse_if_member(config: &DirectorConfig, problem: &str) -> Result<(), JoinError> {
+    let DirectorConfig { name, cluster, .. } = config;
+    let refusal = match membership(config).await? {
+        Membership::Empty => return Ok(()),
+        Membership::Member => format!("director {name} is a member of cluster {cluster}, and {problem}"),
+        Membership::Unknown => format!(
+            "director {name} may be a member of cluster {cluster} (its store is in use, and it does not answer), and {problem}"
+        ),
+    };
+    Err(JoinError::Unfit(format!("{refusal}. See \"A director has lost the CA\" in node/docs/recovery.md")))
 }
 
 fn secure(path: &Path) -> Result<DirectorConfig, JoinError> {

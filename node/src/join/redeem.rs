@@ -12,6 +12,7 @@ use tonic::transport::{Channel, Endpoint};
 use twinrail_proto::domain::Rail;
 use twinrail_proto::grpc::internal::v1::join_service_client::JoinServiceClient;
 use twinrail_proto::grpc::internal::v1::{JoinRequest, JoinResponse};
+use twinrail_raft_store::store::StoreError;
 use twinrail_security::{Connector, Fingerprint, Kind, SecurityError, Token, TokenError, Trust};
 
 use crate::config::{ConfigError, INTERNAL_PORT};
@@ -34,6 +35,8 @@ pub enum JoinError {
     /// What stands in the way, in words.
     #[error("nothing was changed: {0}")]
     Unfit(String),
+    #[error("nothing was changed: cannot check whether this director is a member of a cluster: {0}")]
+    Store(#[from] StoreError),
     #[error("no director of the token can be reached; tried{0}")]
     Unreached(String),
     #[error("the director refuses: {0}")]
@@ -72,7 +75,7 @@ impl TokenSource {
             }
             _ if io::stdin().is_terminal() => {
                 eprint!("token: ");
-                io::stdin().lock().read_until(b'\n', &mut octets).map_err(JoinError::Read)?;
+                octets = read_pasted(io::stdin().lock().take(MOST_READ)).map_err(JoinError::Read)?;
             }
             _ => _ = io::stdin().take(MOST_READ).read_to_end(&mut octets).map_err(JoinError::Read)?,
         }
@@ -85,6 +88,19 @@ impl TokenSource {
             Err(JoinError::OtherKind(token.principal.kind.word()))
         }
     }
+}
+
+/// Reads lines until they form a token. Two empty lines in a row end an incomplete token; one does not, because a
+/// terminal turns a pasted CR LF into two line breaks.
+fn read_pasted(mut terminal: impl BufRead) -> io::Result<Vec<u8>> {
+    let mut input = Vec::new();
+    while terminal.read_until(b'\n', &mut input)? > 0 {
+        if input.ends_with(b"\n\n\n") || Token::read(&String::from_utf8_lossy(&input)).is_ok() {
+            break;
+        }
+        eprint!("token (continued): ");
+    }
+    Ok(input)
 }
 
 impl Given {

@@ -50,10 +50,8 @@ pub fn join_server(arguments: ServerJoin) -> LocalBoxFuture<'static, Result<Stri
         };
         let config = config::parse_server(&path, &(present + &added))?;
         let folder = config.security_dir();
-        for folder in [path.parent().unwrap_or(&path), &config.state_dir] {
-            std::fs::create_dir_all(folder).map_err(cannot("create", folder))?;
-        }
-        files::create_folder(&folder)?;
+        refuse_another_ca(&config, &given.token)?;
+        check_writable(&config, &path, !added.is_empty())?;
         let key = PrivateKey::generate()?;
         let answer = given.redeem(key.public().der()).await?;
         _ = std::fs::remove_file(folder.join(files::RAIL_KEY));
@@ -71,6 +69,34 @@ pub fn join_server(arguments: ServerJoin) -> LocalBoxFuture<'static, Result<Stri
             path.display()
         ))
     })
+}
+
+/// With another CA an attached server would lose its directors, and its adapters with them.
+fn refuse_another_ca(config: &ServerConfig, token: &Token) -> Result<(), JoinError> {
+    let is_member = agent::remembers_cluster(&config.state_dir) || agent::is_running(&config.state_dir);
+    if !is_member || !token.authority.conflicts_with(&config.security_dir()) {
+        return Ok(());
+    }
+    Err(JoinError::Unfit(format!(
+        "this server belongs to a cluster, and the token is from a director with another CA. Create the token on a member of \
+         the server's cluster. Only if that cluster is gone for good: stop the agent, delete epochs.json in {}, and join again",
+        config.state_dir.display()
+    )))
+}
+
+/// Covers everything that is written after the token is spent: the keys, the agent's files and the configuration.
+fn check_writable(config: &ServerConfig, path: &Path, changes_config: bool) -> Result<(), JoinError> {
+    let parent = path.parent().unwrap_or(path);
+    for folder in [parent, &config.state_dir] {
+        std::fs::create_dir_all(folder).map_err(cannot("create", folder))?;
+    }
+    files::check_writable(&config.state_dir)?;
+    files::check_writable(&config.security_dir())?;
+    match (changes_config, path.exists()) {
+        (false, _) => Ok(()),
+        (true, true) => OpenOptions::new().append(true).open(path).map(drop).map_err(cannot("write", path)),
+        (true, false) => Ok(files::check_writable(parent)?),
+    }
 }
 
 fn cannot(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> JoinError {
@@ -100,6 +126,7 @@ fn what_is_missing(present: &ServerConfig, token: &Token, path: &Path) -> Result
 }
 
 fn new_configuration(token: &Token, state_dir: &Path) -> Result<String, JoinError> {
+    config::check_path("state_dir", Some(state_dir)).map_err(|it| JoinError::Unfit(it.problem))?;
     let state_dir = std::path::absolute(state_dir).map_err(cannot("find", state_dir))?;
     let (holder, state_dir) = (&token.principal, toml::Value::from(state_dir.display().to_string()));
     let mut text = format!("cluster = \"{}\"\nname = \"{}\"\nstate_dir = {state_dir}\n", holder.cluster, holder.name);

@@ -15,19 +15,25 @@ use crate::harness::in_lab;
 use crate::steps::{all_vote, lose_store, says};
 
 /// Without the lab's CA.
-fn start(lab: &mut Lab, director: &str) -> Result<()> {
+pub(super) fn start(lab: &mut Lab, director: &str) -> Result<()> {
     lab.start_with(director, |it| it["security"] = toml::Table::new().into())
 }
 
-fn join_directors(lab: &mut Lab) -> Result<Vec<String>> {
+/// Runs `director join` with a token from the director `issuer`, and returns the token's file.
+pub(super) fn join_director(lab: &Lab, name: &str, issuer: &str) -> Result<String> {
+    let (issuer, holder) = (lab.cli(issuer)?, format!("--director {name}"));
+    let token = eventually(ELECTS_WITHIN, "a token", || Ok(token_file(lab, &issuer, &holder).ok()))?;
+    lab.cli(name)?.run(&format!("director join --token-file {token} --config {}", configuration(lab, name)))?;
+    Ok(token)
+}
+
+pub(super) fn join_directors(lab: &mut Lab) -> Result<Vec<String>> {
     let (first, mut tokens) = (lab.cli("d1")?, Vec::new());
     for name in ["d2", "d3"] {
         start(lab, name)?;
         says(lab, name, "twinrail director join")?;
-        let token =
-            eventually(ELECTS_WITHIN, "a token", || Ok(token_file(lab, &first, &format!("--director {name}")).ok()))?;
+        let token = join_director(lab, name, "d1")?;
         let join = format!("director join --token-file {token} --config {}", configuration(lab, name));
-        lab.cli(name)?.run(&join)?;
         lab.cli(name)?.must_fail(&join, "used before")?;
         tokens.push(token);
     }
@@ -61,7 +67,7 @@ fn machines_join_by_tokens_a_backup_brings_the_ca_back_and_no_secret_is_told() -
         let restore = format!("cluster restore {run}/backup --yes --config {}", configuration(lab, "d1"));
         std::fs::write(lab.run_dir().join("wrong"), "another passphrase")?;
         lab.cli("d1")?.must_fail(&format!("{restore} --passphrase-file {run}/wrong"), "passphrase")?;
-        lab.cli("d1")?.run(&restore)?;
+        lab.cli("d1")?.run(&format!("{restore} --passphrase-file {run}/passphrase"))?;
         start(lab, "d1")?;
         join_directors(lab)?;
         cli.run("vnic create web-1/eth7 --lan prod --mac-pool macs")?;
@@ -117,6 +123,8 @@ fn an_organisations_own_ca_is_used() -> Result<()> {
         let anna = lab.create_user("d1", "anna", "viewer")?.display().to_string();
         lab.cli("s1")?.with_endpoint(&lab.endpoint("d1")?).run(&format!("lan list --credentials {anna}"))?;
         let verify = format!("openssl verify -CAfile {run}/root.crt -untrusted {anna}/ca.crt {anna}/client.crt");
-        lab.namespace("s1")?.script(&verify).map(drop)
+        lab.namespace("s1")?.script(&verify)?;
+        // Standard clients need the chain up to the root.
+        lab.namespace("s1")?.script(&format!("openssl verify -CAfile {anna}/ca.crt {anna}/client.crt")).map(drop)
     })
 }

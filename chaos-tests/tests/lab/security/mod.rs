@@ -3,6 +3,7 @@
 mod from_open;
 mod joining;
 mod ports;
+mod reinstalled;
 mod renewals;
 mod roles;
 

@@ -10,5 +10,6 @@ pub mod caller;
 pub mod join;
 pub mod listen;
 pub mod permit;
+pub mod probe;
 pub mod security;
 pub mod start;

@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use twinrail_security::{Authority, SecurityError, now};
 
+use super::probe::director_with_another_ca;
 use super::security::Security;
 use crate::config::DirectorConfig;
 use crate::log_throttle::LogThrottle;
@@ -18,19 +19,33 @@ pub enum KeysError {
     Missing(String),
 }
 
-/// `is_new`: the director's store is empty.
+/// `is_new`: the director's store is empty. The first director then creates a CA, unless another director already has
+/// one: in that case this machine was reinstalled, and it waits for a token like any other director.
 pub async fn wait_for_keys(config: &DirectorConfig, is_new: bool) -> Result<Security, KeysError> {
     let is_first = config.directors.iter().map(|it| it.id).min() == config.own().map(|it| it.id);
-    let throttle = LogThrottle::default();
+    let (throttle, mut has_ca) = (LogThrottle::default(), None);
     loop {
         match read_keys(config) {
-            Err(KeysError::Missing(_)) if is_new && is_first && !config.join => {
-                Authority::create(&config.cluster, &config.security_dir())?;
-                tracing::info!(
-                    "a new cluster has a new CA: `twinrail token create --director NAME` lets each other director in"
-                );
+            Err(KeysError::Missing(_)) if is_new && is_first && !config.join && has_ca.is_none() => {
+                has_ca = director_with_another_ca(config, None).await;
+                // `director join` may have run during the probe.
+                if has_ca.is_none() && Authority::read(&config.security_dir())?.is_none() {
+                    Authority::create(&config.cluster, &config.security_dir())?;
+                    tracing::info!(
+                        "created a CA, because no other director answers with one. In a new cluster, run `twinrail token create \
+                         --director NAME` here for each other director. If this machine was reinstalled, see node/docs/recovery.md"
+                    );
+                }
             }
             Err(KeysError::Missing(problem)) => {
+                let problem = has_ca.as_ref().map_or(problem, |other| {
+                    format!(
+                        "this director has no CA, and director {other} already has a CA. Run `twinrail token create --director {}` \
+                         there, and `twinrail director join --config FILE` here. If this machine was reinstalled, see \
+                         node/docs/recovery.md",
+                        config.name
+                    )
+                });
                 if throttle.due(&problem, Instant::now()) {
                     tracing::warn!("waiting: {problem}");
                 }
@@ -49,7 +64,8 @@ pub fn read_keys(config: &DirectorConfig) -> Result<Security, KeysError> {
     let Some(authority) = Authority::read(&folder)? else {
         return Err(KeysError::Missing(format!(
             "{} does not have the cluster's CA. Run `twinrail token create --director {}` on a director that has it, and `twinrail director \
-             join --config FILE` here. If no director has one yet: `twinrail director create-ca --config FILE`",
+             join --config FILE` here. Only if an open cluster is being secured and no director has a CA yet: `twinrail director \
+             create-ca --config FILE`",
             folder.display(),
             config.name
         )));

@@ -15,6 +15,7 @@ use twinrail_proto::grpc::internal::v1::raft_service_client::RaftServiceClient;
 use super::living;
 use super::rejoin::strangers;
 use crate::clock;
+use crate::director::access::probe::director_with_another_ca;
 use crate::director::core::SharedCore;
 use crate::director::raft::{self, RaftSetupError};
 use crate::link::LinkError;
@@ -27,6 +28,9 @@ const ANSWER_WITHIN: Duration = Duration::from_millis(500);
 /// From the first word of others to the cluster's name.
 const FOUNDED_WITHIN: Duration = Duration::from_secs(5);
 
+/// Each probe for another CA is a failed TLS handshake at a healthy director, so it is rare.
+const PROBE_CA_EVERY: Duration = Duration::from_secs(2);
+
 /// Servers that have lost their directors call again sooner than that.
 const SERVERS_CALL_WITHIN: Duration = Duration::from_millis(1_500);
 
@@ -36,6 +40,7 @@ pub(crate) async fn found_with_all(core: &SharedCore) -> Result<(), RaftSetupErr
     let started = Instant::now();
     // Others may have asked for its vote, though it belongs to none of them.
     let mut used_since = None;
+    let (mut other_ca, mut probed) = (None, started);
     while !core.founded() {
         if core.raft.is_initialized().await.unwrap_or(true)
             && used_since.get_or_insert_with(Instant::now).elapsed() < FOUNDED_WITHIN
@@ -43,7 +48,12 @@ pub(crate) async fn found_with_all(core: &SharedCore) -> Result<(), RaftSetupErr
             tokio::time::sleep(LOOK_EVERY).await;
             continue;
         }
-        let waits_for = match obstacle(core).await {
+        if let Some(keys) = core.security.keys.as_ref().filter(|_| probed.elapsed() >= PROBE_CA_EVERY) {
+            other_ca = director_with_another_ca(&core.config, Some(keys.authority.fingerprint())).await;
+            probed = Instant::now();
+            continue;
+        }
+        let waits_for = match obstacle(core, other_ca.as_ref()).await {
             None if first.name == core.own && used_since.is_none() => {
                 if started.elapsed() < SERVERS_CALL_WITHIN {
                     tokio::time::sleep_until(started + SERVERS_CALL_WITHIN).await;
@@ -68,7 +78,8 @@ pub(crate) async fn found_with_all(core: &SharedCore) -> Result<(), RaftSetupErr
 }
 
 /// What stands in the way of founding; None: all founders are there, nobody has a state, and no server knows of one.
-async fn obstacle(core: &SharedCore) -> Option<String> {
+/// `other_ca`: a director that presents another CA.
+async fn obstacle(core: &SharedCore, other_ca: Option<&Name>) -> Option<String> {
     for founder in core.config.directors.iter().filter(|it| it.id != core.own_id) {
         let name = &founder.name;
         match store_is_used(core, name).await {
@@ -84,17 +95,7 @@ async fn obstacle(core: &SharedCore) -> Option<String> {
             {
                 return Some(format!("director {name} refuses this one: {}. {LOST}", status.message()));
             }
-            Err(_) => {
-                let token = core
-                    .security
-                    .keys
-                    .as_ref()
-                    .map(|_| format!("; if it lacks the CA: `twinrail token create --director {name}`"));
-                let token = token.unwrap_or_default();
-                return Some(format!(
-                    "all its directors must be there, and director {name} does not answer{token}. {LOST}"
-                ));
-            }
+            Err(_) => return Some(why_unreachable(core, name, other_ca)),
         }
     }
     let unlisted = strangers(core.config.directors.iter().map(|it| it.rails()));
@@ -110,6 +111,21 @@ async fn obstacle(core: &SharedCore) -> Option<String> {
         "server {server} remembers a cluster that no director has: is `data_dir` right, and its disk mounted? Where that cluster is gone for good \
          delete epochs.json in the `state_dir` of each server, and restart its agent"
     ))
+}
+
+fn why_unreachable(core: &SharedCore, founder: &Name, other_ca: Option<&Name>) -> String {
+    let silent = format!("all its directors must be there, and director {founder} does not answer");
+    match other_ca {
+        None if core.security.keys.is_none() => format!("{silent}. {LOST}"),
+        Some(other) => format!(
+            "director {other} has another CA. If that director is a member of the cluster, run `twinrail token create \
+             --director {}` there and `twinrail director join --config FILE` here, then restart this director. {LOST}",
+            core.own
+        ),
+        None => {
+            format!("{silent}; if it is new and waits for the CA: `twinrail token create --director {founder}`. {LOST}")
+        }
+    }
 }
 
 async fn store_is_used(core: &SharedCore, founder: &Name) -> Result<bool, LinkError> {

@@ -121,7 +121,8 @@ pub async fn ask_once(cluster: &str, directors: &[Director], dial: &Dial) -> Vec
     ask_all(cluster, directors, ANSWERS_AT_ONCE, dial).await
 }
 
-async fn ask_all(cluster: &str, directors: &[Director], within: Duration, dial: &Dial) -> Vec<Answer> {
+/// The same as [`ask_once`], with a timeout of the caller's choice.
+pub async fn ask_all(cluster: &str, directors: &[Director], within: Duration, dial: &Dial) -> Vec<Answer> {
     join_all(directors.iter().map(|it| ask_one(cluster, it, within, dial))).await
 }
 
