@@ -6,6 +6,7 @@ use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use twinrail_failover::Moment;
 use twinrail_proto::domain::{Name, Revision, UnixMillis};
+use twinrail_proto::grpc::v1::Problem;
 use twinrail_raft_store::raft::{Raft, Vote};
 use twinrail_raft_store::store::{Counters, StateView};
 
@@ -58,8 +59,8 @@ pub struct Core {
     pub claims: ClaimBook,
     /// What is wrong with this machine's rails, in words.
     pub rail_problems: Mutex<Vec<String>>,
-    /// What this director waits for before it belongs to a cluster, in words.
-    pub waits_for: Mutex<String>,
+    /// What this director waits for before it belongs to a cluster.
+    pub waits_for: Mutex<Problem>,
     /// Servers that hinder a founding.
     pub remembering: Remembering,
     /// Held while the voters of the Raft group change.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use twinrail_datapath::Machine;
 use twinrail_failover::{Health, Moment};
 use twinrail_proto::domain::{Name, Rail, ResourceKey, ResourceKind, Revision, Timing, UplinkState, join_portals};
-use twinrail_proto::grpc::v1::{Carrier, Security};
+use twinrail_proto::grpc::v1::{Carrier, Problem, Security};
 use twinrail_raft_store::state::State;
 
 use super::core::Core;
@@ -19,7 +19,7 @@ pub struct ClusterStatus {
     /// The director that says this.
     pub answered_by: Name,
     /// Before it belongs to a cluster.
-    pub waits_for: String,
+    pub waits_for: Problem,
     pub leader: Option<Name>,
     pub term: u64,
     pub applied: Revision,
@@ -103,7 +103,7 @@ impl Core {
             applied,
             timing: self.control.timing(),
             directors: self.director_statuses(),
-            waits_for: if self.founded() { String::new() } else { self.waits_for.lock().clone() },
+            waits_for: if self.founded() { Problem::default() } else { self.waits_for.lock().clone() },
             paths: self.path_statuses(),
         }
     }

@@ -153,11 +153,11 @@ impl State {
         &self.record.awaited_servers
     }
 
-    /// Whether a binding that began at `since` was lost with the newest history, and can still be adopted.
+    /// Whether a binding that began at `since` was lost in the last restore or recovery, and is newer than the one here.
     pub fn has_lost_binding(&self, profile: &Profile, since: Revision) -> bool {
         let after_branch = self.record.branches.last().is_some_and(|it| since > it.from);
         let is_newer = profile.binding.as_ref().is_none_or(|it| it.since < Some(since));
-        !self.record.awaited_servers.is_empty() && after_branch && is_newer
+        after_branch && is_newer
     }
 
     /// The revision as servers are told it.

@@ -8,12 +8,14 @@ use tokio::time::Instant;
 use twinrail_proto::domain::{AdminState, Director, DirectorId, Name, Rail};
 use twinrail_proto::grpc::internal::v1::ReadIndexRequest;
 use twinrail_proto::grpc::internal::v1::leader_service_client::LeaderServiceClient;
+use twinrail_proto::grpc::v1::Reason;
 use twinrail_raft_store::state::{Operation, Rejection, RejectionKind};
 
 use crate::config::InitialDirector;
 use crate::director::calls::cluster::Cluster;
 use crate::director::calls::message::{CallError, NotLeader};
 use crate::director::core::SharedCore;
+use crate::reason::problem;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// A cluster that is being founded needs less.
@@ -50,7 +52,7 @@ async fn probe(core: &SharedCore) -> Infallible {
     if core.config.join {
         let waits = "it is to join one. If it belonged to it before: is `data_dir` right, and its disk mounted? If it is new: `twinrail director add` \
                      on a director that belongs to the cluster. If most directors have lost their stores: node/docs/recovery.md";
-        waits.clone_into(&mut core.waits_for.lock());
+        *core.waits_for.lock() = problem(Reason::NotJoined, waits);
     }
     for rail in Rail::ALL.into_iter().cycle() {
         tokio::time::sleep(PROBE_EVERY).await;

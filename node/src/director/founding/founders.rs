@@ -11,6 +11,7 @@ use tonic::Code;
 use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::internal::v1::DescribeStoreRequest;
 use twinrail_proto::grpc::internal::v1::raft_service_client::RaftServiceClient;
+use twinrail_proto::grpc::v1::Reason;
 
 use super::living;
 use super::rejoin::strangers;
@@ -19,6 +20,7 @@ use crate::director::access::probe::director_with_another_ca;
 use crate::director::core::SharedCore;
 use crate::director::raft::{self, RaftSetupError};
 use crate::link::LinkError;
+use crate::reason::problem;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// Whoever sees a cluster that is not founded may have lost one.
@@ -68,9 +70,10 @@ pub(crate) async fn found_with_all(core: &SharedCore) -> Result<(), RaftSetupErr
             None => format!("director {} does that; it must not have `join = true`", first.name),
             Some(obstacle) => obstacle,
         };
-        if *core.waits_for.lock() != waits_for {
+        if core.waits_for.lock().text != waits_for {
             tracing::warn!("this director belongs to no cluster yet: {waits_for}");
-            *core.waits_for.lock() = waits_for;
+            let reason = if other_ca.is_some() { Reason::CaMismatch } else { Reason::NotBootstrapped };
+            *core.waits_for.lock() = problem(reason, waits_for);
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }

@@ -295,7 +295,7 @@ mod tests {
     fn changes_that_only_add_disrupt_nothing() {
         let nothing = (vec![], vec![]);
         assert_eq!(after(|vnic, _| vnic.settings.vlan = trunk(&[10, 20])), nothing);
-        assert_eq!(after(|vnic, _| vnic.settings.mtu = Mtu::try_from(9000).unwrap()), nothing);
+        assert_eq!(after(|vnic, _| vnic.settings.mtu = Mtu::try_from(9000_u32).unwrap()), nothing);
         assert_eq!(after(|vnic, vhba| (vnic.settings.qos, vhba.qos) = (Some(name("q")), Some(name("q")))), nothing);
         assert_eq!(after(|_, vhba| vhba.luns.mask.clear()), nothing);
         assert_eq!(after(|_, vhba| _ = vhba.luns.mask.insert(lun(3))), nothing);
@@ -306,7 +306,7 @@ mod tests {
         let changed = (vec![Reason::VnicChanged], vec![]);
         assert_eq!(after(|vnic, _| vnic.settings.vlan = trunk(&[20])), changed);
         assert_eq!(after(|vnic, _| vnic.settings.lan = name("test")), changed);
-        assert_eq!(after(|vnic, _| vnic.settings.mtu = Mtu::try_from(1400).unwrap()), changed);
+        assert_eq!(after(|vnic, _| vnic.settings.mtu = Mtu::try_from(1400_u32).unwrap()), changed);
         assert_eq!(after(|_, vhba| vhba.luns.mask = [lun(2)].into()), (vec![Reason::LunsRemoved], vec![vec![2]]));
         let removed = (vec![Reason::AdapterRemoved], vec![vec![]]);
         assert_eq!(after(|_, vhba| vhba.san = name("b")), removed);

@@ -51,7 +51,15 @@ pub async fn settle_bindings(core: &SharedCore, server: &Name, has: &[HeldAdapte
             Err(error) => return Err(Status::unavailable(error.to_string())),
         }
     }
+    let state = core.state.read();
+    for (profile, _) in reported(&state, has).iter().filter(|(name, (since, _))| is_lost(&state, name, *since)) {
+        tracing::warn!(%profile, %server, "this server reported too late after the restore, and loses the profile");
+    }
     Ok(())
+}
+
+fn is_lost(state: &State, profile: &Name, since: Revision) -> bool {
+    state.has_lost_binding(&state.profiles()[profile].value, since)
 }
 
 /// The changes that follow from a server's report, in order.
@@ -63,9 +71,7 @@ fn steps(state: &State, server: &Name, has: &[HeldAdapter], is_late: bool) -> Ve
         true => Some(None),
         false => (has_all && state.awaited_servers().contains(server)).then(|| Some(server.clone())),
     };
-    let lost = reported
-        .into_iter()
-        .filter(|(profile, (since, _))| state.has_lost_binding(&state.profiles()[profile].value, *since));
+    let lost = reported.into_iter().filter(|(profile, (since, _))| is_lost(state, profile, *since));
     let keep = |(profile, (since, renamed))| Operation::KeepBinding { profile, server: server.clone(), since, renamed };
     lost.map(keep).chain(done.map(|server| Operation::StopAwaiting { server })).collect()
 }

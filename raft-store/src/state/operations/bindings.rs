@@ -94,7 +94,8 @@ pub(super) fn keep(
 ) -> Result<(), Rejection> {
     draft.refer::<Server>(server, || "server".to_owned())?;
     let kept = draft.require::<Profile>(profile)?;
-    if !draft.base.has_lost_binding(kept, since) {
+    // Once assignments have gone out, another server may have written to the disks.
+    if draft.base.awaited_servers().is_empty() || !draft.base.has_lost_binding(kept, since) {
         return Ok(());
     }
     // A profile with one of the same device names must have left this server before this one came.
@@ -167,4 +168,68 @@ fn check_no_homes(draft: &Draft<'_>, profile: &Name, homes: &[HomeMove]) -> Resu
         Some(adapter) => Rejection::HomeWithoutServer { adapter: adapter_path(profile, adapter.kind, adapter.name) },
         None => Rejection::AdapterGone { adapter: step.adapter },
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use twinrail_proto::domain::{Lan, MacAddress, MacSource, RailAddresses, VnicSettings};
+
+    use super::*;
+    use crate::state::{Command, Operation, ProfileSpec, State, VnicSpec};
+
+    fn name(text: &str) -> Name {
+        Name::new(text).unwrap()
+    }
+
+    fn apply(state: &mut State, operation: Operation) {
+        let (actor, rules) = ("test".to_owned(), Command::NEWEST_RULES);
+        let command = Command { request_id: None, at: 1, actor, intent: 0, rules, operation };
+        state.apply(Revision(state.revision().0 + 1), &command).unwrap();
+        assert_eq!(state.validate(), Ok(()));
+    }
+
+    /// Restored from revision 9: `a` on s1 with a pending move to s3, and `b` on s2. Both have an eth0.
+    fn restored() -> State {
+        let mut state = State::default();
+        apply(&mut state, Operation::CreateLan(Lan { name: name("prod"), uplinks: Default::default() }));
+        for it in 1..=3 {
+            let rails = RailAddresses { a: [10, 1, 0, it].into(), b: [10, 2, 0, it].into() };
+            let (name, machine_id) = (name(&format!("s{it}")), it.to_string());
+            apply(&mut state, Operation::AttachServer { name, machine_id, rails, key: None });
+        }
+        for (number, profile, server) in [(1, name("a"), name("s1")), (2, name("b"), name("s2"))] {
+            let mac = MacSource::Fixed(MacAddress::from_u64(0x0200_0000_0000 + number).unwrap());
+            let vnics = [(name("eth0"), VnicSpec { settings: VnicSettings::on(name("prod")), mac })].into();
+            let spec = ProfileSpec { vnics, ..Default::default() };
+            apply(&mut state, Operation::CreateProfile { name: profile.clone(), spec });
+            apply(&mut state, Operation::BindProfile { profile, server, homes: Vec::new(), if_match: None });
+        }
+        let release = PendingRelease { to: Some(name("s3")), force: false };
+        apply(&mut state, Operation::DeferRelease { profile: name("a"), release, if_match: None });
+        state.branch_off(&name("d1"), "store", 1, 0);
+        state
+    }
+
+    /// The servers of `a` and `b` after these reports.
+    fn after(mut state: State, reports: &[(&str, &str, u64)]) -> String {
+        for &(profile, server, since) in reports {
+            let (profile, server, since) = (name(profile), name(server), Revision(since));
+            apply(&mut state, Operation::KeepBinding { profile, server, since, renamed: Renamed::default() });
+        }
+        let bindings = state.profiles().values().map(|it| it.value.binding.as_ref());
+        assert!(bindings.clone().flatten().all(|it| it.pending.is_none()));
+        bindings.map(|it| it.map_or("-", |it| it.server.as_str())).collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn after_a_restore_the_newest_reported_binding_wins() {
+        assert_eq!(after(restored(), &[("a", "s3", 9)]), "s1 s2", "older than the backup");
+        assert_eq!(after(restored(), &[("a", "s1", 20), ("a", "s3", 30)]), "s3 s2");
+        assert_eq!(after(restored(), &[("a", "s3", 30), ("a", "s1", 20)]), "s3 s2");
+        assert_eq!(after(restored(), &[("a", "s2", 20)]), "s2 -", "b has left s2");
+        assert_eq!(after(restored(), &[("a", "s2", 20), ("b", "s1", 30)]), "s2 s1", "exchanged");
+        let mut settled = restored();
+        apply(&mut settled, Operation::StopAwaiting { server: None });
+        assert_eq!(after(settled, &[("a", "s3", 30)]), "s1 s2", "too late");
+    }
 }
