@@ -56,7 +56,7 @@ fn leave_and_sigterm_flush_mounted_disks() -> Result<()> {
         let mount = mount_and_write(&storage.lab, link, "before-leave")?;
         storage.lab.stop("s1")?;
         storage.lab.cli("s1")?.run("server leave")?;
-        let after_leave = array_has(storage, "before-leave");
+        ensure!(array_has(storage, "before-leave"), "`server leave` lost the file");
         drop(mount);
 
         storage.lab.start("s1")?;
@@ -65,9 +65,21 @@ fn leave_and_sigterm_flush_mounted_disks() -> Result<()> {
         storage.lab.stop("s1")?;
         kill_process(storage.lab.holder("s1")?.context("no device daemon runs")?, Signal::TERM)?;
         wait_until(DONE_WITHIN, "the exit of the device daemon", || Ok(storage.lab.holder("s1")?.is_none()))?;
-        let after_sigterm = array_has(storage, "before-sigterm");
-        let warns = storage.lab.log("s1")?.contains("getxattr");
-        ensure!(after_leave && after_sigterm && !warns, "leave: {after_leave}, SIGTERM: {after_sigterm}, {warns}");
+        ensure!(array_has(storage, "before-sigterm"), "SIGTERM lost the file");
+        ensure!(!storage.lab.log("s1")?.contains("getxattr"), "the log warns of getxattr");
+        Ok(())
+    })
+}
+
+#[test]
+#[ignore = "waits for two flushes to give up: `make test-long` runs it"]
+fn leave_without_a_director_closes_the_disks_and_reports_the_loss() -> Result<()> {
+    with_device_node(|Storage { lab, .. }, link| {
+        let _mount = mount_and_write(lab, link, "lost")?;
+        lab.stop("s1")?;
+        lab.layout.director_names().iter().try_for_each(|name| lab.kill(name))?;
+        lab.cli("s1")?.must_fail("server leave", "no director serves it")?;
+        ensure!(!link.is_symlink(), "the link is left");
         Ok(())
     })
 }

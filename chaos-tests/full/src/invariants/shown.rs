@@ -88,7 +88,7 @@ mod tests {
         };
         ClusterStatus {
             answered_by: name("d1"),
-            waits_for: String::new(),
+            waits_for: Default::default(),
             leader: None,
             term: 1,
             applied: Revision(1),

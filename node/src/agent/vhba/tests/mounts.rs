@@ -3,6 +3,8 @@
 use std::fs::File;
 use std::os::unix::net::UnixStream;
 
+use rustix::process::{Pid, Signal, kill_process};
+
 use super::*;
 use crate::agent::vhba::usage::{Use, flush, uses};
 
@@ -122,6 +124,23 @@ fn a_detached_device_node_keeps_its_number_and_its_disk() {
     assert!(!reused, "another file got the number");
     disk.mounts.run("mount", &[link.to_str().unwrap(), &disk.mount_point]);
     assert_eq!(std::fs::read(disk.mounts.path(&disk.mount_point).join("file")).unwrap(), DATA);
+}
+
+#[test]
+fn a_pin_that_is_killed_is_replaced() {
+    let disk = Disk::new(3);
+    let link = disk.world.run_dir().join("web/fc0/lun0");
+    let pin = || {
+        let has_link = |pid: &String| {
+            let arguments = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
+            arguments.contains("twinrail-pin") && arguments.contains(link.to_str().unwrap())
+        };
+        stack::entries(Path::new("/proc")).find(has_link).and_then(|it| Pid::from_raw(it.parse().ok()?))
+    };
+    let first = pin().unwrap();
+    kill_process(first, Signal::KILL).unwrap();
+    until("another pin", || pin().filter(|it| *it != first));
+    assert_eq!(link.read_link().unwrap(), Path::new(&disk.lun.device));
 }
 
 /// The kernel does this at a device's last close, which never comes while the device is pinned.
