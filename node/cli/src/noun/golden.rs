@@ -182,6 +182,16 @@ fn a_cluster() {
         answered_by: "directors/d1".into(),
         losses_tolerated: 0,
         waits_for: String::new(),
+        waits_for_reason: 0,
+        server_counts: [(v1::ServerState::Online, 3), (v1::ServerState::Offline, 1)]
+            .map(|(state, servers)| v1::ServerCount { state: state.into(), servers })
+            .into(),
+        unhealthy_servers: vec![v1::ServerStatus {
+            server: "servers/s2".into(),
+            state: v1::ServerState::Offline.into(),
+            paths: vec![v1::ServerPath::default(); 2],
+            profiles: 1,
+        }],
     };
     insta::assert_snapshot!(describe(&cluster, now()));
 }
