@@ -37,7 +37,7 @@ mod vhba;
 
 pub use access::caller::{Caller, Certified, Proof};
 pub use access::permit::Permit;
-pub(crate) use access::probe::{Membership, director_with_another_ca, membership};
+pub(crate) use access::probe::director_with_another_ca;
 pub use access::security::{Refusal, Security};
 pub use assembly::{Director, Environment};
 pub use calls::cluster::{Cluster, StateRef};
@@ -47,6 +47,7 @@ pub use calls::message::{CallError, Intent, LeaderRequest, WatchError, new_reque
 pub use carrying::frame_path::FramePath;
 pub use error::DirectorError;
 pub use founding::backup::{TakeError, back_up};
+pub(crate) use founding::membership::{Membership, membership};
 pub use founding::recover::{Consent, RecoverError, recover, restore};
 pub use founding::report::Report;
 pub use raft::RaftSettings;

@@ -7,6 +7,7 @@
 //!   backup       the state as a file
 //!   recover      the one store that is left becomes a cluster, or a backup does; living: unless there is one
 //!   rejoin       the others take that cluster's state, where they lose nothing by it
+//!   membership   whether this machine has a member's store, before its CA is replaced
 //!   look_around  before a director leads: whether another cluster of its name is about to begin
 //! ```
 
@@ -16,6 +17,7 @@ mod ca_file;
 pub mod founders;
 pub mod living;
 pub mod look_around;
+pub mod membership;
 pub mod recover;
 pub mod rejoin;
 pub mod remembering;

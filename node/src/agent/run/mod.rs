@@ -1,5 +1,7 @@
 //! The agent from start to stop.
 
+mod reports;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -13,11 +15,8 @@ use twinrail_datapath::{Event, Machine, ServerConfig as DatapathConfig, ServerDa
 use twinrail_failover::agent::{Agent, Assignment, Effect, Refusal, Route};
 use twinrail_failover::ahead;
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses, Revision};
-use twinrail_proto::grpc::internal::v1::agent_message::Message;
-use twinrail_proto::grpc::internal::v1::{
-    AgentMessage, AttachRequest, DeviceReport, DirectorMessage, Released, device_report,
-};
-use twinrail_proto::grpc::v1::{Problem, Reason};
+use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMessage};
+use twinrail_proto::grpc::v1::Problem;
 use twinrail_storage::commands::initiator::Home;
 
 use super::attach::{Attacher, stay_attached};
@@ -32,14 +31,13 @@ use super::keys::Keys;
 use super::memory::{self, Learnt};
 use super::nics;
 use super::state_dir::{LINGERS, StateError, lock, machine_id};
-use super::status::{self, Facts, Status};
+use super::status;
 use super::table::server_table;
 use super::timing::AgentTiming;
 use super::vhba::{Assigned, Common};
 use crate::config::{CarrierSetting, ServerConfig, rail_kinds, rails_config};
 use crate::link::{Identity, Links, PathTable};
 use crate::problems::Problems;
-use crate::reason::{problem, texts};
 use crate::telemetry::error_text;
 use crate::ways::{self, Ways};
 use crate::{clock, stop};
@@ -442,60 +440,5 @@ impl Runner {
                 stream
             });
         }
-    }
-
-    fn machine_problems(&self) -> Vec<Problem> {
-        let rails = self.rails.iter().map(|text| (Reason::RailMisrouted, Some(text.clone())));
-        let others = [
-            (Reason::TimingOverridden, self.timing.overruled()),
-            (Reason::StateDirUnwritable, self.unwritten.clone()),
-            (Reason::DeviceDaemonHung, self.holder.problem()),
-            (Reason::DeviceDaemonOutdated, self.holder.too_old()),
-            (Reason::ClockSkew, self.keys.problem()),
-        ];
-        rails.chain(others).filter_map(|(reason, text)| Some(problem(reason, text?))).collect()
-    }
-
-    fn device_report(&self) -> DeviceReport {
-        let vnics = self.reported.iter().map(|(id, failed)| {
-            let Problem { reason, text } = failed.as_ref().or(self.disabled.get(id)).cloned().unwrap_or_default();
-            let carrier = self.carriers.of(*id);
-            device_report::Device { adapter: id.0, problem: text, reason, carrier, ..Default::default() }
-        });
-        let mut vhbas = self.holder.reports();
-        if self.holder.problem().is_some() {
-            vhbas.iter_mut().for_each(|it| it.set_reason(Reason::DeviceDaemonHung));
-        }
-        let problems = self.machine_problems();
-        DeviceReport { devices: vnics.chain(vhbas).collect(), rails: texts(&problems), problems }
-    }
-
-    fn status(&self, config: &ServerConfig) -> Status {
-        Status::of(&Facts {
-            config,
-            directors: &self.directors,
-            sessions: &self.attacher.sessions.lock(),
-            up: &self.up,
-            has: &self.learnt.has,
-            vhbas: self.assigned_vhbas.as_ref(),
-            homes: self.agent.routes().filter_map(|(id, route)| Some((id, route.home.clone()?))).collect(),
-            report: self.device_report(),
-        })
-    }
-
-    fn say(&self) {
-        let released = self.released.iter().map(|(profile, revision)| {
-            Message::Released(Released { profile: profile.to_string(), revision: revision.0 })
-        });
-        let devices = Message::Devices(self.device_report());
-        let messages = released.chain([devices]).map(|message| AgentMessage { message: Some(message) });
-        let messages: Vec<AgentMessage> = messages.collect();
-        self.said.send_if_modified(|said| {
-            let new = **said != messages;
-            if new {
-                *said = Arc::new(messages);
-            }
-            new
-        });
     }
 }

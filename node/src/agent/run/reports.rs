@@ -1,0 +1,69 @@
+//! What the agent reports: to the directors, and to `twinrail server status`.
+
+use std::sync::Arc;
+
+use twinrail_proto::grpc::internal::v1::agent_message::Message;
+use twinrail_proto::grpc::internal::v1::{AgentMessage, DeviceReport, Released, device_report};
+use twinrail_proto::grpc::v1::{Problem, Reason};
+
+use super::Runner;
+use crate::agent::status::{Facts, Status};
+use crate::config::ServerConfig;
+use crate::reason::{problem, texts};
+
+impl Runner {
+    fn machine_problems(&self) -> Vec<Problem> {
+        let rails = self.rails.iter().map(|text| (Reason::RailMisrouted, Some(text.clone())));
+        let others = [
+            (Reason::TimingOverridden, self.timing.overruled()),
+            (Reason::StateDirUnwritable, self.unwritten.clone()),
+            (Reason::DeviceDaemonHung, self.holder.problem()),
+            (Reason::DeviceDaemonOutdated, self.holder.too_old()),
+            (Reason::ClockSkew, self.keys.problem()),
+        ];
+        rails.chain(others).filter_map(|(reason, text)| Some(problem(reason, text?))).collect()
+    }
+
+    fn device_report(&self) -> DeviceReport {
+        let vnics = self.reported.iter().map(|(id, failed)| {
+            let Problem { reason, text } = failed.as_ref().or(self.disabled.get(id)).cloned().unwrap_or_default();
+            let carrier = self.carriers.of(*id);
+            device_report::Device { adapter: id.0, problem: text, reason, carrier, ..Default::default() }
+        });
+        let mut vhbas = self.holder.reports();
+        if self.holder.problem().is_some() {
+            vhbas.iter_mut().for_each(|it| it.set_reason(Reason::DeviceDaemonHung));
+        }
+        let problems = self.machine_problems();
+        DeviceReport { devices: vnics.chain(vhbas).collect(), rails: texts(&problems), problems }
+    }
+
+    pub(super) fn status(&self, config: &ServerConfig) -> Status {
+        Status::of(&Facts {
+            config,
+            directors: &self.directors,
+            sessions: &self.attacher.sessions.lock(),
+            up: &self.up,
+            has: &self.learnt.has,
+            vhbas: self.assigned_vhbas.as_ref(),
+            homes: self.agent.routes().filter_map(|(id, route)| Some((id, route.home.clone()?))).collect(),
+            report: self.device_report(),
+        })
+    }
+
+    pub(super) fn say(&self) {
+        let released = self.released.iter().map(|(profile, revision)| {
+            Message::Released(Released { profile: profile.to_string(), revision: revision.0 })
+        });
+        let devices = Message::Devices(self.device_report());
+        let messages = released.chain([devices]).map(|message| AgentMessage { message: Some(message) });
+        let messages: Vec<AgentMessage> = messages.collect();
+        self.said.send_if_modified(|said| {
+            let new = **said != messages;
+            if new {
+                *said = Arc::new(messages);
+            }
+            new
+        });
+    }
+}
