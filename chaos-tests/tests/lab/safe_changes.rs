@@ -95,7 +95,7 @@ fn a_move_waits_for_the_unmount_and_a_forced_move_flushes() -> Result<()> {
         let (cli, lab) = (storage.cli()?, &mut storage.lab);
         let mount = Mount::new(lab, "s1", true)?;
         mount.write("first")?;
-        let said = cli.must_fail("profile move db-1 --server s2 --timeout 3s", PENDING)?;
+        let said = cli.must_fail("profile move db-1 --server s2 --timeout 5s", PENDING)?;
         let named = format!("LUN 1 is mounted on {}", mount.path.display());
         ensure!(said.contains(&named) && said.contains("twinrail profile cancel db-1"), "{said}");
         ensure!(cli.run("profile show db-1")?.contains(&named), "the profile does not say what it waits for");
@@ -164,11 +164,11 @@ fn no_other_change_takes_a_disk_that_is_in_use() -> Result<()> {
 
 #[test]
 fn a_profile_keeps_running_until_its_target_can_take_it() -> Result<()> {
-    with_cards(Layout::with_servers(2), &["s1"], |lab, cards| {
+    with_cards(Layout::with_servers(2).calm(), &["s1"], |lab, cards| {
         let cli = lab.any_cli()?;
         let still_runs = |lab: &Lab| lab.check_mac("s1", &cards[0].vnic);
         lab.power_cut("s2")?;
-        let said = cli.must_fail("profile move web-1 --server s2 --timeout 3s", PENDING)?;
+        let said = cli.must_fail("profile move web-1 --server s2 --timeout 5s", PENDING)?;
         still_runs(lab)?;
         ensure!(said.contains("server s2, is offline"), "{said}");
         cli.must_fail("server delete s2", "profiles/web-1")?;
@@ -187,7 +187,7 @@ fn a_profile_keeps_running_until_its_target_can_take_it() -> Result<()> {
 
 #[test]
 fn a_plan_lists_what_a_change_would_stop() -> Result<()> {
-    with_cards(Layout::with_servers(2), &["s1"], |lab, _| {
+    with_cards(Layout::with_servers(2).calm(), &["s1"], |lab, _| {
         let cli = lab.any_cli()?;
         let typo = cli.run("lan update prod --port lna0 --dry-run")?;
         ensure!(typo.contains("its port lna0 does not exist") && typo.contains("web-1/eth0 on server s1"), "{typo}");

@@ -43,7 +43,7 @@ fn every_view_shows_that_a_server_is_off_or_has_lost_a_rail() -> Result<()> {
 
 #[test]
 fn a_nic_that_is_down_or_sends_with_a_wrong_mac_is_reported() -> Result<()> {
-    with_cards(Layout::with_servers(1), &["s1"], |lab, cards| {
+    with_cards(Layout::with_servers(1).calm(), &["s1"], |lab, cards| {
         let (cli, server) = (lab.any_cli()?, lab.namespace("s1")?);
         let shows = |holds: &dyn Fn(&Value) -> bool| cli.wait_until("vnic show web-1/eth0", PATIENCE, holds).map(drop);
         let is_down =

@@ -37,6 +37,10 @@ impl Core {
                 homes: self.control.world().homes_on(&self.state.read(), profile, server),
                 if_match: *if_match,
             }),
+            // A director that can read a pending release can read this too, also if it is off and cannot say so.
+            Intent::Apply(cancel @ Operation::CancelRelease { profile, .. }) if self.is_pending(profile) => {
+                Ok(cancel.clone())
+            }
             Intent::Apply(operation) => {
                 if let Operation::AttachServer { name, machine_id, rails, key: _ } = operation {
                     let path_table = self.links.paths().borrow().clone();
@@ -63,6 +67,11 @@ impl Core {
                 Ok(Operation::TransferLeadership { to: to.clone() })
             }
         }
+    }
+
+    fn is_pending(&self, profile: &Name) -> bool {
+        let state = self.state.read();
+        state.profiles().get(profile).and_then(|it| it.value.binding.as_ref()).is_some_and(|it| it.pending.is_some())
     }
 
     fn plan_move(

@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
-use twinrail_datapath::{Cause, Machine};
-use twinrail_proto::domain::{AdapterId, Name, Rail, UplinkState};
+use twinrail_datapath::Cause;
+use twinrail_proto::domain::{AdapterId, Name, UplinkState};
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::internal::v1::inspection_service_client::InspectionServiceClient;
 use twinrail_proto::grpc::internal::v1::inspection_service_server::InspectionService;
@@ -25,8 +26,9 @@ const OFF_AFTER: Duration = Duration::from_secs(3);
 pub(super) const HEARS_ALL_WITHIN: Duration = LONGEST_RETRY.saturating_mul(2);
 /// Longer than an agent takes for the slowest inspection.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(4);
-/// For a director to answer from what it has in memory.
-const DIRECTOR_TIMEOUT: Duration = Duration::from_millis(500);
+/// For a busy director to answer from what it has in memory. A call to a dead one ends with its paths.
+const DIRECTOR_TIMEOUT: Duration = Duration::from_secs(2);
+const CHECK_SILENCE_EVERY: Duration = Duration::from_millis(100);
 
 impl Cluster {
     /// Asks the server's agent, through another director if it is not attached to this one.
@@ -84,33 +86,28 @@ type Client = InspectionServiceClient<Channel>;
 
 impl Core {
     async fn inspect(&self, server: &Name, inspection: Inspection) -> InspectServerResponse {
-        let mut findings = Vec::new();
-        let contact = if !self.hears(server) || !self.agents.attached(server) {
-            if self.is_off(server) { Contact::Off } else { Contact::Recent }
-        } else if inspection.disks.is_empty() && inspection.device_names.is_empty() {
-            Contact::Inspected
-        } else {
-            match tokio::time::timeout(AGENT_TIMEOUT, self.agents.inspect(server, inspection)).await {
-                Ok(Ok(result)) => {
-                    findings = result.findings;
-                    Contact::Inspected
-                }
-                Ok(Err(contact)) => contact,
-                Err(_) => Contact::NoAnswer,
+        let falls_silent = async {
+            while self.hears(server) {
+                sleep(CHECK_SILENCE_EVERY).await;
             }
+        };
+        let result = tokio::select! {
+            biased;
+            () = falls_silent => Err(Contact::Recent),
+            result = timeout(AGENT_TIMEOUT, self.agents.inspect(server, inspection)) => result.unwrap_or(Err(Contact::NoAnswer)),
+        };
+        let (contact, findings) = match result {
+            Ok(result) => (Contact::Inspected, result.findings),
+            Err(Contact::Recent) if self.is_off(server) => (Contact::Off, Vec::new()),
+            Err(contact) => (contact, Vec::new()),
         };
         InspectServerResponse { contact: contact.into(), findings }
     }
 
     fn is_off(&self, server: &Name) -> bool {
-        if self.state.read().servers().get(server).is_none_or(|it| it.value.machine_id.is_none()) {
-            return true;
-        }
-        let (paths, machine) = (self.links.paths().borrow().clone(), Machine::Server(server.clone()));
-        match Rail::ALL.into_iter().filter_map(|rail| paths.last_heard(&machine, rail)).max() {
-            Some(heard) => !paths.alive(&machine) && clock::now().since(heard) >= OFF_AFTER,
-            None => clock::now().since(self.started) >= HEARS_ALL_WITHIN,
-        }
+        let is_unclaimed = self.state.read().servers().get(server).is_none_or(|it| it.value.machine_id.is_none());
+        let never_heard = || clock::now().since(self.started) >= HEARS_ALL_WITHIN;
+        is_unclaimed || self.silence_of(server).map_or_else(never_heard, |it| it >= OFF_AFTER)
     }
 
     fn count_drops(&self, adapter: AdapterId) -> CountDropsResponse {

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tokio::time::{Instant, sleep};
-use twinrail_proto::domain::{Name, PendingRelease, Profile, Revision};
-use twinrail_proto::grpc::v1::Disruption;
+use twinrail_proto::domain::{Name, PendingRelease, Profile, ResourceKind, Revision};
+use twinrail_proto::grpc::convert::resource_name;
+use twinrail_proto::grpc::v1::{Disruption, Reason};
 use twinrail_raft_store::state::{Operation, Versioned};
 
 use super::assess::Mode;
@@ -57,8 +58,13 @@ impl Cluster {
         let Some(pending) = self.core().state.read().profiles().get(profile).and_then(Pending::of) else {
             return Vec::new();
         };
-        // A forced release waits for a flush, which only a flushing inspection reports.
-        self.blockers(&pending, pending.release.force, deadline).await
+        if !pending.release.force {
+            return self.blockers(&pending, false, deadline).await;
+        }
+        // A forced release waits for nothing else, and a read must not start a flush.
+        let text = format!("server {} is flushing its file systems", pending.server);
+        let resource = resource_name(ResourceKind::Server, &pending.server);
+        vec![Disruption { resource, reason: Reason::DiskFlushing.into(), text, blocking: true }]
     }
 
     async fn release_if_safe(&self, pending: Pending) {

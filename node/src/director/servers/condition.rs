@@ -1,18 +1,34 @@
 //! The state, paths and problems of each server, as this director sees them.
 
+use std::time::Duration;
+
 use twinrail_datapath::Machine;
 use twinrail_proto::domain::{Name, Rail, ResourceKind, Server};
 use twinrail_proto::grpc::convert::{resource_name, write_rail};
 use twinrail_proto::grpc::v1::{Problem, Reason, ServerPath, ServerState};
 
+use crate::clock;
 use crate::director::calls::cluster::Cluster;
 use crate::director::core::Core;
 use crate::reason::problem;
 
+/// A busy server misses a few hellos now and then. That moves no adapter, and must not block a change either.
+const SHORT_SILENCE: Duration = Duration::from_secs(1);
+
 impl Core {
-    /// Whether a path to the server is up. The agent's stream outlasts a power cut by many seconds; paths do not.
+    /// Whether the server answers on a rail. The agent's stream outlasts a power cut by many seconds; hellos do not.
     pub fn hears(&self, server: &Name) -> bool {
-        self.links.paths().borrow().alive(&Machine::Server(server.clone()))
+        self.silence_of(server).is_some_and(|it| it < SHORT_SILENCE)
+    }
+
+    /// For how long the server has been silent: zero while a path is up. None: this director has never heard it.
+    pub fn silence_of(&self, server: &Name) -> Option<Duration> {
+        let (paths, machine) = (self.links.paths().borrow(), Machine::Server(server.clone()));
+        if paths.alive(&machine) {
+            return Some(Duration::ZERO);
+        }
+        let heard = Rail::ALL.into_iter().filter_map(|rail| paths.last_heard(&machine, rail)).max()?;
+        Some(clock::now().since(heard))
     }
 }
 
