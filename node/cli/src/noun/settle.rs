@@ -53,8 +53,14 @@ fn is_pending(profile: &v1::Profile) -> bool {
     profile.binding.as_ref().is_some_and(|it| it.pending)
 }
 
+fn is_flushing<'a>(blockers: impl Iterator<Item = &'a v1::Disruption>) -> bool {
+    let mut blockers = blockers.peekable();
+    blockers.peek().is_some() && blockers.all(|it| it.reason() == v1::Reason::DiskFlushing)
+}
+
 /// Why a release is pending, and what to do about it.
-pub fn pending_text<'a>(profile: &v1::Profile, blockers: impl Iterator<Item = &'a v1::Disruption>) -> String {
+pub fn pending_text<'a>(profile: &v1::Profile, blockers: impl Iterator<Item = &'a v1::Disruption> + Clone) -> String {
+    let force = if is_flushing(blockers.clone()) { "" } else { "; to proceed now, repeat the command with --force" };
     let (name, binding) = (short(&profile.name), profile.binding.clone().unwrap_or_default());
     let change = if binding.target.is_empty() {
         "undeployment".to_owned()
@@ -64,7 +70,7 @@ pub fn pending_text<'a>(profile: &v1::Profile, blockers: impl Iterator<Item = &'
     let blockers: String = blockers.map(|it| format!("\n  {}", it.text)).collect();
     format!(
         "the {change} is pending, and profile {name} stays on server {} for now{blockers}\n\
-         It proceeds by itself as soon as it is safe. To cancel it, run `twinrail profile cancel {name}`; to proceed now, repeat the command with --force.",
+         It proceeds by itself as soon as it is safe. To cancel it, run `twinrail profile cancel {name}`{force}.",
         short(&binding.server)
     )
 }
@@ -111,7 +117,7 @@ async fn settle_adapter(
     adapter: Option<&str>,
     goal: &Goal,
 ) -> Result<v1::Profile, Failure> {
-    let end = Instant::now() + session.timeout();
+    let mut end = Instant::now() + session.timeout();
     let mut sure = matches!(goal, Goal::Nowhere);
     loop {
         let profile = look(session, name, adapter).await?;
@@ -123,6 +129,11 @@ async fn settle_adapter(
                 sleep(3 * LOOK_AGAIN).await;
             }
             Progress::Overtaken(problem) => return Err(Failure::NotInForce(problem)),
+            // A flush that makes progress may take longer than the timeout; the server gives up on one that stalls.
+            Progress::Missing(_) if profile.binding.as_ref().is_some_and(|it| is_flushing(it.blockers.iter())) => {
+                sleep(LOOK_AT_PENDING).await;
+                end = Instant::now() + session.timeout();
+            }
             Progress::Missing(_) if is_pending(&profile) && Instant::now() >= end => {
                 let blockers = profile.binding.iter().flat_map(|it| &it.blockers);
                 return Err(Failure::NotInForce(pending_text(&profile, blockers)));

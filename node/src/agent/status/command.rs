@@ -60,12 +60,17 @@ async fn status() -> Result<Status, StatusError> {
 }
 
 fn not_ready(status: &Status, profile: Option<&str>) -> Vec<String> {
-    if !status.assigned {
+    if !status.assigned || !status.directors.iter().any(|it| it.attached) {
+        let cause = if status.assigned {
+            "the agent is attached to no director"
+        } else {
+            "no director has sent an assignment yet"
+        };
         let directors = status
             .directors
             .iter()
             .filter_map(|it| Some(format!("director {}: {}", it.name, it.problem.as_ref()?.text)));
-        return ["no director has sent an assignment yet".to_owned()].into_iter().chain(directors).collect();
+        return [cause.to_owned()].into_iter().chain(directors).collect();
     }
     let adapters = || status.adapters.iter().filter(|it| profile.is_none_or(|profile| it.profile == profile));
     match profile {

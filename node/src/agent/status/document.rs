@@ -35,7 +35,7 @@ pub struct Status {
     pub cluster: String,
     /// A director has sent an assignment since the agent started. Until then `adapters` are those of the last run.
     pub assigned: bool,
-    /// Assigned, and all adapters are ready.
+    /// Assigned, attached to a director, and all adapters are ready.
     pub ready: bool,
     pub problems: Vec<Problem>,
     pub directors: Vec<Director>,
@@ -85,13 +85,14 @@ impl Status {
     pub fn of(facts: &Facts<'_>) -> Self {
         let adapters: Vec<Adapter> = facts.has.iter().map(|it| facts.adapter(it)).collect();
         let assigned = facts.vhbas.is_some();
+        let directors: Vec<Director> = facts.directors.keys().map(|it| facts.director(it)).collect();
         Self {
             server: facts.config.name.to_string(),
             cluster: facts.config.cluster.clone(),
             assigned,
-            ready: assigned && adapters.iter().all(|it| it.ready),
+            ready: assigned && directors.iter().any(|it| it.attached) && adapters.iter().all(|it| it.ready),
             problems: facts.report.problems.iter().map(|it| problem(it.reason(), &it.text)).collect(),
-            directors: facts.directors.keys().map(|it| facts.director(it)).collect(),
+            directors,
             adapters,
         }
     }

@@ -56,7 +56,7 @@ impl Cluster {
         }
         all.extend(self.findings(server, answer.findings));
         if let Some(cause) = unknown {
-            let text = format!("cannot check whether its disks are in use: {cause}");
+            let text = format!("cannot check whether its disks are in use, or flush them: {cause}");
             all.extend(vhbas().map(|it| self.on_adapter(it, server, Reason::DiskUseUnknown, &text, blocking)));
         }
         if let Some(moves) = &impact.moves {

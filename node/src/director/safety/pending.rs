@@ -82,9 +82,9 @@ impl Cluster {
 
     async fn blockers(&self, pending: &Pending, flush: bool, deadline: Instant) -> Vec<Disruption> {
         let force = pending.release.force;
-        // The target first: inspecting an idle disk opens it exclusively, which could make a `mount` fail.
+        // The periodic check asks the target first: inspecting an idle disk opens it exclusively, which could make a `mount` fail.
         let moves = pending.impact.servers.values().find_map(|it| it.moves.as_ref());
-        if let Some(moves) = moves.filter(|_| !force) {
+        if let Some(moves) = moves.filter(|_| flush && !force) {
             let blockers = self.assess_target(moves, deadline).await;
             if !blockers.is_empty() {
                 return blockers;
