@@ -35,6 +35,7 @@ mod rejection;
 mod restored;
 mod stored_resource;
 mod time;
+mod vocabulary;
 
 use std::collections::BTreeMap;
 
@@ -44,11 +45,12 @@ use twinrail_proto::domain::{
     San, Server, Template, Timing, UnixMillis, User, Wwn,
 };
 
-pub use command::{Command, Operation, ProfileSpec, VhbaSpec, VnicSpec, Vocabulary};
+pub use command::{Command, Operation, ProfileSpec, VhbaSpec, VnicSpec};
 pub use invariants::Violation;
 pub use outcome::{Applied, Audience, Change, Effect, Event, Outcome};
 pub use record::{AuditEntry, Branch, Former, RequestId, Versioned};
 pub use rejection::{Rejection, RejectionKind, Unfitness};
+pub use vocabulary::Vocabulary;
 
 use index::Index;
 use record::Record;
