@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::nemesis::invariants::Verdict;
+use twinrail_chaos_tests::nemesis::invariants::{self, Verdict};
 use twinrail_chaos_tests::nemesis::options::Options;
 use twinrail_chaos_tests::nemesis::run::run;
 
@@ -58,7 +58,9 @@ fn an_interrupted_run_writes_its_report() -> Result<()> {
     let report = folder.path().join("report.html");
     let mut chaos = Command::new(env!("CARGO_BIN_EXE_chaos"));
     chaos.args(["--seed", "2", "--faults", "pause", "--rounds", "50", "--beside-others", "--report"]).arg(&report);
-    chaos.stdout(Stdio::piped());
+    // Time limits are not judged while other tests share the machine.
+    let untimed = invariants::ALL.iter().map(|it| it.name).filter(|it| *it != "failover-time");
+    chaos.args(["--invariants", &untimed.collect::<Vec<_>>().join(",")]).stdout(Stdio::piped());
     let mut child = chaos.spawn()?;
     let lines = BufReader::new(child.stdout.take().context("no output")?).lines();
     let mut said = Vec::new();
@@ -70,7 +72,8 @@ fn an_interrupted_run_writes_its_report() -> Result<()> {
         }
     }
     let status = child.wait()?;
-    ensure!(status.code() == Some(130), "it ended with {status}: {said:?}");
+    said.retain(|line| !line.starts_with("held"));
+    ensure!(status.code() == Some(130), "it ended with {status}:\n{}", said.join("\n"));
     let page = std::fs::read_to_string(&report).context("no report")?;
     ensure!(page.contains("interrupted before its end") && page.contains("<svg"), "the report does not say so");
     Ok(())

@@ -161,7 +161,8 @@ fn a_write_that_waited_while_the_profile_was_elsewhere_fails() -> Result<()> {
         lab.kill("s1")?;
         let mut late = move_away_and_write(lab, &former)?;
         qemu_io(lab.namespace("s2")?, &nbd(&lab.export(&cli, 1)?), &["write -P 0x5a 0 64k", "flush"])?;
-        cli.run(&format!("profile move {PROFILE} --server s1 --no-wait"))?;
+        // Without --force, the move would wait for the agent of s1.
+        cli.run(&format!("profile move {PROFILE} --server s1 --no-wait --force"))?;
         cli.wait_until(&format!("profile show {PROFILE}"), DONE_WITHIN, |it| it["binding"]["server"] == "servers/s1")?;
         start_agent(lab)?;
         ensure!(!late.wait(DONE_WITHIN)?.success(), "the write has overwritten a newer one");

@@ -67,7 +67,9 @@ fn a_write_waits_during(change: impl FnOnce(&str) -> String) -> Result<()> {
         let mut writer = writer.stdout(Stdio::null()).spawn()?;
         let waits = |vhba: &Vhba| vhba.path.as_ref().is_some_and(|it| !["", "0"].contains(&it.held.as_str()));
         cli.wait_for_vhba(VHBA, REFUSED_WITHIN, waits)?;
-        cli.run(&change(&array.uri("other")))?;
+        let change = change(&array.uri("other"));
+        cli.must_fail(&change, "LUN 1 is in use by 1 NBD client")?;
+        cli.run(&format!("{change} --force"))?;
         array.power_on()?;
         writer.wait()?;
         let there = || Ok(lab.export(&cli, 1).ok());
