@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use twinrail_proto::domain::ResourceKind;
+use twinrail_proto::domain::{MacAddress, ResourceKind, Wwn};
 use twinrail_proto::grpc::v1;
 
 use super::failure::Failure;
@@ -58,15 +58,26 @@ pub fn pair(text: &str) -> Result<(String, String), String> {
     }
 }
 
-/// `FIRST-LAST`, where both ends are written alike and may hold hyphens themselves. For clap.
+/// `FIRST-LAST`, where the ends may contain hyphens themselves. For clap.
 pub fn range(text: &str) -> Result<(String, String), String> {
-    let expected = || "expected FIRST-LAST, both written alike, as 02:00:5e:00:00:00-02:00:5e:00:ff:ff".to_owned();
-    let middle = text.len() / 2;
-    let (first, last) = text.split_at_checked(middle).ok_or_else(expected)?;
-    match last.strip_prefix('-') {
-        Some(last) if first.len() == last.len() && !first.is_empty() => Ok((first.to_owned(), last.to_owned())),
-        _ => Err(expected()),
-    }
+    /// Far more than two WWNs with spaces around them.
+    const LONGEST: usize = 200;
+    let text = text.trim().trim_start_matches('[').trim_end_matches(']');
+    let separators = ["-", "\u{2013}", "\u{2014}", "..", " to "].into_iter().filter(|_| text.len() <= LONGEST);
+    let splits = separators.flat_map(|it| text.match_indices(it));
+    let mut splits = splits.map(|(at, separator)| (text[..at].trim(), text[at + separator.len()..].trim()));
+    let are_valid = |&(first, last): &(&str, &str)| {
+        first.parse::<MacAddress>().and(last.parse::<MacAddress>()).is_ok()
+            || first.parse::<Wwn>().and(last.parse::<Wwn>()).is_ok()
+    };
+    // Invalid ends of equal length are passed on, so that the error says what is wrong with them.
+    let ends = splits
+        .clone()
+        .find(are_valid)
+        .or_else(|| splits.find(|(first, last)| first.len() == last.len() && !first.is_empty()));
+    let (first, last) =
+        ends.ok_or("expected two MACs or two WWNs as FIRST-LAST, such as 02:00:5e:00:00:00-02:00:5e:00:ff:ff")?;
+    Ok((first.to_owned(), last.to_owned()))
 }
 
 impl Words {
@@ -173,13 +184,13 @@ mod tests {
     }
 
     #[test]
-    fn ranges_split_in_the_middle_however_they_are_written() {
-        for text in
-            ["020000000000-0200000000ff", "02:00:00:00:00:00-02:00:00:00:00:ff", "02-00-00-00-00-00-02-00-00-00-00-ff"]
-        {
-            let (first, last) = range(text).unwrap();
-            assert_eq!(first.len(), last.len());
-            assert!(last.ends_with("ff"), "{last}");
+    fn ranges_are_split_however_they_are_written() {
+        for first in ["020000000000", "02-00-00-00-00-00", "020000-000000", "2:0:0:0:0:0"] {
+            for last in ["02:00:00:00:00:ff", "02-00-00-00-00-ff", "0200.0000.00ff"] {
+                for separator in ["-", " - ", " \u{2013} ", "..", " to "] {
+                    assert_eq!(range(&format!(" [{first}{separator}{last}] ")), Ok((first.into(), last.into())));
+                }
+            }
         }
         for bad in ["", "-", "020000000000", "02:00-0200", "aü-b"] {
             assert!(range(bad).is_err(), "{bad}");

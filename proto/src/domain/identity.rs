@@ -18,7 +18,7 @@ pub struct Wwn(u64);
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IdentityError {
-    #[error("{0:?} is not a MAC address; write six hex octets, as 02:00:5e:10:00:01")]
+    #[error("{0:?} is not a MAC address; write six bytes in hex, as 02:00:5e:10:00:01")]
     MacSyntax(String),
     #[error("{0} has the group (multicast) bit set; an adapter needs a unicast address")]
     MacMulticast(String),
@@ -81,20 +81,23 @@ fn colons(octets: &[u8]) -> String {
     octets.iter().map(|octet| format!("{octet:02x}")).collect::<Vec<_>>().join(":")
 }
 
-/// Reads `N` hex octets, with one kind of separator between all of them (`:` or `-`) or between pairs (`.`, as switches write them), or
-/// none at all.
+/// As iSCSI, udev, sysfs and NVMe over Fibre Channel print them.
+const PREFIXES: [&str; 5] = ["naa.", "wwn-0x", "pn-0x", "nn-0x", "0x"];
+
+/// Reads `N` bytes in hex: in groups of equal size with one kind of separator, or byte by byte without leading zeros, as
+/// Solaris, macOS and AIX print them. A mix of padded and short bytes is a typing error.
 fn parse_octets<const N: usize>(text: &str) -> Option<[u8; N]> {
-    let separator = text.chars().find(|c| matches!(c, ':' | '-' | '.'));
-    let digits: String = match separator {
-        Some(separator) => {
-            let size = if separator == '.' { 4 } else { 2 };
-            let parts: Vec<&str> = text.split(separator).collect();
-            if parts.len() * size != 2 * N || parts.iter().any(|part| part.len() != size) {
-                return None;
-            }
-            parts.concat()
-        }
-        None => text.to_owned(),
+    let text = text.trim().to_ascii_lowercase();
+    let text = PREFIXES.iter().find_map(|prefix| text.strip_prefix(prefix)).unwrap_or(&text);
+    let separator = text.chars().find(|c| matches!(c, ':' | '-' | '.') || c.is_whitespace()).unwrap_or(':');
+    let groups: Vec<&str> = text.splitn(N + 1, separator).collect();
+    let is_unpadded = |it: &&str| it.len() == 1 || it.len() == 2 && !it.starts_with('0');
+    let digits: String = if groups.len() == N && groups.iter().all(is_unpadded) {
+        groups.iter().map(|it| format!("{it:0>2}")).collect()
+    } else if groups.iter().all(|it| it.len() == groups[0].len() && it.len() % 2 == 0) {
+        groups.concat()
+    } else {
+        return None;
     };
     if digits.len() != 2 * N || !digits.bytes().all(|b| b.is_ascii_hexdigit()) {
         return None;
@@ -117,9 +120,7 @@ impl FromStr for MacAddress {
 impl FromStr for Wwn {
     type Err = IdentityError;
     fn from_str(text: &str) -> Result<Self, IdentityError> {
-        // As iSCSI and udev write them.
-        let digits = ["naa.", "NAA.", "0x"].iter().find_map(|prefix| text.strip_prefix(prefix)).unwrap_or(text);
-        let octets = parse_octets(digits).ok_or_else(|| IdentityError::WwnSyntax(text.to_owned()))?;
+        let octets = parse_octets(text).ok_or_else(|| IdentityError::WwnSyntax(text.to_owned()))?;
         Self::new(u64::from_be_bytes(octets))
     }
 }
@@ -162,7 +163,7 @@ mod tests {
             ("02:00:00:00:00", IdentityError::MacSyntax("02:00:00:00:00".into())),
             ("02:00-00:00:00:01", IdentityError::MacSyntax("02:00-00:00:00:01".into())),
             ("0200:00:00:00:001", IdentityError::MacSyntax("0200:00:00:00:001".into())),
-            ("02.00.00.00.00.01", IdentityError::MacSyntax("02.00.00.00.00.01".into())),
+            ("02:00:00:00:00:1", IdentityError::MacSyntax("02:00:00:00:00:1".into())),
             ("+2:00:00:00:00:01", IdentityError::MacSyntax("+2:00:00:00:00:01".into())),
             ("", IdentityError::MacSyntax("".into())),
         ] {
@@ -181,6 +182,37 @@ mod tests {
         }
         assert!(matches!("60:01:43:80:00:00:00:01".parse::<Wwn>(), Err(IdentityError::WwnNaa(_, 6))));
         assert!(matches!("50:01".parse::<Wwn>(), Err(IdentityError::WwnSyntax(_))));
+    }
+
+    #[test]
+    fn every_common_notation_gives_the_same_identity() {
+        for text in [
+            "02-54-57-AA-00-0B",
+            "025457-aa000b",
+            "025457:aa000b",
+            "0254-57aa-000b",
+            "0254:57aa:000b",
+            "02.54.57.aa.00.0b",
+            "02 54 57 AA 00 0B",
+            "2:54:57:aa:0:b",
+            "2.54.57.aa.0.b",
+            "0x025457AA000B",
+            "\u{a0}02:54:57:aa:00:0b \r\n",
+        ] {
+            assert_eq!(text.parse::<MacAddress>().map(String::from), Ok("02:54:57:aa:00:0b".into()));
+        }
+        for text in [
+            "5001-4380-0000-00AB",
+            "50014380:000000ab",
+            "50014380 000000ab",
+            "50:1:43:80:0:0:0:ab",
+            "0X50014380000000AB",
+            "wwn-0x50014380000000ab",
+            "pn-0x50014380000000ab",
+            "\tNAA.50014380000000AB ",
+        ] {
+            assert_eq!(text.parse::<Wwn>().map(String::from), Ok("50:01:43:80:00:00:00:ab".into()));
+        }
     }
 
     proptest! {
