@@ -51,8 +51,10 @@ struct cell {
 	__u64 drops[CAUSES];
 };
 
-// The control words of the machine. ROOM is the longest frame that rail A carries whole; that of rail B follows.
-enum { LEASE_END, BYPASS, ROOM };
+// The control words of the machine.
+enum { LEASE_END, BYPASS };
+// The control word of a peer with the longest frame that fits one tunnel packet. The times of its beacons come before it.
+enum { ROOM = 4 };
 
 // Addresses as `struct bpf_tunnel_key` has them.
 struct address {
@@ -212,44 +214,7 @@ static __always_inline bool arrived(struct __sk_buff *skb, struct arrival *arriv
 	return true;
 }
 
-// The length of the IP and TCP headers; 0 if the frame is not TCP.
-static __always_inline __u32 tcp_headers(struct __sk_buff *skb)
-{
-	__u8 ip[10], offset;
-	if (bpf_skb_load_bytes(skb, ETH_HLEN, ip, sizeof ip))
-		return 0;
-	bool is_ipv4 = skb->protocol == bpf_htons(ETH_P_IP);
-	__u32 length = is_ipv4 ? (ip[0] & 15) * 4 : 40;
-	if ((is_ipv4 ? ip[9] : ip[6]) != IPPROTO_TCP || bpf_skb_load_bytes(skb, ETH_HLEN + length + 12, &offset, 1))
-		return 0;
-	return length + (offset >> 4) * 4;
-}
-
-// Makes TCP's segments smaller. Room that is added takes from their size; room that goes with FIXED_GSO does not give
-// it back. One call moves less than a page.
-static __always_inline bool shrink_segments(struct __sk_buff *skb, int by)
-{
-	for (int step = 0; step < 2 && by > 0; step++, by -= 4000) {
-		int room = by > 4000 ? 4000 : by;
-		if (bpf_skb_adjust_room(skb, room, BPF_ADJ_ROOM_MAC, 0))
-			return false;
-		bpf_skb_adjust_room(skb, -room, BPF_ADJ_ROOM_MAC, BPF_F_ADJ_ROOM_FIXED_GSO);
-	}
-	return by <= 0;
-}
-
-// Whether the frame, or each of its segments, fits into one packet of the rail, or could be made to fit.
-static __always_inline bool fit(struct __sk_buff *skb, __u32 room)
-{
-	const __u32 longest_headers = ETH_HLEN + TAG_LENGTH + 60 + 60;
-	if (!skb->gso_size)
-		return frame_length(skb) <= room;
-	if (skb->gso_size + longest_headers <= room)
-		return true;
-	__u32 tcp = tcp_headers(skb), udp = skb->protocol == bpf_htons(ETH_P_IP) ? 28 : 48;
-	int excess = ETH_HLEN + (skb->vlan_present ? TAG_LENGTH : 0) + (tcp ? tcp : udp) + skb->gso_size - room;
-	return excess <= 0 || (tcp && shrink_segments(skb, excess));
-}
+#include "mtu.h"
 
 // Where a frame goes in the tunnel. `rails` has a bit for each rail that works.
 struct departure {
@@ -257,7 +222,7 @@ struct departure {
 	__u16 epoch;
 };
 
-// Prepares a frame for the tunnel and counts it. The frames of one flow share a rail, so they stay in order.
+// Prepares a frame that fits the tunnel, and counts it. The frames of one flow share a rail, so they stay in order.
 static __always_inline bool address(struct __sk_buff *skb, struct cell *vnic, enum direction direction,
 				    struct departure to)
 {
@@ -272,12 +237,6 @@ static __always_inline bool address(struct __sk_buff *skb, struct cell *vnic, en
 	if (bpf_skb_set_tunnel_key(skb, &key, sizeof key, path->remote.is_ipv6 ? BPF_F_TUNINFO_IPV6 : 0) ||
 	    bpf_skb_set_tunnel_opt(skb, &policy, sizeof policy))
 		goto refused;
-	if (!fit(skb, machine_word(ROOM + rail))) {
-		struct cell *machine = cell_at(0);
-		if (machine)
-			__sync_fetch_and_add(&machine->fragmented, 1);
-		__sync_fetch_and_add(&vnic->fragmented, 1);
-	}
 	// A mark of the sender must not choose the route of the tunnel's packet.
 	skb->mark = 0;
 	count(vnic, direction, frame_length(skb));

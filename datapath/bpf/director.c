@@ -3,7 +3,7 @@
 //   rails ══ twr_director ── from_tunnel ──▶ port ══ LAN
 //                         ◀── from_port ───
 //
-// Frames that must wait, and frames for servers that do not use the tunnel, go to the engine in user space.
+// The user-space datapath gets frames that must wait, that do not fit a rail, or whose server does not use the tunnel.
 #define CELLS 32768
 #include "common.h"
 
@@ -134,7 +134,12 @@ static __always_inline bool is_here(struct found *it)
 	return it->following ? it->following & CHOSEN : !(it->vnic->flags & STANDBY);
 }
 
-static __always_inline bool is_tunnelled(struct found *it) { return it->following && it->vnic->flags & CARRY; }
+// Whether the frame reaches the vNIC through the tunnel. `has_tag`: on the LAN.
+static __always_inline bool is_tunnelled(struct __sk_buff *skb, struct found *it, bool has_tag)
+{
+	return it->following && it->vnic->flags & CARRY &&
+	       fits_tunnel(skb, it->cell, it->vnic->server, has_tag && it->vnic->flags & TRUNK);
+}
 
 static __always_inline bool is_tag(__be16 type)
 {
@@ -172,10 +177,11 @@ static __always_inline bool address_server(struct __sk_buff *skb, struct found *
 // The frame has the tag that it has on the LAN.
 static __always_inline int deliver(struct __sk_buff *skb, struct found *it)
 {
-	if (!is_tunnelled(it))
+	if (!is_tunnelled(skb, it, skb->vlan_present))
 		return to_user_space(skb, it->vnic->port);
 	if (!(it->vnic->flags & TRUNK) && skb->vlan_present && bpf_skb_vlan_pop(skb))
 		return drop(it->cell, RAIL_REFUSED);
+	clamp_mss(skb, room_to(it->vnic->server));
 	return address_server(skb, it) ? bpf_redirect(tunnel, 0) : TC_ACT_SHOT;
 }
 
@@ -227,7 +233,7 @@ static long flood_member(__u32 index, struct flood *flood)
 	flood->port = after.port;
 	if (slot == flood->sender || !is_here(&it))
 		return 0;
-	if (!is_tunnelled(&it)) {
+	if (!is_tunnelled(flood->skb, &it, flood->has_tag)) {
 		flood->needs_user_space = NEEDS_USER_SPACE;
 		return 0;
 	}
@@ -336,8 +342,8 @@ static __always_inline bool tag_for_lan(struct __sk_buff *skb, struct vnic *vnic
 // A redirect does not look at the port's MTU, and some drivers reset their queue at a longer frame.
 static __always_inline bool fits_port(struct __sk_buff *skb, __u32 port)
 {
-	__u32 *mtu = skb->gso_size || skb->len <= ETH_HLEN + SMALLEST_MTU ? 0 : bpf_map_lookup_elem(&mtus, &port);
-	return !mtu || skb->len <= ETH_HLEN + *mtu;
+	__u32 *mtu = skb->len <= ETH_HLEN + SMALLEST_MTU ? 0 : bpf_map_lookup_elem(&mtus, &port);
+	return !mtu || fits(skb, ETH_HLEN + *mtu, true);
 }
 
 SEC("classifier") int from_tunnel(struct __sk_buff *skb)

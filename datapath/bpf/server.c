@@ -29,12 +29,13 @@ SEC("classifier") int from_device(struct __sk_buff *skb)
 	struct vnic *vnic = bpf_map_lookup_elem(&by_device, &device);
 	struct cell *cell = vnic ? cell_at(vnic->slot) : 0;
 	__u64 way = cell ? cell->control[WAY] : 0;
-	if (!vnic || !cell || !(way & RAILS))
+	if (!vnic || !cell || !(way & RAILS) || !fits_tunnel(skb, cell, WAY_DIRECTOR(way), skb->vlan_present))
 		return to_user_space(skb, device);
 	// See src/server/further_macs.rs.
 	struct ethhdr ethernet;
 	if (vnic->further_macs && !bpf_skb_load_bytes(skb, 0, &ethernet, ETH_HLEN))
 		learn(station_at(vnic->adapter, vlan_of(skb), ethernet.h_source), 1);
+	clamp_mss(skb, room_to(WAY_DIRECTOR(way)));
 	struct departure to = { vnic->adapter, WAY_DIRECTOR(way), way & RAILS, WAY_EPOCH(way) };
 	return address(skb, cell, FROM_SERVER, to) ? bpf_redirect(tunnel, 0) : TC_ACT_SHOT;
 }

@@ -7,6 +7,7 @@ use twinrail_proto::rail::UDP_RAIL_PORT;
 use crate::rail::RailKind;
 use crate::rail::chaos::Faults;
 use crate::seal::Keyring;
+use crate::segments::kernel_accepts_udp_super_frames;
 use crate::tempo::Tempo;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +43,8 @@ pub struct RailsConfig {
     pub carrier: CarrierChoice,
     pub tempo: Tempo,
     pub keyring: Keyring,
+    /// If not, peers segment UDP super-frames before they send them here.
+    pub accepts_udp_super_frames: bool,
     /// Faults to inject, for tests of a real process.
     pub faults: Option<Faults>,
 }
@@ -56,6 +59,7 @@ impl RailsConfig {
             carrier: CarrierChoice::User,
             tempo: Tempo::default(),
             keyring: Keyring::default(),
+            accepts_udp_super_frames: kernel_accepts_udp_super_frames(),
             faults: None,
         }
     }

@@ -37,10 +37,9 @@ pub struct Traffic {
 }
 
 impl Counters {
-    /// Adds what the kernel's programs counted: the machine's drops and fragments, and all of each adapter.
-    pub(crate) fn add_kernel(&mut self, machine: (AdapterCounters, u64), adapters: Vec<(AdapterId, AdapterCounters)>) {
-        add_drops(&mut self.drops, machine.0.drops);
-        self.messages_fragmented += machine.1;
+    /// Adds what the kernel's programs counted: the machine's drops, and all of each adapter.
+    pub(crate) fn add_kernel(&mut self, machine: AdapterCounters, adapters: Vec<(AdapterId, AdapterCounters)>) {
+        add_drops(&mut self.drops, machine.drops);
         for (id, more) in adapters {
             let adapter = self.adapters.entry(id).or_default();
             for (sum, more) in [(&mut adapter.from_server, more.from_server), (&mut adapter.to_server, more.to_server)]

@@ -1,7 +1,9 @@
 //! A view of a frame's parts, wherever its octets are stored. The VLAN tag is kept beside the frame, so each
 //! destination gets the tag that it needs and no octets move in memory.
 
-use twinrail_proto::rail::{EthernetHeader, OFFLOAD_LENGTH, OffloadHeader, ParseError, VlanTag};
+use twinrail_proto::rail::{
+    ETHERNET_HEADER_LENGTH, EthernetHeader, OFFLOAD_LENGTH, OffloadHeader, ParseError, Segmentation, VlanTag,
+};
 
 use crate::arena::{Arena, Piece};
 use crate::head::Head;
@@ -57,6 +59,19 @@ impl FrameView {
 
     pub fn frame_length(&self, tagged: bool) -> usize {
         ADDRESSES_LENGTH + if tagged { 4 } else { 0 } + self.payload.len()
+    }
+
+    /// The length of the IP packets into which a super-frame is cut. None: it is a single frame.
+    pub fn segment_length(&self, arena: &Arena) -> Option<u32> {
+        let transport = usize::from(self.offload.checksum_start).max(ETHERNET_HEADER_LENGTH);
+        let header = match self.offload.segmentation {
+            Segmentation::None => return None,
+            Segmentation::Udp => 8,
+            _ if !self.offload.needs_checksum => 20,
+            _ => arena.piece(self.payload).get(transport - ADDRESSES_LENGTH + 12).map_or(0, |it| (it >> 4) * 4),
+        };
+        let segment = transport + usize::from(header) + usize::from(self.offload.segment_size);
+        Some((segment.min(self.frame_length(false)) - ETHERNET_HEADER_LENGTH) as u32)
     }
 
     /// The VLAN of the tag; 0 without one, and for a tag that gives a priority only.

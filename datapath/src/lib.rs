@@ -23,6 +23,7 @@ compile_error!("offload headers travel as the kernel writes them, and the rails 
 mod announcement;
 pub mod arena;
 mod cause;
+mod checksum;
 mod clock;
 mod config;
 mod counters;
@@ -42,13 +43,16 @@ mod lease;
 pub mod liveness;
 mod outbox;
 mod parts;
+mod path_mtu;
 mod peer;
+mod periodic;
 mod priority;
 mod prober;
 pub mod rail;
 mod rail_side;
 mod recorder;
 pub mod seal;
+mod segments;
 mod server;
 mod tempo;
 mod waiter;
@@ -59,7 +63,8 @@ pub use clock::Clock;
 pub use config::{CarrierChoice, Choose, DirectorConfig, RailsConfig, Role, ServerConfig};
 pub use counters::{AdapterCounters, Counters, Traffic};
 pub use director::{
-    Carry, DirectorAdapter, DirectorDatapath, DirectorTable, LONGEST_HOLD, LanPort, Pace, SteppedDirector,
+    Carry, DirectorAdapter, DirectorDatapath, DirectorTable, LONGEST_HOLD, LanPort, Pace, PortCondition,
+    SteppedDirector,
 };
 pub use edge::kernel::{mac_of, port_state};
 pub use error::{EdgeError, KernelError, Problem, PublishReport, StartError};
@@ -67,12 +72,16 @@ pub use event::{Event, Events};
 pub use kernel::{Carrier, remove_remnants};
 pub use lease::{Grant, Lease, Pause, StallGuard};
 pub use liveness::DownCause;
+pub use path_mtu::LowMtu;
 pub use peer::{Machine, PathState, Peer};
 pub use priority::Priority;
+pub use prober::DORMANT_HELLO_INTERVAL;
 pub use rail::Nanos;
 pub use recorder::{FlightRecord, RECORDS, Recorded, keep_flight_records, read_flight_records};
 pub use server::{Carried, ServerAdapter, ServerDatapath, ServerTable, SteppedServer};
 pub use tempo::Tempo;
-pub use twinrail_datapath_sys::monotonic_ns;
+pub use twinrail_datapath_sys::{
+    InterfaceAddress, device_of_address, interface_addresses, mark_control_stream, monotonic_ns,
+};
 pub use waiter::{Bell, Waiter};
 pub use way::{Detour, detour};

@@ -173,20 +173,7 @@ mod tests {
     }
 
     fn hello(hears: Option<u64>, going: bool) -> Hello {
-        let hears = hears.map(incarnation);
-        let tunnel = Default::default();
-        Hello {
-            sequence: 0,
-            interval_us: 0,
-            hears,
-            going,
-            director: false,
-            tunnel,
-            sent: 5,
-            echo: 0,
-            held_us: 0,
-            receives: 0,
-        }
+        Hello { hears: hears.map(incarnation), going, sent: 5, ..Hello::default() }
     }
 
     fn in_state(state: State) -> Liveness {

@@ -8,9 +8,10 @@
 
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use twinrail_proto::domain::Rail;
-use twinrail_proto::rail::{HEADER_LENGTH, Header, Kind, MAX_MESSAGE, RECORD_HEADER_LENGTH, SEAL_LENGTH};
+use twinrail_proto::rail::{HEADER_LENGTH, Header, Kind, MAX_MESSAGE, RECORD_HEADER_LENGTH, SEAL_LENGTH, next_record};
 
 use crate::Cause;
 use crate::arena::{Arena, Piece, Slot};
@@ -19,6 +20,7 @@ use crate::head::Head;
 use crate::peer::PeerTable;
 use crate::rail::{Nanos, Outgoing, RailSender, SendReport};
 use crate::seal::Keyring;
+use crate::segments::{is_udp_super_frame, split_udp};
 
 /// Records up to this size are copied into a common message: copying costs less than a datagram of their own.
 const PACK_LIMIT: usize = 4096;
@@ -37,6 +39,9 @@ pub(crate) struct Outbox {
     /// Which of them were opened in this turn.
     opened: Vec<usize>,
     tally: Arc<MachineTally>,
+    /// The record that is being segmented.
+    scratch: Vec<u8>,
+    flushed_at: Nanos,
 }
 
 #[derive(Clone, Copy)]
@@ -45,7 +50,7 @@ struct OpenMessage {
     length: usize,
     to: IpAddr,
     limit: u32,
-    /// It has a record without a frame: a server's choice.
+    /// Its records have no frames: they are a server's choices.
     control: bool,
 }
 
@@ -53,7 +58,17 @@ impl Outbox {
     /// `header`: as every message of this machine starts.
     pub fn new(header: Header, senders: [Box<dyn RailSender>; 2], tally: Arc<MachineTally>, keyring: Keyring) -> Self {
         let [header, sealed_header] = [Kind::Frames, Kind::Sealed].map(|kind| Header { kind, ..header }.encode());
-        Self { header, sealed_header, keyring, senders, open: Vec::new(), opened: Vec::new(), tally }
+        Self {
+            header,
+            sealed_header,
+            keyring,
+            senders,
+            open: Vec::new(),
+            opened: Vec::new(),
+            tally,
+            scratch: Vec::new(),
+            flushed_at: 0,
+        }
     }
 
     /// Makes room for the peers of a new table. Everything was flushed before.
@@ -65,6 +80,49 @@ impl Outbox {
 
     /// Queues a record: `record` is its header and the start of its body, `rest` the rest of its body.
     pub fn push(
+        &mut self,
+        arena: &mut Arena,
+        peers: &PeerTable,
+        path: (u32, Rail),
+        record: Head,
+        rest: Option<Piece>,
+    ) -> Result<(), Cause> {
+        let body = [&record.bytes()[RECORD_HEADER_LENGTH..], rest.map_or(&[], |it| arena.piece(it))];
+        if peers.entry(path.0).paths[path.1.index()].accepts_udp_super_frames.load(Relaxed)
+            || !body.into_iter().find(|it| !it.is_empty()).is_some_and(is_udp_super_frame)
+        {
+            return self.push_whole(arena, peers, path, record, rest);
+        }
+        let mut scratch = std::mem::take(&mut self.scratch);
+        scratch.clear();
+        [record.bytes(), body[1]].iter().for_each(|it| scratch.extend_from_slice(it));
+        let pushed = self.push_datagrams(arena, peers, path, &mut scratch);
+        self.scratch = scratch;
+        pushed
+    }
+
+    fn push_datagrams(
+        &mut self,
+        arena: &mut Arena,
+        peers: &PeerTable,
+        path: (u32, Rail),
+        record: &mut [u8],
+    ) -> Result<(), Cause> {
+        let header = next_record(record, 0).ok_or(Cause::CutShort)??.header;
+        split_udp(&mut record[RECORD_HEADER_LENGTH..], |headers, payload| {
+            if arena.free_slots() < 2 {
+                self.flush(arena, self.flushed_at);
+            }
+            let (slot, length) = (arena.store(headers).ok_or(Cause::NoBuffer)?.slot, headers.len() + payload.len());
+            arena.bytes_mut(slot)[headers.len()..length].copy_from_slice(payload);
+            let head = Head::EMPTY.with(&header.encode(length));
+            let pushed = self.push_whole(arena, peers, path, head, Some(Piece::new(slot, 0..length)));
+            arena.release(slot);
+            pushed
+        })
+    }
+
+    fn push_whole(
         &mut self,
         arena: &mut Arena,
         peers: &PeerTable,
@@ -86,7 +144,8 @@ impl Outbox {
             self.senders[rail.index()].post(arena, Outgoing { to, limit, head, body: rest });
             return Ok(());
         }
-        if self.open[path].is_some_and(|it| it.length + SEAL_LENGTH + length > PACKED_MESSAGE.min(limit as usize)) {
+        let (control, room) = (length == RECORD_HEADER_LENGTH, PACKED_MESSAGE.min(limit as usize));
+        if self.open[path].is_some_and(|it| it.control != control || it.length + SEAL_LENGTH + length > room) {
             self.close(arena, path, rail);
         }
         let mut message = self.open_message(arena, path, to, limit)?;
@@ -95,7 +154,7 @@ impl Outbox {
             arena.copy(rest, message.slot, message.length + record.len());
         }
         message.length += length;
-        message.control |= record.len() == RECORD_HEADER_LENGTH && rest.is_none();
+        message.control = control;
         self.open[path] = Some(message);
         Ok(())
     }
@@ -107,6 +166,7 @@ impl Outbox {
 
     /// Sends everything, and counts what did not go.
     pub fn flush(&mut self, arena: &mut Arena, now: Nanos) {
+        self.flushed_at = now;
         for path in std::mem::take(&mut self.opened) {
             self.close(arena, path, Rail::ALL[path & 1]);
         }
@@ -138,7 +198,12 @@ impl Outbox {
             Some(head) => (head, records),
             None => (Head::EMPTY, Piece::new(slot, 0..length)),
         };
-        self.senders[rail.index()].post(arena, Outgoing { to, limit, head, body: Some(body) });
+        let (sender, message) = (self.sender(rail), Outgoing { to, limit, head, body: Some(body) });
+        if control {
+            sender.post_control(arena, message)
+        } else {
+            sender.post(arena, message)
+        }
         arena.release(slot);
     }
 

@@ -42,6 +42,7 @@ pub(crate) struct Shared {
     pub tally: Arc<MachineTally>,
     pub tempo: Arc<SharedTempo>,
     pub keyring: Keyring,
+    pub accepts_udp_super_frames: bool,
 }
 
 impl Parts {
@@ -113,6 +114,7 @@ impl Shared {
             tally: Arc::default(),
             tempo: Arc::new(SharedTempo::new(config.tempo)),
             keyring: config.keyring.clone(),
+            accepts_udp_super_frames: config.accepts_udp_super_frames,
         }
     }
 }

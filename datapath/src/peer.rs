@@ -12,7 +12,8 @@ use crate::error::Problem;
 use crate::fast_map::FastMap;
 use crate::kernel::{Cell, Cells};
 use crate::liveness::{Change, DownCause};
-use crate::rail::Nanos;
+use crate::path_mtu::LowMtu;
+use crate::rail::{Nanos, udp};
 
 /// What VXLAN puts between UDP and a frame.
 pub(crate) const TUNNEL_HEADER: u32 = 8;
@@ -42,13 +43,15 @@ pub struct PathState {
     /// 0: nothing was ever heard.
     pub last_heard_ns: Nanos,
     pub round_trip_ns: Option<Nanos>,
+    /// The path is up, but drops full-size packets.
+    pub low_mtu: Option<LowMtu>,
 }
 
 /// The tunnel on one path, as the peer's last hello tells.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum TunnelState {
     Absent,
-    /// The sender's kernel would make packets that the other end's device drops.
+    /// The MTUs differ, and the peer is of release 0.2, which sizes its packets by its own MTU alone.
     OtherMtu,
     /// The peer gets no beacons of ours.
     Deaf,
@@ -67,6 +70,11 @@ pub(crate) struct PathCell {
     round_trip: AtomicU64,
     /// The largest datagram that both ends take whole.
     limit: AtomicU32,
+    /// The largest datagram that passes between them, if that is less; otherwise 0.
+    reduced: AtomicU32,
+    /// The peer is silent, and hellos have backed off.
+    pub dormant: AtomicBool,
+    pub accepts_udp_super_frames: AtomicBool,
     tunnel: AtomicU8,
 }
 
@@ -111,10 +119,15 @@ impl PathCell {
     }
 
     pub fn limit(&self) -> u32 {
-        self.limit.load(Ordering::Relaxed)
+        self.reduced().unwrap_or_else(|| self.limit.load(Ordering::Relaxed))
     }
 
-    pub fn set_limit(&self, limit: u32) {
+    pub fn reduced(&self) -> Option<u32> {
+        Some(self.reduced.load(Ordering::Relaxed)).filter(|&it| it != 0)
+    }
+
+    pub fn set_limit(&self, limit: u32, reduced: Option<u32>) {
+        self.reduced.store(reduced.filter(|&it| it < limit).unwrap_or(0), Ordering::Relaxed);
         self.limit.store(limit, Ordering::Relaxed);
     }
 
@@ -141,14 +154,22 @@ impl PathCell {
 }
 
 impl PeerEntry {
-    /// The rail for a flow: spread over those that are up.
-    pub fn rail_for(&self, flow: u32) -> Result<Rail, Cause> {
-        match (self.paths[0].is_up(), self.paths[1].is_up()) {
-            (true, true) => Ok(Rail::ALL[(flow & 1) as usize]),
-            (true, false) => Ok(Rail::A),
-            (false, true) => Ok(Rail::B),
-            (false, false) => Err(Cause::PathDown),
+    /// The rail for a flow. `heard` has a bit for each rail on which beacons arrive, or is 0 without a tunnel: beacons
+    /// reveal a cut rail before hellos do.
+    pub fn rail_for(&self, flow: u32, heard: u8) -> Result<Rail, Cause> {
+        match prefer(self.usable_rails(), heard) {
+            0 => Err(Cause::PathDown),
+            1 => Ok(Rail::A),
+            2 => Ok(Rail::B),
+            _ => Ok(Rail::ALL[(flow & 1) as usize]),
         }
+    }
+
+    /// A bit for each rail that frames may use. A path with a low MTU is the last resort.
+    pub fn usable_rails(&self) -> u8 {
+        let rails =
+            |holds: fn(&PathCell) -> bool| u8::from(holds(&self.paths[0])) | u8::from(holds(&self.paths[1])) << 1;
+        prefer(rails(PathCell::is_up), rails(|it| it.reduced().is_none()))
     }
 
     pub fn is_reachable(&self) -> bool {
@@ -166,7 +187,8 @@ impl PeerEntry {
 
     fn states(&self) -> impl Iterator<Item = PathState> + '_ {
         Rail::ALL.into_iter().map(|rail| {
-            let cell = &self.paths[rail.index()];
+            let (cell, headers) = (&self.paths[rail.index()], udp::headers(self.addresses.on(rail)));
+            let configured = cell.limit.load(Ordering::Relaxed) + headers;
             PathState {
                 peer: self.machine.clone(),
                 rail,
@@ -174,9 +196,15 @@ impl PeerEntry {
                 since_ns: cell.since.load(Ordering::Relaxed),
                 last_heard_ns: cell.last_heard.load(Ordering::Relaxed),
                 round_trip_ns: Some(cell.round_trip.load(Ordering::Relaxed)).filter(|&it| it > 0),
+                low_mtu: cell.reduced().filter(|_| cell.is_up()).map(|it| LowMtu { configured, passes: it + headers }),
             }
         })
     }
+}
+
+/// The `rails` that are also `preferred`, or all of them if none is.
+fn prefer(rails: u8, preferred: u8) -> u8 {
+    if rails & preferred == 0 { rails } else { rails & preferred }
 }
 
 impl PeerTable {

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 use twinrail_proto::domain::Rail;
-use twinrail_proto::rail::{Header, Hello, Incarnation, Kind, Tunnel};
+use twinrail_proto::rail::{HEADER_LENGTH, Header, Hello, Incarnation, Kind, Tunnel};
 
-use crate::arena::Arena;
+use crate::arena::{Arena, Piece};
 use crate::config::Role;
 use crate::event::{Event, Events};
 use crate::head::Head;
@@ -14,18 +16,23 @@ use crate::kernel::{Cell, KernelCarrier, LATELY};
 use crate::liveness::{Change, Liveness};
 use crate::outbox::Outbox;
 use crate::parts::Shared;
+use crate::path_mtu::{PathMtu, SMALLEST_DATAGRAM};
 use crate::peer::{PathCell, PeerEntry, PeerTable, TUNNEL_HEADER, TunnelState};
-use crate::rail::{Nanos, Outgoing};
+use crate::rail::{Nanos, Outgoing, udp};
 use crate::seal::Keyring;
 use crate::tempo::SharedTempo;
 
-/// Hellos are never fragmented: they fit every datagram.
-const HELLO_LIMIT: u32 = 1232;
+/// Each hello to a machine that is off makes the kernel broadcast for its address, so hellos back off after this
+/// silence. A path recovers from a shorter outage without delay.
+const BACK_OFF_AFTER: Nanos = 5_000_000_000;
+
+/// The interval of hellos after they have backed off.
+pub const DORMANT_HELLO_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Of any vNIC: an MTU of 9000, its header and a tag.
 const LONGEST_FRAME: u32 = 9018;
 
-/// How often the rails' MTUs are looked at where the kernel carries: an operator who sees fragments raises them.
+/// How often the MTUs of the rails' devices are read, since an operator may correct them at any time.
 const MTU_EVERY: Nanos = 1_000_000_000;
 
 /// Frames without a seal show that a path lives for so long after its last sealed message: hellos get lost under load.
@@ -36,6 +43,7 @@ pub(crate) struct Prober {
     role: Role,
     tempo: Arc<SharedTempo>,
     keyring: Keyring,
+    accepts_udp_super_frames: bool,
     sequence: u64,
     peers: Vec<Peer>,
     entries: Vec<Arc<PeerEntry>>,
@@ -52,6 +60,25 @@ struct Peer {
     process: Option<Incarnation>,
     /// When each path last brought a message that is trusted.
     trusted_at: [Nanos; 2],
+    mtus: [PathMtu; 2],
+    backoffs: [Backoff; 2],
+}
+
+/// The schedule of hellos on one path. Any sign that the peer's machine is on resets it to the default.
+#[derive(Default)]
+struct Backoff {
+    unanswered_since: Option<Nanos>,
+    next: Option<Nanos>,
+}
+
+impl Backoff {
+    fn is_due(&mut self, now: Nanos) -> bool {
+        let due = self.next.is_none_or(|it| now >= it);
+        if due && now >= *self.unanswered_since.get_or_insert(now) + BACK_OFF_AFTER {
+            self.next = Some(now + DORMANT_HELLO_INTERVAL.as_nanos() as Nanos);
+        }
+        due
+    }
 }
 
 impl Prober {
@@ -64,6 +91,7 @@ impl Prober {
             role,
             tempo,
             keyring: shared.keyring.clone(),
+            accepts_udp_super_frames: shared.accepts_udp_super_frames,
             sequence: 0,
             peers: Vec::new(),
             entries: Vec::new(),
@@ -84,10 +112,28 @@ impl Prober {
         let known = std::mem::take(&mut self.entries).into_iter().zip(std::mem::take(&mut self.peers));
         let mut known: BTreeMap<*const [PathCell; 2], Peer> =
             known.map(|(entry, peer)| (Arc::as_ptr(&entry.paths), peer)).collect();
-        let new = || Peer { paths: [self.new_path(), self.new_path()], process: None, trusted_at: [0; 2] };
+        let new = || Peer {
+            paths: [self.new_path(), self.new_path()],
+            process: None,
+            trusted_at: [0; 2],
+            mtus: Default::default(),
+            backoffs: Default::default(),
+        };
         self.peers =
             peers.entries().iter().map(|it| known.remove(&Arc::as_ptr(&it.paths)).unwrap_or_else(new)).collect();
         self.entries = peers.entries().to_vec();
+        // A restarted agent uses the tunnel before the first hello.
+        let own = outbox.sender(Rail::A).limit().min(outbox.sender(Rail::B).limit());
+        peers.cells().filter(|it| it.0.room() == 0).for_each(|it| it.0.set_room(own - self.overhead()));
+    }
+
+    /// A packet came from the peer's address. It need not be authentic: a restarted peer needs a hello to start a session.
+    pub fn on_packet(&mut self, peer: u32, rail: Rail) {
+        self.peers[peer as usize].backoffs[rail.index()] = Backoff::default();
+    }
+
+    pub fn on_probe(&mut self, peer: u32, rail: Rail, size: usize, now: Nanos) {
+        self.peers[peer as usize].mtus[rail.index()].on_probe(size, now);
     }
 
     /// Frames came that anybody may have sent.
@@ -110,7 +156,14 @@ impl Prober {
         self.apply(peer, rail, change, now);
     }
 
-    pub fn on_hello(&mut self, peer: u32, rail: Rail, hello: &Hello, outbox: &mut Outbox, now: Nanos) {
+    pub fn on_hello(
+        &mut self,
+        peer: u32,
+        rail: Rail,
+        hello: &Hello,
+        (arena, outbox): (&mut Arena, &mut Outbox),
+        now: Nanos,
+    ) {
         let path = &mut self.peers[peer as usize].paths[rail.index()];
         if self.role == Role::Director && path.was_set_back(hello, now) {
             (self.events)(Event::SetBack);
@@ -120,17 +173,44 @@ impl Prober {
         if change == Some(Change::Up) {
             outbox.sender(rail).refresh();
         }
+        self.probe(peer, rail, hello, (arena, outbox), now);
         let cell = &self.entries[peer as usize].paths[rail.index()];
-        let own = outbox.sender(rail).limit();
-        cell.set_limit(own.min(hello.receives.max(HELLO_LIMIT)));
-        let overhead = self.kernel.as_ref().map_or(TUNNEL_HEADER, |it| it.0.overhead);
+        cell.accepts_udp_super_frames.store(hello.udp_super_frames, Relaxed);
+        let ignores_mtu = hello.probed.is_none() && outbox.sender(rail).limit() != hello.receives;
         cell.set_tunnel(match hello.tunnel {
             Tunnel::Absent => TunnelState::Absent,
-            _ if own != hello.receives && cell.limit() < LONGEST_FRAME + overhead => TunnelState::OtherMtu,
+            _ if ignores_mtu && cell.limit() < LONGEST_FRAME + self.overhead() => TunnelState::OtherMtu,
             Tunnel::Deaf => TunnelState::Deaf,
             Tunnel::Hears => TunnelState::Hears,
         });
         self.apply(peer, rail, change, now);
+    }
+
+    /// Sends the probes that are due, and updates the path's limit.
+    fn probe(&mut self, peer: u32, rail: Rail, hello: &Hello, (arena, outbox): (&mut Arena, &mut Outbox), now: Nanos) {
+        let (known, entry) = (&mut self.peers[peer as usize], &self.entries[peer as usize]);
+        let (mtu, to, sender) = (&mut known.mtus[rail.index()], entry.addresses.on(rail), outbox.sender(rail));
+        let limit = sender.limit().min(hello.receives.max(SMALLEST_DATAGRAM));
+        match hello.probed {
+            Some(reported) if known.paths[rail.index()].is_up() => {
+                for size in mtu.on_hello(reported, (limit, udp::headers(to)), now) {
+                    let Some(slot) = arena.take() else { break };
+                    let padding = Piece::new(slot, 0..size as usize - HEADER_LENGTH);
+                    // The buffer still holds an earlier frame.
+                    arena.bytes_mut(slot)[padding.range()].fill(0);
+                    let head = Head::EMPTY.with(&Header { kind: Kind::Probe, ..self.header }.encode());
+                    sender.post_control(arena, Outgoing { to, limit, head, body: Some(padding) });
+                    arena.release(slot);
+                }
+            }
+            Some(_) => mtu.on_down(),
+            None => *mtu = PathMtu::default(),
+        }
+        entry.paths[rail.index()].set_limit(limit, mtu.reduced());
+    }
+
+    fn overhead(&self) -> u32 {
+        self.kernel.as_ref().map_or(TUNNEL_HEADER, |it| it.0.overhead)
     }
 
     pub fn process_of(&self, peer: u32) -> Option<Incarnation> {
@@ -138,6 +218,7 @@ impl Prober {
     }
 
     pub fn on_refused(&mut self, peer: u32, rail: Rail, now: Nanos) {
+        self.on_packet(peer, rail);
         let change = self.peers[peer as usize].paths[rail.index()].on_refused();
         self.apply(peer, rail, change, now);
     }
@@ -145,7 +226,7 @@ impl Prober {
     /// The interval is over: judges every path, and says hello on it. `judge`: everything that had come was seen.
     pub fn tick(&mut self, arena: &mut Arena, outbox: &mut Outbox, judge: bool, now: Nanos) {
         self.sequence += 1;
-        self.tell_mtus(outbox, now);
+        self.read_mtus(outbox, now);
         for peer in 0..self.peers.len() as u32 {
             for rail in Rail::ALL {
                 if judge {
@@ -153,7 +234,9 @@ impl Prober {
                     self.apply(peer, rail, change, now);
                 }
                 self.publish(peer, rail);
-                self.say_hello(arena, outbox, peer, rail, false, now);
+                if self.peers[peer as usize].backoffs[rail.index()].is_due(now) {
+                    self.say_hello(arena, outbox, peer, rail, false, now);
+                }
             }
         }
     }
@@ -167,15 +250,18 @@ impl Prober {
         }
     }
 
-    fn tell_mtus(&mut self, outbox: &mut Outbox, now: Nanos) {
-        let Some((kernel, machine)) = &self.kernel else { return };
-        if now >= self.mtus.0 {
-            let mtus = Rail::ALL.map(|rail| kernel.rail_mtu(rail));
-            if std::mem::replace(&mut self.mtus, (now + MTU_EVERY, mtus)).1 != mtus {
-                Rail::ALL.into_iter().for_each(|rail| outbox.sender(rail).refresh());
+    fn read_mtus(&mut self, outbox: &mut Outbox, now: Nanos) {
+        if now < self.mtus.0 {
+            return;
+        }
+        let mtus = Rail::ALL.map(|rail| self.kernel.as_ref()?.0.rail_mtu(rail));
+        let changed = std::mem::replace(&mut self.mtus, (now + MTU_EVERY, mtus)).1 != mtus;
+        for rail in Rail::ALL {
+            let is_reduced = || self.peers.iter().any(|it| it.mtus[rail.index()].reduced().is_some());
+            if changed || mtus[rail.index()].is_none() && is_reduced() {
+                outbox.sender(rail).refresh();
             }
         }
-        Rail::ALL.into_iter().for_each(|rail| machine.set_room(rail, outbox.sender(rail).limit() - kernel.overhead));
     }
 
     fn tunnel(&self, peer: u32, rail: Rail, now: Nanos) -> Tunnel {
@@ -205,17 +291,27 @@ impl Prober {
             echo,
             held_us,
             receives: outbox.sender(rail).limit(),
+            probed: outbox
+                .sender(rail)
+                .needs_probes()
+                .then(|| self.peers[peer as usize].mtus[rail.index()].report(now)),
+            udp_super_frames: self.accepts_udp_super_frames,
         };
         let head = Head::EMPTY.with(&self.header.encode()).with(&hello.encode());
         let to = self.entries[peer as usize].addresses.on(rail);
         if let Some(head) = self.keyring.seal_greeting(to, head) {
-            outbox.sender(rail).post(arena, Outgoing { to, limit: HELLO_LIMIT, head, body: None });
+            outbox.sender(rail).post_control(arena, Outgoing { to, limit: SMALLEST_DATAGRAM, head, body: None });
         }
     }
 
     fn publish(&self, peer: u32, rail: Rail) {
-        let liveness = &self.peers[peer as usize].paths[rail.index()];
-        self.entries[peer as usize].paths[rail.index()].note(liveness.last_heard(), liveness.round_trip());
+        let (known, entry) = (&self.peers[peer as usize], &self.entries[peer as usize]);
+        let (liveness, path) = (&known.paths[rail.index()], &entry.paths[rail.index()]);
+        path.note(liveness.last_heard(), liveness.round_trip());
+        path.dormant.store(known.backoffs[rail.index()].next.is_some(), Relaxed);
+        let usable = entry.usable_rails();
+        let limit = (0..2).filter(|at| usable >> at & 1 != 0).map(|at| entry.paths[at].limit()).min();
+        entry.cell.as_ref().zip(limit).inspect(|(cell, limit)| cell.set_room(limit - self.overhead()));
     }
 
     fn apply(&self, peer: u32, rail: Rail, change: Option<Change>, now: Nanos) {

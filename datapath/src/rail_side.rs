@@ -232,6 +232,7 @@ impl RailSide {
         let (hello, records) = match parsed {
             Message::Hello(hello) => (Some(hello), 0),
             Message::Frames(records) | Message::Sealed(records) => (None, records.len()),
+            Message::Probe => (None, 0),
             // The rail puts fragments together; one that comes here was inside of another.
             Message::Fragment(_) => return Err(refused(Cause::BadFragment)),
             // A peer that takes this rail for one over verbs.
@@ -242,6 +243,11 @@ impl RailSide {
         }
         let director = hello.is_some_and(|it| it.director);
         let peer = peers.at(rail, from).ok_or((Cause::UnknownPeer, director))?;
+        self.prober.on_packet(peer, rail);
+        if parsed == Message::Probe {
+            self.prober.on_probe(peer, rail, message.len(), now);
+            return Ok(None);
+        }
         let proof = match hello {
             Some(_) => self.keyring.open_greeting(from, octets, HEADER_LENGTH + HELLO_LENGTH),
             None => self.keyring.open_records(from, octets, matches!(parsed, Message::Sealed(_))),
@@ -252,7 +258,7 @@ impl RailSide {
             Proof::FramesOnly => self.prober.on_frames(peer, rail, header.incarnation, now),
         }
         if let Some(hello) = hello {
-            self.prober.on_hello(peer, rail, &hello, &mut self.outbox, now);
+            self.prober.on_hello(peer, rail, &hello, (&mut self.arena, &mut self.outbox), now);
             return Ok(None);
         }
         let records = Piece { start: message.end - records as u32, ..message };

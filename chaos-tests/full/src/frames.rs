@@ -137,6 +137,7 @@ impl Frames {
                 echo,
                 held_us,
                 receives: 1500,
+                ..Hello::default()
             };
             let message = [&[self.director][..], &self.own.get().to_be_bytes(), &hello.encode()].concat();
             (*peer, message)
@@ -251,6 +252,7 @@ impl FramePath for Frames {
             since_ns: path.since,
             last_heard_ns: path.liveness.last_heard(),
             round_trip_ns: path.liveness.round_trip(),
+            low_mtu: None,
         };
         let now = now();
         let of_server = |(&(server, rail), it): (&(u8, Rail), &Spoken)| PathState {
@@ -260,6 +262,7 @@ impl FramePath for Frames {
             since_ns: it.since,
             last_heard_ns: it.last,
             round_trip_ns: None,
+            low_mtu: None,
         };
         inner.paths.iter().map(state).chain(inner.servers.iter().map(of_server)).collect()
     }

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!   static-machine director|server NAME A,B [--recorder FILE] [--missed-hellos N] [--carrier kernel|user]
-//!                  [--hello-ms N] [--lease-ms N] [--patient yes]
+//!                  [--hello-ms N] [--lease-ms N] [--patient yes] [--udp-super-frames no]
 //! ```
 //!
 //! It reads one command per line from standard input, answers each with one line, and exits when the input ends.
@@ -73,6 +73,7 @@ fn main() -> Result<(), Failure> {
             ["--patient", "yes"] => {
                 (rails.tempo.missed_hellos, rails.tempo.longest_pause, lease_time) = (6_000, PATIENCE, PATIENCE);
             }
+            ["--udp-super-frames", "no"] => rails.accepts_udp_super_frames = false,
             ["--carrier", "kernel"] => rails.carrier = CarrierChoice::Kernel,
             ["--carrier", "user"] => rails.carrier = CarrierChoice::User,
             _ => return Err(USAGE.into()),
@@ -189,8 +190,9 @@ fn paths(machine: &Machine) -> String {
         Machine::Director(datapath) => datapath.paths(),
         Machine::Server(datapath) => datapath.paths(),
     };
-    let show = |PathState { peer, rail, up, .. }: &PathState| {
-        format!("{}/{rail}={}", peer.name(), if *up { "up" } else { "down" })
+    let show = |PathState { peer, rail, up, low_mtu, .. }: &PathState| {
+        let mtu = low_mtu.map(|it| format!(":{}", it.passes)).unwrap_or_default();
+        format!("{}/{rail}={}{mtu}", peer.name(), if *up { "up" } else { "down" })
     };
     paths.iter().map(show).collect::<Vec<_>>().join(" ")
 }

@@ -22,6 +22,10 @@ const MOST_ARRIVALS: usize = 65_536;
 /// Repetitions of one turn. More would delay the first announcements of other adapters, which traffic waits for.
 const REPETITIONS_A_TURN: usize = 64;
 
+/// The announcements that come with a query: the first one for which the server certainly sends through this director,
+/// and one after a second, in case a report was lost.
+const QUERY_WITH: [usize; 2] = [2, 8];
+
 /// The adapters whose servers have just chosen this director, on their way from one thread to the other.
 #[derive(Clone, Default)]
 pub(super) struct Arrivals(Arc<SegQueue<AdapterId>>);
@@ -42,6 +46,8 @@ pub(super) struct Due {
     pub adapter: u32,
     /// The first announcement of a home.
     pub first: bool,
+    /// The adapter is also asked for its multicast groups.
+    pub query: bool,
 }
 
 impl Arrivals {
@@ -76,7 +82,8 @@ impl Announcer {
             }
             if (pace.sent() == 0 || room > 0) && pace.is_due(adapter.hold.heard_for(adapter.epoch_in_use()), now) {
                 room -= usize::from(pace.sent() > 1);
-                into.push(Due { adapter: index, first: pace.sent() == 1 && !adapter.standby });
+                let query = adapter.may_have_moved() && QUERY_WITH.contains(&pace.sent());
+                into.push(Due { adapter: index, first: pace.sent() == 1 && !adapter.standby, query });
             }
             !pace.is_over()
         });

@@ -5,6 +5,7 @@ use twinrail_proto::rail::RecordHeader;
 
 use super::forwarding::{Adapter, Forwarding};
 use super::hold::HoldOutcome;
+use super::queries::general_queries;
 use crate::Cause;
 use crate::arena::{Arena, Piece};
 use crate::counters::MachineTally;
@@ -49,6 +50,18 @@ impl Delivery<'_> {
         self.count(adapter, sent, frame.view.frame_length(tag.is_some()));
     }
 
+    /// Makes the adapter report its multicast groups, on each of its VLANs.
+    pub fn query_groups(&mut self, index: u32, port: u32) {
+        for vlan in self.table.adapter(index).membership.vlans() {
+            for query in general_queries(self.table.port(port).members(vlan).len()) {
+                let Some(body) = self.arena.store(query.bytes()) else { return };
+                let view = FrameView::parse(self.arena, body).expect("a query is a valid frame");
+                self.deliver(index, Switched { view: &view, vlan, flow: index });
+                self.arena.release(body.slot);
+            }
+        }
+    }
+
     /// The server is ready for this epoch: what waited for it goes out, and from now on nothing waits.
     pub fn open(&mut self, adapter: &Adapter, epoch: Epoch) {
         let mut expired = 0;
@@ -91,7 +104,8 @@ impl Delivery<'_> {
 
     fn send(&mut self, adapter: &Adapter, flow: u32, head: Head, rest: Option<Piece>) -> Result<(), Cause> {
         let peer = adapter.peer.ok_or(Cause::NotConnected)?;
-        let rail = self.table.peers.entry(peer).rail_for(flow)?;
+        let heard = adapter.following().map_or(0, |it| it.choice.rails);
+        let rail = self.table.peers.entry(peer).rail_for(flow, heard)?;
         self.outbox.push(self.arena, &self.table.peers, (peer, rail), head, rest)
     }
 

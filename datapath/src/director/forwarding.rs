@@ -1,6 +1,7 @@
 //! The director's forwarding table. The control plane builds it and replaces it as a whole; it is immutable.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use twinrail_proto::domain::{AdapterId, AllowedMacs, Epoch, MacAddress, Name, VlanId, VlanMode};
 use twinrail_proto::rail::{MacOctets, VlanTag};
@@ -9,6 +10,7 @@ use super::following::Following;
 use super::hold::Hold;
 use crate::counters::AdapterTally;
 use crate::edge::Uplink;
+use crate::edge::monitor::PortMonitor;
 use crate::fast_map::FastMap;
 use crate::frame::FrameView;
 use crate::kernel::Cell;
@@ -41,6 +43,8 @@ pub(crate) struct Adapter {
     /// This director is a successor, not the home.
     pub standby: bool,
     pub hold: Arc<Hold>,
+    /// The last [`PortMonitor::round`] in which it was announced.
+    pub announced_in: Arc<AtomicU64>,
     pub tally: Arc<AdapterTally>,
     /// None: the kernel does not carry.
     pub cell: Option<Cell>,
@@ -104,6 +108,19 @@ impl Forwarding {
         adapter.peer.is_some_and(|it| self.peers.entry(it).is_between_processes()) && adapter.following().is_none()
     }
 
+    /// Whether the kernel's program has left a flooded frame for this member to user space: see `fits_tunnel` in `bpf/mtu.h`.
+    pub fn is_left_to_flood(&self, port: &Port, member: u32, view: &FrameView) -> bool {
+        let (adapter, source) = (self.adapter(member), &view.ethernet.source);
+        if adapter.is_in_user_space() {
+            return adapter.learns() || adapter.mac.octets() != *source;
+        }
+        let length = view.frame_length(matches!(adapter.membership, Membership::Trunk { .. }));
+        let server = adapter.peer.and_then(|it| self.peers.entry(it).cell.as_ref());
+        adapter.is_here()
+            && server.is_some_and(|it| length > it.room())
+            && self.locate(port, view.vlan(), source) != Some(member)
+    }
+
     pub fn index_of(&self, id: AdapterId) -> Option<u32> {
         self.by_id.get(&id.0).copied()
     }
@@ -152,6 +169,11 @@ impl Adapter {
         self.epoch_in_use().max(self.cell.as_ref().map_or(Epoch(0), Following::left_in))
     }
 
+    /// False while it has only ever used its first home.
+    pub fn may_have_moved(&self) -> bool {
+        self.epoch > Epoch(1) || self.following().is_some_and(|it| it.choice.number != 0)
+    }
+
     /// Whether it is reached through this director now.
     pub fn is_here(&self) -> bool {
         self.following().map_or(!self.standby, |it| it.choice.chosen)
@@ -162,6 +184,15 @@ impl Port {
     /// The kernel's number of the device.
     pub fn index(&self) -> Option<u32> {
         self.uplink.as_ref()?.index()
+    }
+
+    pub fn monitor(&self) -> Option<&PortMonitor> {
+        self.uplink.as_ref()?.monitor()
+    }
+
+    /// The lowest VLAN that has an adapter; 0 if there is none.
+    pub fn lowest_vlan(&self) -> u16 {
+        self.members.keys().copied().min().unwrap_or(0)
     }
 
     pub fn new(lan: Name, device: String, uplink: Option<Arc<dyn Uplink>>, token: u64) -> Self {

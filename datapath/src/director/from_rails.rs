@@ -1,12 +1,13 @@
 //! The director's thread that forwards frames from the rails to the LAN or to other servers.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
 use twinrail_datapath_sys::Readiness;
 use twinrail_proto::domain::Epoch;
 use twinrail_proto::rail::RecordHeader;
 
-use super::announce::Arrivals;
+use super::announce::{Arrivals, announcements};
 use super::delivery::{Delivery, Switched};
 use super::following::Following;
 use super::forwarding::{Adapter, Forwarding};
@@ -14,6 +15,7 @@ use super::lease_gate::LeaseGate;
 use super::switch::{self, Route};
 use super::uplinks::UplinkQueues;
 use crate::Cause;
+use crate::announcement::{Signature, signature};
 use crate::arena::Piece;
 use crate::counters::MachineTally;
 use crate::driver::Engine;
@@ -37,6 +39,7 @@ pub(crate) struct FromRails {
     arrivals: Arrivals,
     /// The other thread has not been woken for them yet.
     arrived: bool,
+    signature: Signature,
     tally: Arc<MachineTally>,
     events: Arc<Events>,
 }
@@ -101,6 +104,7 @@ impl FromRails {
             gate,
             arrivals,
             arrived: false,
+            signature: signature(shared.header),
             tally: Arc::clone(&shared.tally),
             events: Arc::clone(&shared.events),
         }
@@ -121,7 +125,8 @@ impl FromRails {
             Err((adapter, cause)) => return self.tally.dropped(adapter.map(|it| &*it.tally), cause),
         };
         if header.ready {
-            return self.follow(table, (peer, adapter), header, now);
+            self.follow(table, (peer, adapter), header, now);
+            return self.announce_again(table, index, now);
         }
         if adapter.following().is_none() && !adapter.hold.is_open(adapter.epoch) {
             self.open(table, adapter, adapter.epoch, now);
@@ -149,6 +154,22 @@ impl FromRails {
             self.arrivals.add(adapter.id);
             self.arrived = true;
         }
+    }
+
+    /// Repeats the adapter's announcements after its port has changed. That waits for the server's periodic report:
+    /// a director whose cables have just come back may no longer be the home.
+    fn announce_again(&mut self, table: &Forwarding, index: u32, now: Nanos) {
+        let adapter = table.adapter(index);
+        let Some(port) = adapter.port.filter(|_| adapter.is_here() && self.gate.closed().is_none()) else { return };
+        let round = table.port(port).monitor().map_or(0, |it| it.round());
+        if adapter.announced_in.swap(round, Relaxed) == round || round == 0 {
+            return;
+        }
+        for head in announcements(adapter, self.signature) {
+            let frame = UplinkFrame { adapter: index, epoch: adapter.epoch_in_use(), head, body: None };
+            self.uplinks.push(&mut self.side.arena, port, frame);
+        }
+        self.delivery(table, now).query_groups(index, port);
     }
 
     fn open(&mut self, table: &Forwarding, adapter: &Adapter, epoch: Epoch, now: Nanos) {
@@ -190,6 +211,10 @@ impl FromRails {
             }
         }
         if !matches!(route, Route::Adapter(_)) {
+            // A packet socket checks the MTU of single frames only.
+            if table.port(port).monitor().is_some_and(|it| view.segment_length(&self.side.arena) > Some(it.mtu())) {
+                return Err(Cause::UplinkRefused);
+            }
             let head = view.head(Head::EMPTY, (vlan != 0).then(|| view.tag_for(vlan)));
             let frame = UplinkFrame { adapter: index, epoch, head, body: Some(view.payload) };
             self.uplinks.push(&mut self.side.arena, port, frame);

@@ -8,12 +8,12 @@ use twinrail_proto::rail::MacOctets;
 use super::announce::{Announcer, Due, announcements};
 use super::delivery::{Delivery, Switched};
 use super::following::Following;
-use super::forwarding::{Adapter, Forwarding};
+use super::forwarding::Forwarding;
 use super::lease_gate::LeaseGate;
 use super::switch::{self, Route};
 use super::uplinks::UplinkQueues;
 use crate::Cause;
-use crate::announcement::{Signature, announced_by, announcement};
+use crate::announcement::{Signature, announced_by, announcement, signature};
 use crate::arena::{Arena, Lent, Piece};
 use crate::counters::MachineTally;
 use crate::driver::Engine;
@@ -102,8 +102,8 @@ impl Engine for FromUplinks {
 
     fn finish(&mut self, now: Nanos, all_seen: bool) {
         let table = self.adopted.table();
-        self.outbox.flush(&mut self.arena, now);
         self.announce(&table, now);
+        self.outbox.flush(&mut self.arena, now);
         self.gate.finish(all_seen && !self.more);
     }
 
@@ -129,7 +129,7 @@ impl FromUplinks {
             arrivals: Vec::with_capacity(RECEIVE_BATCH),
             uplinks: UplinkQueues::new(Recorded::Announced, shared),
             announcer: Announcer::default(),
-            signature: (shared.header.incarnation.get() as u32).to_be_bytes(),
+            signature: signature(shared.header),
             due: Vec::new(),
             gate: LeaseGate::new(lease, shared),
             carrying: false,
@@ -147,9 +147,6 @@ impl FromUplinks {
         body: Piece,
         now: Nanos,
     ) -> Result<(), Cause> {
-        if let Some(cause) = self.gate.closed() {
-            return Err(cause);
-        }
         let view = match arrival.tag {
             _ if arrival.truncated => return Err(Cause::TooLarge),
             ArrivalTag::None => FrameView::parse(&self.arena, body)?,
@@ -158,6 +155,12 @@ impl FromUplinks {
         };
         let vlan = view.vlan();
         let announced = announced_by(self.arena.piece(view.payload));
+        if announced.zip(table.port(port).monitor()).is_some_and(|(by, it)| it.on_announcement(by, &view.ethernet)) {
+            return Ok(());
+        }
+        if let Some(cause) = self.gate.closed() {
+            return Err(cause);
+        }
         match announced {
             None => table.learn_from_lan(table.port(port), vlan, &view.ethernet),
             Some(by) if by != self.signature => self.hear_announcement(table, port, vlan, view.ethernet.source),
@@ -172,10 +175,8 @@ impl FromUplinks {
             Route::Adapter(target) => delivery.deliver(target, frame),
             Route::Flood if announced.is_some() => {}
             Route::Flood => {
-                // The kernel's program has served those that use the tunnel.
-                let is_left =
-                    |it: &Adapter| it.is_in_user_space() && (it.learns() || it.mac.octets() != view.ethernet.source);
-                for &member in table.port(port).members(vlan).iter().filter(|&&it| is_left(table.adapter(it))) {
+                let port = table.port(port);
+                for &member in port.members(vlan).iter().filter(|&&it| table.is_left_to_flood(port, it, &view)) {
                     delivery.deliver(member, frame);
                 }
             }
@@ -202,7 +203,7 @@ impl FromUplinks {
         }
         let mut due = std::mem::take(&mut self.due);
         self.announcer.take_due(table, now, &mut due);
-        for Due { adapter: index, first } in &due {
+        for Due { adapter: index, first, query } in &due {
             let adapter = table.adapter(*index);
             if *first {
                 (self.events)(Event::Carrying { adapter: adapter.id, epoch: adapter.epoch });
@@ -213,9 +214,13 @@ impl FromUplinks {
                 let frame = UplinkFrame { adapter: *index, epoch: adapter.epoch_in_use(), head, body: None };
                 self.uplinks.push(&mut self.arena, port, frame);
             }
+            if *query {
+                let Self { arena, outbox, tally, .. } = self;
+                Delivery { table, arena, outbox, tally, now }.query_groups(*index, port);
+            }
         }
         self.uplinks.flush(&mut self.arena, table, &mut self.gate);
-        for Due { adapter: index, first: _ } in due.drain(..).filter(|it| it.first) {
+        for Due { adapter: index, .. } in due.drain(..).filter(|it| it.first) {
             let adapter = table.adapter(index);
             if adapter.port.is_some_and(|it| table.port(it).uplink.is_some()) {
                 (self.events)(Event::Announced { adapter: adapter.id, epoch: adapter.epoch });

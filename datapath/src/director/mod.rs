@@ -31,7 +31,9 @@ mod hold;
 mod kernel_tables;
 mod lease_gate;
 mod pace;
+mod port_watch;
 mod publisher;
+mod queries;
 mod stations;
 mod stepped;
 mod switch;
@@ -45,6 +47,7 @@ use twinrail_datapath_sys::{Epoll, monotonic_ns};
 
 pub use hold::LONGEST_HOLD;
 pub use pace::Pace;
+pub use port_watch::PortCondition;
 pub use stepped::SteppedDirector;
 pub use table::{Carry, DirectorAdapter, DirectorTable, LanPort};
 
@@ -60,6 +63,7 @@ use crate::kernel::{BeaconSockets, Carrier, Cell};
 use crate::lease::{Grant, Lease};
 use crate::parts::Parts;
 use crate::peer::PathState;
+use crate::periodic::Periodic;
 use crate::tempo::Tempo;
 use beacons::Beacons;
 use forwarding::Forwarding;
@@ -75,6 +79,7 @@ const LAST_FRAMES: Duration = Duration::from_millis(30);
 pub struct DirectorDatapath {
     /// First, so that the threads end before what they use goes.
     threads: Threads<Forwarding>,
+    _port_watch: Periodic,
     /// With the machine's cell; None: the kernel does not carry.
     beacons: Option<(Beacons, Cell)>,
     publisher: Publisher,
@@ -111,7 +116,8 @@ impl DirectorDatapath {
         let mut threads = Threads::new(Arc::clone(&publisher.exchange), tempo);
         threads.spawn("from-rails", rails, from_rails)?;
         threads.spawn("from-uplinks", Arc::clone(&edges), from_uplinks)?;
-        Ok(Self { threads, beacons, publisher, lease, edges })
+        let port_watch = port_watch::start(Arc::clone(&publisher.exchange)).map_err(StartError::wait)?;
+        Ok(Self { threads, _port_watch: port_watch, beacons, publisher, lease, edges })
     }
 
     /// Puts a table in force: opens and closes ports, swaps, and waits until both threads use it (normally below 1 ms).
@@ -153,6 +159,11 @@ impl DirectorDatapath {
 
     pub fn paths(&self) -> Vec<PathState> {
         self.publisher.exchange.current().peers.states()
+    }
+
+    /// The LAN ports that are open. It may wait for the kernel's network configuration lock.
+    pub fn ports(&self) -> Vec<PortCondition> {
+        port_watch::conditions(&self.publisher.exchange.current())
     }
 
     pub fn counters(&self) -> Counters {

@@ -190,6 +190,7 @@ impl Builder {
             carry,
             standby: state == Carry::Standby,
             hold,
+            announced_in: known.map(|it| Arc::clone(&it.announced_in)).unwrap_or_default(),
             tally: known.map(|it| Arc::clone(&it.tally)).unwrap_or_default(),
             cell,
         }

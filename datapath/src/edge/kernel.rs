@@ -11,6 +11,7 @@ use twinrail_datapath_sys::{
 use twinrail_proto::domain::UplinkState;
 use twinrail_proto::rail::VlanTag;
 
+use super::monitor::PortMonitor;
 use super::{Arrival, ArrivalTag, DeviceSpec, Ports, Uplink, UplinkFrame};
 use crate::Cause;
 use crate::arena::{Arena, Lent};
@@ -32,6 +33,7 @@ pub(crate) struct KernelPorts(pub Option<Arc<KernelCarrier>>);
 struct KernelUplink {
     socket: PacketSocket,
     index: i32,
+    monitor: PortMonitor,
 }
 
 impl Ports for KernelPorts {
@@ -45,7 +47,7 @@ impl Ports for KernelPorts {
             None => PacketSocket::open(device),
         };
         let socket = socket.map_err(failed)?;
-        Ok(Arc::new(KernelUplink { socket, index }))
+        Ok(Arc::new(KernelUplink { socket, index, monitor: PortMonitor::open(device, index).map_err(failed)? }))
     }
 }
 
@@ -54,7 +56,10 @@ impl Uplink for KernelUplink {
         let mut rest = frames;
         while !rest.is_empty() {
             let mut batch = queue.start();
-            for frame in rest {
+            // Only announcements have no body.
+            let is_control = rest[0].body.is_none();
+            let socket = if is_control { &self.monitor.control } else { &self.socket };
+            for frame in rest.iter().take_while(|it| it.body.is_none() == is_control) {
                 if !batch.has_room(2) {
                     break;
                 }
@@ -67,7 +72,7 @@ impl Uplink for KernelUplink {
             let count = batch.len();
             let (mut at, mut tries) = (0, 0);
             while at < count {
-                match batch.send(&self.socket, at) {
+                match batch.send(socket, at) {
                     Ok(sent) => (at, tries) = (at + sent, 0),
                     Err(error) if is_full(&error) => {
                         failed.push((rest[at].adapter, Cause::UplinkFull));
@@ -104,6 +109,10 @@ impl Uplink for KernelUplink {
 
     fn index(&self) -> Option<u32> {
         Some(self.index as u32)
+    }
+
+    fn monitor(&self) -> Option<&PortMonitor> {
+        Some(&self.monitor)
     }
 }
 

@@ -17,6 +17,7 @@ use crate::head::Head;
 
 pub mod kernel;
 pub mod memory;
+pub mod monitor;
 pub(crate) mod pair;
 pub mod tap;
 
@@ -62,6 +63,10 @@ pub trait Uplink: Send + Sync {
     fn is_current(&self, device: &str) -> bool;
     /// The kernel's number of the device.
     fn index(&self) -> Option<u32> {
+        None
+    }
+    /// None: it is not a device of the kernel.
+    fn monitor(&self) -> Option<&monitor::PortMonitor> {
         None
     }
 }

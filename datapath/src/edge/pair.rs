@@ -7,7 +7,6 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
-use aya::util::KernelVersion;
 use twinrail_datapath_sys::{
     LinkFacts, PacketSocket, ReceiveQueue, StrippedTag, create_pair, interface_index, link_facts, remove_link,
     set_link_alias, set_link_up, switch_offloads_off,
@@ -19,6 +18,7 @@ use super::kernel::{check_name, configure};
 use super::{Device, DeviceSpec, Devices};
 use crate::error::EdgeError;
 use crate::kernel::{AGENT_END, FOR_USER_SPACE, KernelCarrier, LARGEST_MTU, agent_ends, lock, silence};
+use crate::segments::kernel_accepts_udp_super_frames;
 
 /// The largest super-frame of the kernel.
 const LARGEST_PACKET: u32 = 65_536;
@@ -139,7 +139,7 @@ fn card(spec: &DeviceSpec) -> io::Result<LinkFacts> {
 /// The offloads of a veth that an offload header cannot express. The engine in user space may get any frame.
 fn is_beyond_user_space(offload: &str) -> bool {
     match offload {
-        "tx-udp-segmentation" => KernelVersion::current().is_ok_and(|it| it < KernelVersion::new(6, 2, 0)),
+        "tx-udp-segmentation" => !kernel_accepts_udp_super_frames(),
         "tx-checksum-sctp" | "tx-gso-list" => true,
         _ => ["tx-gre", "tx-ipxip", "tx-udp_tnl", "tx-sctp", "tx-esp"].iter().any(|it| offload.starts_with(it)),
     }

@@ -1,20 +1,15 @@
-//! The programs of this process and the devices that have them. A thread attaches again what somebody has removed:
-//! a script that clears a device's queues would otherwise leave its frames to nobody.
+//! The programs of this process, and the devices to which they are attached.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::os::fd::AsFd;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use aya::Ebpf;
 use twinrail_datapath_sys::{attach_classifier, detach_classifier, has_classifier, link_facts};
 
 use super::lock;
 use super::table::Table;
-
-/// Looking costs a request to the kernel for each device.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
 
 pub(super) struct Attached {
     pub loaded: Ebpf,
@@ -25,22 +20,17 @@ pub(super) struct Attached {
 }
 
 impl Attached {
-    /// The thread ends when the value is gone.
-    pub fn start(loaded: Ebpf, mtus: Option<Table<1, 1>>) -> io::Result<Arc<Mutex<Self>>> {
-        let attached = Arc::new(Mutex::new(Self { loaded, programs: BTreeMap::new(), mtus }));
-        let weak = Arc::downgrade(&attached);
-        let look = move || {
-            std::thread::sleep(LOOK_EVERY);
-            let attached = weak.upgrade()?;
-            let places: Vec<(i32, u16)> = lock(&attached).programs.keys().copied().collect();
-            // Whoever publishes a table does not wait for all of this.
-            let lacking = places.into_iter().filter(|&(device, priority)| !has_classifier(device, priority));
-            lacking.for_each(|place| lock(&attached).attach_again(place));
-            lock(&attached).write_mtus();
-            Some(())
-        };
-        std::thread::Builder::new().name("programs".into()).spawn(move || while look().is_some() {})?;
-        Ok(attached)
+    pub fn new(loaded: Ebpf, mtus: Option<Table<1, 1>>) -> Arc<Mutex<Self>> {
+        Arc::new(Mutex::new(Self { loaded, programs: BTreeMap::new(), mtus }))
+    }
+
+    /// Attaches the programs that were removed, and forgets deleted devices except the tunnel.
+    pub fn repair(attached: &Mutex<Self>, tunnel: i32) {
+        let places: Vec<(i32, u16)> = lock(attached).programs.keys().copied().collect();
+        // The lock is not held for the checks, so that they do not delay a new table.
+        let lacking = places.into_iter().filter(|&(device, priority)| !has_classifier(device, priority));
+        lacking.for_each(|place| lock(attached).attach_again(place, tunnel));
+        lock(attached).write_mtus();
     }
 
     pub fn attach(&mut self, name: &'static str, device: i32, priority: u16) -> io::Result<()> {
@@ -57,19 +47,14 @@ impl Attached {
         _ = detach_classifier(device, priority);
     }
 
-    /// Nothing is attached again from now on.
-    pub fn forget(&mut self) {
-        self.programs.clear();
-    }
-
-    fn attach_again(&mut self, (device, priority): (i32, u16)) {
+    fn attach_again(&mut self, (device, priority): (i32, u16), tunnel: i32) {
         let Some(&name) = self.programs.get(&(device, priority)) else { return };
         if link_facts(device).is_err_and(|it| it.raw_os_error() == Some(19 /* ENODEV */)) {
-            self.programs.remove(&(device, priority));
+            self.programs.retain(|place, _| place.0 != device || device == tunnel);
             return;
         }
         match self.attach(name, device, priority) {
-            Ok(()) => tracing::warn!(device, name, "somebody removed a program from a device; it is attached again"),
+            Ok(()) => tracing::warn!(device, name, "a program was removed from a device, and has been attached again"),
             Err(error) => tracing::error!(%error, device, name, "cannot attach a program again"),
         }
     }

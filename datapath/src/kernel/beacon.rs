@@ -9,7 +9,7 @@
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, SocketAddrV6, UdpSocket};
 
-use twinrail_datapath_sys::{device_of_address, interface_index};
+use twinrail_datapath_sys::{device_of_address, interface_index, mark_control};
 use twinrail_proto::domain::{AdapterId, Epoch, Rail, RailAddresses};
 use twinrail_proto::rail::{ClusterTag, TUNNEL_PORT};
 
@@ -77,6 +77,7 @@ impl BeaconSockets {
 fn open(own: IpAddr, cluster: ClusterTag) -> std::io::Result<(UdpSocket, SocketAddr)> {
     let socket = UdpSocket::bind((own, 0))?;
     socket.set_nonblocking(true)?;
+    mark_control(&socket)?;
     let group = match own {
         IpAddr::V4(own) => {
             let group = Ipv4Addr::new(239, 255, 74, cluster.0 as u8);

@@ -26,7 +26,8 @@ const DROPS: usize = 16;
 /// The control words of the machine's cell.
 const LEASE_END: usize = 0;
 const BYPASS: usize = 1;
-const ROOM: usize = 2;
+/// The control word of a peer's cell that follows the times of its beacons.
+const ROOM: usize = 4;
 
 /// In the order of `enum cause`.
 const CAUSES: [Cause; WORDS - DROPS] = [
@@ -111,7 +112,7 @@ impl Cell {
         AdapterCounters { from_server: traffic(0), to_server: traffic(1), drops: drops.filter(|it| it.1 > 0).collect() }
     }
 
-    /// Frames that were longer than a packet of the rail, so that IP had to fragment them.
+    /// Frames that were longer than a packet of the rail, and went to the user-space datapath.
     pub fn fragmented(&self) -> u64 {
         self.read(FRAGMENTED)
     }
@@ -144,9 +145,13 @@ impl Cell {
         self.read(BYPASS) != 0
     }
 
-    /// Of the machine: the longest frame that one packet of this rail carries.
-    pub fn set_room(&self, rail: Rail, octets: u32) {
-        self.word(ROOM + rail.index()).store(octets.into(), Ordering::Relaxed);
+    /// Of a peer: the longest frame that fits one tunnel packet.
+    pub fn room(&self) -> usize {
+        self.read(ROOM) as usize
+    }
+
+    pub fn set_room(&self, bytes: u32) {
+        self.word(ROOM).store(bytes.into(), Ordering::Relaxed);
     }
 
     fn read(&self, at: usize) -> u64 {

@@ -14,11 +14,13 @@
 
 mod attached;
 mod beacon;
+mod bypass;
 mod cells;
 mod esp;
 mod flights;
 mod remnants;
 mod table;
+mod upkeep;
 
 use std::collections::BTreeMap;
 use std::io;
@@ -44,11 +46,14 @@ use crate::counters::Counters;
 use crate::error::KernelError;
 use crate::learned::Learned;
 use crate::peer::TUNNEL_HEADER;
+use crate::periodic::Periodic;
 use crate::rail::RailKind;
 use crate::seal::Demands;
 use attached::Attached;
+use bypass::{Bypass, Part};
 use esp::Esp;
 use remnants::{Claim, PRIORITY};
+use upkeep::Upkeep;
 
 /// The mark of frames that the programs hand to the engine.
 pub(crate) const FOR_USER_SPACE: u32 = 0x7477_7200;
@@ -76,8 +81,9 @@ pub(crate) struct KernelCarrier {
     tunnel: i32,
     attached: Arc<Mutex<Attached>>,
     peers: Mutex<(Table<5, 1>, Table<1, 10>)>,
-    /// Why the last table could not be written. The engine then carries everything.
-    failure: Mutex<Option<String>>,
+    bypass: Arc<Bypass>,
+    /// None: the carrier was removed.
+    upkeep: Mutex<Option<Periodic>>,
     /// None: frames are not protected, or the carrier was removed.
     esp: Mutex<Option<Esp>>,
     /// What the tunnel adds to a frame inside a UDP datagram's room.
@@ -108,19 +114,27 @@ impl KernelCarrier {
         }
         let set_up = wanted.and_then(|()| set_up(role, recording, is_protected.then_some(config)));
         let Tunnel { attached, device: tunnel, esp } = set_up.inspect_err(|_| _ = claim.remove_remnants())?;
-        let loaded = &mut lock(&attached).loaded;
+        let mut programs = lock(&attached);
+        let loaded = &mut programs.loaded;
         let Some(Map::Array(cells)) = loaded.map("cells") else { return Err(KernelError::Missing("cells")) };
+        let (cells, flights) = (Cells::map(cells)?, recording.then(|| flights::id(loaded)).transpose()?);
+        let learned = Arc::new(Learned::in_kernel(table::take_map(loaded, "learned")?));
+        let peers = Mutex::new((Table::take(loaded, "senders")?, Table::take(loaded, "paths")?));
+        drop(programs);
+        let (name, bypass) = (remnants::tunnel_name(role), Arc::new(Bypass::new(cells.machine())));
+        let upkeep = Upkeep { name, tunnel, own: config.addresses, attached: attached.clone(), bypass: bypass.clone() };
         Ok(Self {
-            cells: Cells::map(cells)?,
-            flights: recording.then(|| flights::id(loaded)).transpose()?,
-            learned: Arc::new(Learned::in_kernel(table::take_map(loaded, "learned")?)),
+            cells,
+            flights,
+            learned,
             role,
             own: config.addresses,
             rail_devices: Rail::ALL.map(|rail| device_of_address(config.addresses.on(rail)).unwrap_or_default()),
             tunnel,
-            peers: Mutex::new((Table::take(loaded, "senders")?, Table::take(loaded, "paths")?)),
-            attached: Arc::clone(&attached),
-            failure: Mutex::default(),
+            peers,
+            attached,
+            bypass,
+            upkeep: Mutex::new(Some(upkeep.start().map_err(|source| KernelError::Tunnel { name, source })?)),
             esp: Mutex::new(esp),
             overhead: TUNNEL_HEADER + if is_protected { xfrm::OVERHEAD } else { 0 },
             claim,
@@ -168,29 +182,23 @@ impl KernelCarrier {
 
     /// Notes whether a table could be written. If it could not, peers are told that there is no tunnel here.
     pub fn note_written(&self, written: Result<(), KernelError>) {
-        let failure = written.err().map(|it| it.to_string());
-        self.cells.machine().set_bypass(failure.is_some());
-        let mut known = lock(&self.failure);
-        if let Some(reason) = failure.as_ref().filter(|_| *known != failure) {
-            tracing::warn!(reason, "frames are carried in user space");
-        }
-        *known = failure;
+        self.bypass.note(Part::Tables, written);
     }
 
     /// Adds what the programs counted.
     pub fn count<'a>(&self, counters: &mut Counters, adapters: impl Iterator<Item = (AdapterId, &'a Option<Cell>)>) {
         let machine = self.cells.machine();
         let adapters = adapters.filter_map(|(id, cell)| Some((id, cell.as_ref()?.counters())));
-        counters.add_kernel((machine.counters(), machine.fragmented()), adapters.collect());
+        counters.add_kernel(machine.counters(), adapters.collect());
     }
 
     pub fn carrier(&self) -> Carrier {
-        lock(&self.failure).clone().map_or(Carrier::Kernel, Carrier::UserSpace)
+        self.bypass.reason().map_or(Carrier::Kernel, Carrier::UserSpace)
     }
 
     /// Removes the tunnel, and the programs of this role from all devices.
     pub fn remove(&self) -> Result<(), KernelError> {
-        lock(&self.attached).forget();
+        lock(&self.upkeep).take();
         lock(&self.esp).take();
         self.claim.remove_remnants().map(drop)
     }
@@ -222,7 +230,7 @@ fn set_up(role: Role, recording: bool, protected: Option<&RailsConfig>) -> Resul
     let name = remnants::tunnel_name(role);
     let failed = |source| KernelError::Tunnel { name, source };
     if interface_index(name).is_err() {
-        create_tunnel(name, TUNNEL_PORT, LARGEST_MTU).map_err(failed)?;
+        create_tunnel(name, 0, TUNNEL_PORT, LARGEST_MTU).map_err(failed)?;
         silence(name);
     }
     let tunnel = interface_index(name).map_err(failed)?;
@@ -232,7 +240,7 @@ fn set_up(role: Role, recording: bool, protected: Option<&RailsConfig>) -> Resul
     }
     let mut loaded = load(role, tunnel, recording)?;
     let mtus = (role == Role::Director).then(|| Table::take(&mut loaded, "mtus")).transpose()?;
-    let attached = Attached::start(loaded, mtus).map_err(failed)?;
+    let attached = Attached::new(loaded, mtus);
     lock(&attached).attach(HEAR, tunnel, PRIORITY + 1).and_then(|()| set_link_up(tunnel)).map_err(failed)?;
     Ok(Tunnel { attached, device: tunnel, esp })
 }

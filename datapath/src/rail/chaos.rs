@@ -99,13 +99,29 @@ struct ChaosSender {
     faults: RailFaults,
 }
 
+impl ChaosSender {
+    fn is_cut(&self, to: IpAddr) -> bool {
+        let mut cut = false;
+        self.faults.for_peer(to, |fault| cut |= fault == Fault::CutOut);
+        cut
+    }
+}
+
 impl RailSender for ChaosSender {
     fn post(&mut self, arena: &mut Arena, message: Outgoing) {
-        let mut cut = false;
-        self.faults.for_peer(message.to, |fault| cut |= fault == Fault::CutOut);
-        if !cut {
+        if !self.is_cut(message.to) {
             self.inner.post(arena, message);
         }
+    }
+
+    fn post_control(&mut self, arena: &mut Arena, message: Outgoing) {
+        if !self.is_cut(message.to) {
+            self.inner.post_control(arena, message);
+        }
+    }
+
+    fn needs_probes(&self) -> bool {
+        self.inner.needs_probes()
     }
 
     fn flush(&mut self, arena: &mut Arena, now: Nanos) -> SendReport {

@@ -83,6 +83,14 @@ pub struct ReceiveReport {
 pub trait RailSender: Send {
     /// Queues a message. The rail holds the body's slot until it has sent it.
     fn post(&mut self, arena: &mut Arena, message: Outgoing);
+    /// Queues a message that must not wait behind frames. It may overtake them.
+    fn post_control(&mut self, arena: &mut Arena, message: Outgoing) {
+        self.post(arena, message);
+    }
+    /// Whether a message of [`Self::limit`] bytes is a single packet, which a switch with a lower MTU would drop.
+    fn needs_probes(&self) -> bool {
+        false
+    }
     /// Sends what is queued.
     fn flush(&mut self, arena: &mut Arena, now: Nanos) -> SendReport;
     /// The largest datagram that this machine's end takes whole: what hellos tell the peers.

@@ -1,7 +1,8 @@
 //! Frames in UDP datagrams, with segmentation offload both ways and batched system calls.
 //!
 //! A message that is larger than a datagram goes as fragments, each with a header of its own; the kernel cuts them out of
-//! one send (UDP_SEGMENT), and the receiver gets most of them back as one (UDP_GRO).
+//! one send (UDP_SEGMENT), and the receiver gets most of them back as one (UDP_GRO). Control messages leave through a socket
+//! of their own, so that a full send buffer or a queue of frames does not delay them.
 
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::{AsFd, BorrowedFd};
@@ -35,28 +36,36 @@ const FRAGMENT_OVERHEAD: usize = HEADER_LENGTH + FRAGMENT_HEADER_LENGTH;
 /// Tries of one send: an error that an earlier datagram left behind is reported by the next call, and then gone.
 const SEND_TRIES: usize = 3;
 
+/// How `UDP_SEGMENT` fails under IPsec, and on older kernels without checksum offload.
+const EIO: i32 = 5;
+
+/// Two for each thread. Their message numbers are interleaved, so the receiver never mixes up their fragments.
+const LANES: u32 = 4;
+
 /// Opens a rail on this machine's address on it. `header`: as every message of this machine starts.
 pub fn open(address: IpAddr, port: u16, header: Header, memory: &mut Memory) -> Result<RailEnds, StartError> {
     let failed = |source| StartError::OpenRail { address, port, source };
-    let socket = UdpSocket::bind(SocketAddr::new(address, port)).map_err(failed)?;
+    let (socket, control) = UdpSocket::bind_with_control(SocketAddr::new(address, port)).map_err(failed)?;
     let limit = Arc::new(AtomicU32::new(datagram_limit(address)));
     resolve_quickly(address);
     let header = Header { kind: Kind::Fragment, ..header }.encode();
-    let sender = |first_message: u32| -> Result<Box<dyn RailSender>, StartError> {
-        Ok(Box::new(UdpSender {
+    let lane = |socket: &UdpSocket, number| -> Result<Lane, StartError> {
+        Ok(Lane {
             socket: socket.share().map_err(failed)?,
-            address,
             port,
-            limit: Arc::clone(&limit),
             header,
             posted: Vec::with_capacity(256),
             queue: SendQueue::default(),
-            next_message: first_message,
-            fragment_heads: Vec::with_capacity(2 * MAX_FRAGMENTS),
-        }))
+            next_message: number,
+            fragment_heads: Vec::with_capacity(MAX_FRAGMENTS),
+            segments: true,
+        })
     };
-    // Both threads number their messages: from far apart, so that the receiver never mixes them up.
-    let senders = [sender(0)?, sender(1 << 31)?];
+    let sender = |thread: u32| -> Result<Box<dyn RailSender>, StartError> {
+        let (control, frames) = (lane(&control, 2 * thread)?, lane(&socket, 2 * thread + 1)?);
+        Ok(Box::new(UdpSender { address, limit: Arc::clone(&limit), control, frames }))
+    };
+    let senders = [sender(0)?, sender(1)?];
     let receiver = UdpReceiver {
         socket,
         port,
@@ -70,8 +79,12 @@ pub fn open(address: IpAddr, port: u16, header: Header, memory: &mut Memory) -> 
 /// The largest UDP payload that leaves by the device with this address unfragmented.
 fn datagram_limit(address: IpAddr) -> u32 {
     let mtu = mtu_of_address(address).ok().flatten().unwrap_or(FALLBACK_MTU);
-    let headers = if address.is_ipv4() { 28 } else { 48 };
-    mtu.clamp(1280, 65_535) - headers
+    mtu.clamp(1280, 65_535) - headers(address)
+}
+
+/// The length of the IP and UDP headers.
+pub(crate) fn headers(address: IpAddr) -> u32 {
+    if address.is_ipv4() { 28 } else { 48 }
 }
 
 /// How long the kernel waits before it asks again for a neighbour's link address, in ms. Its default is a second, and a
@@ -94,37 +107,42 @@ fn resolve_quickly(address: IpAddr) {
 }
 
 struct UdpSender {
-    socket: UdpSocket,
     address: IpAddr,
-    port: u16,
     limit: Arc<AtomicU32>,
+    control: Lane,
+    frames: Lane,
+}
+
+/// The messages of one thread for one socket.
+struct Lane {
+    socket: UdpSocket,
+    port: u16,
     header: [u8; HEADER_LENGTH],
     posted: Vec<Outgoing>,
     queue: SendQueue,
     next_message: u32,
     fragment_heads: Vec<[u8; FRAGMENT_OVERHEAD]>,
+    /// `UDP_SEGMENT` has not failed.
+    segments: bool,
 }
 
 impl RailSender for UdpSender {
     fn post(&mut self, arena: &mut Arena, message: Outgoing) {
-        if let Some(body) = message.body {
-            arena.hold(body.slot);
-        }
-        self.posted.push(message);
+        self.frames.post(arena, message);
+    }
+
+    fn post_control(&mut self, arena: &mut Arena, message: Outgoing) {
+        self.control.post(arena, message);
+    }
+
+    fn needs_probes(&self) -> bool {
+        true
     }
 
     fn flush(&mut self, arena: &mut Arena, _now: Nanos) -> SendReport {
         let mut report = SendReport::default();
-        let mut first = 0;
-        while first < self.posted.len() {
-            first += match self.posted[first].is_whole() {
-                true => self.send_whole(arena, first, &mut report),
-                false => self.send_fragments(arena, first, &mut report),
-            };
-        }
-        for slot in self.posted.drain(..).filter_map(|it| it.body).map(|it| it.slot) {
-            arena.release(slot);
-        }
+        self.control.flush(arena, &mut report);
+        self.frames.flush(arena, &mut report);
         report
     }
 
@@ -149,7 +167,27 @@ impl Outgoing {
     }
 }
 
-impl UdpSender {
+impl Lane {
+    fn post(&mut self, arena: &mut Arena, message: Outgoing) {
+        if let Some(body) = message.body {
+            arena.hold(body.slot);
+        }
+        self.posted.push(message);
+    }
+
+    fn flush(&mut self, arena: &mut Arena, report: &mut SendReport) {
+        let mut first = 0;
+        while first < self.posted.len() {
+            first += match self.posted[first].is_whole() {
+                true => self.send_whole(arena, first, report),
+                false => self.send_fragments(arena, first, report),
+            };
+        }
+        for slot in self.posted.drain(..).filter_map(|it| it.body).map(|it| it.slot) {
+            arena.release(slot);
+        }
+    }
+
     /// Sends as many of the messages from `first` on as go in one datagram each and one call; returns how many.
     fn send_whole(&mut self, arena: &Arena, first: usize, report: &mut SendReport) -> usize {
         let mut batch = self.queue.start();
@@ -169,6 +207,7 @@ impl UdpSender {
         batch.len()
     }
 
+    /// Returns 1, or 0 if the message must be sent again.
     fn send_fragments(&mut self, arena: &Arena, at: usize, report: &mut SendReport) -> usize {
         let message = &self.posted[at];
         let piece = (message.limit as usize).saturating_sub(FRAGMENT_OVERHEAD);
@@ -177,8 +216,7 @@ impl UdpSender {
             report.too_large += 1;
             return 1;
         }
-        let sender = self.next_message & (1 << 31);
-        self.next_message = sender | (self.next_message.wrapping_add(1) & !(1 << 31));
+        self.next_message = self.next_message.wrapping_add(LANES);
         self.fragment_heads.clear();
         for index in 0..count as u16 {
             let fragment =
@@ -191,18 +229,22 @@ impl UdpSender {
         let body = message.body.map_or(&[][..], |it| arena.piece(it));
         let to = SocketAddr::new(message.to, self.port);
         let segment = piece + FRAGMENT_OVERHEAD;
-        let in_one_send = (LARGEST_SEND / segment).max(1);
+        let in_one_send = if self.segments { (LARGEST_SEND / segment).max(1) } else { 1 };
         let mut batch = self.queue.start();
         for (index, head) in self.fragment_heads.iter().enumerate() {
             if index % in_one_send == 0 {
-                batch.message(Some(to), Some(segment as u16));
+                batch.message(Some(to), self.segments.then_some(segment as u16));
             }
             batch.part(head);
             add_stretch(&mut batch, message.head.bytes(), body, index * piece, piece);
         }
-        let before = report.sent;
-        send_all(&mut batch, &self.socket, report);
-        report.sent = before + u64::from(report.sent > before);
+        let before = *report;
+        if send_all(&mut batch, &self.socket, report) == Some(EIO) && self.segments {
+            tracing::info!(%to, "the kernel cannot segment UDP on this rail: sending single datagrams");
+            (self.segments, *report) = (false, before);
+            return 0;
+        }
+        report.sent = before.sent + u64::from(report.sent > before.sent);
         report.fragmented += 1;
         1
     }
@@ -219,10 +261,10 @@ fn add_stretch<'a>(batch: &mut SendBatch<'a>, head: &'a [u8], body: &'a [u8], st
     }
 }
 
-/// Sends the whole batch. A message that the kernel refuses is passed over, so that the others still go.
-fn send_all(batch: &mut SendBatch<'_>, socket: &UdpSocket, report: &mut SendReport) {
-    let mut at = 0;
-    let mut tries = 0;
+/// Sends the whole batch. A message that the kernel refuses is passed over, so that the others still go. Returns the
+/// error number of the last refusal.
+fn send_all(batch: &mut SendBatch<'_>, socket: &UdpSocket, report: &mut SendReport) -> Option<i32> {
+    let (mut at, mut tries, mut refusal) = (0, 0, None);
     while at < batch.len() {
         match batch.send(socket, at) {
             Ok(sent) => {
@@ -231,15 +273,16 @@ fn send_all(batch: &mut SendBatch<'_>, socket: &UdpSocket, report: &mut SendRepo
             }
             Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => {
                 report.full += (batch.len() - at) as u64;
-                return;
+                break;
             }
             Err(_) if tries + 1 < SEND_TRIES => tries += 1,
-            Err(_) => {
-                (at, tries) = (at + 1, 0);
+            Err(error) => {
+                (at, tries, refusal) = (at + 1, 0, error.raw_os_error());
                 report.refused += 1;
             }
         }
     }
+    refusal
 }
 
 struct UdpReceiver {

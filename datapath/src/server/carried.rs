@@ -13,7 +13,7 @@ pub struct Carried {
     pub carrier: Carrier,
     /// The successor that the server has switched to, ahead of a commit.
     pub successor: Option<Name>,
-    /// Frames that the server sent and IP had to fragment.
+    /// Frames from the server that did not fit the tunnel, and went through the user-space datapath.
     pub fragmented: u64,
     /// The MTU of a rail that carries every frame of this vNIC whole.
     pub rail_mtu_needed: u32,

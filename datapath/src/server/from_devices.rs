@@ -12,6 +12,7 @@ use super::forwarding::{Adapter, Forwarding};
 use super::further_macs::{Announcer, note_sent};
 use super::ready::{Ready, Word, Words};
 use super::steering::{Changes, Steering};
+use super::way::WayWord;
 use crate::Cause;
 use crate::announcement::announcement_behind;
 use crate::arena::{Arena, Piece};
@@ -209,7 +210,8 @@ impl FromDevices {
         }
         let home = director(self.steering.as_ref(), table, adapter).ok_or(Cause::NotConnected)?;
         let flow = flow_hash(&self.arena.piece(body)[OFFLOAD_LENGTH..]);
-        let rail = table.peers.entry(home).rail_for(flow)?;
+        let heard = adapter.cell.as_ref().map_or(0, |it| WayWord::read(it).rails());
+        let rail = table.peers.entry(home).rail_for(flow, heard)?;
         let record = RecordHeader::of_frame(adapter.id, adapter.epoch);
         let head = Head::EMPTY.with(&record.encode(body.len()));
         self.outbox.push(&mut self.arena, &table.peers, (home, rail), head, Some(body))?;
@@ -265,9 +267,7 @@ fn director(steering: Option<&Steering>, table: &Forwarding, adapter: &Adapter) 
 }
 
 fn say(table: &Forwarding, adapter: &Adapter, word: Word, arena: &mut Arena, outbox: &mut Outbox) -> Result<(), Cause> {
-    // Beacons tell of a cut rail before hellos do.
-    let flow = word.choice.filter(|it| it.rails != 3).map_or(adapter.id.0, |it| u32::from(it.rails >> 1));
-    let rail = table.peers.entry(word.director).rail_for(flow)?;
+    let rail = table.peers.entry(word.director).rail_for(adapter.id.0, word.choice.map_or(0, |it| it.rails))?;
     let record = RecordHeader::of_ready(adapter.id, adapter.epoch, word.choice);
     outbox.push(arena, &table.peers, (word.director, rail), Head::EMPTY.with(&record.encode(0)), None)
 }

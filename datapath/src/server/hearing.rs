@@ -5,7 +5,7 @@
 //! | up, beacons pass both ways | a rail of the tunnel |
 //! | up, beacons passed lately and are missing for 10 ms | silent |
 //! | up, and there is no tunnel that works | a way through user space |
-//! | down | silent |
+//! | down, or avoided for its low MTU | silent |
 //!
 //! A silent director keeps its last way: frames that are sent there in vain cost nothing, and this server's own pause
 //! must not stop them.

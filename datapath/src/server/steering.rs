@@ -2,6 +2,7 @@
 //! kernel carries. It listens to the beacons, asks [`Choose`], and writes the answer where the programs read it.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use twinrail_proto::domain::{AdapterId, Epoch, MAX_DIRECTORS, Rail};
@@ -150,7 +151,11 @@ impl Steering {
             let (way, heard) = (hearing.way, hearing.heard_for(now).is_some());
             let signs = |rail: Rail| {
                 let path = &peer.paths[rail.index()];
-                Signs { up: path.is_up(), tunnel: path.tunnel(), beacon: cell.heard_any(rail) }
+                Signs {
+                    up: peer.usable_rails() & 1 << rail.index() != 0,
+                    tunnel: path.tunnel(),
+                    beacon: cell.heard_any(rail),
+                }
             };
             hearing.look(Rail::ALL.map(signs), now);
             changed |= hearing.way != way;
@@ -162,12 +167,12 @@ impl Steering {
     fn send_beacons(&mut self, table: &Forwarding, now: Nanos) {
         self.next_beacon = now + BEACON_EVERY;
         self.sockets.open();
-        for (cell, addresses) in table.peers.cells() {
-            for rail in Rail::ALL {
+        for (peer, cell) in table.peers.entries().iter().filter_map(|it| Some((it, it.cell.as_ref()?))) {
+            for rail in Rail::ALL.into_iter().filter(|it| !peer.paths[it.index()].dormant.load(Relaxed)) {
                 let by_group = now < cell.heard(rail, Beacon::Multicast) + NO_MULTICAST;
                 self.sockets.send(
                     rail,
-                    Some(addresses.on(rail)),
+                    Some(peer.addresses.on(rail)),
                     if by_group { Beacon::Multicast } else { Beacon::Unicast },
                 );
             }

@@ -60,6 +60,11 @@ impl WayWord {
         (self.0 >> 32) as u16 as u32
     }
 
+    /// A bit for each rail that the tunnel uses.
+    pub fn rails(self) -> u8 {
+        self.0 as u8 & 3
+    }
+
     pub fn is_tunnelled(self) -> bool {
         self.0 & TUNNELLED != 0
     }

@@ -12,11 +12,14 @@
 //!   route    by which device packets leave          classifier  an eBPF program on a device's ingress
 //!   virtual_link  veth pairs and VXLAN devices      offloads  what a device leaves undone
 //!   netlink  requests and their attributes          xfrm     keys and policies of ESP
+//!   address  the IP addresses of devices            link_events  notifications about devices
+//!   notrack  an exemption from connection tracking  socket   options, and the priority of control traffic
 //! ```
 //!
 //! Guarantees: every wrapper owns its descriptor and closes it. Every public function is safe with any arguments.
 //! Errors are the kernel's own (`std::io::Error`); the caller adds the context.
 
+mod address;
 mod batch;
 mod classifier;
 mod clock;
@@ -25,8 +28,10 @@ mod event;
 mod hole;
 mod interface;
 mod link;
+mod link_events;
 mod mapped;
 mod netlink;
+pub mod notrack;
 mod offloads;
 mod packet;
 mod pages;
@@ -43,6 +48,7 @@ pub mod verbs;
 mod virtual_link;
 pub mod xfrm;
 
+pub use address::{InterfaceAddress, interface_addresses};
 pub use batch::{BATCH, ReceiveQueue, Received, SendBatch, SendQueue, StrippedTag};
 pub use classifier::{attach_classifier, detach_classifier, has_classifier};
 pub use clock::{awake_ns, monotonic_ns};
@@ -54,12 +60,14 @@ pub use interface::{
     mtu_of_device,
 };
 pub use link::{LinkSettings, configure_link};
+pub use link_events::{LinkEvent, LinkEvents};
 pub use mapped::MappedWords;
 pub use offloads::switch_offloads_off;
 pub use packet::PacketSocket;
 pub use pages::{Buffer, Pages};
 pub use poll::{Interest, Ready, wait_ready};
 pub use route::device_towards;
+pub use socket::{mark_control, mark_control_stream};
 pub use tap::Tap;
 pub use tcp::{begin_connection, discard_on_close, set_backlog, tune_tcp};
 pub use thread::{set_batching, set_nice, set_realtime};

@@ -19,8 +19,8 @@ pub(crate) fn ask(message: &[u8]) -> io::Result<Vec<u8>> {
 }
 
 /// Asks for all objects of a kind, and passes each on without its header.
-pub(crate) fn dump(protocol: c_int, kind: u16, mut each: impl FnMut(&[u8])) -> io::Result<()> {
-    let mut message = [0; HEADER];
+pub(crate) fn dump(protocol: c_int, kind: u16, request: &[u8], mut each: impl FnMut(&[u8])) -> io::Result<()> {
+    let mut message = [&[0; HEADER], request].concat();
     finish(&mut message, kind, NLM_F_REQUEST | NLM_F_DUMP);
     let fd = send(protocol, &message)?;
     loop {
@@ -37,7 +37,7 @@ pub(crate) fn dump(protocol: c_int, kind: u16, mut each: impl FnMut(&[u8])) -> i
     }
 }
 
-fn send(protocol: c_int, message: &[u8]) -> io::Result<OwnedFd> {
+pub(crate) fn send(protocol: c_int, message: &[u8]) -> io::Result<OwnedFd> {
     let fd = socket::open(libc::AF_NETLINK, libc::SOCK_RAW, protocol)?;
     // SAFETY: `message` is readable for its whole length.
     check_length(unsafe { libc::send(fd.as_raw_fd(), message.as_ptr().cast(), message.len(), 0) })?;
@@ -45,7 +45,7 @@ fn send(protocol: c_int, message: &[u8]) -> io::Result<OwnedFd> {
 }
 
 /// Never waits: the kernel has answered when send returns, and has the next part of a dump ready when recv returns.
-fn receive(fd: &OwnedFd) -> io::Result<Vec<u8>> {
+pub(crate) fn receive(fd: &OwnedFd) -> io::Result<Vec<u8>> {
     let mut answer = [0u8; LONGEST_ANSWER];
     // SAFETY: `answer` is writable for its whole length.
     let length = check_length(unsafe { libc::recv(fd.as_raw_fd(), answer.as_mut_ptr().cast(), answer.len(), 0) })?;

@@ -40,6 +40,14 @@ impl PacketSocket {
         Self::open_with(fd, index)
     }
 
+    /// A send-only socket whose frames have priority over data.
+    pub fn open_for_control(index: c_int) -> io::Result<Self> {
+        let fd = unbound()?;
+        socket::set_option(&fd, libc::SOL_SOCKET, libc::SO_PRIORITY, socket::CONTROL_PRIORITY)?;
+        bind(&fd, index, 0)?;
+        Ok(Self { fd })
+    }
+
     /// Sends an offload header and a frame.
     pub fn send(&self, frame: &[u8]) -> io::Result<usize> {
         // SAFETY: `frame` is readable for its whole length.
@@ -54,7 +62,7 @@ impl PacketSocket {
             mr_address: [0; 8],
         };
         socket::set_option(&fd, libc::SOL_PACKET, libc::PACKET_ADD_MEMBERSHIP, promiscuous)?;
-        bind(&fd, index)?;
+        bind(&fd, index, libc::ETH_P_ALL)?;
         Ok(Self { fd })
     }
 
@@ -62,7 +70,7 @@ impl PacketSocket {
     /// it has no device to send by.
     pub fn open_on_all() -> io::Result<Self> {
         let fd = unbound()?;
-        bind(&fd, ALL_DEVICES)?;
+        bind(&fd, ALL_DEVICES, libc::ETH_P_ALL)?;
         Ok(Self { fd })
     }
 }
@@ -77,11 +85,11 @@ fn unbound() -> io::Result<OwnedFd> {
     Ok(fd)
 }
 
-fn bind(fd: &OwnedFd, index: c_int) -> io::Result<()> {
+fn bind(fd: &OwnedFd, index: c_int, protocol: c_int) -> io::Result<()> {
     // SAFETY: all-zero octets are a valid sockaddr_ll.
     let mut address: libc::sockaddr_ll = unsafe { zeroed() };
     address.sll_family = libc::AF_PACKET as u16;
-    address.sll_protocol = (libc::ETH_P_ALL as u16).to_be();
+    address.sll_protocol = (protocol as u16).to_be();
     address.sll_ifindex = index;
     let length = size_of::<libc::sockaddr_ll>() as libc::socklen_t;
     // SAFETY: `address` is `length` readable octets and outlives the call.

@@ -3,11 +3,32 @@
 use std::io;
 use std::mem::{size_of, zeroed};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd};
 
 use libc::{c_int, sockaddr_in, sockaddr_in6, sockaddr_storage, socklen_t};
 
 use crate::check;
+
+/// The DSCP of network control traffic (RFC 4594, 3.2), shifted into the TOS byte.
+const CS6: c_int = 48 << 2;
+/// TC_PRIO_INTERACTIVE: the first band of `pfifo_fast` and `prio`, and the highest priority that needs no capability.
+pub(crate) const CONTROL_PRIORITY: c_int = 6;
+/// TCP segments of this size fit IPv6's minimum MTU of 1280.
+const SMALLEST_MSS: c_int = 1220;
+
+/// Gives the packets of an IP socket priority over data, in this machine's queues and in switches that trust DSCP.
+pub fn mark_control(socket: &impl AsFd) -> io::Result<()> {
+    // IP_TOS resets the priority, so it comes first. Only an IPv6 socket accepts IPV6_TCLASS.
+    set_option(socket, libc::SOL_IPV6, libc::IPV6_TCLASS, CS6)
+        .or_else(|_| set_option(socket, libc::SOL_IP, libc::IP_TOS, CS6))?;
+    set_option(socket, libc::SOL_SOCKET, libc::SO_PRIORITY, CONTROL_PRIORITY)
+}
+
+/// The same for TCP. Before the handshake, it also limits segments to a size that passes every switch.
+pub fn mark_control_stream(socket: &impl AsFd) -> io::Result<()> {
+    set_option(socket, libc::SOL_TCP, libc::TCP_MAXSEG, SMALLEST_MSS)?;
+    mark_control(socket)
+}
 
 pub(crate) fn open(domain: c_int, kind: c_int, protocol: c_int) -> io::Result<OwnedFd> {
     // SAFETY: no pointers are passed.
@@ -23,10 +44,10 @@ pub(crate) fn bind(fd: &OwnedFd, address: SocketAddr) -> io::Result<()> {
 }
 
 /// Sets an option whose value is plain data.
-pub(crate) fn set_option<T: Copy>(fd: &OwnedFd, level: c_int, name: c_int, value: T) -> io::Result<()> {
+pub(crate) fn set_option<T: Copy>(fd: &impl AsFd, level: c_int, name: c_int, value: T) -> io::Result<()> {
     let length = size_of::<T>() as socklen_t;
     // SAFETY: `value` is `length` readable octets and outlives the call; the kernel checks level, name and length.
-    check(unsafe { libc::setsockopt(fd.as_raw_fd(), level, name, (&raw const value).cast(), length) }).map(drop)
+    check(unsafe { libc::setsockopt(fd.as_fd().as_raw_fd(), level, name, (&raw const value).cast(), length) }).map(drop)
 }
 
 /// Buffers of `octets`: beyond the system's limit when permitted, else as large as that allows.

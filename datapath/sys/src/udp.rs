@@ -29,6 +29,30 @@ pub struct Refusal {
 impl UdpSocket {
     /// Bound to the address, which need not be there yet: the cable may be plugged in later.
     pub fn bind(address: SocketAddr) -> io::Result<Self> {
+        let new = Self::open(address, true)?;
+        socket::bind(&new.fd, address)?;
+        Ok(new)
+    }
+
+    /// Also returns a send-only socket on the same port for control traffic, with its own buffer and priority.
+    pub fn bind_with_control(address: SocketAddr) -> io::Result<(Self, Self)> {
+        let (data, control) = (Self::open(address, true)?, Self::open(address, false)?);
+        let share_port = |on: c_int| {
+            [&data, &control]
+                .into_iter()
+                .try_for_each(|it| socket::set_option(it, libc::SOL_SOCKET, libc::SO_REUSEADDR, on))
+        };
+        socket::mark_control(&control)?;
+        socket::bind(&control.fd, address)?;
+        // The socket that is bound last receives all datagrams and ICMP errors; SO_REUSEPORT would spread the errors.
+        // The port is shared only for this call, so no other program can bind it later.
+        share_port(1)?;
+        socket::bind(&data.fd, address)?;
+        share_port(0)?;
+        Ok((data, control))
+    }
+
+    fn open(address: SocketAddr, reads_errors: bool) -> io::Result<Self> {
         let v4 = address.is_ipv4();
         let domain = if v4 { libc::AF_INET } else { libc::AF_INET6 };
         let fd = socket::open(domain, libc::SOCK_DGRAM, 0)?;
@@ -39,10 +63,9 @@ impl UdpSocket {
             false => (libc::SOL_IPV6, libc::IPV6_MTU_DISCOVER, libc::IPV6_RECVERR),
         };
         socket::set_option(&fd, level, discover, libc::IP_PMTUDISC_DO)?;
-        socket::set_option(&fd, level, errors, 1 as c_int)?;
+        socket::set_option(&fd, level, errors, c_int::from(reads_errors))?;
         socket::set_option(&fd, libc::SOL_UDP, libc::UDP_GRO, 1 as c_int)?;
         socket::set_buffers(&fd, BUFFER)?;
-        socket::bind(&fd, address)?;
         Ok(Self { fd })
     }
 

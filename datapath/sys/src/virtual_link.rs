@@ -25,26 +25,29 @@ pub struct LinkFacts {
     /// The number of the other end of a veth pair; 0: it is not one.
     pub other_end: i32,
     pub alias: String,
+    /// How often the device has gained its carrier.
+    pub carrier_ups: u32,
 }
 
 /// Makes a veth pair, both ends down. Fails when any device has one of these names. The first end has its address from
 /// the start, so udev gives it no other.
 pub fn create_pair((name, mac): (&str, [u8; 6]), other_end: &str, mtu: u32) -> io::Result<()> {
     let mut data = Vec::new();
-    attribute(&mut data, VETH_INFO_PEER, &named(other_end, mtu)[HEADER..]);
-    let mut message = named(name, mtu);
+    attribute(&mut data, VETH_INFO_PEER, &named(other_end, 0, mtu)[HEADER..]);
+    let mut message = named(name, 0, mtu);
     attribute(&mut message, IFLA_ADDRESS, &mac);
     create(message, "veth", &data)
 }
 
 /// Makes a VXLAN device, down, whose packets get their addresses and their group policy from eBPF programs.
-pub fn create_tunnel(name: &str, port: u16, mtu: u32) -> io::Result<()> {
+/// With an `index` of 0 the kernel chooses one.
+pub fn create_tunnel(name: &str, index: i32, port: u16, mtu: u32) -> io::Result<()> {
     let mut data = Vec::new();
     attribute(&mut data, IFLA_VXLAN_COLLECT_METADATA, &[1]);
     attribute(&mut data, IFLA_VXLAN_GBP, &[]);
     attribute(&mut data, IFLA_VXLAN_LEARNING, &[0]);
     attribute(&mut data, IFLA_VXLAN_PORT, &port.to_be_bytes());
-    create(named(name, mtu), "vxlan", &data)
+    create(named(name, index, mtu), "vxlan", &data)
 }
 
 pub fn set_link_up(index: i32) -> io::Result<()> {
@@ -73,11 +76,17 @@ pub fn link_facts(index: i32) -> io::Result<LinkFacts> {
     let number = |kind| find(kind).first_chunk().copied().map_or(0, u32::from_ne_bytes);
     let mac = find(IFLA_ADDRESS).first_chunk().copied().unwrap_or_default();
     let alias = String::from_utf8_lossy(find(IFLA_IFALIAS)).trim_end_matches('\0').to_owned();
-    Ok(LinkFacts { mac, mtu: number(IFLA_MTU), other_end: number(IFLA_LINK) as i32, alias })
+    Ok(LinkFacts {
+        mac,
+        mtu: number(IFLA_MTU),
+        other_end: number(IFLA_LINK) as i32,
+        alias,
+        carrier_ups: number(libc::IFLA_CARRIER_UP_COUNT),
+    })
 }
 
-fn named(name: &str, mtu: u32) -> Vec<u8> {
-    let mut message = about_link(0, false);
+fn named(name: &str, index: i32, mtu: u32) -> Vec<u8> {
+    let mut message = about_link(index, false);
     attribute(&mut message, IFLA_IFNAME, &[name.as_bytes(), &[0]].concat());
     attribute(&mut message, IFLA_MTU, &mtu.to_ne_bytes());
     message

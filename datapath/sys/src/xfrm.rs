@@ -114,7 +114,7 @@ impl AssociationId {
             is_wanted.then(|| Self { from: address(SOURCE), to: address(DESTINATION), spi })
         };
         let mut found = Vec::new();
-        dump(NETLINK_XFRM, GET_ASSOCIATION, |answer| found.extend(answer.get(..INFO).and_then(read)))?;
+        dump(NETLINK_XFRM, GET_ASSOCIATION, &[], |answer| found.extend(answer.get(..INFO).and_then(read)))?;
         Ok(found)
     }
 

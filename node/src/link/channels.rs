@@ -235,6 +235,7 @@ mod tests {
             since_ns: 1,
             last_heard_ns: 1,
             round_trip_ns: None,
+            low_mtu: None,
         };
         path_table.send_replace(Arc::new(PathTable::new(vec![path])));
         tokio::time::timeout(Duration::from_secs(60), again).await.expect("it is there");

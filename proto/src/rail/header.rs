@@ -25,6 +25,8 @@ pub enum Kind {
     Connection = 4,
     /// Frames behind a seal.
     Sealed = 5,
+    /// Padding that tests the MTU of a path.
+    Probe = 6,
 }
 
 /// What every message starts with.

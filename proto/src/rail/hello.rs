@@ -6,6 +6,8 @@ const GOING: u16 = 1;
 const DIRECTOR: u16 = 2;
 const TUNNEL: u16 = 4;
 const HEARS_TUNNEL: u16 = 8;
+const PROBES: u16 = 16;
+const UDP_SUPER_FRAMES: u16 = 32;
 
 /// What the sender of a hello says of the tunnel in which kernels carry frames, on this path.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -19,7 +21,7 @@ pub enum Tunnel {
 }
 
 /// A sign of life on one path, and what the sender knows of the other direction.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Hello {
     pub sequence: u64,
     /// How often the sender says hello.
@@ -40,6 +42,10 @@ pub struct Hello {
     pub held_us: u32,
     /// The largest datagram that the sender's end of this path receives whole: the MTU of its side.
     pub receives: u32,
+    /// The size of the largest MTU probe that the sender received recently, or 0. None: it does not probe this path.
+    pub probed: Option<u16>,
+    /// The sender's kernel accepts UDP frames that still have to be segmented.
+    pub udp_super_frames: bool,
 }
 
 impl Hello {
@@ -51,8 +57,15 @@ impl Hello {
             Tunnel::Deaf => TUNNEL,
             Tunnel::Hears => TUNNEL | HEARS_TUNNEL,
         };
-        let flags = if self.going { GOING } else { 0 } | if self.director { DIRECTOR } else { 0 } | tunnel;
+        let flags = [
+            (GOING, self.going),
+            (DIRECTOR, self.director),
+            (PROBES, self.probed.is_some()),
+            (UDP_SUPER_FRAMES, self.udp_super_frames),
+        ];
+        let flags = flags.into_iter().filter(|it| it.1).fold(tunnel, |all, it| all | it.0);
         bytes[8..10].copy_from_slice(&flags.to_be_bytes());
+        bytes[10..12].copy_from_slice(&self.probed.unwrap_or(0).to_be_bytes());
         bytes[12..16].copy_from_slice(&self.interval_us.to_be_bytes());
         bytes[16..24].copy_from_slice(&self.hears.map_or(0, Incarnation::get).to_be_bytes());
         bytes[24..32].copy_from_slice(&self.sent.to_be_bytes());
@@ -80,6 +93,8 @@ impl Hello {
             echo: be64(body, 32),
             held_us: be32(body, 40),
             receives: be32(body, 44),
+            probed: (be16(body, 8) & PROBES != 0).then(|| be16(body, 10)),
+            udp_super_frames: be16(body, 8) & UDP_SUPER_FRAMES != 0,
         })
     }
 }

@@ -3,12 +3,13 @@
 //! ```text
 //!   message   header, then by kind:
 //!   header    | magic 2 | version 1 | kind 1 | cluster tag 4 | incarnation of the sender 8 |
-//!   hello     | sequence 8 | flags 2 | reserved 2 | interval µs 4 | hears 8 | sent 8 | echo 8 | held µs 4 | receives 4 |
+//!   hello     | sequence 8 | flags 2 | probed 2 | interval µs 4 | hears 8 | sent 8 | echo 8 | held µs 4 | receives 4 |
 //!   frames    record, record, … to the end of the message
 //!   sealed    | counter 8 | tag 16 | record, record, …          a sealed hello or connect ends with a trailer instead
 //!   record    | epoch 8 | adapter 4 | flags 1 | length 3 | virtio_net_hdr 10 | Ethernet frame |   ("ready": no body)
 //!   connect   | request 1 | MTU 1 | LID 2 | window 2 | reserved 2 | number 8 | GID 16 | twice: queue pair 4, packet 4 |
 //!   fragment  | message 4 | index 2 | count 2 | piece 2 | reserved 2 | a piece of one message |
+//!   probe     padding to the size that is tested
 //! ```
 //!
 //! Numbers are big-endian, except within `virtio_net_hdr`, which stays as the kernel gives it (little-endian).
@@ -62,6 +63,7 @@ pub enum Message<'a> {
     Sealed(&'a [u8]),
     Fragment(Fragment<'a>),
     Connection(Connection),
+    Probe,
 }
 
 /// Parses a whole message. Records are parsed one by one as they are walked.
@@ -73,6 +75,7 @@ pub fn parse(message: &[u8]) -> Result<(Header, Message<'_>), ParseError> {
         Kind::Sealed => Message::Sealed(require("a seal", body, SEAL_LENGTH).map(|()| &body[SEAL_LENGTH..])?),
         Kind::Fragment => Message::Fragment(Fragment::parse(body)?),
         Kind::Connection => Message::Connection(Connection::parse(body)?),
+        Kind::Probe => Message::Probe,
     };
     Ok((header, parsed))
 }

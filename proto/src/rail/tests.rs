@@ -31,6 +31,7 @@ fn sample_hello() -> Hello {
         echo: 0x2222,
         held_us: 3,
         receives: 65_507,
+        ..Hello::default()
     }
 }
 
@@ -140,8 +141,8 @@ fn each_lie_has_its_name() {
     future[2] = 2;
     assert_eq!(cut(&future), Some(Err(ParseError::Version(2))));
     let mut unknown = good.clone();
-    unknown[3] = 6;
-    assert_eq!(cut(&unknown), Some(Err(ParseError::Kind(6))));
+    unknown[3] = 7;
+    assert_eq!(cut(&unknown), Some(Err(ParseError::Kind(7))));
     assert_eq!(cut(&good[..10]), Some(Err(ParseError::CutShort { what: "a rail message", needs: 16, has: 10 })));
     assert_eq!(cut(&good[..20]), Some(Err(ParseError::CutShort { what: "a record", needs: 16, has: 4 })));
     let short = &good[..good.len() - 1];
@@ -239,10 +240,10 @@ proptest! {
     }
 
     #[test]
-    fn hellos_come_back(sequence: u64, interval_us: u32, hears: u64, going: bool, director: bool, sent: u64, echo: u64, held_us: u32, receives: u32) {
+    fn hellos_come_back(sequence: u64, interval_us: u32, hears: u64, going: bool, director: bool, sent: u64, echo: u64, held_us: u32, receives: u32, probed: Option<u16>, udp_super_frames: bool) {
         let hears = Incarnation::from_wire(hears);
         let tunnel = [Tunnel::Absent, Tunnel::Deaf, Tunnel::Hears][sequence as usize % 3];
-        let hello = Hello { sequence, interval_us, hears, going, director, tunnel, sent, echo, held_us, receives };
+        let hello = Hello { sequence, interval_us, hears, going, director, tunnel, sent, echo, held_us, receives, probed, udp_super_frames };
         prop_assert_eq!(Hello::parse(&hello.encode()), Ok(hello));
     }
 

@@ -76,6 +76,13 @@ fn a_server_takes_frames_from_the_home_with_its_epoch_only() {
     assert!(World::taken(&world.device(0, 1)).is_empty());
 }
 
+/// A vNIC that has moved gets an IGMP and an MLD query after the frames that waited.
+fn before_queries(mut frames: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
+    let queries = frames.split_off(frames.len() - 2);
+    assert_eq!([&queries[0][10..16], &queries[1][10..16]], [[1, 0, 0x5e, 0, 0, 1], [0x33, 0x33, 0, 0, 0, 1]]);
+    frames
+}
+
 #[test]
 fn frames_wait_until_the_server_is_ready_for_the_new_epoch() {
     let mut world = World::small(3);
@@ -91,7 +98,7 @@ fn frames_wait_until_the_server_is_ready_for_the_new_epoch() {
     assert!(World::taken(&world.device(0, 1)).is_empty());
     world.publish_server(0, vec![used(1, 2, Some(1))]);
     world.run(20 * MS);
-    assert_eq!(World::taken(&world.device(0, 1)), sent, "all of them, in order");
+    assert_eq!(before_queries(World::taken(&world.device(0, 1))), sent, "all of them, in order");
     assert_eq!(world.dropped_at_server(0, Cause::FutureEpoch), 0);
 }
 
@@ -112,7 +119,7 @@ fn a_planned_move_loses_nothing_towards_the_server() {
     world.run(10 * MS);
     world.publish_server(1, vec![used(1, 2, Some(0)), used(2, 1, Some(0))]);
     world.run(20 * MS);
-    assert_eq!(World::taken(&world.device(1, 1)), sent);
+    assert_eq!(before_queries(World::taken(&world.device(1, 1))), sent);
     assert!(World::taken(&world.device(0, 1)).is_empty());
 }
 

@@ -1,4 +1,4 @@
-//! What only the kernel carrier does: it goes on without a process, follows a server's choice, and shrinks segments.
+//! What only the kernel carrier does: it goes on without a process, and follows a server's choice.
 
 use std::net::UdpSocket;
 use std::time::Duration;
@@ -14,7 +14,7 @@ impl Site {
         self.lab.try_run(from, &format!("ping -c 1 -W 1 {to}")).status.success()
     }
 
-    fn wait_for_carried(&mut self, wanted: &str) {
+    pub(super) fn wait_for_carried(&mut self, wanted: &str) {
         eventually(wanted, || self.servers[0].tell("carried").contains(wanted));
     }
 
@@ -31,7 +31,7 @@ impl Site {
     }
 
     /// Where the LAN's switch has learnt adapter 1.
-    fn port_of_the_mac(&self) -> String {
+    pub(super) fn port_of_the_mac(&self) -> String {
         let table = self.lab.run("fabric", "bridge fdb show br lan");
         table.lines().find(|it| it.starts_with(MAC_1)).unwrap_or_default().to_owned()
     }
@@ -188,29 +188,6 @@ fn no_frame_of_the_former_home_arrives_after_one_of_the_next() {
     broadcasts.kill().and_then(|()| broadcasts.wait()).unwrap();
     let (last, first) = (seen(1).unwrap().last_ns, seen(2).unwrap().first_ns);
     assert!(last < first, "a frame of epoch 1 came {} ns after the first of epoch 2", last - first);
-}
-
-#[test]
-fn segments_of_tcp_shrink_to_fit_a_small_rail_and_other_frames_are_counted() {
-    let mut site = Site::with_options(1500, [KERNEL; 2]);
-    site.wait_until_tunnelled();
-    for direction in ["", "--reverse"] {
-        let fragments = |site: &Site| -> f64 {
-            let of =
-                |machine| number_after(&site.lab.run(machine, "nstat -asz IpFragCreates"), "#kernel", "IpFragCreates");
-            of("s1") + of("d1")
-        };
-        let (iperf, before) = (site.lab.start("host", "iperf3 -s -1"), fragments(&site));
-        eventually("iperf3 listens", || site.lab.run("host", "ss -ltn").contains(":5201"));
-        let said = site.lab.run("s1", &format!("iperf3 -c 10.9.0.1 -t 1 --json {direction}"));
-        iperf.wait_with_output().unwrap();
-        let (segments, fragments) =
-            (number_after(&said, "\"sum_received\"", "\"bytes\":") / 1400.0, fragments(&site) - before);
-        assert!(fragments < segments / 20.0, "{fragments} fragments for {segments} segments {direction}");
-    }
-    let before = site.servers[0].counter("fragmented");
-    site.lab.run("s1", "ping -c 1 -s 1472 -M do 10.9.0.1");
-    assert!(site.servers[0].counter("fragmented") > before);
 }
 
 #[test]

@@ -6,6 +6,8 @@ mod further_macs;
 mod kernel;
 mod lab;
 mod moves;
+mod mtu;
+mod networks;
 
 use lab::{Lab, Machine, eventually, text};
 use twinrail_datapath::{Recorded, read_flight_records};
@@ -14,6 +16,9 @@ use twinrail_proto::domain::{AdapterId, Epoch};
 const MAC_1: &str = "02:54:57:00:00:01";
 const MAC_2: &str = "02:54:57:00:00:02";
 const KERNEL: &[&str] = &["--carrier", "kernel", "--lease-ms", "3000"];
+/// No pause of a busy machine counts as a failure.
+const PATIENT_KERNEL: &[&str] = &["--carrier", "kernel", "--patient", "yes"];
+const PATIENT_USER: &[&str] = &["--patient", "yes"];
 
 /// The machines stand first, so that they end while their network is still there.
 struct Site {
@@ -70,6 +75,15 @@ impl Site {
         let mut site = Self::with_options(65_535, [&["--carrier", "kernel"]; 2]);
         site.wait_until_tunnelled();
         test(site);
+    }
+
+    /// Gives the host `fd09::1`, and s1 `fd09::11`.
+    fn add_ipv6(&self) {
+        for (machine, number) in [("host", 1), ("s1", 11)] {
+            self.lab.run(machine, "sysctl -q net.ipv6.conf.eth0.accept_dad=0 net.ipv6.conf.eth0.disable_ipv6=0");
+            self.lab.run(machine, &format!("ip address add fd09::{number}/64 dev eth0 nodad"));
+        }
+        eventually("IPv6 passes", || self.pings("s1", "fd09::1"));
     }
 
     fn configure(&mut self) {

@@ -104,6 +104,7 @@ impl Machine {
             echo: 0,
             held_us: 0,
             receives: self.senders[0].limit(),
+            ..Hello::default()
         };
         let head = Head::EMPTY.with(&header(Kind::Hello).encode()).with(&hello.encode());
         for &to in peers {

@@ -5,6 +5,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use twinrail_datapath::DORMANT_HELLO_INTERVAL;
 use twinrail_proto::domain::Director;
 use twinrail_raft_store::state::Branch;
 
@@ -26,8 +27,8 @@ const SILENT: u32 = 6;
 pub(crate) async fn look_around(core: &Core) {
     let (mut unsure, mut told) = (0, false);
     if core.founded() && core.votes_alone() {
-        // A director that this one no longer knows may send hellos.
-        tokio::time::sleep(LOOK_AGAIN).await;
+        // A director that this one no longer knows may send hellos, which have backed off if this machine was off.
+        tokio::time::sleep(DORMANT_HELLO_INTERVAL + LOOK_AGAIN).await;
     }
     for turn in 0.. {
         if !core.founded() {
