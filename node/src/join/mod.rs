@@ -1,5 +1,6 @@
 //! The commands by which a machine gets its keys: `server join`, `director join` and `director create-ca`.
 
+mod address;
 mod director;
 mod redeem;
 mod server;

@@ -2,7 +2,7 @@
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
+use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
@@ -13,9 +13,10 @@ use tokio::process::Command;
 use twinrail_proto::domain::Rail;
 use twinrail_security::{Credentials, Kind, PrivateKey, Token, files};
 
+use super::address::{describe, own_address};
 use super::redeem::{JoinError, TokenSource};
 use crate::agent;
-use crate::config::{self, INTERNAL_PORT, Mode, ServerConfig};
+use crate::config::{self, Mode, ServerConfig};
 
 const STATE_DIR: &str = "/var/lib/twinrail-server";
 /// In the state folder.
@@ -33,6 +34,12 @@ pub struct ServerJoin {
     /// The `state_dir` of a new configuration [default: /var/lib/twinrail-server]
     #[arg(long, value_name = "FOLDER")]
     state_dir: Option<PathBuf>,
+    /// This server's address on rail A, for a new configuration [default: its permanent address on that rail]
+    #[arg(long, value_name = "ADDRESS")]
+    rail_a: Option<IpAddr>,
+    /// This server's address on rail B, for a new configuration [default: its permanent address on that rail]
+    #[arg(long, value_name = "ADDRESS")]
+    rail_b: Option<IpAddr>,
     /// Do not start the agent: a service manager does.
     #[arg(long)]
     no_start: bool,
@@ -41,11 +48,17 @@ pub struct ServerJoin {
 /// Answers what was done. Whatever can be found wrong is found before the token is spent.
 pub fn join_server(arguments: ServerJoin) -> LocalBoxFuture<'static, Result<String, JoinError>> {
     Box::pin(async move {
-        let ServerJoin { token, config: path, state_dir, no_start } = arguments;
+        let ServerJoin { token, config: path, state_dir, rail_a, rail_b, no_start } = arguments;
         let (given, path) = (token.read(Kind::Server)?, std::path::absolute(&path).map_err(cannot("find", &path))?);
         let present = if path.exists() { config::read(&path)? } else { String::new() };
         let added = match present.trim() {
-            "" => new_configuration(&given.token, &state_dir.unwrap_or_else(|| STATE_DIR.into()))?,
+            "" => new_configuration(&given.token, &state_dir.unwrap_or_else(|| STATE_DIR.into()), [rail_a, rail_b])?,
+            _ if rail_a.or(rail_b).is_some() => {
+                return Err(JoinError::Unfit(format!(
+                    "{} exists: edit its [rails] instead of using --rail-a or --rail-b",
+                    path.display()
+                )));
+            }
             _ => what_is_missing(&config::parse_server(&path, &present)?, &given.token, &path)?.to_owned(),
         };
         let config = config::parse_server(&path, &(present + &added))?;
@@ -62,8 +75,9 @@ pub fn join_server(arguments: ServerJoin) -> LocalBoxFuture<'static, Result<Stri
             false if no_start => format!("Start its agent: twinrail server --config {}", path.display()),
             false => start_agent(&path, &config.state_dir.join(LOG)).await?,
         };
+        let [a, b] = Rail::ALL.map(|rail| describe(config.rails.addresses().on(rail)));
         Ok(format!(
-            "server {} has joined cluster {}; its configuration is {}. {next}",
+            "server {} has joined cluster {}; its configuration is {}. Rail A is {a}, and rail B is {b}. {next}",
             config.name,
             config.cluster,
             path.display()
@@ -125,7 +139,7 @@ fn what_is_missing(present: &ServerConfig, token: &Token, path: &Path) -> Result
     }
 }
 
-fn new_configuration(token: &Token, state_dir: &Path) -> Result<String, JoinError> {
+fn new_configuration(token: &Token, state_dir: &Path, given: [Option<IpAddr>; 2]) -> Result<String, JoinError> {
     config::check_path("state_dir", Some(state_dir)).map_err(|it| JoinError::Unfit(it.problem))?;
     let state_dir = std::path::absolute(state_dir).map_err(cannot("find", state_dir))?;
     let (holder, state_dir) = (&token.principal, toml::Value::from(state_dir.display().to_string()));
@@ -134,10 +148,11 @@ fn new_configuration(token: &Token, state_dir: &Path) -> Result<String, JoinErro
         let [a, b] = token.verbs.map(|verbs| if verbs { "verbs" } else { "udp" });
         text += &format!("rail = {{ a = \"{a}\", b = \"{b}\" }}\n");
     }
-    let (a, b) = (own_address(token, Rail::A)?, own_address(token, Rail::B)?);
+    let (a, b) = (own_address(token, Rail::A, given[0])?, own_address(token, Rail::B, given[1])?);
     if a == b {
         return Err(JoinError::Unfit(format!(
-            "this machine reaches the directors on both rails from {a}: give it an address of its own on each rail"
+            "this machine reaches the directors on both rails from {a}: give it an address of its own on each rail, \
+             or name them with --rail-a and --rail-b"
         )));
     }
     text += &format!("\n[rails]\na = \"{a}\"\nb = \"{b}\"\n");
@@ -151,21 +166,6 @@ fn new_configuration(token: &Token, state_dir: &Path) -> Result<String, JoinErro
         text += &format!("\n[[directors]]\nname = \"{name}\"\nrail_a = \"{}\"\nrail_b = \"{}\"\n", rails.a, rails.b);
     }
     Ok(text + "\n[security]\n")
-}
-
-/// The address from which the kernel would send to the directors on this rail. Nothing is sent.
-fn own_address(token: &Token, rail: Rail) -> Result<IpAddr, JoinError> {
-    let source = |director: IpAddr| {
-        let any: IpAddr = if director.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
-        let socket = UdpSocket::bind((any, 0)).ok()?;
-        socket.connect((director, INTERNAL_PORT)).and_then(|()| socket.local_addr()).ok().map(|it| it.ip())
-    };
-    token.directors.iter().find_map(|(_, rails)| source(rails.on(rail))).ok_or_else(|| {
-        let director = token.directors[0].1.on(rail);
-        JoinError::Unfit(format!(
-            "this machine has no route to {director} on rail {rail}: give it an address on that rail"
-        ))
-    })
 }
 
 /// In a process group of its own, so that it outlives this command and its terminal.

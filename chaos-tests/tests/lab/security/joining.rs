@@ -50,8 +50,19 @@ fn machines_join_by_tokens_a_backup_brings_the_ca_back_and_no_secret_is_told() -
         let join = |machine: &str| {
             format!("server join --token-file {token} --config {run}/{machine}/server.toml --state-dir {run}/{machine}")
         };
-        let began = Instant::now();
-        println!("{} ({:?})", lab.cli("s1")?.run(&join("s1"))?, began.elapsed());
+        let s1 = lab.namespace("s1")?;
+        s1.script(
+            "ip link add mgmt up type veth peer name switch; ip link set switch up; ip address add 10.99.0.5/24 dev mgmt
+             ip route add default via 10.99.0.1; ip address flush dev railB",
+        )?;
+        lab.cli("s1")?.must_fail(&join("s1"), "no permanent address on rail B")?;
+        s1.script("ip address add 10.72.1.77/24 dev railB valid_lft 3600 preferred_lft 3600")?;
+        lab.cli("s1")?.must_fail(&join("s1"), "name it with --rail-b")?;
+        lab.cli("s1")?.must_fail(&format!("{} --rail-b 10.72.1.101", join("s1")), "no network device")?;
+        s1.script("ip address add 10.72.1.101/24 dev railB")?;
+        let (began, joined) = (Instant::now(), lab.cli("s1")?.run(&join("s1"))?);
+        println!("{joined} ({:?})", began.elapsed());
+        ensure!(joined.contains("rail B is 10.72.1.101 on railB"), "{joined}");
         lab.cli("s2")?.must_fail(&join("s2"), "--forget-machine")?;
         cli.wait_until("server show s1", ELECTS_WITHIN, |it| it["rails"]["a"].is_string())?;
         cli.must_fail("token create --server s1", "forget")?;
