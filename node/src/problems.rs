@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use twinrail_datapath::Problem;
+use twinrail_proto::grpc::v1;
 
 use crate::telemetry::error_text;
 
@@ -21,6 +22,13 @@ impl Problems {
         for problem in gone {
             tracing::info!(problem, "a problem with {what} is gone");
         }
+    }
+
+    /// The same for problems of rails and LAN ports.
+    pub fn log_network<'a>(&mut self, present: impl IntoIterator<Item = &'a v1::Problem>) {
+        let (appeared, gone) = self.update(present.into_iter().map(|it| it.text.clone()).collect());
+        appeared.iter().for_each(|problem| tracing::warn!(problem, "network problem"));
+        gone.iter().for_each(|problem| tracing::info!(problem, "network problem resolved"));
     }
 
     /// What appeared, and what is gone. A problem that changes is another one.

@@ -5,35 +5,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use twinrail_datapath::{Detour, detour};
+use twinrail_datapath::{Detour, detour, device_of_address};
 use twinrail_proto::domain::{Name, Rail, RailAddresses};
+use twinrail_proto::grpc::v1::{Problem, Reason};
 
-use crate::problems::Problems;
+use crate::reason::problem;
 
 /// How often the ways are looked at: people change them.
 pub const LOOK_EVERY: Duration = Duration::from_secs(5);
 
-/// The ways from this machine to the directors.
-#[derive(Debug)]
-pub struct Ways {
-    own: RailAddresses,
-    known: Problems,
-}
-
-impl Ways {
-    pub fn new(own: RailAddresses) -> Self {
-        Self { own, known: Problems::default() }
-    }
-
-    /// Looks at the ways as they are, and logs what is new. Gives all that is wrong.
-    pub fn look(&mut self, directors: &BTreeMap<Name, RailAddresses>) -> Vec<String> {
-        // A failed route lookup is not a problem of the rails.
-        let problems = problems(self.own, directors, |from, to| detour(from, to).unwrap_or_default());
-        let (appeared, gone) = self.known.update(problems.clone());
-        appeared.iter().for_each(|problem| tracing::warn!(problem, "look at the rails"));
-        gone.iter().for_each(|problem| tracing::info!(problem, "a problem of the rails is gone"));
-        problems.into_iter().collect()
-    }
+/// What is wrong with this machine's rail addresses, and with its routes to the directors.
+pub fn check(own: RailAddresses, directors: &BTreeMap<Name, RailAddresses>) -> Vec<Problem> {
+    // A failed lookup is not a problem of the rails.
+    let is_missing = |address: IpAddr| !address.is_loopback() && matches!(device_of_address(address), Ok(None));
+    let missing = Rail::ALL.into_iter().filter(|&rail| is_missing(own.on(rail))).map(|rail| {
+        let text =
+            format!("rail {rail}: no network device has the address {}. Add it, or correct `[rails]`", own.on(rail));
+        problem(Reason::RailAddressMissing, text)
+    });
+    let misrouted = problems(own, directors, |from, to| detour(from, to).unwrap_or_default());
+    missing.chain(misrouted.into_iter().map(|text| problem(Reason::RailMisrouted, text))).collect()
 }
 
 /// One for each rail and device by which it leaves: it names the first director that is reached so.

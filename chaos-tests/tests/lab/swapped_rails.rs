@@ -11,7 +11,7 @@ use crate::harness::with_cards;
 
 /// The ways are looked at every five seconds.
 const TOLD_WITHIN: Duration = Duration::from_secs(20);
-const WARNING: &str = "look at the rails";
+const WARNING: &str = "WARN network problem";
 
 #[test]
 fn a_server_with_swapped_rails_is_told() -> Result<()> {

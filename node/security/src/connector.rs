@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::os::fd::{AsFd, BorrowedFd};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -10,7 +11,7 @@ use http::Uri;
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
+use tokio::net::{TcpSocket, TcpStream, lookup_host};
 use tokio_rustls::TlsConnector;
 use twinrail_proto::domain::api_address::API_PORT;
 
@@ -36,14 +37,25 @@ type Report = dyn Fn(&Uri, HandshakeError) + Send + Sync;
 
 #[derive(Clone)]
 pub struct Connector {
-    tls: TlsConnector,
+    tls: Option<TlsConnector>,
+    prepare: fn(BorrowedFd<'_>),
     falls_back: bool,
     report: Arc<Report>,
 }
 
 impl Connector {
     pub fn new(trust: Trust) -> Result<Self, SecurityError> {
-        Ok(Self { tls: Arc::new(trust.client_config()?).into(), falls_back: false, report: Arc::new(|_, _| {}) })
+        Ok(Self { tls: Some(Arc::new(trust.client_config()?).into()), ..Self::without_tls() })
+    }
+
+    /// For an open cluster.
+    pub fn without_tls() -> Self {
+        Self { tls: None, prepare: |_| {}, falls_back: false, report: Arc::new(|_, _| {}) }
+    }
+
+    /// `prepare` sets the options of each socket before it connects.
+    pub fn preparing(self, prepare: fn(BorrowedFd<'_>)) -> Self {
+        Self { prepare, ..self }
     }
 
     /// A director that is open gets a connection without TLS.
@@ -57,20 +69,41 @@ impl Connector {
     }
 
     async fn connect(self, uri: Uri) -> io::Result<Box<dyn Stream>> {
+        let stream = self.tcp(&uri).await?;
+        let Some(tls) = &self.tls else { return Ok(Box::new(stream)) };
         let name = ServerName::try_from("director").expect("it is a host name");
-        let error = match self.tls.connect(name, tcp(&uri).await?).await {
+        let error = match tls.connect(name, stream).await {
             Ok(stream) => return Ok(Box::new(stream)),
             Err(error) => error,
         };
         let problem = match error.get_ref().and_then(|it| it.downcast_ref()) {
             Some(rustls::Error::InvalidCertificate(_)) => HandshakeError::OtherAuthority,
             // An open director may close the connection before its first words are read.
-            _ if self.falls_back => return Ok(Box::new(tcp(&uri).await?)),
+            _ if self.falls_back => return Ok(Box::new(self.tcp(&uri).await?)),
             Some(rustls::Error::InvalidMessage(_)) => HandshakeError::Open,
             _ => return Err(error),
         };
         (self.report)(&uri, problem);
         Err(io::Error::other(problem))
+    }
+
+    async fn tcp(&self, uri: &Uri) -> io::Result<TcpStream> {
+        let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+        let mut result = Err(io::ErrorKind::AddrNotAvailable.into());
+        for address in lookup_host((host, uri.port_u16().unwrap_or(API_PORT))).await? {
+            result = self.tcp_to(address).await;
+            if result.is_ok() {
+                break;
+            }
+        }
+        result
+    }
+
+    async fn tcp_to(&self, address: SocketAddr) -> io::Result<TcpStream> {
+        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        socket.set_nodelay(true)?;
+        (self.prepare)(socket.as_fd());
+        socket.connect(address).await
     }
 }
 
@@ -83,13 +116,6 @@ pub async fn presents_another_ca(address: SocketAddr, own: Option<Fingerprint>) 
     let (Ok(connector), Ok(uri)) = (connector, uri) else { return false };
     let Err(error) = connector.connect(uri).await else { return false };
     error.get_ref().and_then(|it| it.downcast_ref()) == Some(&HandshakeError::OtherAuthority)
-}
-
-async fn tcp(uri: &Uri) -> io::Result<TcpStream> {
-    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
-    let stream = TcpStream::connect((host, uri.port_u16().unwrap_or(API_PORT))).await?;
-    stream.set_nodelay(true)?;
-    Ok(stream)
 }
 
 impl tower::Service<Uri> for Connector {

@@ -24,7 +24,9 @@ impl Api {
     ) -> Option<v1::Device> {
         let binding = profile.binding.as_ref()?;
         let name = binding.renamed.adapters.get(&adapter).map(Name::to_string).unwrap_or_default();
-        Some(v1::Device { name, ..self.device_on(&binding.server, adapter, home, network) })
+        let vnic = profile.vnics.values().find(|it| it.id == adapter);
+        let warnings = vnic.map(|it| self.warnings(home, network, it.settings.mtu.get().into())).unwrap_or_default();
+        Some(v1::Device { name, warnings, ..self.device_on(&binding.server, adapter, home, network) })
     }
 
     /// For all adapters of a profile that was written already.
@@ -37,7 +39,8 @@ impl Api {
         for vnic in profile.vnics.values_mut() {
             let name = vnic.device.take().unwrap_or_default().name;
             let device = self.device_on(&server, AdapterId(vnic.adapter_id), vnic.home.as_ref(), &vnic.lan);
-            vnic.device = Some(v1::Device { name, ..device });
+            let warnings = self.warnings(vnic.home.as_ref(), &vnic.lan, vnic.mtu());
+            vnic.device = Some(v1::Device { name, warnings, ..device });
         }
         for vhba in profile.vhbas.values_mut() {
             let name = vhba.device.take().unwrap_or_default().name;
@@ -128,6 +131,11 @@ impl Api {
         if let (Some(device), Some(key)) = (waiting(device, Reason::NoHome), key_of(network)) {
             device.problem = self.cluster.why_homeless(&key);
         }
+    }
+
+    fn warnings(&self, home: Option<&v1::Home>, lan: &str, mtu: u32) -> Vec<v1::Problem> {
+        let home = home.and_then(|it| parse(ResourceKind::Director, &it.director));
+        home.map(|it| self.cluster.port_problems(&it, lan, mtu)).unwrap_or_default()
     }
 
     fn device_on(&self, server: &Name, adapter: AdapterId, home: Option<&v1::Home>, network: &str) -> v1::Device {

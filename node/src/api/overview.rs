@@ -64,6 +64,7 @@ fn write_director(
         uplinks,
         carrier,
         security,
+        network_problems,
     } = director;
     let resource = resource_name(ResourceKind::Director, name);
     let known = state.directors().get(name).map(|found| &found.value);
@@ -77,6 +78,7 @@ fn write_director(
         stands_still: *stands_still,
         carrier: carrier.clone(),
         security: (*security).into(),
+        network_problems: network_problems.clone(),
         vote: write_vote(vote).into(),
         vote_problem: if let Vote::Refused(problem) = vote { problem.clone() } else { String::new() },
         leader,
@@ -114,7 +116,7 @@ fn write_uplink(uplink: &UplinkStatus) -> v1::Uplink {
 }
 
 pub fn write_path(own: &str, path: &PathStatus) -> v1::Path {
-    let PathStatus { peer, rail, up, since, round_trip } = path;
+    let PathStatus { peer, rail, up, since, round_trip, reduced_mtu } = path;
     v1::Path {
         director: own.to_owned(),
         peer: peer.clone(),
@@ -122,5 +124,6 @@ pub fn write_path(own: &str, path: &PathStatus) -> v1::Path {
         up: *up,
         unchanged_for: Some(duration(*since)),
         round_trip: round_trip.map(duration),
+        reduced_mtu: reduced_mtu.unwrap_or(0),
     }
 }

@@ -149,7 +149,6 @@ impl Director {
             peers,
             agents: AgentHub::default(),
             claims: ClaimBook::default(),
-            rail_problems: Mutex::default(),
             waits_for: Mutex::default(),
             remembering: Default::default(),
             voters: tokio::sync::Mutex::default(),

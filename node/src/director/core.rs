@@ -57,8 +57,6 @@ pub struct Core {
     pub agents: AgentHub,
     /// Machines that ask for the names of others.
     pub claims: ClaimBook,
-    /// What is wrong with this machine's rails, in words.
-    pub rail_problems: Mutex<Vec<String>>,
     /// What this director waits for before it belongs to a cluster.
     pub waits_for: Mutex<Problem>,
     /// Servers that hinder a founding.

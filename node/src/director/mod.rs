@@ -11,6 +11,7 @@
 //!   calls              the API's calls, on their way to the leader
 //!   safety             what a change would disrupt; releases that wait until they are safe
 //!   placement          watches ports, commits plans
+//!   network            problems of rails and LAN ports, for the operator
 //!   carrying           tables and leases for the datapath
 //!   servers            the agents' streams
 //!   vhba               disks: logins at SANs, their fences, and the commands of the servers
@@ -26,6 +27,7 @@ mod error;
 mod founding;
 mod health;
 mod metrics;
+mod network;
 mod placement;
 mod raft;
 mod restart;

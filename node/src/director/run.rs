@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::os::fd::AsFd;
 use std::sync::Arc;
 
 use futures::future::LocalBoxFuture;
@@ -19,16 +20,16 @@ use super::access::security::Security;
 use super::access::start::{KeysError, wait_for_keys};
 use super::assembly::{Director, Environment};
 use super::carrying::publish::datapath_events;
-use super::core::SharedCore;
 use super::error::DirectorError;
 use super::founding::bootstrap::BootstrapError;
 use super::founding::rejoin::{open_store, with_newest_state};
 use super::metrics::DirectorMetrics;
+use super::network::watch_network;
 use super::raft::RaftSettings;
 use super::restart;
 use super::vhba::{Setting, Vhbas};
 use crate::config::{DirectorConfig, INTERNAL_PORT, rail_kinds, rails_config};
-use crate::ways::{self, Ways};
+use crate::link::prioritize;
 use crate::{metrics, stop};
 
 /// News from the datapath's threads that wait to be taken: an announcement for each vNIC that a director gets from another one. Of more
@@ -67,12 +68,14 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     let ((to_internal, internal_callers), (to_public, public_callers)) = (acceptor(&security)?, acceptor(&security)?);
 
     let (news, heard) = mpsc::channel(DATAPATH_NEWS);
-    let datapath = DirectorDatapath::start(datapath_config(&config, &security.keyring), datapath_events(news))?;
+    let datapath =
+        Arc::new(DirectorDatapath::start(datapath_config(&config, &security.keyring), datapath_events(news))?);
+    let watched = Arc::downgrade(&datapath);
     let vhbas =
         Vhbas::start(vhba_setting(&config, &security.keyring)?).map_err(|source| DirectorError::Vhbas { source })?;
     let environment = Environment {
         store,
-        frames: Arc::new(datapath),
+        frames: datapath,
         news: heard,
         vhbas,
         dial,
@@ -82,7 +85,7 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     };
     let mut director = Director::start(config, environment).await?;
     director.spawn("metrics", metrics::serve(scraped, DirectorMetrics { core: director.core.clone() }));
-    director.spawn("ways", look_at_ways(director.core.clone()));
+    director.spawn("network", watch_network(director.core.clone(), watched));
     for listener in internal {
         director.spawn("the internal port", to_internal.clone().serve_tcp(listener));
     }
@@ -105,16 +108,6 @@ fn acceptor(security: &Security) -> Result<(Acceptor, ReceiverStream<io::Result<
     let tls = security.keys.as_ref().map(|it| twinrail_security::acceptor(it.own.clone())).transpose()?;
     let (accepted, incoming) = mpsc::channel(ACCEPTED);
     Ok((Acceptor { security: security.clone(), tls, accepted, throttle: Arc::default() }, incoming.into()))
-}
-
-/// The ways to the other directors, for as long as the task runs.
-async fn look_at_ways(core: SharedCore) {
-    let mut ways = Ways::new(core.config.rails.addresses());
-    loop {
-        let directors = core.members.all().iter().map(|(name, it)| (name.clone(), it.rails)).collect();
-        *core.rail_problems.lock() = ways.look(&directors);
-        tokio::time::sleep(ways::LOOK_EVERY).await;
-    }
 }
 
 fn datapath_config(config: &DirectorConfig, keyring: &Keyring) -> twinrail_datapath::DirectorConfig {
@@ -147,7 +140,9 @@ async fn listen_internal(config: &DirectorConfig) -> Result<Vec<TcpListener>, Di
     for rail in Rail::ALL {
         let address = SocketAddr::new(config.rails.addresses().on(rail), INTERNAL_PORT);
         let hint = "is the address of `rails` configured on this machine, and is no other director running here?";
-        listeners.push(listen("directors and agents", address, hint).await?);
+        let listener = listen("directors and agents", address, hint).await?;
+        prioritize(listener.as_fd());
+        listeners.push(listener);
     }
     Ok(listeners)
 }

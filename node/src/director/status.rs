@@ -9,6 +9,7 @@ use twinrail_proto::grpc::v1::{Carrier, Problem, Security};
 use twinrail_raft_store::state::State;
 
 use super::core::Core;
+use super::network::needed_mtus;
 use super::raft::members::Member;
 use super::raft::peers::{Vote, has_lost_its_store, losses_tolerated};
 use crate::clock;
@@ -59,6 +60,7 @@ pub struct DirectorStatus {
     /// None: it has not said it.
     pub carrier: Option<Carrier>,
     pub security: Security,
+    pub network_problems: Vec<Problem>,
 }
 
 /// A director's port on a LAN, or the portal by which it reaches a SAN.
@@ -80,6 +82,8 @@ pub struct PathStatus {
     /// How long it has been so; zero for one that was never up.
     pub since: Duration,
     pub round_trip: Option<Duration>,
+    /// The largest MTU that passes, if the path drops full-size packets.
+    pub reduced_mtu: Option<u32>,
 }
 
 impl ClusterStatus {
@@ -138,7 +142,7 @@ impl Core {
             let adapters = state.profiles().values().flat_map(|it| it.value.adapters());
             adapters.filter(|it| it.home.director.as_ref() == Some(name)).count()
         };
-        let troubles = self.control.troubles();
+        let (troubles, needed_mtus) = (self.control.troubles(), needed_mtus(&state));
         let alive = |name: &Name| *name == self.own || self.control.is_alive(name);
         let tells = |name: &Name| alive(name) && !self.refuses(name);
         let uplinks = |director: &Name| {
@@ -175,6 +179,7 @@ impl Core {
                 uplinks: uplinks(&it.name),
                 carrier: self.carrier_of(it.id.0).filter(|_| alive(&it.name)),
                 security: self.security_of(it.id.0),
+                network_problems: self.network_problems(&it.name, &needed_mtus),
             })
             .collect()
     }
@@ -188,6 +193,7 @@ impl Core {
             up: it.up,
             since: if it.since_ns == 0 { Duration::ZERO } else { now.since(Moment::from_nanos(it.since_ns)) },
             round_trip: it.round_trip_ns.map(Duration::from_nanos),
+            reduced_mtu: it.low_mtu.map(|it| it.passes),
         });
         paths.collect()
     }

@@ -1,5 +1,6 @@
 //! How a channel comes to its connections, each when it is first needed.
 
+use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -17,7 +18,7 @@ impl Dial {
     }
 
     pub fn tcp() -> Self {
-        Self::new(|endpoint| endpoint.connect_lazy())
+        Self::with(Connector::without_tls())
     }
 
     pub fn tls(connector: Connector) -> Self {
@@ -31,10 +32,22 @@ impl Dial {
                 );
             }
         });
+        Self::with(connector)
+    }
+
+    fn with(connector: Connector) -> Self {
+        let connector = connector.preparing(prioritize);
         Self::new(move |endpoint| endpoint.connect_with_connector_lazy(connector.clone()))
     }
 
     pub fn channel(&self, endpoint: Endpoint) -> Channel {
         (self.0)(endpoint)
+    }
+}
+
+/// Marks a socket of the internal port, so that Raft and leases survive floods and a switch with a low MTU.
+pub fn prioritize(socket: BorrowedFd<'_>) {
+    if let Err(error) = twinrail_datapath::mark_control_stream(&socket) {
+        tracing::debug!(%error, "cannot give a control connection priority");
     }
 }

@@ -7,6 +7,6 @@ mod paths;
 
 pub(crate) use channels::broken_connection;
 pub use channels::{CLUSTER_KEY, DIRECTOR_KEY, Identity, LinkError, Links, STORE_KEY, TARGET_KEY};
-pub use dial::Dial;
+pub use dial::{Dial, prioritize};
 pub use paths::{PathTable, PathWatch};
 pub(crate) use paths::{path_ended, path_lost};

@@ -5,9 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use tokio::sync::watch;
-use twinrail_datapath::{Machine, PathState};
+use twinrail_datapath::{LowMtu, Machine, PathState};
 use twinrail_failover::Moment;
 use twinrail_proto::domain::Rail;
+use twinrail_proto::grpc::v1::{Problem, Reason};
+
+use crate::reason::problem;
 
 /// All paths of this machine.
 #[derive(Clone, Debug, Default)]
@@ -43,6 +46,29 @@ impl PathTable {
 
     pub fn alive(&self, peer: &Machine) -> bool {
         Rail::ALL.into_iter().any(|rail| self.up(peer, rail))
+    }
+
+    /// Whether the path drops full-size packets while the other path to this peer passes them.
+    pub fn is_avoided(&self, peer: &Machine, rail: Rail) -> bool {
+        let path = |rail| self.paths.get(&(peer.clone(), rail));
+        path(rail).is_some_and(|it| it.low_mtu.is_some())
+            && Rail::ALL.into_iter().filter_map(path).any(|it| it.up && it.low_mtu.is_none())
+    }
+
+    /// One problem for each rail on which paths drop full-size packets.
+    pub fn mtu_problems(&self) -> Vec<Problem> {
+        let of_rail = |rail: Rail| {
+            let mut paths = self.iter().filter(|it| it.rail == rail).filter_map(|it| Some((&it.peer, it.low_mtu?)));
+            let (peer, LowMtu { configured, passes }) = paths.next()?;
+            let others =
+                Some(paths.count()).filter(|&it| it > 0).map(|it| format!(" and {it} more")).unwrap_or_default();
+            let text = format!(
+                "rail {rail} drops packets of {configured} bytes to or from {peer}{others}; {passes} bytes pass. Traffic avoids \
+                 it if the other rail works; otherwise disks stall. Raise the MTU of its switches, or lower that of the hosts"
+            );
+            Some(problem(Reason::PathMtuTooLow, text))
+        };
+        Rail::ALL.into_iter().filter_map(of_rail).collect()
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &PathState> {

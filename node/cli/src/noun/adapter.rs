@@ -195,5 +195,7 @@ pub fn device(device: Option<&v1::Device>) -> String {
     let Some(known) = device.filter(|it| it.state() != v1::DeviceState::Unspecified) else { return NOTHING.to_owned() };
     let state = word(known.state().as_str_name(), "DEVICE_STATE_");
     let state = if known.name.is_empty() { state } else { format!("{state} as {}", known.name) };
+    let loses_frames = known.warnings.iter().any(|it| it.reason() != v1::Reason::LanPortHasAddress);
+    let state = if loses_frames { format!("{state}, LAN PORT PROBLEM") } else { state };
     if known.problem.is_empty() { state } else { format!("{state}: {}", known.problem) }
 }

@@ -167,8 +167,12 @@ impl ClusterCommand {
     }
 }
 
-fn up(it: bool) -> &'static str {
-    if it { "up" } else { "DOWN" }
+fn path_state(path: &v1::Path) -> String {
+    match (path.up, path.reduced_mtu) {
+        (false, _) => "DOWN".to_owned(),
+        (true, 0) => "up".to_owned(),
+        (true, mtu) => format!("LOW MTU ({mtu})"),
+    }
 }
 
 fn rail(path: &v1::Path) -> String {
@@ -267,7 +271,7 @@ fn security(directors: &[v1::DirectorStatus]) -> impl Iterator<Item = (&'static 
 }
 
 fn director_row(it: &v1::DirectorStatus) -> Vec<String> {
-    let paths: Vec<String> = it.paths.iter().map(|path| format!("{} {}", rail(path), up(path.up))).collect();
+    let paths: Vec<String> = it.paths.iter().map(|path| format!("{} {}", rail(path), path_state(path))).collect();
     vec![
         short(&it.director),
         word(it.role().as_str_name(), "DIRECTOR_ROLE_"),
@@ -315,6 +319,10 @@ impl Readable for v1::Cluster {
         facts.extend((!servers.is_empty()).then(|| ("servers", servers.join(", "))));
         facts.extend(carriers(&self.directors).map(|it| ("carrier", it)));
         facts.extend(security(&self.directors));
+        for director in &self.directors {
+            let line = |it: &v1::Problem| ("NETWORK", format!("{}: {}", short(&director.director), it.text));
+            facts.extend(director.network_problems.iter().map(line));
+        }
         let refused = self.directors.iter().filter(|it| !it.vote_problem.is_empty());
         facts.extend(refused.map(|it| ("REFUSED", format!("{}: {}", short(&it.director), it.vote_problem))));
         let full = self.directors.iter().filter(|it| it.disk_used_percent >= NEARLY_FULL);
@@ -372,7 +380,7 @@ impl Readable for v1::Path {
 
     fn row(&self, _now: SystemTime) -> Vec<String> {
         let unchanged = span(self.unchanged_for.as_ref()).map_or_else(|| NOTHING.to_owned(), rough);
-        let state = up(self.up).to_owned();
+        let state = path_state(self);
         vec![short(&self.director), self.peer.clone(), rail(self), state, unchanged, millis(self.round_trip.as_ref())]
     }
 }

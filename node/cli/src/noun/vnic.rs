@@ -197,6 +197,7 @@ impl Readable for v1::Vnic {
         facts.extend((!self.allowed_macs.is_empty()).then(|| ("further MACs", self.allowed_macs.join(", "))));
         facts.extend(self.device.iter().flat_map(|it| &it.carrier).flat_map(carrier_facts));
         facts.extend(self.device.iter().flat_map(drop_facts));
+        facts.extend(self.device.iter().flat_map(|it| &it.warnings).map(|it| ("NETWORK", it.text.clone())));
         facts.push(("etag", or_nothing(&self.etag)));
         facts
     }
@@ -218,7 +219,10 @@ fn carrier_facts(it: &v1::Carrier) -> Vec<(&'static str, String)> {
     }
     if it.fragmented_frames > 0 {
         let (frames, mtu) = (it.fragmented_frames, it.rail_mtu_needed);
-        facts.push(("FRAGMENTED", format!("{frames} frames; rails with an MTU of {mtu} carry every frame whole")));
+        facts.push((
+            "FRAGMENTED",
+            format!("{frames} frames went through user space; rails with an MTU of {mtu} avoid that"),
+        ));
     }
     facts
 }

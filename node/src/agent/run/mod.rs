@@ -39,7 +39,7 @@ use crate::config::{CarrierSetting, ServerConfig, rail_kinds, rails_config};
 use crate::link::{Identity, Links, PathTable};
 use crate::problems::Problems;
 use crate::telemetry::error_text;
-use crate::ways::{self, Ways};
+use crate::ways;
 use crate::{clock, stop};
 
 /// Assignments that wait to be decided upon; directors wait when the agent is slow.
@@ -71,9 +71,10 @@ struct Runner {
     carriers: Carriers,
     problems: Problems,
     timing: AgentTiming,
-    ways: Ways,
-    /// What is wrong with them, in words.
-    rails: Vec<String>,
+    /// Problems of the rails' addresses and routes.
+    rails: Vec<Problem>,
+    low_mtus: Vec<Problem>,
+    logged_network: Problems,
     /// Why its memory is not on the disk.
     unwritten: Option<String>,
     up: BTreeSet<(Name, Rail)>,
@@ -157,8 +158,8 @@ async fn run_until_told(
                 }
             }
             _ = look_at_ways.tick() => {
-                runner.rails = runner.ways.look(&runner.directors);
-                runner.say();
+                runner.rails = ways::check(config.rails.addresses(), &runner.directors);
+                runner.report_network();
             }
             Some(reply) = status_requests.recv() => drop(reply.send(runner.status(&config))),
             () = vhba_news.notified() => runner.look_at_vhbas(),
@@ -240,7 +241,8 @@ impl Runner {
             carriers: Carriers::default(),
             problems: Problems::default(),
             timing: AgentTiming::new(config.timing),
-            ways: Ways::new(rails),
+            low_mtus: Vec::new(),
+            logged_network: Problems::default(),
             rails: Vec::new(),
             unwritten: None,
             up: BTreeSet::new(),
@@ -316,7 +318,9 @@ impl Runner {
                 up.insert((name.clone(), state.rail));
             }
         }
-        self.path_table.send_replace(Arc::new(PathTable::new(states)));
+        let table = Arc::new(PathTable::new(states));
+        let low_mtus = table.mtu_problems();
+        self.path_table.send_replace(table);
         let changes: Vec<(Name, Rail)> = self.up.symmetric_difference(&up).cloned().collect();
         self.met.extend(up.iter().cloned());
         self.up = up;
@@ -325,6 +329,11 @@ impl Runner {
             let effects = self.agent.on_path(&director, rail, now_up, clock::now());
             self.act(effects);
             self.follow_vhbas();
+        }
+        if self.low_mtus != low_mtus {
+            self.low_mtus = low_mtus;
+            self.follow_vhbas();
+            self.report_network();
         }
     }
 
@@ -347,7 +356,10 @@ impl Runner {
         let director = self.director_ids.iter().find(|(_, it)| Some(*it) == route.home.as_ref());
         let home = director.map(|(&director, _)| Home { director, epoch: route.epoch });
         let path = |rail| route.home.clone().map(|it| (it, rail)).filter(|it| self.met.contains(it));
-        Wanted { assigned, home, up: Rail::ALL.map(|rail| path(rail).map(|it| self.up.contains(&it))) }
+        let is_usable = |it: (Name, Rail)| {
+            self.up.contains(&it) && !self.path_table.borrow().is_avoided(&Machine::Director(it.0), it.1)
+        };
+        Wanted { assigned, home, up: Rail::ALL.map(|rail| path(rail).map(is_usable)) }
     }
 
     /// Something of a vHBA is new. What waited for its end may go on.

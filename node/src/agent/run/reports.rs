@@ -12,8 +12,12 @@ use crate::config::ServerConfig;
 use crate::reason::{problem, texts};
 
 impl Runner {
+    pub(super) fn report_network(&mut self) {
+        self.logged_network.log_network(self.rails.iter().chain(&self.low_mtus));
+        self.say();
+    }
+
     fn machine_problems(&self) -> Vec<Problem> {
-        let rails = self.rails.iter().map(|text| (Reason::RailMisrouted, Some(text.clone())));
         let others = [
             (Reason::TimingOverridden, self.timing.overruled()),
             (Reason::StateDirUnwritable, self.unwritten.clone()),
@@ -21,7 +25,8 @@ impl Runner {
             (Reason::DeviceDaemonOutdated, self.holder.too_old()),
             (Reason::ClockSkew, self.keys.problem()),
         ];
-        rails.chain(others).filter_map(|(reason, text)| Some(problem(reason, text?))).collect()
+        let others = others.into_iter().filter_map(|(reason, text)| Some(problem(reason, text?)));
+        self.rails.iter().chain(&self.low_mtus).cloned().chain(others).collect()
     }
 
     fn device_report(&self) -> DeviceReport {

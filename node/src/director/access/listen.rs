@@ -1,6 +1,7 @@
 //! A director's listeners. Each connection comes out with its [`Caller`]; a TLS handshake holds no other one up.
 
 use std::io::{self, ErrorKind, IoSlice};
+use std::os::fd::AsFd;
 use std::os::unix::fs::{FileTypeExt, PermissionsExt};
 use std::path::Path;
 use std::pin::Pin;
@@ -17,6 +18,8 @@ use twinrail_security::{Stream, now, presented};
 
 use super::caller::{Caller, Certified, Proof};
 use super::security::{Refusal, Security};
+use crate::config::INTERNAL_PORT;
+use crate::link::prioritize;
 use crate::log_throttle::LogThrottle;
 
 /// Where there are no descriptors left the next try fails at once as well.
@@ -46,6 +49,10 @@ impl Acceptor {
         loop {
             match listener.accept().await {
                 Ok((stream, from)) => {
+                    // An accepted connection does not inherit the listener's priority.
+                    if stream.local_addr().is_ok_and(|it| it.port() == INTERNAL_PORT) {
+                        prioritize(stream.as_fd());
+                    }
                     _ = tokio::spawn(self.clone().identify(stream, Caller { from: Some(from), ..<_>::default() }))
                 }
                 Err(error) => self.rest(&error).await,

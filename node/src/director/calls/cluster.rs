@@ -164,16 +164,21 @@ impl Cluster {
 
     /// What is wrong with this director's machine.
     pub fn own_problems(&self) -> Vec<Problem> {
-        let Core { config, own, rail_problems, .. } = &*self.core;
+        let Core { config, own, .. } = &*self.core;
         let name = config.name_in_file.as_ref().map(|it| {
             format!(
                 "its configuration calls it '{it}' still, which goes on working: write `name = \"{own}\"` there, and this name for it in \
                  [[directors]] of all machines"
             )
         });
-        let rails: Vec<Problem> = rail_problems.lock().iter().map(|it| problem(Reason::RailMisrouted, it)).collect();
+        let rails = self.core.network_problems(own, &Default::default());
         let timing = self.core.overruled_timing().map(|it| problem(Reason::TimingOverridden, it));
         rails.into_iter().chain(timing).chain(name.map(|it| problem(Reason::OldNameInConfiguration, it))).collect()
+    }
+
+    /// What the LAN port of its home means for a vNIC with this MTU.
+    pub fn port_problems(&self, home: &Name, lan: &str, mtu: u32) -> Vec<Problem> {
+        self.core.port_problems(home, lan, mtu)
     }
 
     pub fn status(&self) -> ClusterStatus {

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 use twinrail_failover::Moment;
 use twinrail_proto::domain::{Name, UnixMillis};
-use twinrail_proto::grpc::internal::v1::StoredChange;
+use twinrail_proto::grpc::internal::v1::{NetworkReport, StoredChange};
 use twinrail_proto::grpc::v1::Carrier;
 use twinrail_raft_store::state::{Branch, Vocabulary};
 
@@ -39,6 +39,7 @@ pub enum Vote {
 pub struct Peers {
     /// What this director tells the others of its frames.
     pub own_carrier: Mutex<Option<Carrier>>,
+    pub own_network: Mutex<Arc<NetworkReport>>,
     pub(super) told: Mutex<BTreeMap<u64, Told>>,
     /// What time it was for the cluster when its clocks were last compared. This machine's may be set at any moment.
     pub(super) compared: Mutex<Option<(UnixMillis, Moment)>>,
@@ -67,6 +68,7 @@ pub(super) struct Told {
     /// In per cent; 0: not known.
     pub(super) disk_used: u32,
     pub(super) carrier: Option<Carrier>,
+    pub(super) network: Arc<NetworkReport>,
     /// As it said last.
     pub(super) security: twinrail_proto::grpc::v1::Security,
     /// Whether it follows a leader, or leads; None: it does not say.

@@ -1,6 +1,7 @@
 //! The task that requests the other directors' reports and acts on them.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use tonic::Code;
 use twinrail_failover::Health;
 use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::internal::v1::raft_service_client::RaftServiceClient;
-use twinrail_proto::grpc::internal::v1::{DescribeStoreRequest, DescribeStoreResponse};
+use twinrail_proto::grpc::internal::v1::{DescribeStoreRequest, DescribeStoreResponse, NetworkReport};
 use twinrail_proto::grpc::v1::{Carrier, Security};
 use twinrail_raft_store::state::{Branch, Command, Operation, Vocabulary};
 use twinrail_raft_store::store::disk_used;
@@ -122,12 +123,13 @@ impl Core {
         let (mut ahead, mut disk_used, mut vocabulary) = (None, 0, Vocabulary::FIRST_RELEASE);
         let (mut elsewhere, mut stays, mut reaches, mut hears) = (None, None, (0, 0, 0), (0, 0));
         let (mut follows, mut applied, mut carrier) = (None, Position::default(), None);
-        let mut security = None;
+        let (mut security, mut network) = (None, None);
         let answer = match answer.await {
             Ok(answer) => {
                 let (clock, here) = (answer.get_ref().clock, asked_at.midpoint(unix_millis()));
                 ahead = (clock > 0).then(|| clock.cast_signed() - here.cast_signed());
                 (disk_used, carrier) = (answer.get_ref().disk_used, answer.get_ref().carrier.clone());
+                network = answer.get_ref().network.clone();
                 // Releases that do not say it are open.
                 security = Some(answer.get_ref().security().max(Security::Open));
                 applied = read_position(answer.get_ref().applied_in, answer.get_ref().applied);
@@ -166,6 +168,7 @@ impl Core {
         }
         told.ahead = ahead.or(told.ahead);
         (told.disk_used, told.carrier) = (disk_used, carrier);
+        told.network = Arc::new(network.unwrap_or_default());
         told.security = security.unwrap_or(told.security);
         told.vocabulary = Some(vocabulary);
         told.elsewhere = elsewhere;
@@ -310,6 +313,17 @@ impl Core {
         } else {
             self.peers.told.lock().get(&id)?.carrier.clone()
         }
+    }
+
+    /// Empty for a director that does not answer, or is of release 0.2 or older.
+    pub fn network_of(&self, director: &Name) -> Arc<NetworkReport> {
+        if *director == self.own {
+            return self.peers.own_network.lock().clone();
+        }
+        self.members
+            .id_of(director)
+            .and_then(|id| Some(self.peers.told.lock().get(&id)?.network.clone()))
+            .unwrap_or_default()
     }
 
     /// How far the log of that director was when this one last saw it. A leader sees it with each entry.

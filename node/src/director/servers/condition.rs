@@ -36,11 +36,12 @@ impl Core {
 impl Cluster {
     pub fn server_state(&self, Server { name: server, machine_id, .. }: &Server) -> ServerState {
         let core = self.core();
+        let has_low_mtu = || core.agents.problems(server).iter().any(|it| it.reason() == Reason::PathMtuTooLow);
         if machine_id.is_none() {
             ServerState::Unclaimed
         } else if !core.hears(server) {
             ServerState::Offline
-        } else if core.agents.attached(server) && self.paths_down(server).is_empty() {
+        } else if core.agents.attached(server) && self.paths_down(server).is_empty() && !has_low_mtu() {
             ServerState::Online
         } else {
             ServerState::Degraded
