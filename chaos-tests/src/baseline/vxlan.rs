@@ -29,13 +29,15 @@ pub struct Way {
 /// Server s1 to gateway d1 by VXLAN over rail A, bridged to the LAN there.
 pub fn tunnel(lab: &Lab) -> Result<Way> {
     let (server, gateway) = (lab.rail_address("s1", Rail::A)?, lab.rail_address("d1", Rail::A)?);
+    // As an operator would, it leaves room for the 50 bytes that VXLAN adds.
+    let mtu = LAN_MTU.min(lab.layout.rail_mtu - 50);
     lab.namespace("s1")?.script(&format!(
-        "ip link add vx0 mtu {LAN_MTU} type vxlan id 7 dstport 4789 dev railA local {server} remote {gateway}\n\
+        "ip link add vx0 mtu {mtu} type vxlan id 7 dstport 4789 dev railA local {server} remote {gateway}\n\
          ip addr add {SERVER_ON_LAN}/24 dev vx0\n\
          ip link set vx0 up\n"
     ))?;
     lab.namespace("d1")?.script(&format!(
-        "ip link add vx0 mtu {LAN_MTU} type vxlan id 7 dstport 4789 dev railA local {gateway} remote {server}\n\
+        "ip link add vx0 mtu {mtu} type vxlan id 7 dstport 4789 dev railA local {gateway} remote {server}\n\
          ip link add br0 mtu {LAN_MTU} type bridge stp_state 0 forward_delay 0 mcast_snooping 0\n\
          ip link set vx0 master br0 up\n\
          ip link set lan0 master br0 up\n\

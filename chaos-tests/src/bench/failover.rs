@@ -22,12 +22,17 @@ pub fn run(sides: Sides) -> Result<()> {
     let others = |interval, cuts| if sides.others { keepalived(interval, cuts) } else { Ok(Vec::new()) };
     let smallest = others(Interval::Smallest, CUTS)?;
     let default = others(Interval::Default, CUTS_AT_DEFAULT)?;
-    let twinrail = if sides.twinrail { twinrail()? } else { Vec::new() };
+    let ours = |layout, cuts| if sides.twinrail { twinrail(layout, cuts) } else { Ok(Vec::new()) };
+    let plain = ours(Layout { full_size_probes: 1, ..Layout::default().plain() }, CUTS)?;
+    let twinrail = ours(Layout::default(), OWN_CUTS)?;
     let own = median(twinrail.iter().copied());
     let mut out = table(&["", "power cuts", "median ms", "second longest", "longest ms", "twinrail's median / this"]);
-    for (name, gaps) in
-        [("twinrail", &twinrail), ("keepalived, smallest interval", &smallest), ("keepalived, default", &default)]
-    {
+    for (name, gaps) in [
+        ("twinrail", &twinrail),
+        ("twinrail, plain rails, full-size probes", &plain),
+        ("keepalived, smallest interval", &smallest),
+        ("keepalived, default", &default),
+    ] {
         let middle = median(gaps.iter().copied());
         let mut sorted = gaps.clone();
         sorted.sort_by(f64::total_cmp);
@@ -47,9 +52,8 @@ fn keepalived(interval: Interval, cuts: usize) -> Result<Vec<f64>> {
 }
 
 /// Cuts the power of the first vNIC's home, again and again; the director comes back each time before the next cut.
-fn twinrail() -> Result<Vec<f64>> {
-    Scenario::watched(Layout::default(), &["s1"])?
-        .check(|scenario| (1..=OWN_CUTS).map(|number| cut(scenario, number)).collect())
+fn twinrail(layout: Layout, cuts: usize) -> Result<Vec<f64>> {
+    Scenario::watched(layout, &["s1"])?.check(|scenario| (1..=cuts).map(|number| cut(scenario, number)).collect())
 }
 
 fn cut(scenario: &mut Scenario, number: usize) -> Result<f64> {

@@ -35,7 +35,14 @@ struct Figures {
 }
 
 pub fn run(sides: Sides) -> Result<()> {
-    println!("From a server to the LAN: the median of {ROUNDS} rounds");
+    let jumbo = Layout::of(&[("d1", DirectorRole::Active)], 1);
+    compare(sides, &jumbo)?;
+    compare(sides, &jumbo.plain())
+}
+
+fn compare(sides: Sides, layout: &Layout) -> Result<()> {
+    println!("From a server to the LAN, over {}: the median of {ROUNDS} rounds", layout.describe_rails());
+    let one_director = || layout.clone();
     // Two labs, because a director's port cannot be in a bridge too. One director: the others would run on machines of
     // their own, and here they would only take turns on the cores that carry the traffic.
     let kernel = Lab::build(one_director())?;
@@ -46,13 +53,14 @@ pub fn run(sides: Sides) -> Result<()> {
     let sealed = || one_director().in_user_space().with_sealed_frames();
     let carriers = [
         ("twinrail", one_director()),
-        ("twinrail, open", Layout { secure: false, ..one_director() }),
         ("twinrail, user space", one_director().in_user_space()),
+        ("twinrail, open", Layout { secure: false, ..one_director() }),
         ("twinrail, sealed frames", sealed()),
         ("the same by AES-GCM", Layout { cipher: Some("aes-gcm"), ..sealed() }),
     ];
-    // Another build may not know the setting.
-    let carriers = carriers.into_iter().take(if std::env::var_os("TWINRAIL_BIN").is_some() { 1 } else { usize::MAX });
+    // The cost of security is measured on one layout. Another build may not know the settings.
+    let count = if layout.plain { 2 } else { carriers.len() };
+    let carriers = carriers.into_iter().take(if std::env::var_os("TWINRAIL_BIN").is_some() { 1 } else { count });
     let twinrail = carriers.filter(|_| sides.twinrail).map(twinrail).collect::<Result<Vec<_>>>()?;
     ways.extend(twinrail.iter().map(|(scenario, way)| (&scenario.lab, way.clone())));
     let mut rounds: Vec<Vec<Figures>> = vec![Vec::new(); ways.len()];
@@ -64,10 +72,6 @@ pub fn run(sides: Sides) -> Result<()> {
     let names: Vec<&str> = ways.iter().map(|(_, way)| way.name).collect();
     print(&names, &rounds);
     Ok(())
-}
-
-fn one_director() -> Layout {
-    Layout::of(&[("d1", DirectorRole::Active)], 1)
 }
 
 fn twinrail((name, layout): (&'static str, Layout)) -> Result<(Scenario, Way)> {

@@ -33,9 +33,11 @@ const fn trial(program: &'static str, tests: &'static str, verbs: &'static str, 
 
 /// The kernel carrier on Debian's own kernel, also in ESP. The RDMA rail itself between two devices; a whole cluster on such rails, and on one of them beside one of UDP; a disk under load through
 /// takeovers; vHBAs at LIO.
-const TRIALS: [Trial; 9] = [
+const TRIALS: [Trial; 11] = [
     trial("datapath", "forwarding::both_carriers::", "", 600),
     trial("datapath", "forwarding::kernel::", "", 1500),
+    trial("datapath", "forwarding::mtu::", "", 900),
+    trial("datapath", "forwarding::networks::", "", 900),
     trial("lab", "esp::", "", 900),
     trial("datapath", "verbs::", "", 300),
     trial("storage", "rdma::", "", 300),

@@ -26,6 +26,11 @@ const CARDS_OF_ONE_NETWORK: &str = "echo 1 > /proc/sys/net/ipv4/conf/all/arp_ign
 /// kernels have no such setting.
 const TCP_TRIES_EACH_SECOND: &str =
     "[ ! -e /proc/sys/net/ipv4/tcp_rto_max_ms ] || echo 1000 > /proc/sys/net/ipv4/tcp_rto_max_ms\n";
+/// A bridge floods until its first query has been answered, so the queries at its start come quickly (in 1/100 s).
+const SNOOPING: &str =
+    "mcast_snooping 1 mcast_querier 1 mcast_query_response_interval 100 mcast_startup_query_interval 100";
+const SWITCH_QUEUE: &str = "tbf rate 10gbit burst 256kb limit 512kb";
+const NO_TUNNEL_OFFLOAD: &str = "tx-udp_tnl-segmentation off tx-udp_tnl-csum-segmentation off";
 
 pub fn build(layout: Layout) -> Result<Lab> {
     let programs = Programs::find()?;
@@ -43,6 +48,9 @@ pub fn build(layout: Layout) -> Result<Lab> {
         connect(&fabric, machine, &layout)?;
         rdma::connect(&id, &fabric, machine, &layout)?;
         configure(machine, &layout)?;
+        if layout.plain {
+            make_plain(&fabric, machine, &layout)?;
+        }
     }
     dhcp::write_script(&run_dir)?;
     let services = Vec::new();
@@ -69,12 +77,17 @@ fn mount_small_disk(layout: &Layout, run_dir: &Path) -> Result<()> {
     shell::run(Command::new("mount").args(["-t", "tmpfs", "-o", &size, "twinrail-lab"]).arg(&folder)).map(drop)
 }
 
-/// The bridges learn and forward like switches, at once: no spanning tree, no multicast snooping (nobody is a querier).
+/// The bridges learn and forward like switches, at once: there is no spanning tree. Only plain ones snoop.
 fn build_fabric(fabric: &Namespace, layout: &Layout) -> Result<()> {
     let mut script = FORWARDS_ONLY.to_owned();
     for segment in layout.segments() {
         let (bridge, mtu) = (segment.bridge(), layout.mtu(segment));
         writeln!(script, "ip link add {bridge} mtu {mtu} type bridge stp_state 0 forward_delay 0 mcast_snooping 0")?;
+        if layout.plain {
+            // An MLD querier needs a link-local address.
+            writeln!(script, "cd /proc/sys/net/ipv6/conf/{bridge}; echo 0 | tee accept_dad accept_ra disable_ipv6")?;
+            writeln!(script, "ip link set {bridge} type bridge {SNOOPING}")?;
+        }
         writeln!(script, "ip link set {bridge} up")?;
     }
     fabric.script(&script).context("could not build the lab's bridges").map(drop)
@@ -95,6 +108,22 @@ fn connect(fabric: &Namespace, machine: &Machine, layout: &Layout) -> Result<()>
         writeln!(lines, "link set {port} master {bridge} up")?;
     }
     fabric.ip(&lines).with_context(|| format!("could not connect {}", machine.name))
+}
+
+/// Only single packets leave a switch port, and the machine's NIC merges them by GRO.
+fn make_plain(fabric: &Namespace, machine: &Machine, layout: &Layout) -> Result<()> {
+    let (mut switch, mut host) = (String::new(), String::new());
+    for segment in layout.segments_of(machine.kind) {
+        let port = port(&machine.name, segment);
+        writeln!(switch, "ethtool -K {port} {NO_TUNNEL_OFFLOAD} tso off tx-udp-segmentation off")?;
+        writeln!(switch, "tc qdisc add dev {port} root {SWITCH_QUEUE}")?;
+        writeln!(host, "ethtool -K {} {NO_TUNNEL_OFFLOAD} gro on", segment.device())?;
+    }
+    fabric
+        .script(&switch)
+        .and_then(|_| machine.namespace.script(&host))
+        .context("could not set offloads and queues")
+        .map(drop)
 }
 
 fn configure(machine: &Machine, layout: &Layout) -> Result<()> {

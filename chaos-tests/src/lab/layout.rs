@@ -7,8 +7,10 @@ use twinrail_proto::domain::{DirectorRole, Rail};
 
 use super::setting::{FORGIVING, OPEN_VARIABLE, setting, timing_table};
 
-/// The kernel's largest MTU for a veth: super-frames of 64 KiB travel whole.
-pub const LARGEST_RAIL_MTU: u32 = 65_535;
+/// The usual limit of data-centre switches.
+const JUMBO_MTU: u32 = 9_216;
+/// Of IPoIB in datagram mode.
+pub const IPOIB_MTU: u32 = 2_044;
 /// What an ordinary LAN has.
 pub const LAN_MTU: u32 = 1_500;
 /// The LAN host, its network and the IPv6 prefix that it advertises.
@@ -131,6 +133,10 @@ pub struct Layout {
     pub directors: Vec<(String, DirectorRole)>,
     pub servers: Vec<String>,
     pub rail_mtu: u32,
+    /// See [`Self::plain`].
+    pub plain: bool,
+    /// One of this number of probes fills a frame; 0: none does.
+    pub full_size_probes: u64,
     pub rail_family: RailFamily,
     /// The rails that are RDMA ([`super::rdma`]); the others are UDP.
     pub verbs: Vec<Rail>,
@@ -172,7 +178,9 @@ impl Layout {
         Self {
             directors: directors.iter().map(|(name, role)| ((*name).to_owned(), *role)).collect(),
             servers: (1..=servers).map(|index| format!("s{index}")).collect(),
-            rail_mtu: LARGEST_RAIL_MTU,
+            rail_mtu: JUMBO_MTU,
+            plain: false,
+            full_size_probes: 0,
             rail_family: RailFamily::default(),
             verbs: setting().verbs.clone(),
             san: false,
@@ -184,6 +192,19 @@ impl Layout {
             seals_frames: false,
             cipher: None,
         }
+    }
+
+    /// Ordinary hardware: rails with an MTU of 1500 and without tunnel offload, and switches with finite queues that snoop
+    /// IGMP and MLD. With [`IPOIB_MTU`] it stands in for IPoIB.
+    pub fn plain(self) -> Self {
+        Self { plain: true, rail_mtu: LAN_MTU, ..self }
+    }
+
+    /// For reports.
+    pub fn describe_rails(&self) -> String {
+        let family = if self.rail_family == RailFamily::V4 { "IPv4" } else { "IPv6" };
+        let kind = if self.plain { "no tunnel offload, finite queues, snooping" } else { "tunnel offload" };
+        format!("{family} rails with MTU {}, {kind}", self.rail_mtu)
     }
 
     /// No machine lets its kernel carry.

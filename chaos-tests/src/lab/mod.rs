@@ -90,7 +90,8 @@ pub struct Lab {
     pub programs: Programs,
     id: LabId,
     run_dir: PathBuf,
-    fabric: Namespace,
+    /// The namespace of the switches.
+    pub fabric: Namespace,
     machines: BTreeMap<String, Machine>,
     services: Vec<Process>,
     keep_logs: bool,

@@ -162,8 +162,9 @@ impl Lab {
         source: Ipv4Addr,
         target: SocketAddr,
     ) -> Result<RunningProber> {
-        let interval = interval.as_micros();
-        let process = self.measure("prober", ("--interval-us", interval), machine, label, source, target)?;
+        let line =
+            format!("prober --interval-us {} --full-size-every {}", interval.as_micros(), self.layout.full_size_probes);
+        let process = self.measure(&line, machine, label, source, target)?;
         Ok(RunningProber { process, read: 0, events: Vec::new(), last_answer: None, settled: 0 })
     }
 
@@ -174,22 +175,14 @@ impl Lab {
         source: Ipv4Addr,
         target: SocketAddr,
     ) -> Result<RunningTransfer> {
-        let rate = setting::measures().transfer_mbit.into();
-        let process = self.measure("tcp-stream", ("--rate-mbit", rate), machine, label, source, target)?;
+        let rate = setting::measures().transfer_mbit;
+        let process = self.measure(&format!("tcp-stream --rate-mbit {rate}"), machine, label, source, target)?;
         Ok(RunningTransfer { process })
     }
 
-    fn measure(
-        &self,
-        program: &str,
-        (pace, value): (&str, u128),
-        machine: &str,
-        label: &str,
-        source: Ipv4Addr,
-        target: SocketAddr,
-    ) -> Result<Process> {
-        let (source, target, value) = (source.to_string(), target.to_string(), value.to_string());
-        let arguments = [program, "--source", &source, "--target", &target, pace, &value];
+    fn measure(&self, line: &str, machine: &str, label: &str, source: Ipv4Addr, target: SocketAddr) -> Result<Process> {
+        let line = format!("{line} --source {source} --target {target}");
+        let arguments: Vec<&str> = line.split(' ').collect();
         self.spawn(machine, label, self.programs.lab(), &arguments)
     }
 }

@@ -5,6 +5,7 @@ use anyhow::{Context, Result, ensure};
 use super::Lab;
 use super::card::Card;
 use super::layout::LAN_HOST;
+use crate::measure::echo::FULL_SIZE;
 
 /// What iperf3 must get through in two seconds, in octets.
 const SOME: u64 = 100_000;
@@ -26,4 +27,10 @@ pub fn iperf(lab: &Lab, card: &Card, more: &[&str]) -> Result<()> {
     println!("{} {more:?}: {octets} octets in 2 s", card.short_name());
     ensure!(octets > SOME, "{octets} octets only arrived through {}", card.short_name());
     Ok(())
+}
+
+/// Whether one ping that fills a frame is answered within a second.
+pub fn passes_full_size(lab: &Lab, card: &Card) -> Result<bool> {
+    let line = format!("ping -I {} -c 1 -W 1 -M do -s {FULL_SIZE} {LAN_HOST}", card.address);
+    Ok(lab.namespace(&card.server)?.script(&line).is_ok())
 }

@@ -3,6 +3,7 @@
 use anyhow::Result;
 use clap::Args;
 
+use super::layout::RailFamily;
 use super::{Lab, Layout};
 
 #[derive(Debug, Args)]
@@ -10,13 +11,21 @@ pub struct UpOptions {
     /// Start twinrail on every director and server; without it, only namespaces, cables and the LAN host's services.
     #[arg(long)]
     cluster: bool,
-    /// The rails' MTU.
-    #[arg(long, default_value_t = super::layout::LARGEST_RAIL_MTU)]
-    rail_mtu: u32,
+    /// Ordinary hardware: MTU 1500, no tunnel offload, finite switch queues, IGMP and MLD snooping.
+    #[arg(long)]
+    plain: bool,
+    /// The rails' MTU [default: 9216, or 1500 with --plain]
+    #[arg(long)]
+    rail_mtu: Option<u32>,
+    /// Use IPv6 on the rails.
+    #[arg(long)]
+    ipv6: bool,
 }
 
 pub fn run(options: &UpOptions) -> Result<()> {
-    let mut lab = Lab::build(Layout { rail_mtu: options.rail_mtu, ..Layout::default() })?;
+    let layout = if options.plain { Layout::default().plain() } else { Layout::default() };
+    let rail_family = if options.ipv6 { RailFamily::V6 } else { RailFamily::V4 };
+    let mut lab = Lab::build(Layout { rail_mtu: options.rail_mtu.unwrap_or(layout.rail_mtu), rail_family, ..layout })?;
     if options.cluster {
         lab.start_all()?;
     }
@@ -26,6 +35,7 @@ pub fn run(options: &UpOptions) -> Result<()> {
         let environment = lab.cli(&name).map(|it| it.environment()).unwrap_or_default();
         println!("  {name:<10} {environment}ip netns exec {} bash", lab.namespace(&name)?.name());
     }
+    println!("  {:<10} ip netns exec {} bash", "switches", lab.fabric.name());
     println!("Ctrl-C removes it");
     wait_for_signal()
 }

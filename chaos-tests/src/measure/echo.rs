@@ -1,4 +1,4 @@
-//! The probe: 32 bytes of UDP. Parsing is strict: any other datagram is not a response.
+//! The probe: 32 bytes of UDP, or padded to a full frame. Parsing is strict: any other datagram is not a response.
 //!
 //! ```text
 //!   0        8          16        24        32
@@ -8,6 +8,8 @@
 use super::clock::Nanos;
 
 pub const LENGTH: usize = 32;
+/// Fills an IPv4 packet of 1500 bytes.
+pub const FULL_SIZE: usize = 1472;
 const MAGIC: [u8; 8] = *b"twrprobe";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +31,7 @@ impl Probe {
     }
 
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let bytes: &[u8; LENGTH] = bytes.try_into().ok()?;
+        let bytes: &[u8; LENGTH] = bytes.first_chunk().filter(|_| [LENGTH, FULL_SIZE].contains(&bytes.len()))?;
         let word = |at: usize| u64::from_be_bytes(std::array::from_fn(|index| bytes[at + index]));
         (bytes[..8] == MAGIC).then(|| Self { prober: word(8), number: word(16), sent_at: word(24) })
     }

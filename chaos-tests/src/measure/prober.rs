@@ -10,7 +10,7 @@ use clap::Args;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
 use super::clock::{self, MILLISECOND, Nanos};
-use super::echo::{LENGTH, Probe};
+use super::echo::{FULL_SIZE, LENGTH, Probe};
 use super::probe_log::ProbeLog;
 use super::report::ProbeEvent;
 use super::responder::stop_flag;
@@ -30,6 +30,9 @@ pub struct ProberOptions {
     source: IpAddr,
     #[arg(long, default_value_t = 1_000)]
     interval_us: u64,
+    /// Pad one of this number of probes to a full frame; 0: none.
+    #[arg(long, default_value_t = 0)]
+    full_size_every: u64,
     /// Ends by itself after so long; otherwise by SIGTERM.
     #[arg(long)]
     seconds: Option<u64>,
@@ -39,6 +42,7 @@ struct Prober {
     socket: UdpSocket,
     id: u64,
     log: ProbeLog,
+    full_size_every: u64,
 }
 
 pub fn run(options: &ProberOptions) -> Result<()> {
@@ -70,14 +74,22 @@ impl Prober {
             .with_context(|| format!("could not open a UDP socket on {}", options.source))?;
         socket.connect(options.target).with_context(|| format!("could not aim at {}", options.target))?;
         socket.set_nonblocking(true).context("could not make the socket non-blocking")?;
-        Ok(Self { socket, id: uuid::Uuid::new_v4().as_u64_pair().0, log: ProbeLog::new(options.interval_us * 1_000) })
+        Ok(Self {
+            socket,
+            id: uuid::Uuid::new_v4().as_u64_pair().0,
+            log: ProbeLog::new(options.interval_us * 1_000),
+            full_size_every: options.full_size_every,
+        })
     }
 
     /// Sends one probe; the time of the next. After a stall the schedule starts anew: no burst.
     fn send(&mut self, due: Nanos, now: Nanos, interval: Nanos) -> Nanos {
         let probe = Probe { prober: self.id, number: self.log.next_number(), sent_at: now };
+        let mut padded = [0; FULL_SIZE];
+        padded[..LENGTH].copy_from_slice(&probe.encode());
+        let length = if probe.number.checked_rem(self.full_size_every) == Some(0) { FULL_SIZE } else { LENGTH };
         // A send that fails (no route, no buffer) is a probe that gets no answer.
-        self.socket.send(&probe.encode()).ok();
+        self.socket.send(&padded[..length]).ok();
         self.log.on_sent(now);
         if now - due < OWN_STALL {
             return due + interval;
@@ -105,7 +117,7 @@ impl Prober {
     }
 
     fn read_all(&mut self) {
-        let mut buffer = [0; LENGTH + 1];
+        let mut buffer = [0; FULL_SIZE + 1];
         loop {
             match self.socket.recv(&mut buffer) {
                 Ok(length) => match Probe::decode(&buffer[..length]) {

@@ -8,6 +8,7 @@ use super::evidence::DeviceSeen;
 use super::stage::Stage;
 use super::world::World;
 use crate::lab::storage::VHBA;
+use crate::lab::traffic::passes_full_size;
 use crate::lab::{Namespace, interrupt, setting, shell};
 use crate::measure::clock::{self, Nanos};
 
@@ -69,6 +70,9 @@ fn missing(stage: &mut Stage, healed: Nanos, progress: u64) -> Result<Option<Str
     for watched in &mut stage.watched {
         if watched.answered().is_none_or(|at| at < healed) {
             return Ok(Some(format!("{} does not answer", watched.card.short_name())));
+        }
+        if !passes_full_size(&stage.world.lab, &watched.card)? {
+            return Ok(Some(format!("{} drops full-size frames", watched.card.short_name())));
         }
     }
     Ok(None)

@@ -12,7 +12,7 @@ use super::options::{Length, Plan};
 use super::quiet::{self, Service};
 use super::report;
 use super::schedule::{self, Step};
-use super::stage::Stage;
+use super::stage::{Stage, layout};
 use super::world::wait;
 use crate::lab::{interrupt, setting};
 use crate::measure::clock::{self, milliseconds};
@@ -42,7 +42,12 @@ impl Outcome {
 
 pub fn run(plan: &Plan) -> Result<Outcome> {
     interrupt::ask_first();
-    println!("seed {}, {} kinds of faults; the stage is being set", plan.seed, plan.faults.len());
+    println!(
+        "seed {}, {} kinds of faults, {}; starting the lab",
+        plan.seed,
+        plan.faults.len(),
+        layout(plan).describe_rails()
+    );
     let mut stage = Stage::set(plan)?;
     let mut evidence = Evidence::default();
     let broken_off = perform(plan, &mut stage, &mut evidence).err();

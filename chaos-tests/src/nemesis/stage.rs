@@ -17,6 +17,7 @@ use crate::consistency::running::RunningLoad;
 use crate::lab::array::Slowness;
 use crate::lab::card::Watched;
 use crate::lab::cluster::ClusterView;
+use crate::lab::layout::{IPOIB_MTU, RailFamily};
 use crate::lab::scenario::{DEVICES, Scenario, eventually};
 use crate::lab::storage::{PROFILE, VHBA, add_array};
 use crate::lab::{Lab, Layout, sick};
@@ -48,7 +49,7 @@ pub struct Stage {
 
 impl Stage {
     pub fn set(plan: &Plan) -> Result<Self> {
-        let usual = layout(plan.directors);
+        let usual = layout(plan);
         // An older build may not know `[security]`.
         let secure = usual.secure && plan.old_program.is_none();
         let layout = Layout { san: true, secure, small_disk: Some((SMALL_DISK.0.to_owned(), SMALL_DISK.1)), ..usual };
@@ -135,10 +136,19 @@ impl Parts {
     }
 }
 
-fn layout(directors: u8) -> Layout {
-    let directors = (1..=directors).map(|number| (format!("d{number}"), DirectorRole::Active)).collect();
+/// Six consecutive seeds cover jumbo, plain and IPoIB-like rails, each with IPv4 and IPv6.
+pub(super) fn layout(plan: &Plan) -> Layout {
+    let directors = (1..=plan.directors).map(|number| (format!("d{number}"), DirectorRole::Active)).collect();
     let servers = CARD_SERVERS.into_iter().chain([DISK_SERVER, SPARE_SERVER]).map(str::to_owned).collect();
-    Layout { directors, servers, ..Layout::default() }
+    let jumbo = Layout { directors, servers, full_size_probes: 4, ..Layout::default() };
+    let layout = match plan.seed % 3 {
+        1 => jumbo.plain(),
+        2 => jumbo,
+        _ => Layout { rail_mtu: IPOIB_MTU, ..jumbo.plain() },
+    };
+    // Release 0.2 loses frames that do not fit an IPv6 rail.
+    let ipv6 = plan.seed % 2 == 1 && plan.old_program.is_none();
+    Layout { rail_family: if ipv6 { RailFamily::V6 } else { RailFamily::V4 }, ..layout }
 }
 
 fn finish(mut watched: Watched) -> Result<CardSeen> {

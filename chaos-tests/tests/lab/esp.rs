@@ -82,13 +82,9 @@ fn word_after<'a>(text: &'a str, word: &str) -> Result<&'a str> {
 }
 
 fn carry_whole_segments(scenario: &Scenario) -> Result<()> {
-    let counts = || ["IpFragOKs", "TcpOutSegs"].map(|it| counter(&scenario.lab, "s1", it));
-    let [fragmented, sent] = counts();
     iperf(&scenario.lab, &scenario.watched[0].card, &[])?;
-    let [fragmented_now, sent_now] = counts();
-    let (fragmented, sent) = (fragmented_now? - fragmented?, sent_now? - sent?);
-    // A segment that is sent alone cannot be made smaller.
-    ensure!(fragmented < sent / 2, "{fragmented} of {sent} segments were too long for ESP");
+    let fragmented = counter(&scenario.lab, "s1", "IpFragOKs")?;
+    ensure!(fragmented == 0, "{fragmented} segments were too long for ESP");
     iperf(&scenario.lab, &scenario.watched[0].card, &["--reverse"])
 }
 

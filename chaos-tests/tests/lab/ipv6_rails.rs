@@ -1,4 +1,5 @@
 //! The rails need no IPv4: directors and servers with IPv6 addresses carry the same traffic and survive the same losses.
+//! The rails have an MTU of 1500 and the probes fill their frames, so no probe fits into the tunnel.
 
 use std::time::Duration;
 
@@ -15,9 +16,10 @@ const SEEN_WITHIN: Duration = Duration::from_secs(5);
 
 #[test]
 fn traffic_over_ipv6_rails_survives_a_director_and_a_rail() -> Result<()> {
-    let mut layout = Layout { rail_family: RailFamily::V6, ..Layout::default() };
+    let mut layout = Layout { rail_family: RailFamily::V6, full_size_probes: 1, ..Layout::default().plain() };
     layout.director_extra = "[listen]\napi = \"[::]:7400\"\n".parse().context("no TOML")?;
     with_traffic(layout, &["s1", "s2"], |scenario| {
+        scenario.lab.wait_for_kernel("web-1")?;
         let kind = scenario.lab.machine("d1")?.kind;
         let address = scenario.lab.layout.rail_address(kind, Rail::A).context("d1 is not on rail A")?;
         let from_afar = scenario.lab.cli("s3")?.with_endpoint(&format!("https://[{address}]:{API_PORT}"));

@@ -23,6 +23,7 @@ mod lio;
 mod membership;
 mod monitoring;
 mod nemesis;
+mod network_problems;
 mod one_timing;
 mod other_stores;
 mod planned_moves;

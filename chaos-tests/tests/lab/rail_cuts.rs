@@ -21,7 +21,7 @@ fn a_rail_may_go_and_come_back() -> Result<()> {
 
 #[test]
 fn a_rail_may_go_where_packets_are_of_ordinary_size() -> Result<()> {
-    let layout = Layout { rail_mtu: 9_000, ..Layout::with_servers(2) };
+    let layout = Layout { full_size_probes: 1, ..Layout::with_servers(2).plain() };
     each_rail(layout, |lab, rail| lab.cut_rail(rail).map(drop), Lab::restore_rail)
 }
 

@@ -9,7 +9,6 @@ use twinrail_proto::domain::Rail;
 
 use super::{Fault, Interruption, Struck};
 use crate::lab::cluster::ELECTS_WITHIN;
-use crate::lab::config::API_PORT;
 use crate::lab::scenario::RETURNS_WITHIN;
 use crate::lab::shell;
 use crate::lab::storage::{SAN, TARGET};
@@ -141,9 +140,10 @@ fn config(world: &World, director: &str) -> PathBuf {
 fn join_anew(world: &mut World, director: &str) -> Result<()> {
     let id = world.fresh_id()?;
     let kind = world.lab.machine(director)?.kind;
-    let address = |rail| kind.rail_address(rail).context("the director is not on both rails");
+    let address = |rail| world.lab.layout.rail_address(kind, rail).context("the director is not on both rails");
     let (a, b) = (address(Rail::A)?, address(Rail::B)?);
-    world.obey(&format!("director add {director} --id {id} --rail-a {a} --rail-b {b} --api {a}:{API_PORT}"))?;
+    let api = world.lab.api_address(director)?;
+    world.obey(&format!("director add {director} --id {id} --rail-a {a} --rail-b {b} --api {api}"))?;
     world.lab.launch(director)?.joins_as = Some(id);
     world.lab.start(director)?;
     // Its uplinks went with it.

@@ -70,6 +70,7 @@ fn versions(plan: &Plan) -> Vec<(String, String)> {
         ("program".to_owned(), version),
         ("source".to_owned(), said(Command::new("git").args(["describe", "--always", "--dirty"]))),
         ("kernel".to_owned(), said(Command::new("uname").arg("-r"))),
+        ("network".to_owned(), super::stage::layout(plan).describe_rails()),
         ("build".to_owned(), if cfg!(debug_assertions) { "unoptimised" } else { "optimised" }.to_owned()),
     ];
     if let Some(old) = &plan.old_program {
