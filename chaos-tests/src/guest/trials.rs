@@ -39,7 +39,7 @@ const TRIALS: [Trial; 11] = [
     trial("datapath", "forwarding::mtu::", "", 900),
     trial("datapath", "forwarding::networks::", "", 900),
     trial("lab", "esp::", "", 900),
-    trial("datapath", "verbs::", "", 300),
+    trial("datapath", "verbs::", "", 450),
     trial("storage", "rdma::", "", 300),
     trial("lab", "rdma_cluster::", "AB", 900),
     trial("lab", "rdma_cluster::", "A", 900),

@@ -17,7 +17,8 @@ use twinrail_proto::rail::{
 };
 
 use super::credits::WINDOW;
-use super::open::{INLINE, REQUESTS};
+use super::drain::Drain;
+use super::open::{INLINE, Opener, REQUESTS};
 use super::path::{Exchange, Path, Request};
 use super::port::{LinkState, LocalPort};
 use crate::Cause;
@@ -25,9 +26,12 @@ use crate::head::Head;
 use crate::rail::Nanos;
 use crate::seal::Keyring;
 
-/// Who knows why a path broke says so within this: an error and what is flushed by it are reported to different threads. And a
-/// queue pair that was broken off has reported all of its work.
+/// Who knows why a path broke says so within this: an error and what is flushed by it are reported to different threads.
 const SETTLED_WITHIN: Nanos = 20_000_000;
+
+/// Interval between checks of the port, and between attempts to reopen it. Events alone are not enough: Soft-RoCE sends
+/// none when its device is removed.
+pub(super) const CHECK_INTERVAL: Nanos = 1_000_000_000;
 
 /// Datagrams of one look.
 const DATAGRAMS: usize = 8;
@@ -64,8 +68,12 @@ pub(super) struct Connector {
     pub numbers: BTreeMap<u32, IpAddr>,
     /// Paths that broke without a cause, and how long one is waited for.
     pub unexplained: Vec<(Arc<Path>, Nanos)>,
-    /// Paths that were closed, and until when the hardware has time to give back what it had for them.
+    /// Paths that were closed, and when. They stay here until their queue pairs are drained.
     pub closed: Vec<(Arc<Path>, Nanos)>,
+    pub drain: Drain,
+    /// The number of each peer's last failed offer. Connecting to an unreachable GID blocks for about a second, while the
+    /// peer repeats the offer with every hello. Those repeats are skipped until the socket has been emptied.
+    pub failed_offers: BTreeMap<IpAddr, u64>,
 }
 
 /// How far the path to a peer is.
@@ -83,14 +91,10 @@ pub(super) struct Ours {
 }
 
 impl ConnectorThread {
-    pub fn start(mut connector: Connector) -> io::Result<Self> {
+    pub fn start(opener: Opener, connector: Connector) -> io::Result<Self> {
         let exchange = Arc::clone(&connector.exchange);
-        let epoll = Epoll::new()?;
-        epoll.add(&exchange.connector, BELL)?;
-        epoll.add(&connector.socket, SOCKET)?;
-        epoll.add(&*connector.local.context, DEVICE)?;
         let name = format!("connect-{}", connector.own);
-        let handle = std::thread::Builder::new().name(name).spawn(move || connector.run(&epoll))?;
+        let handle = std::thread::Builder::new().name(name).spawn(move || opener.supervise(connector))?;
         Ok(Self { exchange, handle: Some(handle) })
     }
 }
@@ -99,34 +103,53 @@ impl Drop for ConnectorThread {
     fn drop(&mut self) {
         self.exchange.stop.store(true, Ordering::Release);
         self.exchange.connector.wake();
-        if self.handle.take().is_some_and(|it| it.join().is_err()) {
+        if self.handle.take().is_some_and(|it| {
+            it.thread().unpark();
+            it.join().is_err()
+        }) {
             tracing::error!("the connecting thread of a rail had panicked");
         }
     }
 }
 
 impl Connector {
-    fn run(&mut self, epoll: &Epoll) {
+    /// Runs until the rail is stopped. An error means that the rail must be reopened.
+    pub fn run(&mut self) -> io::Result<()> {
+        let epoll = Epoll::new()?;
+        epoll.add(&self.exchange.connector, BELL)?;
+        epoll.add(&self.socket, SOCKET)?;
+        epoll.add(&*self.local.context, DEVICE)?;
+        let mut checked = monotonic_ns();
         let mut events = Events::with_room_for(4);
         let mut queue = ReceiveQueue::default();
         let mut buffers: Vec<Box<[u8]>> = (0..DATAGRAMS).map(|_| vec![0; DATAGRAM_ROOM].into()).collect();
         while !self.exchange.stop.load(Ordering::Acquire) {
             let waits = !self.unexplained.is_empty() || !self.closed.is_empty();
-            let patience = waits.then(|| Duration::from_nanos(SETTLED_WITHIN));
-            if let Err(error) = epoll.wait(&mut events, patience) {
-                tracing::error!(%error, "waiting for connections of a rail failed");
-                return;
+            let timeout = if waits { SETTLED_WITHIN } else { CHECK_INTERVAL };
+            epoll.wait(&mut events, Some(Duration::from_nanos(timeout)))?;
+            if monotonic_ns() - checked >= CHECK_INTERVAL {
+                self.local.check()?;
+                checked = monotonic_ns();
             }
             self.exchange.connector.clear();
             self.read_refusals();
             self.read_datagrams(&mut queue, &mut buffers);
-            self.read_events();
+            self.read_events()?;
             self.serve_requests();
             self.end_broken();
             self.let_go();
             while self.exchange.done.pop().is_some() {}
         }
         self.exchange.done.pop();
+        Ok(())
+    }
+
+    /// Closes every path and reports it to the datapath. Returns the shared receive queue, which still owns its buffers.
+    pub fn close_all(mut self) -> Arc<SharedReceives> {
+        for peer in self.peers.keys().copied().collect::<Vec<_>>() {
+            self.close(peer, Cause::RailBroken);
+        }
+        self.receives
     }
 
     fn end_broken(&mut self) {
@@ -149,7 +172,9 @@ impl Connector {
         let now = monotonic_ns();
         let exchange = &self.exchange;
         let waiting = self.closed.len();
-        self.closed.retain(|(path, until)| *until > now || exchange.for_receiver.push(Arc::clone(path)).is_err());
+        self.closed.retain(|(path, since)| {
+            !self.drain.poll(path.numbers(), now - since) || exchange.for_receiver.push(Arc::clone(path)).is_err()
+        });
         if self.closed.len() < waiting {
             exchange.receiver.wake();
         }
@@ -193,6 +218,7 @@ impl Connector {
     fn read_datagrams(&mut self, queue: &mut ReceiveQueue, buffers: &mut [Box<[u8]>]) {
         // One batch a turn: a peer that never stops does not keep the others waiting.
         let count = queue.receive(&self.socket, buffers.iter_mut().map(|it| &mut it[..])).unwrap_or(0);
+        let expired = if count < DATAGRAMS { self.failed_offers.clone() } else { BTreeMap::new() };
         for (at, buffer) in buffers.iter().enumerate().take(count) {
             let received = queue.message(at);
             let Some(from) = received.from.filter(|it| it.port() == self.udp_port) else {
@@ -206,6 +232,7 @@ impl Connector {
                 }
             }
         }
+        self.failed_offers.retain(|peer, number| expired.get(peer) != Some(number));
     }
 
     fn hear(&mut self, from: IpAddr, datagram: &[u8]) -> Result<(), Cause> {
@@ -242,10 +269,14 @@ impl Connector {
             self.say(from, Connection::Accept(ours.offer));
             return Ok(());
         }
+        if self.failed_offers.get(&from) == Some(&offer.number) {
+            return Ok(());
+        }
         self.close(from, Cause::RailClosed);
         let mut ours = self.make(from, Some(offer.window)).map_err(|error| failed(from, &error))?;
         ours.offer.number = offer.number;
         if let Err(error) = self.connect(&ours, &offer) {
+            self.failed_offers.insert(from, offer.number);
             return Err(self.abandon(from, &ours, &error));
         }
         let answer = ours.offer;
@@ -314,11 +345,12 @@ impl Connector {
     }
 
     /// Connects both queue pairs. The receiver knows of them before anything can come.
-    fn connect(&self, ours: &Ours, theirs: &Offer) -> io::Result<()> {
+    fn connect(&mut self, ours: &Ours, theirs: &Offer) -> io::Result<()> {
         if self.exchange.for_receiver.push(Arc::clone(&ours.path)).is_err() {
             return Err(io::ErrorKind::WouldBlock.into());
         }
         self.exchange.receiver.wake();
+        self.drain.watch(ours.path.numbers());
         let route = self.local.route(ours.offer.mtu.min(theirs.mtu));
         for (lane, queue_pair) in ours.path.queue_pairs.iter().enumerate() {
             let QueuePairOffer { number, first_packet } = theirs.queue_pairs[lane];
@@ -366,7 +398,7 @@ impl Connector {
             }
         }
         path.broken_off.store(done, Ordering::Release);
-        self.closed.push((Arc::clone(path), monotonic_ns() + SETTLED_WITHIN));
+        self.closed.push((Arc::clone(path), monotonic_ns()));
     }
 
     /// Ends whatever there is with a peer.
@@ -396,18 +428,18 @@ impl Connector {
         }
     }
 
-    fn read_events(&mut self) {
-        while let Ok(Some(event)) = self.local.context.next_event() {
+    fn read_events(&mut self) -> io::Result<()> {
+        while let Some(event) = self.local.context.next_event()? {
             match event {
                 AsyncEvent::QueuePair { number, event } => self.on_queue_pair_event(number, event),
                 AsyncEvent::PortDown { port } => tracing::warn!(port, own = %self.own, "an RDMA port is down"),
                 AsyncEvent::PortUp { port } => tracing::info!(port, own = %self.own, "an RDMA port is up"),
-                AsyncEvent::QueueFailed | AsyncEvent::DeviceFailed => {
-                    tracing::error!(own = %self.own, "an RDMA device has failed: this rail is lost until a restart");
-                }
+                AsyncEvent::QueueFailed => return Err(io::Error::other("a queue of the RDMA device failed")),
+                AsyncEvent::DeviceFailed => return Err(io::Error::other("the RDMA device failed")),
                 AsyncEvent::Other => {}
             }
         }
+        Ok(())
     }
 
     fn on_queue_pair_event(&mut self, number: u32, event: QueuePairEvent) {
@@ -416,6 +448,7 @@ impl Connector {
             QueuePairEvent::RequestError => Some(Cause::RailRequest),
             // Comes with the completion of what failed, which says more.
             QueuePairEvent::Failed => None,
+            QueuePairEvent::LastWqeReached => return self.drain.on_last_wqe(number),
         };
         if let Some(Stage::Connected(ours)) = self.numbers.get(&number).and_then(|it| self.peers.get(it)) {
             self.exchange.break_path(&ours.path, cause);

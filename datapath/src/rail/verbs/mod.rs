@@ -20,6 +20,8 @@
 //!   counted as `rail_full`. If receives were promised twice, the sender's hardware waits.
 //! * A failed path is closed with a counted cause, reported as a refusal, and reopened by the next hello. Other paths
 //!   are not affected.
+//! * If the device fails or is removed, or the GID changes, the connector closes the rail and reopens it with the same
+//!   buffers.
 //! * No thread of the datapath waits for the kernel: the connector creates and destroys queue pairs.
 //!
 //! # Memory
@@ -39,6 +41,10 @@ mod config;
 mod connector;
 #[cfg(feature = "verbs")]
 mod credits;
+#[cfg(feature = "verbs")]
+mod drain;
+#[cfg(feature = "verbs")]
+mod ends;
 #[cfg(feature = "verbs")]
 mod open;
 #[cfg(feature = "verbs")]

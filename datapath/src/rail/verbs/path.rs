@@ -54,6 +54,10 @@ impl Path {
         }
     }
 
+    pub fn numbers(&self) -> [u32; 2] {
+        self.queue_pairs.each_ref().map(|it| it.number())
+    }
+
     pub fn is_usable(&self) -> bool {
         self.ready.load(Ordering::Acquire) && !self.broken.load(Ordering::Acquire)
     }
@@ -132,6 +136,14 @@ impl Exchange {
             receiver: EventFd::new()?,
             owing: ArrayQueue::new(NEWS),
         }))
+    }
+
+    /// Drops every queued path, so that none keeps a closed device open.
+    pub fn drop_paths(&self) {
+        while self.broken.pop().is_some() {}
+        for queue in self.for_senders.iter().chain([&self.for_receiver, &self.done, &self.owing]) {
+            while queue.pop().is_some() {}
+        }
     }
 
     pub fn ask(&self, request: Request) {

@@ -34,6 +34,8 @@ pub struct LocalPort {
     service_level: u8,
     traffic_class: u8,
     pkey_index: u16,
+    /// The criteria that selected the GID.
+    wanted: Wanted,
 }
 
 /// What the port's fabric says of it, at one moment: an InfiniBand subnet manager may come after us, and change its mind.
@@ -44,19 +46,20 @@ pub struct LinkState {
 }
 
 /// Where an address was looked for.
-#[derive(Clone, Copy, Debug)]
-struct Wanted<'a> {
+#[derive(Debug)]
+struct Wanted {
     address: IpAddr,
     /// The kernel's number of the net device that has it.
     interface: Option<u32>,
     /// The port's GUID, where that device is one of IPoIB.
     guid: Option<[u8; 8]>,
-    config: &'a VerbsConfig,
+    config: VerbsConfig,
 }
 
 impl LocalPort {
     pub fn find(address: IpAddr, config: &VerbsConfig) -> io::Result<Self> {
-        let (context, entry, number) = choose(address, config)?;
+        let wanted = Wanted::new(address, config)?;
+        let (context, entry, number) = choose(&wanted)?;
         let port = context.port(number)?;
         if !context.has_pkey(number, config.pkey_index) {
             return Err(io::Error::other(format!("port {number} has no partition key at index {}", config.pkey_index)));
@@ -78,7 +81,20 @@ impl LocalPort {
             service_level: config.service_level,
             traffic_class: config.traffic_class,
             pkey_index: config.pkey_index,
+            wanted,
         })
+    }
+
+    /// Fails if the port must be reopened: its device was removed or reset, or its GID changed.
+    pub fn check(&self) -> io::Result<()> {
+        if device_names().is_ok_and(|names| !names.iter().any(|it| it == self.context.name())) {
+            return Err(io::Error::other("the RDMA device was removed"));
+        }
+        let best = self.wanted.best(&self.context.gids()?).map(|it| (it.port, it.index, it.gid));
+        if self.gid_index.is_some_and(|index| best != Some((self.number, index, self.gid))) {
+            return Err(io::Error::other("the GID of the RDMA port changed"));
+        }
+        Ok(())
     }
 
     pub fn link(&self) -> io::Result<LinkState> {
@@ -106,7 +122,7 @@ impl LocalPort {
     }
 }
 
-fn choose(address: IpAddr, config: &VerbsConfig) -> io::Result<(Arc<Context>, Option<GidEntry>, u8)> {
+fn choose(wanted: &Wanted) -> io::Result<(Arc<Context>, Option<GidEntry>, u8)> {
     let names = device_names().map_err(|error| {
         io::Error::new(
             error.kind(),
@@ -116,10 +132,7 @@ fn choose(address: IpAddr, config: &VerbsConfig) -> io::Result<(Arc<Context>, Op
     if names.is_empty() {
         return Err(io::Error::other("this machine has no RDMA device (see `ibv_devices`, `rdma link`)"));
     }
-    let device = device_of_address(address)?;
-    let interface = device.as_ref().and_then(|it| interface_index(it).ok()).map(|it| it as u32);
-    let hardware = device.and_then(|it| std::fs::read_to_string(format!("/sys/class/net/{it}/address")).ok());
-    let wanted = Wanted { address, interface, guid: hardware.and_then(|it| port_guid(it.trim())), config };
+    let Wanted { address, config, .. } = wanted;
     for name in names.iter().filter(|it| config.device.as_ref().is_none_or(|device| device == *it)) {
         let context = Context::open(name)
             .map_err(|error| io::Error::new(error.kind(), format!("cannot open the RDMA device {name}: {error}")))?;
@@ -151,7 +164,14 @@ fn port_guid(hardware: &str) -> Option<[u8; 8]> {
     guid.try_into().ok()
 }
 
-impl Wanted<'_> {
+impl Wanted {
+    fn new(address: IpAddr, config: &VerbsConfig) -> io::Result<Self> {
+        let device = device_of_address(address)?;
+        let interface = device.as_ref().and_then(|it| interface_index(it).ok()).map(|it| it as u32);
+        let hardware = device.and_then(|it| std::fs::read_to_string(format!("/sys/class/net/{it}/address")).ok());
+        Ok(Self { address, interface, guid: hardware.and_then(|it| port_guid(it.trim())), config: config.clone() })
+    }
+
     /// The GID to use, if the device has one for this rail.
     fn best(&self, gids: &[GidEntry]) -> Option<GidEntry> {
         let port = |it: &&GidEntry| self.config.port.is_none_or(|port| port == it.port);
@@ -215,7 +235,7 @@ mod tests {
             ("10.1.0.1", Some(7), VerbsConfig { gid_index: Some(1), ..VerbsConfig::default() }, Some((1, 1))),
         ];
         for (at, (address, interface, config, expected)) in table.into_iter().enumerate() {
-            let wanted = Wanted { address: address.parse().unwrap(), interface, guid: None, config: &config };
+            let wanted = Wanted { address: address.parse().unwrap(), interface, guid: None, config };
             assert_eq!(wanted.best(&gids).map(|it| (it.port, it.index)), expected, "case {at}");
         }
     }
@@ -234,7 +254,7 @@ mod tests {
                 ("80:00:02:09:fe:80:00:00:00:00:00:00:e4:1d:2d:03:00:a5:f0:a2", 2),
             ] {
                 let address = "10.71.1.1".parse().unwrap();
-                let wanted = Wanted { address, interface: Some(7), guid: port_guid(hardware), config: &config };
+                let wanted = Wanted { address, interface: Some(7), guid: port_guid(hardware), config: config.clone() };
                 assert_eq!(wanted.best(&gids).map(|it| it.port), Some(port));
             }
         }

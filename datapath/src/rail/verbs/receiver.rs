@@ -1,17 +1,15 @@
 use std::net::IpAddr;
-use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use twinrail_datapath_sys::Buffer;
 use twinrail_datapath_sys::verbs::{Completion, CompletionQueue, Completions, Region, SharedReceives, WorkError};
-use twinrail_datapath_sys::{Buffer, Epoll};
 
-use super::connector::ConnectorThread;
 use super::path::{Exchange, Path, cause_of};
 use crate::Cause;
 use crate::arena::{Arena, Piece};
 use crate::fast_map::FastMap;
-use crate::rail::{Incoming, Nanos, RailReceiver, ReceiveReport};
+use crate::rail::{Incoming, Nanos, ReceiveReport};
 
 /// Times in a row that the queue is looked at again after it was armed: what comes in between is taken at once, but the
 /// thread goes on to its other rail and its timer.
@@ -28,15 +26,10 @@ pub(super) struct VerbsReceiver {
     /// Closed paths, until what they left in the completion queue was taken: hardware that destroys a queue pair forgets it, and
     /// with it the buffers that were received into.
     pub closed: Vec<Arc<Path>>,
-    /// Readable when the completion queue or the bell is.
-    pub wait: Epoll,
-    /// Last, so that it stops when nothing of the above is used any more.
-    pub _connector: ConnectorThread,
 }
 
-impl RailReceiver for VerbsReceiver {
-    fn receive(&mut self, arena: &mut Arena, now: Nanos, into: &mut Vec<Incoming>) -> ReceiveReport {
-        self.exchange.receiver.clear();
+impl VerbsReceiver {
+    pub fn receive(&mut self, arena: &mut Arena, now: Nanos, into: &mut Vec<Incoming>) -> ReceiveReport {
         self.adopt();
         let mut report = ReceiveReport::default();
         let closed = self.closed.len();
@@ -62,28 +55,9 @@ impl RailReceiver for VerbsReceiver {
             // The channel may have been cleared: the thread comes back all the same.
             self.exchange.receiver.wake();
         }
-        report.closed = !self.exchange.refused.is_empty() || !self.exchange.causes.is_empty();
         report
     }
 
-    fn next_refusal(&mut self) -> Option<IpAddr> {
-        self.exchange.refused.pop()
-    }
-
-    fn next_cause(&mut self) -> Option<(Cause, Option<IpAddr>)> {
-        self.exchange.causes.pop()
-    }
-
-    fn fd(&self) -> Option<BorrowedFd<'_>> {
-        Some(self.wait.as_fd())
-    }
-
-    fn next_deadline(&self) -> Option<Nanos> {
-        None
-    }
-}
-
-impl VerbsReceiver {
     /// Takes over the paths that were made, and forgets those that broke.
     fn adopt(&mut self) {
         while let Some(path) = self.exchange.for_receiver.pop() {
@@ -173,12 +147,4 @@ impl VerbsReceiver {
 /// be carried out. All of ours can be, but for that.
 fn why_not_received(error: WorkError) -> Option<Cause> {
     if error == WorkError::Operation { Some(Cause::TooLarge) } else { cause_of(error) }
-}
-
-/// The paths go before the connector does, which then is the last who has them.
-impl Drop for VerbsReceiver {
-    fn drop(&mut self) {
-        self.paths.clear();
-        self.closed.clear();
-    }
 }

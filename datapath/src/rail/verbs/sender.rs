@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use twinrail_datapath_sys::Buffer;
 use twinrail_datapath_sys::verbs::{Completion, CompletionQueue, Completions, Region, Segment, WorkBatch, WorkList};
-use twinrail_proto::rail::{Kind, MAX_MESSAGE};
+use twinrail_proto::rail::Kind;
 
 use super::credits::{RESERVE, SendWindow};
 use super::open::REQUESTS;
@@ -14,7 +14,7 @@ use super::path::{Exchange, Path, Request, cause_of};
 use crate::Cause;
 use crate::arena::{Arena, Slot, THREAD_SLOTS};
 use crate::fast_map::FastMap;
-use crate::rail::{Nanos, Outgoing, RailSender, SendReport};
+use crate::rail::{Nanos, Outgoing, SendReport};
 
 /// Every so many requests one reports its completion, and the last of a flush does: buffers come back soon, and most
 /// requests cost no completion.
@@ -45,7 +45,6 @@ pub(super) struct VerbsSender {
     /// By queue pair number: those in use, and those whose requests are still under way.
     pub lanes: FastMap<u32, Lane>,
     pub by_peer: FastMap<IpAddr, u32>,
-    pub posted: Vec<Outgoing>,
     /// Peers of this flush.
     pub touched: Vec<u32>,
     pub work: WorkList,
@@ -107,19 +106,12 @@ impl Heads {
     }
 }
 
-impl RailSender for VerbsSender {
-    fn post(&mut self, arena: &mut Arena, message: Outgoing) {
-        if let Some(body) = message.body {
-            arena.hold(body.slot);
-        }
-        self.posted.push(message);
-    }
-
-    fn flush(&mut self, arena: &mut Arena, now: Nanos) -> SendReport {
+impl VerbsSender {
+    pub fn flush(&mut self, posted: &mut Vec<Outgoing>, arena: &mut Arena, now: Nanos) -> SendReport {
         let mut report = SendReport::default();
         self.adopt();
         self.collect(|slot| arena.release(slot));
-        self.sort(arena, now, &mut report);
+        self.sort(posted, arena, now, &mut report);
         let mut touched = std::mem::take(&mut self.touched);
         for number in touched.drain(..) {
             self.send(number, arena, now, &mut report);
@@ -132,19 +124,13 @@ impl RailSender for VerbsSender {
         report
     }
 
-    /// Whole messages: the hardware cuts them into packets.
-    fn limit(&self) -> u32 {
-        MAX_MESSAGE as u32
+    /// Drops all paths. Returns the buffer for heads and the slots in flight, which the hardware may read until the
+    /// queue pairs are destroyed.
+    pub fn close(mut self) -> (Buffer, Vec<Slot>) {
+        let slots = self.lanes.drain().flat_map(|(_, lane)| lane.underway).filter_map(|it| it.slot).collect();
+        (std::mem::take(&mut self.heads.buffer), slots)
     }
 
-    fn refresh(&mut self) {}
-
-    fn forget(&mut self, peer: IpAddr) {
-        self.exchange.ask(Request::Forget(peer));
-    }
-}
-
-impl VerbsSender {
     /// Takes over the paths that were made.
     fn adopt(&mut self) {
         while let Some(path) = self.exchange.for_senders[self.lane].pop() {
@@ -177,12 +163,11 @@ impl VerbsSender {
     }
 
     /// Puts each message to its path, or drops it.
-    fn sort(&mut self, arena: &mut Arena, now: Nanos, report: &mut SendReport) {
-        let mut posted = std::mem::take(&mut self.posted);
+    fn sort(&mut self, posted: &mut Vec<Outgoing>, arena: &mut Arena, now: Nanos, report: &mut SendReport) {
         for message in posted.drain(..) {
             let number = self.by_peer.get(&message.to).copied();
             let lane = number.and_then(|it| self.lanes.get_mut(&it)).filter(|it| it.path.is_usable());
-            let is_hello = message.head.bytes().get(3) == Some(&(Kind::Hello as u8));
+            let is_hello = is_hello(&message);
             let has_room = self.held < MOST_HELD || message.body.is_none();
             match lane.map(|it| (has_room && it.is_open(), it)) {
                 Some((true, lane)) => {
@@ -211,7 +196,6 @@ impl VerbsSender {
                 arena.release(body.slot);
             }
         }
-        self.posted = posted;
     }
 
     fn send(&mut self, number: u32, arena: &mut Arena, now: Nanos, report: &mut SendReport) {
@@ -341,6 +325,10 @@ impl Lane {
             heads.free.extend(cell);
         }
     }
+}
+
+pub(super) fn is_hello(message: &Outgoing) -> bool {
+    message.head.bytes().get(3) == Some(&(Kind::Hello as u8))
 }
 
 /// Puts a message together: small ones go along with their request, the octets of others are taken from where they are.

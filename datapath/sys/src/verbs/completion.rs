@@ -141,7 +141,11 @@ impl Drop for CompletionQueue {
         // every event that was taken is acknowledged.
         unsafe {
             ffi::ibv_destroy_cq(self.raw.as_ptr());
-            ffi::ibv_destroy_comp_channel(self.channel.as_ptr());
+            if ffi::ibv_destroy_comp_channel(self.channel.as_ptr()) != 0 {
+                // After a device reset libibverbs refuses both calls and leaves the channel allocated. Nothing uses its
+                // descriptor again, but it would stay readable in every epoll set.
+                libc::close(self.channel_fd());
+            }
         }
     }
 }

@@ -17,6 +17,7 @@ pub fn device_names() -> io::Result<Vec<String>> {
 #[derive(Debug)]
 pub struct Context {
     pub(super) raw: NonNull<ffi::ibv_context>,
+    name: String,
 }
 
 // SAFETY: verbs may be called by any thread, and by several at once.
@@ -84,9 +85,13 @@ impl Context {
             ffi::ibv_free_device_list(list.as_ptr());
             opened
         };
-        let context = Self { raw: opened.ok_or(io::ErrorKind::NotFound)?? };
+        let context = Self { raw: opened.ok_or(io::ErrorKind::NotFound)??, name: device.into() };
         set_nonblocking(context.async_fd())?;
         Ok(Arc::new(context))
+    }
+
+    pub fn name(&self) -> &str {
+        &self.name
     }
 
     pub fn limits(&self) -> io::Result<Limits> {

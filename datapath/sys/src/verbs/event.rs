@@ -30,6 +30,8 @@ pub enum QueuePairEvent {
     RequestError,
     /// It broke in another way.
     Failed,
+    /// The queue pair is in the error state and takes no more buffers from its shared receive queue.
+    LastWqeReached,
 }
 
 impl AsyncEvent {
@@ -64,6 +66,7 @@ impl AsyncEvent {
             ffi::IBV_EVENT_QP_ACCESS_ERR => queue_pair(QueuePairEvent::AccessError),
             ffi::IBV_EVENT_QP_REQ_ERR => queue_pair(QueuePairEvent::RequestError),
             ffi::IBV_EVENT_QP_FATAL | ffi::IBV_EVENT_PATH_MIG_ERR => queue_pair(QueuePairEvent::Failed),
+            ffi::IBV_EVENT_QP_LAST_WQE_REACHED => queue_pair(QueuePairEvent::LastWqeReached),
             ffi::IBV_EVENT_PORT_ACTIVE => Self::PortUp { port },
             ffi::IBV_EVENT_PORT_ERR => Self::PortDown { port },
             ffi::IBV_EVENT_CQ_ERR | ffi::IBV_EVENT_SRQ_ERR => Self::QueueFailed,

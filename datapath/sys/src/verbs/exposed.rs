@@ -4,7 +4,7 @@ use std::ptr::NonNull;
 use std::sync::Arc;
 
 use super::domain::Domain;
-use super::{check_number, check_object};
+use super::{check_object, is_destroyed};
 use crate::pages::Buffer;
 
 /// A buffer that peers may read by RDMA, as long as it is there: any peer of the same domain that knows its key. None writes it.
@@ -62,7 +62,7 @@ impl Exposed {
 impl Drop for Exposed {
     fn drop(&mut self) {
         // SAFETY: it was registered once.
-        if check_number(unsafe { ffi::ibv_dereg_mr(self.raw.as_ptr()) }).is_err() {
+        if !is_destroyed(unsafe { ffi::ibv_dereg_mr(self.raw.as_ptr()) }) {
             // The hardware may still read it: the memory is given up, so that nobody else's is shown.
             forget(take(&mut self.buffer));
         }

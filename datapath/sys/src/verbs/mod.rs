@@ -55,6 +55,12 @@ fn check_object<T>(object: *mut T) -> std::io::Result<std::ptr::NonNull<T>> {
     std::ptr::NonNull::new(object).ok_or_else(std::io::Error::last_os_error)
 }
 
+/// Whether an object is gone, given the result of its destroy verb. EIO means that the kernel has detached this process
+/// from a removed or reset device, which destroys all of its objects.
+fn is_destroyed(result: std::os::raw::c_int) -> bool {
+    result == 0 || result == libc::EIO
+}
+
 /// Makes reads of the descriptor come back at once.
 fn set_nonblocking(fd: std::os::raw::c_int) -> std::io::Result<()> {
     // SAFETY: no pointers are passed.

@@ -11,7 +11,7 @@ use super::exposed::RemoteSegment;
 use super::receives::SharedReceives;
 use super::region::Region;
 use super::slab::Slab;
-use super::{check_number, check_object};
+use super::{check_number, check_object, is_destroyed};
 use crate::pages::Buffer;
 
 /// A reliable connection's end: sends, and receives from a [`SharedReceives`].
@@ -251,7 +251,7 @@ fn attributes(state: ffi::ibv_qp_state::Type) -> ffi::ibv_qp_attr {
 impl Drop for QueuePair {
     fn drop(&mut self) {
         // SAFETY: it was made once, and nothing is made of it.
-        if unsafe { ffi::ibv_destroy_qp(self.raw.as_ptr()) } != 0 {
+        if !is_destroyed(unsafe { ffi::ibv_destroy_qp(self.raw.as_ptr()) }) {
             // The hardware may still write to them: they are given up.
             forget(take(&mut *self.reading()));
         }

@@ -7,7 +7,7 @@ use super::completion::Completion;
 use super::domain::Domain;
 use super::region::Region;
 use super::slab::Slab;
-use super::{check_number, check_object};
+use super::{check_number, check_object, is_destroyed};
 use crate::pages::Buffer;
 
 /// A shared receive queue: the buffers that messages of many queue pairs are received into, in the order in which they come.
@@ -16,6 +16,7 @@ pub struct SharedReceives {
     pub(super) raw: NonNull<ffi::ibv_srq>,
     posted: Mutex<Slab>,
     room: u32,
+    destroyed: bool,
     domain: Arc<Domain>,
 }
 
@@ -31,7 +32,7 @@ impl SharedReceives {
         (attributes.attr.max_wr, attributes.attr.max_sge) = (room, 1);
         // SAFETY: the domain is there, and the attributes are valid.
         let raw = check_object(unsafe { ffi::ibv_create_srq(domain.raw.as_ptr(), &raw mut attributes) })?;
-        Ok(Arc::new(Self { raw, posted: Mutex::default(), room, domain: Arc::clone(domain) }))
+        Ok(Arc::new(Self { raw, posted: Mutex::default(), room, destroyed: false, domain: Arc::clone(domain) }))
     }
 
     /// Gives a buffer to the hardware, for one message. It comes back by [`take`](Self::take); at once when it cannot be posted.
@@ -62,6 +63,24 @@ impl SharedReceives {
         &self.domain
     }
 
+    /// Destroys the queue and returns the posted buffers. Returns none if the queue is in use or cannot be destroyed.
+    pub fn into_buffers(self: Arc<Self>) -> Vec<Buffer> {
+        let Some(mut queue) = Arc::into_inner(self) else { return Vec::new() };
+        queue.destroy();
+        take(&mut *queue.posted()).into_buffers()
+    }
+
+    fn destroy(&mut self) {
+        if std::mem::replace(&mut self.destroyed, true) {
+            return;
+        }
+        // SAFETY: this runs once, as the last use of `raw`. Queue pairs hold a reference to `self`, so none is left.
+        if !is_destroyed(unsafe { ffi::ibv_destroy_srq(self.raw.as_ptr()) }) {
+            // The hardware may still write to the buffers, so they are leaked.
+            forget(take(&mut *self.posted()));
+        }
+    }
+
     fn posted(&self) -> MutexGuard<'_, Slab> {
         self.posted.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -74,10 +93,6 @@ impl SharedReceives {
 
 impl Drop for SharedReceives {
     fn drop(&mut self) {
-        // SAFETY: it was made once; queue pairs that use it hold a reference to `self`, so that none is left.
-        if unsafe { ffi::ibv_destroy_srq(self.raw.as_ptr()) } != 0 {
-            // The hardware may still write to them: they are given up.
-            forget(take(&mut *self.posted()));
-        }
+        self.destroy();
     }
 }

@@ -42,6 +42,10 @@ impl Slab {
         Some(buffer)
     }
 
+    pub fn into_buffers(self) -> Vec<Buffer> {
+        self.entries.into_iter().flatten().map(|it| it.1).collect()
+    }
+
     pub fn len(&self) -> usize {
         self.entries.len() - self.free.len()
     }

@@ -9,3 +9,4 @@ mod delivery;
 mod liveness;
 mod machine;
 mod raw_peer;
+mod recovery;
