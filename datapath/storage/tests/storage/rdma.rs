@@ -12,6 +12,7 @@ use twinrail_datapath::rail::verbs::VerbsConfig;
 use twinrail_datapath::seal::{Demands, Policy};
 use twinrail_datapath_sys::verbs::{
     CompletionQueue, Context, Domain, Endpoint, LinkLayer, QueuePair, QueuePairSize, Route, SharedReceives,
+    device_names,
 };
 use twinrail_datapath_sys::{Epoll, Events};
 use twinrail_proto::domain::Rail;
@@ -77,6 +78,28 @@ fn data_of_every_size_come_through_and_the_other_rail_takes_over() {
     assert_eq!(world.attached_by(), Some(Rail::B));
     world.write(100, 77);
     world.holds(100, 77);
+}
+
+#[test]
+#[ignore = "needs RDMA devices: the guest runs it"]
+fn commands_resume_after_a_device_is_removed_and_added() {
+    let mut world = world(8);
+    let set_paths = |world: &mut World, up| {
+        Rail::ALL.into_iter().for_each(|rail| world.agent.initiator().set_path(rail, up, monotonic_ns()));
+    };
+    for (byte, device) in (1..).zip(devices()) {
+        world.write(100, byte);
+        // Soft-RoCE blocks the removal until every process has closed the device.
+        let script = format!("rdma link delete {device} && rdma link add {device} type rxe netdev {device}");
+        let replug = std::thread::spawn(|| std::process::Command::new("sh").arg("-c").arg(script).status());
+        world.until(|_| !device_names().unwrap().contains(&device));
+        // The datapath reports this when it closes its rails.
+        set_paths(&mut world, false);
+        world.until(|_| replug.is_finished());
+        assert!(replug.join().unwrap().unwrap().success());
+        set_paths(&mut world, true);
+        world.holds(100, byte);
+    }
 }
 
 /// Many at a time, in both directions: more than may be read at once.

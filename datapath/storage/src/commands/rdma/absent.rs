@@ -20,6 +20,10 @@ impl LocalPort {
     pub fn find(_own: IpAddr, _config: &VerbsConfig) -> io::Result<Self> {
         Err(io::Error::other("this program was built without the feature `verbs`"))
     }
+
+    pub fn check(&self) -> io::Result<()> {
+        match *self {}
+    }
 }
 
 impl Transfer {

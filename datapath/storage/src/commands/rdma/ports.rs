@@ -1,8 +1,10 @@
 use std::io;
-use std::sync::Arc;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use twinrail_datapath::StartError;
 use twinrail_datapath::rail::RailKind;
+use twinrail_datapath::rail::verbs::VerbsConfig;
 use twinrail_proto::domain::{Rail, RailAddresses};
 
 use super::{LocalPort, Transfer};
@@ -10,22 +12,43 @@ use super::{LocalPort, Transfer};
 /// The ports that command data use, on those of a machine's rails that are RDMA. A clone uses the same ones.
 #[derive(Clone, Debug, Default)]
 pub struct DataPorts {
-    of: [Option<Arc<LocalPort>>; 2],
+    of: [Option<Arc<DataPort>>; 2],
+}
+
+#[derive(Debug)]
+struct DataPort {
+    address: IpAddr,
+    config: VerbsConfig,
+    /// Only connections keep the device open, because some drivers block the removal of an open device.
+    shared: Mutex<Weak<LocalPort>>,
 }
 
 impl DataPorts {
     pub fn open(own: RailAddresses, kinds: &[RailKind; 2]) -> Result<Self, StartError> {
-        let open = |rail: Rail| {
+        let open = |rail: Rail| -> Result<_, StartError> {
             let RailKind::Verbs(config) = &kinds[rail.index()] else { return Ok(None) };
             let address = own.on(rail);
-            let port = LocalPort::find(address, config);
-            port.map(|it| Some(Arc::new(it))).map_err(|source| StartError::OpenVerbs { address, source })
+            LocalPort::find(address, config).map_err(|source| StartError::OpenVerbs { address, source })?;
+            Ok(Some(Arc::new(DataPort { address, config: config.clone(), shared: Mutex::default() })))
         };
         Ok(Self { of: [open(Rail::A)?, open(Rail::B)?] })
     }
 
     /// This end of a new connection on a rail; None: its data go by the stream. `asks`: the connection was made by this end.
     pub(in crate::commands) fn transfer(&self, rail: Rail, asks: bool) -> io::Result<Option<Transfer>> {
-        self.of[rail.index()].as_ref().map(|it| Transfer::new(it, asks)).transpose()
+        self.of[rail.index()].as_ref().map(|it| Transfer::new(&it.current()?, asks)).transpose()
+    }
+}
+
+impl DataPort {
+    /// The port that other connections use if it is still valid, or else a newly opened one.
+    fn current(&self) -> io::Result<Arc<LocalPort>> {
+        let mut shared = self.shared.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(port) = shared.upgrade().filter(|it| it.check().is_ok()) {
+            return Ok(port);
+        }
+        let port = Arc::new(LocalPort::find(self.address, &self.config)?);
+        *shared = Arc::downgrade(&port);
+        Ok(port)
     }
 }
