@@ -69,6 +69,10 @@ fn problems_of_lan_ports_and_a_missing_rail_address_are_reported() -> Result<()>
             reports(&cli, line, "REASON_LAN_PORT_HAS_ADDRESS", "10.70.0.250")?;
             reports(&cli, line, "REASON_LAN_PORT_FILTERS_MACS", &format!("port mv0 of director {home} passes only"))?;
         }
+        reports(&cli, "cluster show", "UPLINK_STATE_FILTERS_MACS", "prod FILTERS MACS")?;
+        cli.run(&format!("vnic move web-1/eth0 --to {}", lab.layout.another_director(&home)?))?;
+        let back = format!("vnic move web-1/eth0 --to {home} --dry-run");
+        wait_until(PATIENCE, "the port is avoided", || Ok(cli.must_fail(&back, "does not work").is_ok()))?;
         let shown = cli.run("cluster show")?;
         ensure!(shown.matches("passes only").count() == 1, "a working port is reported: {shown}");
         reports(&cli, "server show s1", "REASON_RAIL_ADDRESS_MISSING", "no network device has the address 10.72.1.101")

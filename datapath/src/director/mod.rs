@@ -166,6 +166,12 @@ impl DirectorDatapath {
         port_watch::conditions(&self.publisher.exchange.current())
     }
 
+    /// Whether this LAN port was found to pass only its own MAC.
+    pub fn filters_macs(&self, device: &str) -> bool {
+        let table = self.publisher.exchange.current();
+        table.ports().iter().any(|it| it.device == device && it.monitor().is_some_and(|it| it.filters_macs()))
+    }
+
     pub fn counters(&self) -> Counters {
         self.publisher.counters()
     }

@@ -63,7 +63,7 @@ pub fn range(text: &str) -> Result<(String, String), String> {
     /// Far more than two WWNs with spaces around them.
     const LONGEST: usize = 200;
     let text = text.trim().trim_start_matches('[').trim_end_matches(']');
-    let separators = ["-", "\u{2013}", "\u{2014}", "..", " to "].into_iter().filter(|_| text.len() <= LONGEST);
+    let separators = ["-", "\u{2013}", "\u{2014}", "..", " to ", " TO "].into_iter().filter(|_| text.len() <= LONGEST);
     let splits = separators.flat_map(|it| text.match_indices(it));
     let mut splits = splits.map(|(at, separator)| (text[..at].trim(), text[at + separator.len()..].trim()));
     let are_valid = |&(first, last): &(&str, &str)| {
@@ -187,7 +187,7 @@ mod tests {
     fn ranges_are_split_however_they_are_written() {
         for first in ["020000000000", "02-00-00-00-00-00", "020000-000000", "2:0:0:0:0:0"] {
             for last in ["02:00:00:00:00:ff", "02-00-00-00-00-ff", "0200.0000.00ff"] {
-                for separator in ["-", " - ", " \u{2013} ", "..", " to "] {
+                for separator in ["-", " - ", " \u{2013} ", "..", " to ", " TO "] {
                     assert_eq!(range(&format!(" [{first}{separator}{last}] ")), Ok((first.into(), last.into())));
                 }
             }

@@ -101,9 +101,10 @@ fn write_vote(vote: &Vote) -> v1::Vote {
 }
 
 fn write_uplink(uplink: &UplinkStatus) -> v1::Uplink {
-    let UplinkStatus { network, port, state } = uplink;
+    let UplinkStatus { network, port, state, filters_macs } = uplink;
     let state = match state {
         None => v1::UplinkState::Unspecified,
+        Some(UplinkState::Up | UplinkState::Settling) if *filters_macs => v1::UplinkState::FiltersMacs,
         Some(UplinkState::Up) => v1::UplinkState::Up,
         Some(UplinkState::Settling) => v1::UplinkState::Settling,
         Some(UplinkState::NoCarrier) => v1::UplinkState::NoCarrier,

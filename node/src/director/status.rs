@@ -5,7 +5,7 @@ use std::time::Duration;
 use twinrail_datapath::Machine;
 use twinrail_failover::{Health, Moment};
 use twinrail_proto::domain::{Name, Rail, ResourceKey, ResourceKind, Revision, Timing, UplinkState, join_portals};
-use twinrail_proto::grpc::v1::{Carrier, Problem, Security};
+use twinrail_proto::grpc::v1::{Carrier, Problem, Reason, Security};
 use twinrail_raft_store::state::State;
 
 use super::core::Core;
@@ -70,6 +70,7 @@ pub struct UplinkStatus {
     pub port: String,
     /// None: the director does not live.
     pub state: Option<UplinkState>,
+    pub filters_macs: bool,
 }
 
 /// One path from the answering director to another machine.
@@ -147,9 +148,11 @@ impl Core {
         let tells = |name: &Name| alive(name) && !self.refuses(name);
         let uplinks = |director: &Name| {
             let trouble = |it: &ResourceKey| troubles.get(director).and_then(|known| known.get(it)).map(|it| it.state);
-            let status = |(network, port)| {
+            let status = |(network, port): (ResourceKey, String)| {
                 let state = tells(director).then(|| trouble(&network).unwrap_or(UplinkState::Up));
-                UplinkStatus { network, port, state }
+                let problems = self.port_problems(director, &network.to_string(), 0);
+                let filters_macs = problems.iter().any(|it| it.reason() == Reason::LanPortFiltersMacs);
+                UplinkStatus { network, port, state, filters_macs }
             };
             ports_of(&state, director).map(status).collect()
         };

@@ -62,9 +62,13 @@ impl PathTable {
             let (peer, LowMtu { configured, passes }) = paths.next()?;
             let others =
                 Some(paths.count()).filter(|&it| it > 0).map(|it| format!(" and {it} more")).unwrap_or_default();
+            let all_avoided =
+                self.iter().all(|it| it.rail != rail || it.low_mtu.is_none() || self.is_avoided(&it.peer, rail));
+            let effect =
+                if all_avoided { "Traffic uses the other rail" } else { "The other rail is no better, so disks stall" };
             let text = format!(
-                "rail {rail} drops packets of {configured} bytes to or from {peer}{others}; {passes} bytes pass. Traffic avoids \
-                 it if the other rail works; otherwise disks stall. Raise the MTU of its switches, or lower that of the hosts"
+                "rail {rail} drops packets of {configured} bytes to or from {peer}{others}; {passes} bytes pass. {effect}. \
+                 Raise the MTU of its switches, or lower that of the hosts"
             );
             Some(problem(Reason::PathMtuTooLow, text))
         };

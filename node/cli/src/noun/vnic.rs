@@ -221,7 +221,7 @@ fn carrier_facts(it: &v1::Carrier) -> Vec<(&'static str, String)> {
         let (frames, mtu) = (it.fragmented_frames, it.rail_mtu_needed);
         facts.push((
             "FRAGMENTED",
-            format!("{frames} frames went through user space; rails with an MTU of {mtu} avoid that"),
+            format!("{frames} frames since the agent started; the count grows on rails with an MTU below {mtu}"),
         ));
     }
     facts

@@ -65,6 +65,10 @@ impl FramePath for DirectorDatapath {
     }
 
     fn port_state(&self, device: &str) -> Option<UplinkState> {
-        twinrail_datapath::port_state(device)
+        match twinrail_datapath::port_state(device)? {
+            // It gets no new vNICs but keeps its own, because any host on the LAN could forge the probes.
+            UplinkState::Up if self.filters_macs(device) => Some(UplinkState::Settling),
+            state => Some(state),
+        }
     }
 }

@@ -34,7 +34,9 @@ pub fn log(core: &Core, change: &PortChange) {
             tracing::info!(%lan, port, "the uplink works again, and is relied upon");
         }
         UplinkState::Up => tracing::debug!(%lan, port, "the uplink works"),
-        UplinkState::Settling => tracing::info!(%lan, port, "the uplink is up again: it counts when that has lasted"),
+        UplinkState::Settling => {
+            tracing::info!(%lan, port, "the uplink is up, but gets no new adapters until it is known to work")
+        }
         state => tracing::warn!(%lan, port, %state, "uplink lost: its adapters go to other directors"),
     }
 }
