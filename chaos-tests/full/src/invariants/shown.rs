@@ -82,6 +82,7 @@ mod tests {
             voter: true,
             vote: vote.clone(),
             disk_used: 0,
+            network_problems: Vec::new(),
             carrier: None,
             stands_still: false,
             uplinks: Vec::new(),

@@ -134,6 +134,7 @@ fn a_cluster() {
         vote: v1::Vote::Counts.into(),
         vote_problem: String::new(),
         disk_used_percent: 12,
+        network_problems: Vec::new(),
         security: v1::Security::Secure.into(),
         stands_still: false,
         carrier: Some(v1::Carrier { kind: v1::CarrierKind::Kernel.into(), ..Default::default() }),
