@@ -59,20 +59,19 @@ fn problems_of_lan_ports_and_a_missing_rail_address_are_reported() -> Result<()>
         let cli = lab.cli(&lab.layout.another_director(&home)?)?;
         let healthy = cli.run("cluster show")?;
         ensure!(!healthy.contains("NETWORK"), "{healthy}");
-        lab.namespace(&home)?
-            .script("ip link add mv0 up link lan0 type macvlan mode bridge; ip address add 10.70.0.250/24 dev mv0")?;
-        cli.run(&format!("lan update prod --uplink {home}=mv0"))?;
+        lab.namespace(&home)?.script("ip address add 10.70.0.250/24 dev lan0")?;
         cli.run("vnic update web-1/eth0 --mtu 9000")?;
         lab.namespace("s1")?.script("ip address flush dev railB")?;
         for line in ["cluster show", "vnic show web-1/eth0"] {
             reports(&cli, line, "REASON_LAN_MTU_TOO_LOW", "has an MTU of 1500")?;
             reports(&cli, line, "REASON_LAN_PORT_HAS_ADDRESS", "10.70.0.250")?;
-            reports(&cli, line, "REASON_LAN_PORT_FILTERS_MACS", &format!("port mv0 of director {home} passes only"))?;
         }
+        lab.namespace(&home)?.script("ip link add mv0 up link lan0 type macvlan mode bridge")?;
+        cli.run(&format!("lan update prod --uplink {home}=mv0"))?;
+        reports(&cli, "cluster show", "REASON_LAN_PORT_FILTERS_MACS", &format!("mv0 of director {home} passes only"))?;
         reports(&cli, "cluster show", "UPLINK_STATE_FILTERS_MACS", "prod FILTERS MACS")?;
-        cli.run(&format!("vnic move web-1/eth0 --to {}", lab.layout.another_director(&home)?))?;
-        let back = format!("vnic move web-1/eth0 --to {home} --dry-run");
-        wait_until(PATIENCE, "the port is avoided", || Ok(cli.must_fail(&back, "does not work").is_ok()))?;
+        wait_until(PATIENCE, "the vNIC leaves the port", || Ok(cli.vnic("web-1", "eth0")?.home() != home))?;
+        cli.must_fail(&format!("vnic move web-1/eth0 --to {home}"), "does not work")?;
         let shown = cli.run("cluster show")?;
         ensure!(shown.matches("passes only").count() == 1, "a working port is reported: {shown}");
         reports(&cli, "server show s1", "REASON_RAIL_ADDRESS_MISSING", "no network device has the address 10.72.1.101")

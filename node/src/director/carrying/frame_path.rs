@@ -66,7 +66,7 @@ impl FramePath for DirectorDatapath {
 
     fn port_state(&self, device: &str) -> Option<UplinkState> {
         match twinrail_datapath::port_state(device)? {
-            // It gets no new vNICs but keeps its own, because any host on the LAN could forge the probes.
+            // Placement avoids a settling port while another one works, also under a leader of release 0.2.
             UplinkState::Up if self.filters_macs(device) => Some(UplinkState::Settling),
             state => Some(state),
         }
