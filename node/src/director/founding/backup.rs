@@ -32,7 +32,7 @@ use crate::link::{Dial, Identity, broken_connection};
 
 const PIECE: usize = 1 << 20;
 const PING_EVERY: Duration = Duration::from_secs(2);
-/// In which the director has what all have acknowledged.
+/// The timeout for the director to apply all acknowledged changes.
 const CATCHES_UP_WITHIN: Duration = Duration::from_secs(10);
 
 pub struct BackupEndpoint {
@@ -47,13 +47,13 @@ impl BackupService for BackupEndpoint {
         let own = self.cluster.core().config.rails.addresses();
         let is_own =
             |from: SocketAddr| from.ip().is_loopback() || Rail::ALL.into_iter().any(|rail| own.on(rail) == from.ip());
-        // One that joins this cluster with a store of its own takes the whole state.
+        // A director that rejoins with an outdated store fetches the whole state.
         let is_director = |from: SocketAddr| {
             let state = self.cluster.core().state.read();
             state.directors().values().any(|it| Rail::ALL.into_iter().any(|rail| it.value.rails.on(rail) == from.ip()))
         };
         if !Caller::of(request.extensions()).from.is_some_and(|from| is_own(from) || is_director(from)) {
-            return Err(Status::permission_denied("a backup is given to machines of directors only"));
+            return Err(Status::permission_denied("a backup can only be requested from a director's machine"));
         }
         let deadline = Instant::now() + CATCHES_UP_WITHIN;
         let caught_up = self.cluster.read(request.get_ref().stale_ok, deadline).await.map(drop);
@@ -69,17 +69,17 @@ impl BackupService for BackupEndpoint {
 
 #[derive(Debug, thiserror::Error)]
 pub enum TakeError {
-    #[error("the configuration's cluster name cannot be sent")]
+    #[error("the cluster name is not valid in a request header; correct `cluster` in the configuration")]
     Identity,
-    #[error("the director of this machine does not answer at {address}: is it running? {}", status.message())]
+    #[error("cannot reach the director at {address}: {}. Check that it is running", status.message())]
     Connect { address: SocketAddr, status: Box<Status> },
     #[error(transparent)]
     Keys(#[from] KeysError),
     #[error(transparent)]
     CaFile(#[from] CaFileError),
-    #[error("the director gives no backup: {0}")]
+    #[error("the director did not provide a backup: {0}")]
     Refused(#[from] Box<Status>),
-    #[error("what the director gave is of no use, and no file was written: {0}")]
+    #[error("the director sent an unusable backup, so no file was written: {0}")]
     Unusable(#[from] BackupError),
     #[error("cannot write {file}: {source}")]
     Write { file: String, source: io::Error },
@@ -111,21 +111,23 @@ pub fn back_up(
             "dryRun": dry_run,
         });
         if dry_run {
-            let text =
-                format!("dry run, nothing was written: {name} would have cluster {cluster} at revision {revision}");
+            let text = format!(
+                "dry run, nothing was written: would back up cluster {cluster} at revision {revision} to {name}"
+            );
             return Ok(Report::new(text, fields));
         }
         let written = if is_stream(file) { write_stream(file, &contents) } else { write_private(file, &contents) };
         written.map_err(|source| TakeError::Write { file: name.clone(), source })?;
         let mut done = format!(
-            "{name} has cluster {cluster} at revision {revision}, with the secrets of its SANs: keep it where nobody else reads it"
+            "backed up cluster {cluster} at revision {revision} to {name}. The backup contains SAN secrets, so keep \
+             it private"
         );
         if let Some((Place { path, passphrase }, keys)) = ca {
             let (name, encrypted) = (path.display().to_string(), keys.authority.encrypt(&passphrase));
             let written =
                 if is_stream(&path) { write_stream(&path, &encrypted) } else { write_private(&path, &encrypted) };
             written.map_err(|source| TakeError::Write { file: name.clone(), source })?;
-            done += &format!(". {name} has the CA's key, encrypted: `restore` needs both files and the passphrase");
+            done += &format!(". The encrypted CA key is in {name}; `restore` needs both files and the passphrase");
         }
         Ok(Report { text: done, fields, to_stderr })
     })
@@ -145,7 +147,7 @@ fn write_stream(file: &Path, contents: &[u8]) -> io::Result<()> {
     OpenOptions::new().write(true).open(file)?.write_all(contents)
 }
 
-/// What the director at that address has.
+/// Fetches a backup from the director at this address.
 pub(in crate::director) async fn fetch(
     cluster: &str,
     dial: &Dial,
@@ -155,7 +157,7 @@ pub(in crate::director) async fn fetch(
     let identity = Identity::agent(cluster).ok_or(TakeError::Identity)?;
     let address = SocketAddr::new(director, INTERNAL_PORT);
     let endpoint = Endpoint::from_shared(format!("http://{address}")).expect("a socket address makes a URI");
-    // A machine that loses its power says nothing.
+    // Keepalives detect a peer that has lost power.
     let endpoint =
         endpoint.http2_keep_alive_interval(PING_EVERY).keep_alive_timeout(PING_EVERY).keep_alive_while_idle(true);
     let mut client = BackupServiceClient::new(dial.channel(endpoint)).max_decoding_message_size(2 * PIECE);
@@ -173,23 +175,23 @@ pub(in crate::director) async fn fetch(
     Ok(contents)
 }
 
-/// What is wrong with a place for the file before anything is written.
+/// Checks the destination before anything is written.
 fn check_target(file: &Path) -> io::Result<()> {
     let folder = file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
     if file.is_dir() {
-        return Err(io::Error::other("it is a folder: name a file in it"));
+        return Err(io::Error::other("it is a directory; specify a file name"));
     }
     if file.is_symlink() && !file.exists() {
-        return Err(io::Error::other("it is a link that leads nowhere"));
+        return Err(io::Error::other("it is a dangling symbolic link"));
     }
-    // It need not be readable.
+    // The directory must exist, but need not be readable.
     std::fs::metadata(folder).map(drop)
 }
 
-/// Whole or not at all, and for its owner alone. A symbolic link stays one.
+/// Replaces the file atomically, with mode 0600. Follows a symbolic link.
 fn write_private(file: &Path, contents: &[u8]) -> io::Result<()> {
     let file = &std::fs::canonicalize(file).unwrap_or_else(|_| file.to_owned());
-    // Not made of the file's name, which may be as long as a name can be.
+    // Not derived from the file's name, which may already have the maximum length.
     let unfinished = file.with_file_name(format!("twinrail-backup-{}.unfinished", std::process::id()));
     let _ = std::fs::remove_file(&unfinished);
     let mut output = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&unfinished)?;

@@ -18,22 +18,26 @@ use crate::director::core::SharedCore;
 use crate::reason::problem;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// A cluster that is being founded needs less.
+/// Longer than a normal bootstrap takes.
 const PROBE_EVERY: Duration = Duration::from_secs(2);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, thiserror::Error)]
 pub enum BootstrapError {
-    #[error("this director is of the cluster {ours:?} and its peers are of {theirs:?}")]
+    #[error(
+        "this director is configured for cluster {ours:?}, but its peers belong to {theirs:?}; check `cluster` in the \
+         configuration"
+    )]
     OtherCluster { ours: String, theirs: String },
-    /// Handled by starting anew.
-    #[error("the cluster calls this director {theirs}, and not {ours}")]
+    /// Handled by restarting the process.
+    #[error("this director is named {theirs} in the cluster, not {ours}")]
     OtherName { ours: Name, theirs: Name },
     #[error(
-        "the cluster refuses this director: {0}. Either another machine runs under this `id`, or this machine's store was \
-         lost. Is `data_dir` right, and its disk mounted? If it is gone for good: `twinrail director remove` it, move its data_dir away, `twinrail director add` it under a new \
-         id, start it with that id and `join = true`, and name its uplinks anew (`twinrail lan update --uplink`)"
+        "the cluster refuses this director: {0}. Either another machine uses this `id`, or this machine's store was \
+         lost. Check that `data_dir` is correct and its disk is mounted. If the store is lost, run `twinrail director \
+         remove`, move the data_dir away, run `twinrail director add` with a new id, start the director with that id \
+         and `join = true`, and set its uplinks again (`twinrail lan update --uplink`)"
     )]
     Claimed(Rejection),
 }
@@ -46,12 +50,13 @@ pub(crate) async fn bootstrap(core: SharedCore) -> BootstrapError {
     }
 }
 
-/// While no cluster has told this director of itself, it asks the others why: they may not know its addresses, and so not
-/// answer its hellos, and whoever refuses it says which setting is wrong.
+/// Probes the peers until this director has joined. Peers that do not know its addresses ignore its hellos, but their
+/// refusal of a request names the wrong setting.
 async fn probe(core: &SharedCore) -> Infallible {
     if core.config.join {
-        let waits = "it is to join one. If it belonged to it before: is `data_dir` right, and its disk mounted? If it is new: `twinrail director add` \
-                     on a director that belongs to the cluster. If most directors have lost their stores: node/docs/recovery.md";
+        let waits = "waiting to join a cluster. If this director was a member before, check that `data_dir` is \
+                     correct and its disk is mounted. If it is new, run `twinrail director add` on a member. If most \
+                     directors have lost their stores, see docs/how-to/recovery.md";
         *core.waits_for.lock() = problem(Reason::NotJoined, waits);
     }
     for rail in Rail::ALL.into_iter().cycle() {
@@ -77,14 +82,14 @@ async fn settle(core: &SharedCore) -> BootstrapError {
                 state.directors().values().find(|it| it.value.id.0 == core.own_id).map(|it| it.value.name.clone());
             (state.cluster().map(str::to_owned), own.map(|it| it.value.store_id.clone()), called)
         };
-        // The others would know it by its id, and its own adapters not by its name.
+        // After a rename, peers would still recognise the id, but this director would not find its adapters by name.
         if let Some(theirs) = called.filter(|it| *it != core.own) {
             return BootstrapError::OtherName { ours: core.own.clone(), theirs };
         }
         match (cluster, claimed) {
             (None, _) if core.leads() && !core.config.join => {
                 if found(core).await.is_err() {
-                    tracing::info!("the leadership went while the cluster was founded");
+                    tracing::info!("lost leadership during the bootstrap");
                 }
             }
             (Some(theirs), _) if theirs != core.config.cluster => {
@@ -104,16 +109,16 @@ async fn settle(core: &SharedCore) -> BootstrapError {
 
 async fn found(core: &SharedCore) -> Result<(), NotLeader> {
     let cluster = core.config.cluster.clone();
-    tracing::info!(%cluster, "founding the cluster");
+    tracing::info!(%cluster, "bootstrapping a new cluster");
     let founders = core.config.directors.iter().map(|it| Operation::CreateDirector(record(it)));
-    // The name comes last: whoever sees it knows that the directors are written down.
+    // The cluster name is committed last, so its presence implies that all directors are recorded.
     for operation in founders.chain([Operation::Found { cluster }]) {
         match core.propose(core.own_command(operation)).await? {
             Ok(_) => {}
             Err(CallError::Rejected(error)) if error.kind() == RejectionKind::AlreadyExists => {
-                tracing::debug!(%error, "written down already");
+                tracing::debug!(%error, "already recorded");
             }
-            Err(error) => tracing::error!(%error, "a part of the configuration does not become the cluster's"),
+            Err(error) => tracing::error!(%error, "cannot record part of the initial configuration in the cluster"),
         }
     }
     Ok(())

@@ -12,12 +12,13 @@ const PASSPHRASE_VARIABLE: &str = "TWINRAIL_PASSPHRASE_FILE";
 #[derive(Debug, thiserror::Error)]
 pub enum CaFileError {
     #[error(
-        "the backup of a secure cluster has a second file with the CA's key: name its passphrase by --passphrase-file"
+        "a passphrase is required, because a secure cluster's backup includes an encrypted CA file; pass \
+         --passphrase-file"
     )]
     NoPassphrase,
-    #[error("the backup is a stream, so nothing can lie beside it: name the file with the CA's key by --ca-file")]
+    #[error("the CA file has no default path when the backup is a stream; pass --ca-file")]
     NoPlace,
-    #[error("--ca-file names the backup itself: the CA's key needs a file of its own")]
+    #[error("--ca-file names the backup itself; choose a different path for the CA file")]
     SameFile,
     #[error("cannot read {path}: {source}")]
     Read { path: PathBuf, source: io::Error },
@@ -25,7 +26,7 @@ pub enum CaFileError {
     Unusable { path: PathBuf, source: SecurityError },
 }
 
-/// Where the file is, and its passphrase.
+/// The CA file's path and passphrase.
 pub struct Place {
     pub path: PathBuf,
     pub passphrase: String,
@@ -53,7 +54,7 @@ impl Place {
     }
 }
 
-/// Also of a file that is not there yet.
+/// The canonical path of a file that may not exist yet.
 fn resolved(file: &Path) -> PathBuf {
     let in_folder = || Some(Path::new(".").join(file).parent()?.canonicalize().ok()?.join(file.file_name()?));
     file.canonicalize().ok().or_else(in_folder).unwrap_or_else(|| file.to_owned())

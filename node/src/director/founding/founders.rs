@@ -1,8 +1,8 @@
-//! The founding of a cluster: the first founder waits until all others are there with new stores, and records them as
-//! members.
+//! The start of a bootstrap: the director with the lowest id waits until all initial directors are up with empty
+//! stores, and makes them the Raft membership.
 //!
-//! A subset is not enough. If two of three machines were reinstalled, they would found a second cluster and exclude the
-//! third, which has all the data.
+//! A majority is not enough. If two of three machines were reinstalled, they would bootstrap a second cluster and
+//! exclude the third, which has all the data.
 
 use std::time::Duration;
 
@@ -23,24 +23,23 @@ use crate::link::LinkError;
 use crate::reason::problem;
 
 const LOOK_EVERY: Duration = Duration::from_millis(100);
-/// Whoever sees a cluster that is not founded may have lost one.
-const LOST: &str =
-    "If there was a cluster before, do not found another one: node/docs/recovery.md says how it comes back";
+/// A director that waits for a bootstrap may in fact have lost its store.
+const LOST: &str = "If a cluster existed before, recover it instead: see docs/how-to/recovery.md";
 const ANSWER_WITHIN: Duration = Duration::from_millis(500);
-/// From the first word of others to the cluster's name.
+/// The time allowed from the first Raft message until the cluster name is committed.
 const FOUNDED_WITHIN: Duration = Duration::from_secs(5);
 
 /// Each probe for another CA is a failed TLS handshake at a healthy director, so it is rare.
 const PROBE_CA_EVERY: Duration = Duration::from_secs(2);
 
-/// Servers that have lost their directors call again sooner than that.
+/// Servers that have lost their directors reconnect within this time.
 const SERVERS_CALL_WITHIN: Duration = Duration::from_millis(1_500);
 
 /// Returns when this director belongs to a cluster.
 pub(crate) async fn found_with_all(core: &SharedCore) -> Result<(), RaftSetupError> {
     let first = core.config.directors.iter().min_by_key(|it| it.id).expect("the configuration was checked");
     let started = Instant::now();
-    // Others may have asked for its vote, though it belongs to none of them.
+    // A vote request initialises Raft even if this director is not a member.
     let mut used_since = None;
     let (mut other_ca, mut probed) = (None, started);
     while !core.founded() {
@@ -62,16 +61,18 @@ pub(crate) async fn found_with_all(core: &SharedCore) -> Result<(), RaftSetupErr
                 } else {
                     raft::found(&core.raft, &core.config).await?;
                     tracing::info!(
-                        "the cluster is founded: set `join = true` for each director now, so that none founds another one"
+                        "cluster bootstrapped; now set `join = true` on every director to prevent a second bootstrap"
                     );
                 }
                 continue;
             }
-            None => format!("director {} does that; it must not have `join = true`", first.name),
+            None => {
+                format!("waiting for director {} to bootstrap the cluster; it must not have `join = true`", first.name)
+            }
             Some(obstacle) => obstacle,
         };
         if core.waits_for.lock().text != waits_for {
-            tracing::warn!("this director belongs to no cluster yet: {waits_for}");
+            tracing::warn!("this director is not in a cluster yet: {waits_for}");
             let reason = if other_ca.is_some() { Reason::CaMismatch } else { Reason::NotBootstrapped };
             *core.waits_for.lock() = problem(reason, waits_for);
         }
@@ -80,8 +81,8 @@ pub(crate) async fn found_with_all(core: &SharedCore) -> Result<(), RaftSetupErr
     Ok(())
 }
 
-/// What stands in the way of founding; None: all founders are there, nobody has a state, and no server knows of one.
-/// `other_ca`: a director that presents another CA.
+/// Why the bootstrap must wait. `None` if all initial directors are up and empty, and no server remembers a cluster.
+/// `other_ca` is a director that presents a different CA.
 async fn obstacle(core: &SharedCore, other_ca: Option<&Name>) -> Option<String> {
     for founder in core.config.directors.iter().filter(|it| it.id != core.own_id) {
         let name = &founder.name;
@@ -89,14 +90,14 @@ async fn obstacle(core: &SharedCore, other_ca: Option<&Name>) -> Option<String> 
             Ok(false) => {}
             Ok(true) => {
                 return Some(format!(
-                    "director {name} belongs to one, or was there when one still ran: to found another one stop all directors, empty each data_dir, and \
-                     start them. {LOST}"
+                    "director {name} belongs to a cluster or has been contacted by one. To bootstrap a new cluster, \
+                     stop all directors, empty each data_dir, and start them again. {LOST}"
                 ));
             }
             Err(LinkError::Refused { status, .. })
                 if matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated) =>
             {
-                return Some(format!("director {name} refuses this one: {}. {LOST}", status.message()));
+                return Some(format!("director {name} refuses this director: {}. {LOST}", status.message()));
             }
             Err(_) => return Some(why_unreachable(core, name, other_ca)),
         }
@@ -105,19 +106,21 @@ async fn obstacle(core: &SharedCore, other_ca: Option<&Name>) -> Option<String> 
     let answers = living::ask_once(&core.config.cluster, &unlisted, core.links.dial()).await;
     if let Some(answer) = answers.iter().find(|it| it.applied > 0) {
         return Some(format!(
-            "the director at {} belongs to one, and is not in [[directors]] here: list the directors that are there, and set `join = true`. {LOST}",
+            "the director at {} belongs to a cluster but is not in [[directors]] here; list all existing directors \
+             and set `join = true`. {LOST}",
             answer.address
         ));
     }
     let server = core.remembering.any(clock::now())?;
     Some(format!(
-        "server {server} remembers a cluster that no director has: is `data_dir` right, and its disk mounted? Where that cluster is gone for good \
-         delete epochs.json in the `state_dir` of each server, and restart its agent"
+        "server {server} remembers a cluster that no director has. Check that `data_dir` is correct and its disk is \
+         mounted. If that cluster is permanently lost, delete epochs.json in each server's `state_dir` and restart \
+         its agent"
     ))
 }
 
 fn why_unreachable(core: &SharedCore, founder: &Name, other_ca: Option<&Name>) -> String {
-    let silent = format!("all its directors must be there, and director {founder} does not answer");
+    let silent = format!("a bootstrap needs all listed directors, and director {founder} does not answer");
     match other_ca {
         None if core.security.keys.is_none() => format!("{silent}. {LOST}"),
         Some(other) => format!(
@@ -126,7 +129,7 @@ fn why_unreachable(core: &SharedCore, founder: &Name, other_ca: Option<&Name>) -
             core.own
         ),
         None => {
-            format!("{silent}; if it is new and waits for the CA: `twinrail token create --director {founder}`. {LOST}")
+            format!("{silent}; if it is new and needs the CA, run `twinrail token create --director {founder}`. {LOST}")
         }
     }
 }

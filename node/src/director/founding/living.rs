@@ -22,43 +22,43 @@ use crate::director::raft::service::read_position;
 use crate::link::{Dial, Identity, STORE_KEY, broken_connection};
 
 const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
-/// Every start of a director waits for it, where another machine is off.
+/// Short, because it delays every start while another director is down.
 const ANSWERS_AT_ONCE: Duration = Duration::from_millis(400);
-/// Where directors answer and none leads they may be electing one.
+/// Probe rounds while directors answer but have no leader: an election may be in progress.
 const TRIES: u32 = 3;
 const REST: Duration = Duration::from_millis(700);
 
-/// What the others say.
+/// A summary of the other directors' answers.
 #[derive(Debug, Default)]
 pub struct Living {
-    /// One that leads with a majority behind it.
+    /// A leader confirmed by a quorum.
     pub leads: Option<Name>,
-    /// One that belongs to a cluster which has lived for some seconds.
+    /// A director whose cluster has had a leader for several seconds.
     pub settled: Option<Name>,
-    /// Those that have a state.
+    /// Directors whose stores are not empty.
     pub with_state: BTreeSet<Name>,
-    /// Those whose store is not the one that claimed their id: nobody counts their votes.
+    /// Directors whose store is not the one that claimed their id. Their votes do not count.
     pub with_another_store: BTreeSet<Name>,
 }
 
-/// What one director says.
+/// One director's answer to a probe. The default stands for no answer.
 #[derive(Clone, Debug)]
 pub struct Answer {
-    /// Where it was reached.
+    /// The address at which the director answered.
     pub address: IpAddr,
-    /// It has a majority behind it.
+    /// The director is the leader, confirmed by a quorum.
     pub leads: bool,
-    /// The leader of the cluster to which it has belonged for some seconds; 0: no leader.
+    /// The leader's id once the cluster has been stable for several seconds, otherwise 0.
     pub leader: u64,
     pub applied: u64,
     pub branches: Vec<Branch>,
     pub voters: u32,
-    /// The ids of those that were removed from it.
+    /// The ids of the directors removed from its cluster.
     pub removed: Vec<u64>,
     pub last: Position,
-    /// It has seen which clusters there are, and votes.
+    /// The director has finished its startup probes and takes part in elections.
     pub votes: bool,
-    /// How many that vote in its cluster it hears, itself among them.
+    /// The number of voters that it can reach, including itself.
     pub hears: u32,
     /// The id of its store.
     pub store: String,
@@ -87,13 +87,13 @@ impl Default for Answer {
 }
 
 impl Answer {
-    /// Whether there was any.
+    /// Whether the director answered.
     pub fn came(&self) -> bool {
         !self.address.is_unspecified()
     }
 }
 
-/// `own`: the id of this machine's director. Who follows that one says nothing of another cluster.
+/// Probes for a running cluster. `own` is the local director's id: its followers are no evidence of one.
 pub async fn ask(cluster: &str, own: u64, directors: &[Director], dial: &Dial) -> Living {
     let mut living = Living::default();
     for turn in 0..TRIES {
@@ -116,7 +116,7 @@ pub async fn ask(cluster: &str, own: u64, directors: &[Director], dial: &Dial) -
     living
 }
 
-/// What each of them says at once, in the same order. Who does not answer says nothing.
+/// Probes each director once, with a short timeout. The answers are in the order of `directors`.
 pub async fn ask_once(cluster: &str, directors: &[Director], dial: &Dial) -> Vec<Answer> {
     ask_all(cluster, directors, ANSWERS_AT_ONCE, dial).await
 }
@@ -126,7 +126,7 @@ pub async fn ask_all(cluster: &str, directors: &[Director], within: Duration, di
     join_all(directors.iter().map(|it| ask_one(cluster, it, within, dial))).await
 }
 
-/// By the rail that answers first.
+/// Probes on both rails and returns the first answer.
 async fn ask_one(cluster: &str, director: &Director, within: Duration, dial: &Dial) -> Answer {
     let addresses = Rail::ALL.map(|rail| SocketAddr::new(director.rails.on(rail), INTERNAL_PORT));
     let answers: FuturesUnordered<_> = addresses.into_iter().map(|it| ask_at(cluster, it, within, dial)).collect();
@@ -139,7 +139,7 @@ async fn ask_at(cluster: &str, address: SocketAddr, within: Duration, dial: &Dia
     let (identity, channel) = (Identity::agent(cluster)?, dial.channel(endpoint));
     let (mut store, mut leader) = (RaftServiceClient::new(channel.clone()), LeaderServiceClient::new(channel));
     let described = store.describe_store(identity.request(DescribeStoreRequest::default()));
-    // Who has just been elected may be slow to know that it leads.
+    // A newly elected leader may be slow to confirm its leadership.
     let read = leader.read_index(identity.request(ReadIndexRequest::default()));
     let (described, read) = tokio::join!(tokio::time::timeout(within, described), tokio::time::timeout(within, read));
     let described = described.ok()?;

@@ -9,18 +9,20 @@ use twinrail_datapath::DORMANT_HELLO_INTERVAL;
 use twinrail_proto::domain::Director;
 use twinrail_raft_store::state::Branch;
 
+use super::decision::{Choice, choose};
 use super::living::{self, Answer};
-use super::rejoin::{Choice, choose, conflict, others, prevails};
+use super::rejoin::{conflict, others, prevails};
 use crate::clock;
 use crate::director::core::Core;
 use crate::director::restart;
 
 const LOOK_AGAIN: Duration = Duration::from_millis(300);
-/// So often others are looked at that may elect a leader, or come over.
+/// Probe rounds to wait for peers that may elect a leader or join this director.
 const PATIENT: u32 = 20;
-/// And those that wait for this one, if they have seen it.
+/// Probe rounds to wait for peers that will defer to this director once they have seen it.
 const BRIEF: u32 = 2;
-/// And those that say hello and do not answer: a loaded machine takes a second or two, and one whose port is blocked holds nobody up for long.
+/// Probe rounds to wait for peers that send hellos but do not answer: enough for a loaded machine, yet short, because
+/// the port may be blocked.
 const SILENT: u32 = 6;
 
 /// Returns when this director may vote and lead.
@@ -54,13 +56,13 @@ pub(crate) async fn look_around(core: &Core) {
                 if !std::mem::replace(&mut told, true) {
                     conflict(&others[at].name, several);
                 }
-                // One that leads alone gives way where most of this one's cluster are there.
+                // A sole voter yields once a majority of this director's cluster is up.
                 if !several && turn >= PATIENT {
                     return;
                 }
                 unsure = if several { PATIENT } else { 0 };
             }
-            // It starts anew, and does what is due.
+            // Restart the process, so that `rejoin` acts on the choice.
             Choice::Join(_) | Choice::Wait | Choice::Conflict(_) | Choice::Removed(_) => {
                 core.peers.other_branch.notify_one();
             }
@@ -69,13 +71,14 @@ pub(crate) async fn look_around(core: &Core) {
     }
 }
 
-/// Whether a director says hello and has not answered: what it has to say may matter, unless this one's cluster has a leader.
+/// Whether a peer sends hellos but has not answered. Its answer matters unless the local branch has a leader.
 fn is_waited_for(core: &Core, others: &[Director], answers: &[Answer]) -> bool {
     let is_led = answers.iter().any(|it| it.leads && it.branches == core.state.read().branches());
     !is_led && others.iter().zip(answers).any(|(it, answer)| !answer.came() && core.control.is_alive(&it.name))
 }
 
-/// Of a cluster that nobody leads: who has more than this director's candidate is to be elected before him.
+/// While there is no leader, records the voters' log positions, so that this director refuses candidates that are
+/// behind them.
 fn note_logs(core: &Core, others: &[Director], answers: &[Answer]) {
     if answers.iter().any(|it| it.leads || it.leader != 0) {
         return;
@@ -90,13 +93,13 @@ fn note_logs(core: &Core, others: &[Director], answers: &[Answer]) {
     }
 }
 
-/// Whether this director leads alone beside a cluster to which it belongs, or belonged.
+/// Whether this director is a sole voter that should join a running cluster.
 pub(in crate::director) async fn is_left_alone(core: &Core) -> bool {
     if !(core.founded() && core.votes_alone()) || restart::met().is_empty() {
         return false;
     }
     let (others, answers) = ask_others(core).await;
-    // Most are servers, and others wait for their places.
+    // Machines without state are servers, or directors that are waiting to be added.
     others
         .iter()
         .zip(&answers)
@@ -105,7 +108,7 @@ pub(in crate::director) async fn is_left_alone(core: &Core) -> bool {
     matches!(choose(&core.state.read(), core.own_id, Some(core.newest_entry()), &answers), Choice::Join(_))
 }
 
-/// Whether its cluster goes on and does not know this director any more.
+/// Whether the leader reports that this director was removed.
 pub(in crate::director) async fn was_removed(core: &Core) -> bool {
     let (_, answers) = ask_others(core).await;
     matches!(choose(&core.state.read(), core.own_id, None, &answers), Choice::Removed(_))
@@ -117,7 +120,7 @@ async fn ask_others(core: &Core) -> (Vec<Director>, Vec<Answer>) {
     (others, answers)
 }
 
-/// How often a director looks whether those of another cluster of its name elect a leader.
+/// The number of probe rounds to wait for another branch to elect a leader.
 fn patience(ours: &[Branch], votes_alone: bool, answers: &[Answer]) -> u32 {
     let begins = |it: &&Answer| it.applied > 0 && it.branches != ours;
     if !votes_alone {

@@ -1,4 +1,4 @@
-//! The question to ask before a CA is replaced: whether this machine's director is a member of a cluster.
+//! Checks whether this machine's director is a cluster member, before its CA is replaced.
 
 use std::time::Duration;
 

@@ -1,19 +1,22 @@
-//! The founding of a cluster, and its recovery after stores were lost, copied or set back.
+//! Cluster bootstrap, and recovery after stores were lost, copied or rolled back. See docs/internals/recovery.md.
 //!
 //! ```text
-//!   founders     waits until all founders are there, with new stores
-//!   remembering  unless a server knows of a cluster that none of them has
-//!   bootstrap    writes down who they are, and claims each director's id for its store
-//!   backup       the state as a file
-//!   recover      the one store that is left becomes a cluster, or a backup does; living: unless there is one
-//!   rejoin       the others take that cluster's state, where they lose nothing by it
-//!   membership   whether this machine has a member's store, before its CA is replaced
-//!   look_around  before a director leads: whether another cluster of its name is about to begin
+//!   founders     waits until all initial directors are up with empty stores
+//!   remembering  blocks the bootstrap while a server remembers an earlier cluster
+//!   bootstrap    records the directors, and claims each director's id for its store
+//!   backup       writes the state to a file
+//!   recover      turns a surviving store or a backup into a cluster with one voter
+//!   living       probes the other directors
+//!   decision     decides from their answers whether to keep the local store
+//!   rejoin       acts on that decision before Raft starts
+//!   look_around  repeats the decision before the director votes
+//!   membership   checks for a member's store before the CA is replaced
 //! ```
 
 pub mod backup;
 pub mod bootstrap;
 mod ca_file;
+mod decision;
 pub mod founders;
 pub mod living;
 pub mod look_around;

@@ -28,42 +28,45 @@ use crate::director::access::start::{KeysError, read_keys};
 use crate::link::Dial;
 
 const ANSWERS_WITHIN: Duration = Duration::from_secs(3);
-const NEXT: &str = "Start it first, wait until `twinrail cluster show` says that it leads, and then start the others";
-const PROFILES_STAY: &str = "A profile that was moved or deployed later stays on the server that reports it; `twinrail cluster audit` \
-                             lists each one. Adapters return once all servers have reported, or 15 s after the first one has.";
+const NEXT: &str =
+    "Start it, wait until `twinrail cluster show` lists it as the leader, then start the other directors";
+const PROFILES_STAY: &str = "A profile that was moved or deployed later stays on the server that reports it; \
+                             `twinrail cluster audit` lists each one. Adapters return once all servers have \
+                             reported, or 15 s after the first one has.";
 
-/// What was said to the question whether it shall be done.
+/// Whether the operator has confirmed the operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Consent {
-    /// Nothing yet: somebody at the terminal is asked.
+    /// Prompt at the terminal.
     Ask,
     Given,
-    /// Only what would be done is to be said.
+    /// Only report what would be done.
     DryRun,
 }
 
 #[derive(Debug, thiserror::Error)]
 pub enum RecoverError {
     #[error(
-        "the cluster is alive: director {0} belongs to it. Nothing was changed. A director that lost its store joins it \
-         again: see \"One director has lost its store\" in node/docs/recovery.md"
+        "nothing was changed: the cluster is alive, and director {0} is a member. To replace a lost store, see \"One \
+         director has lost its store\" in docs/how-to/recovery.md"
     )]
     Alive(Name),
     #[error(
-        "nothing was changed: {left} of {all} directors have their stores, and that is a majority. Start them: together they go on, and \
-         nothing is lost. Of the others there are {answering}"
+        "nothing was changed: {left} of {all} directors have their stores, which is a majority. Start them, and the \
+         cluster continues without data loss. Other directors that answered: {answering}"
     )]
     Enough { left: usize, all: usize, answering: String },
     #[error(
-        "nothing was changed: these directors run, and have a state: {0}. Where that is newer than the backup go on with it: see \"Most directors have \
-         lost their stores\" in node/docs/recovery.md. If the backup shall take its place stop all directors first"
+        "nothing was changed: directors with cluster state are still running: {0}. If their state is newer than the \
+         backup, recover from it: see \"Most directors have lost their stores\" in docs/how-to/recovery.md. To \
+         restore the backup anyway, stop all directors first"
     )]
     Running(String),
-    #[error("nothing was changed: say --yes where nobody can be asked")]
+    #[error("nothing was changed: cannot ask for confirmation without a terminal; pass --yes")]
     NobodyToAsk,
     #[error("nothing was changed")]
     Declined,
-    #[error("cannot ask: {0}")]
+    #[error("cannot read the confirmation: {0}")]
     Ask(#[from] io::Error),
     #[error("nothing was changed: cannot use {file}: {source}")]
     Backup { file: String, source: BackupError },
@@ -77,7 +80,7 @@ pub enum RecoverError {
     CaFile(#[from] CaFileError),
 }
 
-/// Answers what to do next.
+/// Makes the local director the only voter of its store and reports the next steps.
 pub fn recover(mut config: DirectorConfig, consent: Consent) -> LocalBoxFuture<'static, Result<Report, RecoverError>> {
     Box::pin(async move {
         let known = known_directors(&config.data_dir)?;
@@ -94,8 +97,9 @@ pub fn recover(mut config: DirectorConfig, consent: Consent) -> LocalBoxFuture<'
         fields["revision"] = survivor.revision.0.to_string().into();
         fields["formerStore"] = survivor.kept.to_string_lossy().into();
         let text = format!(
-            "director {} has all changes up to revision {} and is a cluster of its own. {NEXT}, with an empty data_dir, or with their stores where \
-             these have no newer changes: they join it by themselves. Identities that they may have given away without it are not given again for a day. Its former store is in {}.{}",
+            "recovered director {} at revision {} as the only voter. {NEXT}. They join automatically if their \
+             data_dir is empty or has no newer changes. MACs and WWNs that they may have assigned since that revision \
+             are quarantined for a day. The previous store is in {}.{}",
             config.name,
             survivor.revision.0,
             survivor.kept.display(),
@@ -105,7 +109,7 @@ pub fn recover(mut config: DirectorConfig, consent: Consent) -> LocalBoxFuture<'
     })
 }
 
-/// Answers what to do next. The file `-` is standard input.
+/// Creates a store from a backup and reports the next steps. The file `-` is standard input.
 pub fn restore(
     mut config: DirectorConfig,
     file: &Path,
@@ -135,7 +139,7 @@ pub fn restore(
         }
         backup.fits(&config.data_dir, &identity).map_err(unusable)?;
         let made = humantime::format_rfc3339_seconds(std::time::UNIX_EPOCH + Duration::from_millis(backup.last_at()));
-        let what = format!("the backup in {}, whose last change is of {made},", name());
+        let what = format!("the backup in {} (last changed {made})", name());
         let mut fields = common_fields(&config, &known.all, consent);
         fields["file"] = name().into();
         fields["revision"] = backup.revision().0.to_string().into();
@@ -147,13 +151,14 @@ pub fn restore(
             keys.authority.write(&config.security_dir()).map_err(KeysError::from)?;
         }
         let restored = backup.restore(&config.data_dir, &identity, unix_millis()).map_err(unusable)?;
-        let resting: Vec<String> = restored.resting.iter().map(|(pool, count)| format!("{count} of {pool}")).collect();
+        let resting: Vec<String> =
+            restored.resting.iter().map(|(pool, count)| format!("{count} in pool {pool}")).collect();
         fields["quarantinedIdentities"] =
             restored.resting.iter().map(|(pool, count)| (pool.as_str(), *count)).collect();
         let text = format!(
-            "director {} has all changes up to revision {} and is a cluster of its own. {NEXT}, with an empty data_dir: they join it by \
-             themselves. What was changed after that is lost. \
-             Identities that may have been given away after it are not given again for a day: {}. Where more were, those may be given twice.{}",
+            "restored director {} at revision {} as the only voter. {NEXT} with an empty data_dir; they join \
+             automatically. Changes made after the backup are lost. MACs and WWNs that may have been assigned since \
+             are quarantined for a day: {}. If more than that were assigned, the rest may be assigned twice.{}",
             config.name,
             restored.revision.0,
             if resting.is_empty() { "there are no pools".to_owned() } else { resting.join(", ") },
@@ -177,14 +182,15 @@ fn common_fields(config: &DirectorConfig, known: &[Director], consent: Consent) 
 fn notes(config: &DirectorConfig, known: &[Director]) -> String {
     let mut notes = format!("\n{PROFILES_STAY}");
     if config.mode().has_keys() {
-        notes += "\nA director that has lost the CA waits for a token: run `twinrail token create --director NAME` here, and \
-                  `twinrail director join --config FILE` there.";
+        notes += "\nA director that has lost the CA waits for a token: run `twinrail token create --director NAME` \
+                  here, and `twinrail director join --config FILE` there.";
     }
     let commands = address_updates(config, known);
     if !commands.is_empty() {
         notes += &format!(
-            "\n[[directors]] in {}'s configuration and the state have different addresses. Where the configuration is right, tell the cluster as soon \
-             as it leads, and before you start the others:\n  {}",
+            "\nThe addresses in [[directors]] of {}'s configuration differ from the cluster state. If the \
+             configuration is correct, run these commands once this director is the leader, before you start the \
+             others:\n  {}",
             config.name,
             commands.join("\n  ")
         );
@@ -196,7 +202,8 @@ fn security_with(config: &DirectorConfig, authority: Option<Authority>) -> Resul
     Ok(authority.map_or(Ok(Security::open(config.mode())), |it| Security::with(config, it))?)
 }
 
-/// `votes`: how many that vote have their stores beside those that answer. Returns the names of the others that have a state, where they are too few.
+/// Fails if the cluster is running or a majority still has its stores. `votes` is 1 if the local store counts as a
+/// voter. Returns the names of the other running directors that have state.
 async fn refuse_where_enough_are_left(
     config: &DirectorConfig,
     dial: &Dial,
@@ -221,7 +228,7 @@ async fn refuse_where_enough_are_left(
             return Err(RecoverError::Alive(name.clone()));
         }
     }
-    // Those that have only its state cannot go on with it.
+    // A director counts only if it is a voter and still has the store that claimed its id.
     let another_votes = |it: &Director| it.name != config.name && known.voters.contains(&it.id.0);
     let counts = |name: &&Name| {
         !living.with_another_store.contains(*name) && known.all.iter().any(|it| it.name == **name && another_votes(it))
@@ -234,7 +241,8 @@ async fn refuse_where_enough_are_left(
     Ok(names)
 }
 
-/// What is left to do where the configuration has other addresses than the state: both are out of date now and then, so an operator decides.
+/// Commands that apply the configuration's addresses to the state. Either may be outdated, so the operator decides
+/// whether to run them.
 fn address_updates(config: &DirectorConfig, known: &[Director]) -> Vec<String> {
     let listed = config.directors.iter().map(record);
     let elsewhere = listed.filter(|listed| {
@@ -248,13 +256,13 @@ fn address_updates(config: &DirectorConfig, known: &[Director]) -> Vec<String> {
         .collect()
 }
 
-/// As the store or the backup knows them, and as the configuration does: one of them may be out of date.
+/// The other directors, from both the state and the configuration, because either may be outdated.
 fn others_of(config: &DirectorConfig, known: &[Director]) -> Vec<Director> {
     let listed = config.directors.iter().map(record);
     listed.chain(known.iter().cloned()).filter(|it| it.name != config.name).collect()
 }
 
-/// What the director there has, or, where that is not enough, what a majority has; None: there is no answer.
+/// Lists directors through the public API, which needs a quorum unless `stale_ok`. `None` if the call fails.
 async fn list_directors(api: &str, dial: &Dial, stale_ok: bool) -> Option<Vec<v1::Director>> {
     let endpoint = Endpoint::from_shared(format!("http://{}", api_address::with_port(api)?)).ok()?;
     let asked = async {
@@ -265,7 +273,7 @@ async fn list_directors(api: &str, dial: &Dial, stale_ok: bool) -> Option<Vec<v1
     tokio::time::timeout(ANSWERS_WITHIN, asked).await.ok().flatten()
 }
 
-/// False: it is only tried.
+/// Warns and asks for confirmation. Returns false for a dry run.
 fn agreed(config: &DirectorConfig, what: &str, all: &[Director], consent: Consent) -> Result<bool, RecoverError> {
     match consent {
         Consent::Ask if !io::stdin().is_terminal() => return Err(RecoverError::NobodyToAsk),
@@ -279,22 +287,19 @@ fn agreed(config: &DirectorConfig, what: &str, all: &[Director], consent: Consen
 }
 
 fn would(config: &DirectorConfig, what: &str) -> String {
-    format!(
-        "dry run, nothing was changed: this would make {what} the state of cluster {}.\n{PROFILES_STAY}",
-        config.cluster
-    )
+    format!("dry run, nothing was changed: would use {what} to rebuild cluster {}.\n{PROFILES_STAY}", config.cluster)
 }
 
 fn warn(config: &DirectorConfig, what: &str, all: &[Director]) {
     eprintln!(
-        "This makes {what} the state of cluster {}. What other directors acknowledged and is not in it is lost.",
+        "This uses {what} to rebuild cluster {}. Any acknowledged change that it does not contain will be lost.",
         config.cluster
     );
-    // One that is cut off hears nobody either.
+    // From here, a network partition looks the same as lost directors.
     let others: Vec<&str> = all.iter().filter(|it| it.name != config.name).map(|it| it.name.as_str()).collect();
     if !others.is_empty() {
         eprintln!(
-            "Be sure that no majority runs without this machine, which may only be cut off from it: look at {}.",
+            "This machine may only be partitioned from a running majority. Check these directors first: {}.",
             others.join(", ")
         );
     }
@@ -302,7 +307,7 @@ fn warn(config: &DirectorConfig, what: &str, all: &[Director]) {
 
 fn confirm(config: &DirectorConfig) -> Result<(), RecoverError> {
     eprintln!("{PROFILES_STAY}");
-    eprint!("The cluster's name, to go on: ");
+    eprint!("Type the cluster name to continue: ");
     io::stderr().flush()?;
     let mut answer = String::new();
     io::stdin().lock().read_line(&mut answer)?;

@@ -8,12 +8,12 @@ use parking_lot::Mutex;
 use twinrail_failover::Moment;
 use twinrail_proto::domain::Name;
 
-/// The servers that call, and when last.
+/// The time of each such server's latest connection attempt.
 #[derive(Default)]
 pub struct Remembering(Mutex<BTreeMap<Name, Moment>>);
 
 impl Remembering {
-    /// Each calls again before that.
+    /// Longer than an agent's reconnect interval.
     const FRESH: Duration = Duration::from_secs(7);
 
     pub fn note(&self, server: &Name, remembers: bool, now: Moment) {
