@@ -40,7 +40,7 @@ fn a_cluster_is_restored_from_a_backup() -> Result<()> {
         let cli = lab.cli("d3")?;
         eventually(ELECTS_WITHIN, "a refusal in favour of the director that has everything", || {
             let refused = cli.run(&format!("{} --dry-run", restore.0)).err().map(|error| format!("{error:#}"));
-            Ok(refused.filter(|it| it.contains("these directors run, and have a state: d2")))
+            Ok(refused.filter(|it| it.contains("are still running: d2")))
         })?;
         lose_store(lab, "d2")?;
         cli.must_fail(&restore.1, "is not a backup")?;
@@ -69,6 +69,7 @@ fn a_cluster_is_restored_from_a_backup() -> Result<()> {
 
 /// The restored state does not know the id that it has now.
 #[test]
+#[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn a_director_that_was_replaced_after_the_backup_is_replaced_once_more() -> Result<()> {
     with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let lab = &mut scenario.lab;

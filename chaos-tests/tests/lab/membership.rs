@@ -40,6 +40,7 @@ fn directors_are_removed_down_to_the_last() -> Result<()> {
 
 /// It speaks, and nobody counts its vote: without this one and the one that is to go there would be no majority, for ever.
 #[test]
+#[ignore = "a variant of adding and removing directors: `make test-long` runs it"]
 fn a_director_without_its_store_is_no_reason_to_let_another_one_go() -> Result<()> {
     with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let cli = scenario.lab.cli("d1")?;
@@ -58,6 +59,7 @@ fn a_director_without_its_store_is_no_reason_to_let_another_one_go() -> Result<(
 
 /// Its store and its configuration list no other director, and the others continue.
 #[test]
+#[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn the_founder_that_is_set_back_to_when_it_was_alone_joins_the_others() -> Result<()> {
     in_lab(Layout::with_servers(0), |lab| {
         let start_alone = |lab: &mut Lab| {
@@ -92,6 +94,7 @@ fn the_founder_that_is_set_back_to_when_it_was_alone_joins_the_others() -> Resul
 
 /// A joining director is added first and started later. Until then it has no vote and must not block a change.
 #[test]
+#[ignore = "a variant of adding and removing directors: `make test-long` runs it"]
 fn a_director_that_is_added_and_not_started_stands_in_nobodys_way() -> Result<()> {
     with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let cli = scenario.cli()?;

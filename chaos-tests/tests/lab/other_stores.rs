@@ -50,6 +50,7 @@ fn a_director_that_was_set_back_is_caught_up_and_may_lead() -> Result<()> {
 
 /// The machine goes on as it was then, and its process does. Here it is a peer that remembers more than was said to it.
 #[test]
+#[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn a_director_whose_memory_was_set_back_starts_anew() -> Result<()> {
     // Open, because the test forges a hello.
     with_traffic(Layout { secure: false, ..Layout::with_servers(1) }, &["s1"], |scenario| {
@@ -87,6 +88,7 @@ fn remember_more(own: Ipv4Addr, director: Ipv4Addr) -> Result<()> {
 
 /// Uncommitted entries do not indicate an older copy. That mistake would refuse the director as a leader for seconds.
 #[test]
+#[ignore = "five partitions in a row: `make test-long` runs it"]
 fn a_leader_that_was_cut_off_is_not_taken_for_an_older_copy() -> Result<()> {
     with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         // It takes chance: the former leader has to be heard before its successor.
@@ -135,6 +137,7 @@ fn cut_the_leader_off(lab: &Lab, round: usize) -> Result<()> {
 }
 
 #[test]
+#[ignore = "waits for a transfer to time out: `make test-long` runs it"]
 fn a_leader_whose_successor_does_not_take_over_leads_on() -> Result<()> {
     // So that the successor is asked before anybody notices that it hangs.
     let slow: toml::Table =
@@ -156,6 +159,7 @@ fn a_leader_whose_successor_does_not_take_over_leads_on() -> Result<()> {
 }
 
 #[test]
+#[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn a_vote_that_does_not_count_is_not_shown_as_one() -> Result<()> {
     with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let lab = &mut scenario.lab;

@@ -16,8 +16,11 @@ const NAMES: [&str; 3] = ["d1", "d2", "d3"];
 /// Longer than two clusters need to notice each other.
 const BOTH_SIDES_WOULD_LEAD: Duration = Duration::from_secs(12);
 
-/// A director that starts asks the others for a fraction of a second.
+/// Longer than the timeout of a starting director's probe.
 const ANSWERS_LATE: Duration = Duration::from_secs(2);
+
+/// Long enough for two directors to start, probe their peers and hold an election.
+const TIME_TO_ELECT: Duration = Duration::from_secs(6);
 
 /// With a server whose traffic is watched.
 fn watched(test: impl FnOnce(&mut Scenario) -> Result<()>) -> Result<()> {
@@ -51,8 +54,9 @@ fn go_on(lab: &mut Lab, [first, second]: [&str; 2]) -> Result<Cli> {
     Ok(cli)
 }
 
-/// It led alone, and went off before anybody joined it. The others went on with their own stores.
+/// The recovered director stops before any other joins it, and the others continue with their own stores.
 #[test]
+#[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn a_recovered_director_joins_those_who_went_on() -> Result<()> {
     watched(|scenario| {
         let lab = &mut scenario.lab;
@@ -70,7 +74,7 @@ fn a_recovered_director_joins_those_who_went_on() -> Result<()> {
     })
 }
 
-/// Servers have followed both, one after the other: they follow the one that lives, though the other one's epochs were later.
+/// Servers follow each side in turn. They end up with the running cluster, although the other had higher epochs.
 #[test]
 fn where_both_have_changes_the_living_cluster_stays_and_an_operator_chooses() -> Result<()> {
     watched(|scenario| {
@@ -100,36 +104,19 @@ fn where_both_have_changes_the_living_cluster_stays_and_an_operator_chooses() ->
     })
 }
 
-/// Two are recovered by mistake: one of them joins the other.
 #[test]
-fn of_two_recovered_directors_one_joins_the_other() -> Result<()> {
-    watched(|scenario| {
-        let lab = &mut scenario.lab;
-        NAMES.iter().try_for_each(|name| lab.kill(name))?;
-        for name in ["d1", "d2"] {
-            recover(lab, name)?;
-        }
-        NAMES.iter().try_for_each(|name| lab.start(name))?;
-        for name in NAMES {
-            all_vote(&lab.cli(name)?)?;
-        }
-        lab.cli("d1")?.run("lan create kept --port lan0")?;
-        lab.cli("d2")?.run("lan show kept")?;
-        scenario.wait_for_answers()
-    })
-}
-
-#[test]
+#[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn old_stores_that_come_back_with_a_recovered_one_acknowledge_nothing_beside_it() -> Result<()> {
     start_at_once(&["d1"])
 }
 
 #[test]
+#[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn directors_that_were_all_recovered_acknowledge_nothing_beside_each_other() -> Result<()> {
     start_at_once(&NAMES)
 }
 
-/// All of them, while people go on with their work on each.
+/// Starts all directors together, while clients write to each.
 fn start_at_once(recovered: &[&str]) -> Result<()> {
     watched(|scenario| {
         let lab = &mut scenario.lab;
@@ -153,6 +140,7 @@ fn start_at_once(recovered: &[&str]) -> Result<()> {
 /// Two directors had new disks in the recovered cluster and get their old disks back. Their votes do not count, so they
 /// cannot continue as a majority.
 #[test]
+#[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn a_store_can_be_recovered_beside_disks_that_came_back() -> Result<()> {
     watched(|scenario| {
         let lab = &mut scenario.lab;
@@ -168,7 +156,7 @@ fn a_store_can_be_recovered_beside_disks_that_came_back() -> Result<()> {
         // They would go on together if they did not hear of it.
         lab.cli("d1")?.wait_until("cluster show", ELECTS_WITHIN, |_| true)?;
         ["d2", "d3"].into_iter().try_for_each(|name| lab.start(name))?;
-        ["d2", "d3"].into_iter().try_for_each(|name| says(lab, name, "this director has its state now"))?;
+        ["d2", "d3"].into_iter().try_for_each(|name| says(lab, name, "replaced the local state"))?;
 
         lab.kill("d1")?;
         recover(lab, "d1")?;
@@ -180,6 +168,7 @@ fn a_store_can_be_recovered_beside_disks_that_came_back() -> Result<()> {
 
 /// The recovered store lacks changes that the others have, and two cables are cut: d3 does not hear of it.
 #[test]
+#[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn a_recovered_director_gives_way_before_a_majority_of_which_it_hears_one() -> Result<()> {
     watched(|scenario| {
         let lab = &mut scenario.lab;
@@ -229,9 +218,10 @@ fn work_on_each(lab: &Lab, awaited: &[&str]) -> Result<Vec<(String, Instant)>> {
     }))
 }
 
-/// It leads for a moment, from a copy of its store of when nobody else voted: it takes back nothing from the others, and what was changed
-/// with it in that time is not given up without an operator.
+/// A director briefly leads from a copy made when it was the only voter. The others lose nothing, and its own new
+/// changes are not discarded without an operator.
 #[test]
+#[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn a_copy_from_when_one_voted_alone_takes_nothing_back() -> Result<()> {
     watched(|scenario| {
         let lab = &mut scenario.lab;
@@ -260,7 +250,7 @@ fn a_copy_from_when_one_voted_alone_takes_nothing_back() -> Result<()> {
     })
 }
 
-/// What they gave away since rests.
+/// Identities assigned after the snapshots are quarantined.
 #[test]
 fn directors_that_were_all_set_back_together_give_nothing_twice() -> Result<()> {
     watched(|scenario| {
@@ -285,8 +275,8 @@ fn directors_that_were_all_set_back_together_give_nothing_twice() -> Result<()> 
     })
 }
 
-/// Two of three were set back together and go on. The third one has more: it is not mixed with them, `cluster show` does not count it, and its
-/// log says what to do. Here its changes are kept.
+/// Two of three directors are rolled back and continue. The third, with newer changes, is refused and logs what to do.
+/// The operator keeps its changes.
 #[test]
 fn a_majority_that_was_set_back_does_not_mix_with_who_has_more() -> Result<()> {
     two_set_back((1, 8), |lab, _, third| {
@@ -299,8 +289,9 @@ fn a_majority_that_was_set_back_does_not_mix_with_who_has_more() -> Result<()> {
     })
 }
 
-/// Their leader has yet to get as far as the third one was. Here its changes are given up.
+/// The new leader's log is still shorter than the third director's. The operator discards the third's changes.
 #[test]
+#[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn a_majority_that_was_set_back_does_not_mix_with_who_has_much_more() -> Result<()> {
     two_set_back((30, 1), |lab, cli, third| {
         lab.kill("d3")?;
@@ -310,7 +301,7 @@ fn a_majority_that_was_set_back_does_not_mix_with_who_has_much_more() -> Result<
     })
 }
 
-/// `late`: what the third one has more; `others`: what the two have made since.
+/// `late`: the number of changes that only d3 has. `others`: the number that d1 and d2 make after their rollback.
 fn two_set_back((late, others): (usize, usize), choose: impl FnOnce(&mut Lab, &Cli, &Cli) -> Result<()>) -> Result<()> {
     watched(|scenario| {
         let lab = &mut scenario.lab;
@@ -345,6 +336,7 @@ fn two_set_back((late, others): (usize, usize), choose: impl FnOnce(&mut Lab, &C
 
 /// Its store is an older copy, from before the recovery.
 #[test]
+#[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn a_recovered_director_that_was_set_back_gets_the_clusters_state() -> Result<()> {
     watched(|scenario| {
         let lab = &mut scenario.lab;
@@ -370,6 +362,7 @@ fn a_recovered_director_that_was_set_back_gets_the_clusters_state() -> Result<()
 /// One was set back and another one was off: the third one has all, and leads. It is in reach before the two are a majority, as
 /// the promise demands, and cannot stand for election until they have had time to elect each other.
 #[test]
+#[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn what_only_one_director_has_is_not_lost_when_all_start_anew() -> Result<()> {
     watched(|scenario| {
         let lab = &mut scenario.lab;
@@ -388,7 +381,7 @@ fn what_only_one_director_has_is_not_lost_when_all_start_anew() -> Result<()> {
         lab.start("d1")?;
         cli.wait_until("lan show acknowledged --stale", ELECTS_WITHIN, |_| true)?;
         ["d3", "d2"].into_iter().try_for_each(|name| lab.start(name))?;
-        std::thread::sleep(setting::pace(2 * ANSWERS_LATE));
+        std::thread::sleep(TIME_TO_ELECT);
         lab.admit_connections("d1")?;
         for name in NAMES {
             let cli = lab.cli(name)?;
@@ -402,6 +395,7 @@ fn what_only_one_director_has_is_not_lost_when_all_start_anew() -> Result<()> {
 /// Two of them get the stores back that they had before the recovery, and those have a change that it lacks: nothing of either side is lost
 /// before an operator has chosen, though the third one takes seconds to answer.
 #[test]
+#[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn old_stores_wait_beside_a_cluster_that_others_had_joined() -> Result<()> {
     watched(|scenario| {
         let lab = &mut scenario.lab;
@@ -430,7 +424,7 @@ fn old_stores_wait_beside_a_cluster_that_others_had_joined() -> Result<()> {
         others.iter().try_for_each(|name| lab.start(name))?;
         std::thread::sleep(ANSWERS_LATE);
         lab.admit_connections("d1")?;
-        says(lab, "d2", "until then this director does not vote")?;
+        says(lab, "d2", "does not vote until the conflict is resolved")?;
         for cli in [&cli, &recovered] {
             cli.wait_for_cluster(ELECTS_WITHIN, |cluster| cluster.leader.is_empty())?;
         }

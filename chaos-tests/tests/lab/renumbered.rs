@@ -54,6 +54,7 @@ fn a_director_gets_another_address() -> Result<()> {
 
 /// A backup knows the addresses of its time: whoever restores it is told which commands correct them.
 #[test]
+#[ignore = "a variant of a recovery procedure: `make test-long` runs it"]
 fn a_backup_is_restored_on_a_machine_with_another_address() -> Result<()> {
     with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let lab = &mut scenario.lab;

@@ -41,7 +41,7 @@ fn a_deployed_vnic_is_asked_about_and_comes_back_as_it_was() -> Result<()> {
         made_again(&format!("--mac {}", before["mac"].as_str().unwrap_or_default()))?;
         let said = at_terminal(namespace, &cli, "vnic delete web-1/eth1 --yes", "")?;
         ensure!(!said.contains("Continue?"), "it asked all the same: {said}");
-        Ok(())
+        a_template_that_takes_deployed_vnics_away_is_asked_about(namespace, &cli)
     })
 }
 
@@ -58,21 +58,19 @@ fn a_vhba_that_is_made_again_has_its_disk() -> Result<()> {
     })
 }
 
-#[test]
-fn a_template_that_takes_deployed_vnics_away_is_asked_about() -> Result<()> {
-    with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
-        let (cli, namespace) = (lab.any_cli()?, lab.namespace("d1")?);
-        cli.run("template create site --mode updating --vnic eth7,lan=prod,mac-pool=macs --vnic eth8,lan=prod,mac-pool=macs")?;
-        cli.run("profile create site-1 --template site")?;
-        at_terminal(namespace, &cli, "template update site --remove-vnic eth8", "")?;
-        cli.run("template update site --vnic eth8,lan=prod,mac-pool=macs")?;
-        cli.run("profile deploy site-1 --server s1")?;
-        let Err(said) = at_terminal(namespace, &cli, "template update site --remove-vnic eth8", "n") else {
-            bail!("it did not ask")
-        };
-        ensure!(format!("{said:#}").contains("site-1/eth8 on server s1: the NIC is removed"), "{said:#}");
-        cli.run("vnic show site-1/eth8").map(drop)
-    })
+fn a_template_that_takes_deployed_vnics_away_is_asked_about(namespace: &Namespace, cli: &Cli) -> Result<()> {
+    cli.run(
+        "template create site --mode updating --vnic eth7,lan=prod,mac-pool=macs --vnic eth8,lan=prod,mac-pool=macs",
+    )?;
+    cli.run("profile create site-1 --template site")?;
+    at_terminal(namespace, cli, "template update site --remove-vnic eth8", "")?;
+    cli.run("template update site --vnic eth8,lan=prod,mac-pool=macs")?;
+    cli.run("profile deploy site-1 --server s1")?;
+    let Err(said) = at_terminal(namespace, cli, "template update site --remove-vnic eth8", "n") else {
+        bail!("it did not ask")
+    };
+    ensure!(format!("{said:#}").contains("site-1/eth8 on server s1: the NIC is removed"), "{said:#}");
+    cli.run("vnic show site-1/eth8").map(drop)
 }
 
 /// Runs a command line at a terminal of its own, with one line typed there.

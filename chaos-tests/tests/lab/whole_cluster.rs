@@ -69,14 +69,14 @@ fn a_majority_of_new_machines_founds_no_second_cluster_and_joins_the_recovered_o
         let leases = |lab: &Lab| Ok::<_, anyhow::Error>(lab.log(left)?.matches("the lease runs").count());
         let before_it_came = leases(lab)?;
         lab.start(left)?;
-        says(lab, "d1", "director d3 refuses this one")?;
+        says(lab, "d1", "director d3 refuses this director")?;
         std::thread::sleep(LONG_ENOUGH_TO_FOUND);
         ensure!(lab.foundings()? == foundings, "a second cluster was founded");
         ensure!(leases(lab)? == before_it_came, "{left} carries, though the others do not know its cluster");
 
         lab.stop(left)?;
         let recover = format!("cluster recover --config {}", lab.run_dir().join(format!("{left}.toml")).display());
-        lab.cli(left)?.must_fail(&recover, "say --yes")?;
+        lab.cli(left)?.must_fail(&recover, "pass --yes")?;
         println!("{}", lab.cli(left)?.run(&format!("{recover} --yes"))?);
         let copy = copy_store(lab, left)?;
         lab.start(left)?;
@@ -92,7 +92,7 @@ fn a_majority_of_new_machines_founds_no_second_cluster_and_joins_the_recovered_o
         set_back(lab, left, &copy)?;
         lab.start(left)?;
         cli.wait_until("cluster show", ELECTS_WITHIN, all)?;
-        says(lab, left, "this director has its state now")?;
+        says(lab, left, "replaced the local state")?;
 
         // Whoever joined with a new store owes its vote to that one.
         lose_store(lab, "d1")?;
@@ -104,6 +104,7 @@ fn a_majority_of_new_machines_founds_no_second_cluster_and_joins_the_recovered_o
 
 /// The list is of the time when the director was the only one, and no server calls.
 #[test]
+#[ignore = "a variant of the bootstrap checks: `make test-long` runs it"]
 fn a_new_store_with_a_short_list_founds_nothing_beside_others() -> Result<()> {
     in_lab(Layout::with_servers(0), |lab| {
         lab.start_directors()?;
@@ -112,7 +113,7 @@ fn a_new_store_with_a_short_list_founds_nothing_beside_others() -> Result<()> {
             let directors = configuration["directors"].as_array_mut().into_iter();
             directors.for_each(|it| it.retain(|it| it["name"].as_str() == Some("d1")));
         })?;
-        says(lab, "d1", "belongs to one, and is not in [[directors]] here")?;
+        says(lab, "d1", "belongs to a cluster but is not in [[directors]] here")?;
         ensure!(lab.foundings()? == 1, "another cluster was founded");
         Ok(())
     })
