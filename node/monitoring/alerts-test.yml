@@ -1,11 +1,11 @@
-# Tests of alerts.yml: `promtool test rules alerts-test.yml`. Each situation is a cluster of its own, with the metrics that tell of it.
+# Tests of alerts.yml: `promtool test rules alerts-test.yml`. Each scenario has its own `cluster` label.
 rule_files: [alerts.yml]
 evaluation_interval: 30s
 
 tests:
   - interval: 30s
     input_series:
-      # Nothing is wrong: elections and drops happen.
+      # A healthy cluster, with occasional elections and drops.
       - { series: 'up{job="twinrail", cluster="well", instance="d1"}', values: 1x80 }
       - { series: 'up{job="twinrail", cluster="well", instance="d2"}', values: 1x80 }
       - { series: 'up{job="twinrail", cluster="well", instance="d3"}', values: 1x80 }
@@ -23,7 +23,7 @@ tests:
       - { series: 'twinrail_path_up{cluster="well", instance="d1", peer="directors/d2", rail="B"}', values: 1x80 }
       - { series: 'twinrail_vhba_admitted{cluster="well", instance="d1", adapter="7"}', values: 1x80 }
       - { series: 'twinrail_frames_dropped_total{cluster="well", instance="d1", cause="unknown_unicast"}', values: 0+5x80 }
-      # What a failover and a restart look like: gone within a minute, and nobody is told.
+      # A failover and a restart are over within a minute, so no alert fires.
       - { series: 'up{job="twinrail", cluster="restart", instance="d1"}', values: 1x20 0x2 1x58 }
       - { series: 'up{job="twinrail", cluster="restart", instance="d2"}', values: 1x80 }
       - { series: 'up{job="twinrail", cluster="restart", instance="d3"}', values: 1x80 }
@@ -52,7 +52,7 @@ tests:
       - { series: 'twinrail_lease_seconds{cluster="one-of-five", instance="d1"}', values: 1.3x80 }
       - { series: 'twinrail_losses_tolerated{cluster="one-of-five", instance="d1"}', values: 1x80 }
       - { series: 'twinrail_disk_used_ratio{cluster="one-of-five", instance="d2"}', values: 0.9x80 }
-      # All directors are off; all run, and no majority reaches each other.
+      # All directors are off; all are running, but without a quorum.
       - { series: 'up{job="twinrail", cluster="dark", instance="d1"}', values: 0x80 }
       - { series: 'up{job="twinrail", cluster="dark", instance="d2"}', values: 0x80 }
       - { series: 'up{job="twinrail", cluster="dark", instance="d3"}', values: 0x80 }
@@ -91,13 +91,13 @@ tests:
       - { series: 'twinrail_uplink_up{cluster="well", instance="d1", lan="prod", port="lan0"}', values: 1x10 0x4 1x65 }
       - { series: 'twinrail_san_up{cluster="san", instance="d1", san="disks", port="192.0.2.7:3260"}', values: 0x80 }
       - { series: 'twinrail_san_up{cluster="san", instance="d2", san="disks", port="192.0.2.7:3260"}', values: 1x80 }
-      # Adapters that nobody carries, and some that nobody else could.
+      # Adapters without a home, and adapters that cannot fail over.
       - { series: 'twinrail_adapters_without_home{cluster="homeless", instance="d1"}', values: 0x80 }
       - { series: 'twinrail_adapters_without_home{cluster="homeless", instance="d2"}', values: 4x80 }
       - { series: 'twinrail_adapters_without_successor{cluster="last-home", instance="d2"}', values: 9x80 }
       - { series: 'twinrail_adapters_without_home{cluster="well", instance="d1"}', values: 0x10 4 0x69 }
       - { series: 'twinrail_adapters_without_successor{cluster="well", instance="d1"}', values: 0x10 9x4 0x66 }
-      # Who gets in.
+      # Security.
       - { series: 'twinrail_insecure{cluster="open", instance="d1", why="no_security_section"}', values: 1x80 }
       - { series: 'twinrail_insecure{cluster="well", instance="d1", why="on_purpose"}', values: 1x80 }
       - { series: 'twinrail_certificate_seconds_left{cluster="old-ca", instance="d1", holder="ca"}', values: 86400x80 }

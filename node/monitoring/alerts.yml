@@ -1,5 +1,5 @@
-# Alerts of a Twinrail cluster, for Prometheus (`rule_files`). The job that scrapes the directors is called `twinrail`; who has several
-# clusters gives each target the label `cluster`. Critical: somebody is woken. Warning: on the next working day.
+# Prometheus alerting rules for Twinrail; list this file in `rule_files`. Name the scrape job `twinrail`. With several
+# clusters, give each target a `cluster` label. Critical alerts should page; warnings can wait for working hours.
 groups:
   - name: twinrail
     rules:
@@ -9,12 +9,12 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: No director may carry, or none answers
+          summary: The cluster has no quorum, or no director is reachable
           description: >-
-            Where Prometheus reaches the directors, no majority of them reaches each other: none holds a lease, and no server has its network
-            cards and disks. Where it reaches none, all are off, or it is cut off itself. `twinrail cluster show` says who is missing. Start those
-            directors, or mend the rails between them. Where most have lost their stores, see "Most directors have lost their stores" in
-            node/docs/recovery.md.
+            If Prometheus can scrape the directors, they have lost quorum: none holds a lease, and all vNICs and disks
+            have stopped. Otherwise all directors are down, or Prometheus is disconnected. Run `twinrail cluster show`
+            to find the missing directors, then start them or repair the rails. If their data is lost, see "Most
+            directors have lost their stores" in docs/how-to/recovery.md.
 
       - alert: TwinrailNoDirectorToSpare
         expr: >-
@@ -25,10 +25,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: One more director lost stops all traffic
+          summary: Losing one more director will stop all traffic
           description: >-
-            No more than a majority of the directors can vote. `twinrail cluster show` says who cannot, and why. Bring those back, or take a
-            machine that is gone for good out of the cluster: `twinrail director remove NAME`, then add another one.
+            Only a bare majority of the directors can vote. `twinrail cluster show` lists the others with the cause.
+            Bring them back. If a machine is permanently lost, run `twinrail director remove NAME` and add a
+            replacement.
 
       - alert: TwinrailAdaptersWithoutHome
         expr: max by (cluster) (twinrail_adapters_without_home) > 0
@@ -36,10 +37,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Nobody carries {{ $value }} network cards or disks
+          summary: No director serves {{ $value }} vNICs or vHBAs
           description: >-
-            No director that lives, and may carry, has a working port to their LAN or SAN. `twinrail profile list` and `twinrail profile show
-            PROFILE` say which ones, what keeps each director from them, and what to do.
+            No available director has a working port on their LAN or SAN. `twinrail profile list` and `twinrail profile
+            show PROFILE` show the affected adapters and why each director cannot serve them.
 
       - alert: TwinrailAdaptersWithoutSuccessor
         expr: max by (cluster) (twinrail_adapters_without_successor) > 0
@@ -47,10 +48,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: One more director lost stops {{ $value }} network cards or disks
+          summary: Losing one more director can stop {{ $value }} vNICs or vHBAs
           description: >-
-            Only their home could carry them now. The other directors with a port to their LAN or SAN are off, drained, or their ports do not
-            work: `twinrail cluster show` says which. Bring one of them back: `twinrail director resume NAME` ends a drain.
+            These adapters cannot fail over. The other directors on their LAN or SAN are down, are drained, or have
+            failed ports. Find them with `twinrail cluster show` and bring one back. To end a drain, run `twinrail
+            director resume NAME`.
 
       - alert: TwinrailStoreDiskNearlyFull
         expr: max by (cluster, instance) (twinrail_disk_used_ratio) >= 0.9
@@ -58,9 +60,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The disk with the store of director {{ $labels.instance }} is nearly full
+          summary: The data disk of director {{ $labels.instance }} is nearly full
           description: >-
-            {{ $value | humanizePercentage }} are used. A director that cannot write stops. Make room where its `data_dir` is.
+            The disk is {{ $value | humanizePercentage }} full. A director stops if it cannot write to its store. Free
+            space on the file system that holds its `data_dir`.
 
       - alert: TwinrailDirectorDown
         expr: up{job="twinrail"} == 0
@@ -68,10 +71,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Director {{ $labels.instance }} does not answer
+          summary: Director {{ $labels.instance }} is not responding
           description: >-
-            Its adapters have moved to others that have a port for them. Look at its log and start it again. If its store is damaged, the log has the way back. If it
-            was removed from the cluster, take it out of Prometheus' targets.
+            If the director is down, its adapters have failed over to directors with a suitable port. Check its log and
+            restart it. If its store is damaged, the log gives the recovery steps. If it was removed from the cluster,
+            remove it from the Prometheus targets.
 
       - alert: TwinrailDirectorWithoutLease
         expr: >-
@@ -81,10 +85,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Director {{ $labels.instance }} runs and may carry nothing
+          summary: Director {{ $labels.instance }} has no lease and cannot serve adapters
           description: >-
-            It does not reach the majority, or that does not know it. Its log says why; `twinrail cluster paths`, asked of it, shows which
-            rails are down.
+            The director is running, but it cannot reach a quorum or the other directors reject it. Check its log, and
+            run `twinrail cluster paths` against it to see which rails are down.
 
       - alert: TwinrailDirectorBehind
         expr: twinrail_applied_revision < on (cluster) group_left () max by (cluster) (twinrail_applied_revision offset 5m)
@@ -92,20 +96,21 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Director {{ $labels.instance }} does not follow the others
+          summary: Replication to director {{ $labels.instance }} is lagging
           description: >-
-            It lacks changes that others had five minutes ago, and cannot stand in for them. Look at its disk and its log and start it again.
-            If it stays behind, replace it: "One director has lost its store" in node/docs/recovery.md.
+            The director lacks changes that others applied five minutes ago, so it cannot take over from them. Check its
+            disk and its log, and restart it. If it does not catch up, replace it: see "One director has lost its store"
+            in docs/how-to/recovery.md.
 
       - alert: TwinrailElections
         expr: max by (cluster) (changes(twinrail_term[15m])) > 5
         labels:
           severity: warning
         annotations:
-          summary: The directors elect a leader again and again
+          summary: Leader elections are frequent
           description: >-
-            {{ $value }} elections in 15 minutes, each of which holds changes up. Either a machine is overloaded, or a rail loses messages:
-            compare load and disks of the directors, and see `twinrail cluster paths`.
+            There were {{ $value }} elections in 15 minutes, and each one delays changes. A director is overloaded or a
+            rail is losing packets. Check the CPU and disk load of the directors, and run `twinrail cluster paths`.
 
       - alert: TwinrailRailDown
         expr: >-
@@ -115,9 +120,9 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Rail {{ $labels.rail }} is down for everybody
+          summary: Rail {{ $labels.rail }} is down for all machines
           description: >-
-            All traffic goes by the other rail, and nothing is left should that fail. Look at the switch of this rail and at its power.
+            All traffic uses the other rail, with no redundancy. Check this rail's switch and its power supply.
 
       - alert: TwinrailServerUnreachable
         expr: max by (cluster, peer) (twinrail_path_up{peer=~"servers/.*"}) == 0
@@ -125,10 +130,11 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: No director reaches {{ $labels.peer }} on any rail
+          summary: No director can reach {{ $labels.peer }} on either rail
           description: >-
-            The machine is off, its agent does not run, or both its cables are out. `twinrail profile list` shows what is deployed there; to have
-            another server stand in: `twinrail profile move PROFILE --server SPARE`. Silence it for a server that is off on purpose.
+            The server is off, its agent is not running, or both cables are disconnected. `twinrail profile list` shows
+            its profiles. To move one, run `twinrail profile move PROFILE --server SPARE`. Silence this alert for
+            planned downtime.
 
       - alert: TwinrailOneRailLeft
         expr: >-
@@ -139,10 +145,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.peer }} is not reached on rail {{ $labels.rail }}"
+          summary: "{{ $labels.peer }} is unreachable on rail {{ $labels.rail }}"
           description: >-
-            It works by the other rail alone. Look at its cable, its port and its address on this rail; `twinrail cluster paths --peer
-            {{ $labels.peer }}` shows when it is back.
+            The machine uses only the other rail. Check its cable, switch port and address on this rail, then verify
+            with `twinrail cluster paths --peer {{ $labels.peer }}`.
 
       - alert: TwinrailDiskHeld
         expr: max by (cluster, adapter) (twinrail_vhba_admitted) == 0
@@ -150,10 +156,10 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The disks of vHBA {{ $labels.adapter }} stand still
+          summary: I/O on vHBA {{ $labels.adapter }} is stalled
           description: >-
-            Its director is not logged in to the SAN, so the server's reads and writes wait. `twinrail vhba list --output json` has the vHBA's name
-            by its adapterId; `twinrail vhba show PROFILE/VHBA` says what stands in the way.
+            The vHBA's director is not logged in to the SAN, so reads and writes are waiting. Find the vHBA by its
+            adapterId in `twinrail vhba list --output json`, then run `twinrail vhba show PROFILE/VHBA` for the cause.
 
       - alert: TwinrailLanPortUnplugged
         expr: min by (cluster, instance, lan, port) (twinrail_uplink_up) == 0
@@ -161,10 +167,10 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Port {{ $labels.port }} of director {{ $labels.instance }} does not reach LAN {{ $labels.lan }}
+          summary: Port {{ $labels.port }} of director {{ $labels.instance }} cannot reach LAN {{ $labels.lan }}
           description: >-
-            Other directors carry the LAN's network cards, as long as one of them has a port that works. `twinrail cluster show` says what is wrong
-            with this one: look at its cable and its name (`twinrail lan show {{ $labels.lan }}`).
+            Other directors serve the LAN's vNICs if they have a working port. `twinrail cluster show` reports the
+            port's state. Check its cable, and its name in `twinrail lan show {{ $labels.lan }}`.
 
       - alert: TwinrailSanNotReached
         expr: min by (cluster, instance, san, port) (twinrail_san_up) == 0
@@ -172,10 +178,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Director {{ $labels.instance }} does not reach SAN {{ $labels.san }}
+          summary: Director {{ $labels.instance }} cannot reach SAN {{ $labels.san }}
           description: >-
-            The array's portal {{ $labels.port }} takes no connection from there. Other directors carry the SAN's vHBAs, as long as one of them reaches the
-            array. Look at this one's cable, and at the portal's address (`twinrail san show {{ $labels.san }}`).
+            The director cannot connect to the array's portal {{ $labels.port }}. Other directors serve the SAN's vHBAs
+            if they can reach the array. Check this director's cable, and the portal address in `twinrail san show
+            {{ $labels.san }}`.
 
       - alert: TwinrailLanPortDown
         expr: sum by (cluster, instance) (rate(twinrail_frames_dropped_total{cause=~"no_uplink|uplink_refused"}[2m])) > 0
@@ -185,8 +192,8 @@ groups:
         annotations:
           summary: Director {{ $labels.instance }} cannot send to a LAN
           description: >-
-            Frames of servers are dropped, since a port on a LAN is closed and no other director has a better one. `twinrail cluster show`
-            says which: look at its cable and its name (`twinrail lan show LAN`).
+            Frames from servers are dropped because a LAN port has failed and no other director has a working one. Find
+            the port with `twinrail cluster show`. Check its cable, and its name in `twinrail lan show LAN`.
 
       - alert: TwinrailInsecure
         expr: max by (cluster, instance) (twinrail_insecure{why!="on_purpose"}) == 1
@@ -194,10 +201,11 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Director {{ $labels.instance }} answers everybody
+          summary: Director {{ $labels.instance }} accepts unauthenticated requests
           description: >-
-            Whoever reaches its ports can change everything. See "From open to secure" in node/docs/security.md. Where it shall stay open,
-            write `insecure = true` into `[security]` of its configuration.
+            Anyone who can reach its ports has full control of the cluster. To enable security, see
+            docs/how-to/security.md. If this is intended, set `insecure = true` in the `[security]` section of its
+            configuration.
 
       - alert: TwinrailCaEnds
         expr: min by (cluster) (twinrail_certificate_seconds_left{holder="ca"}) < 90 * 86400
@@ -205,7 +213,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The certificate of the cluster's CA ends within 90 days
+          summary: The cluster's CA certificate expires within 90 days
           description: >-
-            Standard clients will refuse the directors then. Have the same key certified again, replace `ca.crt` in `security/` of each director's
-            `data_dir` and in each user's folder, and restart the directors one after the other.
+            After it expires, standard TLS clients will reject the directors. Obtain a new certificate for the same key.
+            Replace `ca.crt` in `security/` under each director's `data_dir` and in each user's credentials directory,
+            then restart the directors one at a time.
