@@ -51,7 +51,7 @@ impl Proposal {
 /// openraft prints entries in its log lines: short, and nothing of the content.
 impl fmt::Display for Proposal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "command of {} octets", self.encoded.len())
+        write!(f, "command of {} bytes", self.encoded.len())
     }
 }
 

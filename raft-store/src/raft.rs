@@ -44,11 +44,11 @@ fn safe(config: Config) -> Config {
 
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    #[error("Raft's settings: {0}")]
+    #[error("invalid Raft settings: {0}")]
     Config(#[from] openraft::ConfigError),
     #[error(
-        "Raft cannot start: {0}. Where that comes again this director cannot go on with its store: \"One director has lost its store\" in \
-         node/docs/recovery.md is the way back"
+        "Raft cannot start: {0}. If the error persists, this director's store is unusable; see \"One director has lost \
+         its store\" in docs/how-to/recovery.md"
     )]
     Fatal(openraft::errors::Fatal<TypeConfig>),
 }

@@ -23,9 +23,9 @@ pub struct AllowedMacs {
 pub enum AllowedMacsError {
     #[error(transparent)]
     Mac(#[from] IdentityError),
-    #[error("\"{ANY}\" stands alone; it allows every address")]
+    #[error("\"{ANY}\" allows every address and cannot be combined with other entries")]
     AnyAmongOthers,
-    #[error("{0} addresses; at most {MAX_ALLOWED_MACS} may be listed, or \"{ANY}\"")]
+    #[error("too many addresses ({0}); list at most {MAX_ALLOWED_MACS}, or use \"{ANY}\"")]
     TooMany(usize),
 }
 
@@ -89,7 +89,7 @@ mod tests {
             "00:00:5e:00:01:01,00:00:5e:00:01:02"
         );
         assert_eq!(read(&["ANY"]), "any");
-        assert!(read(&["any", "00:00:5e:00:01:01"]).contains("stands alone"));
+        assert!(read(&["any", "00:00:5e:00:01:01"]).contains("cannot be combined"));
         assert!(read(&["01:00:5e:00:00:12"]).contains("multicast"));
         assert!(read(&["all"]).contains("\"all\" is not a MAC address"));
         assert!(read(&["00:00:5e:00:01:01"; MAX_ALLOWED_MACS + 1]).contains("at most 32"));

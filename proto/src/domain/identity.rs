@@ -18,15 +18,15 @@ pub struct Wwn(u64);
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum IdentityError {
-    #[error("{0:?} is not a MAC address; write six bytes in hex, as 02:00:5e:10:00:01")]
+    #[error("{0:?} is not a MAC address; expected six bytes in hex, such as 02:00:5e:10:00:01")]
     MacSyntax(String),
     #[error("{0} has the group (multicast) bit set; an adapter needs a unicast address")]
     MacMulticast(String),
     #[error("00:00:00:00:00:00 is not a usable MAC address")]
     MacZero,
-    #[error("{0:?} is not a world-wide name; write sixteen hex digits, as 50:01:43:80:00:00:00:01")]
+    #[error("{0:?} is not a world-wide name; expected 16 hex digits, such as 50:01:43:80:00:00:00:01")]
     WwnSyntax(String),
-    #[error("{0} has NAA {1:x}; a world-wide name starts with 1, 2, 3, 5, or C to F")]
+    #[error("{0} has unsupported NAA {1:x}; a world-wide name must start with 1, 2, 3, 5, or C to F")]
     WwnNaa(String, u8),
 }
 

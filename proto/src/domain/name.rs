@@ -19,7 +19,8 @@ pub enum NameError {
     #[error("the name has {0} characters; at most 63 are allowed")]
     TooLong(usize),
     #[error(
-        "the name {name:?} has {found:?} at position {position}; a name is lower-case letters, digits and hyphens, starts with a letter and ends with a letter or digit"
+        "the name {name:?} has {found:?} at position {position}; use only lower-case letters, digits and hyphens, \
+         start with a letter and end with a letter or digit"
     )]
     BadCharacter { name: String, found: char, position: usize },
 }

@@ -33,13 +33,13 @@ pub struct Mtu(u16);
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NetworkError {
-    #[error("VLAN {0} is not usable; a VLAN id is 1 to 4094 (IEEE 802.1Q, 9.6)")]
+    #[error("VLAN {0} is out of range; a VLAN ID must be 1 to 4094")]
     Vlan(u32),
     #[error("a trunk needs at least one VLAN")]
     EmptyTrunk,
-    #[error("a trunk of {0} VLANs; at most {MAX_TRUNK_VLANS} are allowed")]
+    #[error("the trunk has {0} VLANs; at most {MAX_TRUNK_VLANS} are allowed")]
     LargeTrunk(usize),
-    #[error("MTU {0} is out of range; 1280 to 9000 octets are allowed")]
+    #[error("MTU {0} is out of range; it must be 1280 to 9000 bytes")]
     Mtu(u32),
 }
 

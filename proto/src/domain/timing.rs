@@ -59,7 +59,7 @@ impl Timing {
         if self.director_lost_after_ms < self.hello_interval_ms * u64::from(self.missed_hellos) {
             return Err((
                 "director_lost_after_ms",
-                "must be at least hello_interval_ms × missed_hellos: a path that is not known to be down cannot be lost",
+                "must be at least hello_interval_ms × missed_hellos, the time needed to detect a path failure",
             ));
         }
         // So also what is ten times as much.

@@ -146,7 +146,10 @@ impl Fields {
         };
         if paths.iter().any(|path| path == WHOLE) {
             if paths.len() > 1 {
-                problems.add(&MASK, format!("{WHOLE:?} is the whole resource: it stands alone"));
+                problems.add(
+                    &MASK,
+                    format!("{WHOLE:?} selects the whole resource and cannot be combined with other paths"),
+                );
                 return None;
             }
             return Some(Scope::Whole);
@@ -173,7 +176,9 @@ impl Fields {
         for part in path.split('.') {
             let Some(within) = &message else {
                 let whole = fields.last().map_or("", |it| it.name());
-                return Err(format!("{path:?} goes into {whole:?}, which changes as a whole: name only that"));
+                return Err(format!(
+                    "{path:?} cannot be updated separately; use the path {whole:?} to replace the whole field"
+                ));
             };
             let field = within.get_field_by_name(part);
             let field = field.ok_or_else(|| format!("{path:?}: a {} has no field {part:?}", within.name()))?;
@@ -270,9 +275,9 @@ fn why_fixed(field: &FieldDescriptor) -> Option<&'static str> {
     let comment = comment(field);
     let says = |word: &str| comment.trim_start().starts_with(word);
     match field.name() {
-        "name" if field.parent_message().get_field_by_name("etag").is_some() => Some("it says which resource is meant"),
-        _ if says("Output") => Some("it is output"),
-        _ if says("Immutable") => Some("it never changes"),
+        "name" if field.parent_message().get_field_by_name("etag").is_some() => Some("it identifies the resource"),
+        _ if says("Output") => Some("it is output only"),
+        _ if says("Immutable") => Some("it is immutable"),
         _ => None,
     }
 }

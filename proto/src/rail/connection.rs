@@ -87,7 +87,7 @@ impl Connection {
             ACCEPT => Ok(Self::Accept(Offer::parse(body)?)),
             CALL => Ok(Self::Call),
             PROBE => Ok(Self::Probe),
-            _ => Err(ParseError::Connection("no such request")),
+            _ => Err(ParseError::Connection("unknown request type")),
         }
     }
 }
@@ -105,13 +105,13 @@ impl Offer {
         };
         let numbers = offer.queue_pairs.iter().flat_map(|it| [it.number, it.first_packet]);
         if numbers.max() > Some(LARGEST_NUMBER) {
-            return Err(ParseError::Connection("a queue pair or packet number of more than 24 bits"));
+            return Err(ParseError::Connection("queue pair or packet number exceeds 24 bits"));
         }
         if !(1..=5).contains(&offer.mtu) {
-            return Err(ParseError::Connection("an MTU that no port has"));
+            return Err(ParseError::Connection("invalid MTU"));
         }
         if offer.window == 0 || offer.window > MAX_WINDOW {
-            return Err(ParseError::Connection("a window that nothing fits, or that cannot be counted"));
+            return Err(ParseError::Connection("window size out of range"));
         }
         Ok(offer)
     }

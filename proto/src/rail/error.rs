@@ -1,21 +1,21 @@
 /// Why a message from a rail was refused. Each is counted under its own cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseError {
-    #[error("{what} is cut short: it needs {needs} octets and {has} are there")]
+    #[error("{what} is truncated: expected {needs} bytes, got {has}")]
     CutShort { what: &'static str, needs: usize, has: usize },
-    #[error("{what} says it has {says} octets, but {has} are there")]
+    #[error("{what} declares {says} bytes, but {has} are present")]
     LyingLength { what: &'static str, says: usize, has: usize },
-    #[error("no rail message: it starts with {0:#06x}")]
+    #[error("not a rail message: bad magic number {0:#06x}")]
     Magic(u16),
-    #[error("version {0} of the rail messages is not known")]
+    #[error("unsupported rail protocol version {0}")]
     Version(u8),
-    #[error("kind {0} of a rail message is not known")]
+    #[error("unknown rail message type {0}")]
     Kind(u8),
-    #[error("a message of {0} octets is larger than any that is sent")]
+    #[error("message of {0} bytes exceeds the maximum size")]
     TooLarge(usize),
-    #[error("the sender gives no incarnation")]
+    #[error("the sender's incarnation number is missing")]
     NoIncarnation,
-    #[error("fragment {index} of {count} with pieces of {piece} octets makes no message")]
+    #[error("invalid fragment {index} of {count} with fragment size {piece} bytes")]
     Fragment { index: u16, count: u16, piece: u16 },
     #[error("connection message: {0}")]
     Connection(&'static str),

@@ -69,7 +69,7 @@ impl RecordHeader {
     /// `length` is that of the offload header and the frame together; 0 for a record that says "ready".
     pub fn encode(&self, length: usize) -> [u8; RECORD_HEADER_LENGTH] {
         let allowed = if self.ready { length == 0 } else { (MIN_BODY..=MAX_BODY).contains(&length) };
-        assert!(allowed, "a record of {length} octets is never sent");
+        assert!(allowed, "record of {length} bytes exceeds the maximum size");
         let mut bytes = [0; RECORD_HEADER_LENGTH];
         bytes[0..8].copy_from_slice(&self.epoch.0.to_be_bytes());
         bytes[8..12].copy_from_slice(&self.adapter.0.to_be_bytes());

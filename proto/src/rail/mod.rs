@@ -72,7 +72,9 @@ pub fn parse(message: &[u8]) -> Result<(Header, Message<'_>), ParseError> {
     let parsed = match header.kind {
         Kind::Hello => Message::Hello(Hello::parse(body)?),
         Kind::Frames => Message::Frames(body),
-        Kind::Sealed => Message::Sealed(require("a seal", body, SEAL_LENGTH).map(|()| &body[SEAL_LENGTH..])?),
+        Kind::Sealed => {
+            Message::Sealed(require("an authentication tag", body, SEAL_LENGTH).map(|()| &body[SEAL_LENGTH..])?)
+        }
         Kind::Fragment => Message::Fragment(Fragment::parse(body)?),
         Kind::Connection => Message::Connection(Connection::parse(body)?),
         Kind::Probe => Message::Probe,

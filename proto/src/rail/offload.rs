@@ -104,7 +104,7 @@ impl OffloadHeader {
         }
         match self.segmentation {
             Segmentation::None => Ok(()),
-            _ if self.segment_size == 0 => Err(ParseError::Offload("segments of no octets")),
+            _ if self.segment_size == 0 => Err(ParseError::Offload("the segment size is zero")),
             _ if usize::from(self.header_length) > frame_length => {
                 Err(ParseError::Offload("the headers end after the frame"))
             }
@@ -119,6 +119,6 @@ fn segmentation(octet: u8) -> Result<Segmentation, ParseError> {
         1 => Ok(Segmentation::TcpV4),
         4 => Ok(Segmentation::TcpV6),
         5 => Ok(Segmentation::Udp),
-        _ => Err(ParseError::Offload("an unknown kind of segmentation")),
+        _ => Err(ParseError::Offload("unknown segmentation type")),
     }
 }

@@ -8,11 +8,11 @@ use serde::de::{self, DeserializeSeed, Expected, Unexpected, Visitor};
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
-    #[error("the value is longer than its {0} octets")]
+    #[error("unexpected end of input after {0} bytes")]
     TooShort(usize),
-    #[error("{0:?} stands for nothing that is written")]
+    #[error("unsupported MessagePack marker {0:?}")]
     Marker(u8),
-    #[error("a text is not UTF-8")]
+    #[error("string is not valid UTF-8")]
     Text,
     /// What serde says of a value that is not as its type wants it.
     #[error("{0}")]
@@ -308,7 +308,7 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
 }
 
 fn nothing_left(left: usize) -> Result<()> {
-    if left == 0 { Ok(()) } else { Err(de::Error::custom(format_args!("{left} elements too many"))) }
+    if left == 0 { Ok(()) } else { Err(de::Error::custom(format_args!("{left} unexpected trailing elements"))) }
 }
 
 /// Of a sequence, or the pairs of a map.
@@ -361,7 +361,7 @@ struct Variant<'a, 'de> {
 
 impl<'a, 'de> Variant<'a, 'de> {
     fn content(self) -> Result<&'a mut Reader<'de>> {
-        if self.holds { Ok(self.reader) } else { Err(de::Error::custom("a variant lacks what it holds")) }
+        if self.holds { Ok(self.reader) } else { Err(de::Error::custom("enum variant has no payload")) }
     }
 }
 

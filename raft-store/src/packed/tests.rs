@@ -119,11 +119,11 @@ fn fields_may_come_and_go() {
 #[test]
 fn errors_say_what_is_wrong() {
     let error = |octets: &[u8]| decode::<BTreeMap<String, u8>>(octets).unwrap_err().to_string();
-    assert_eq!(error(b""), "the value is longer than its 0 octets");
-    assert_eq!(error(b"\xc1"), "193 stands for nothing that is written");
+    assert_eq!(error(b""), "unexpected end of input after 0 bytes");
+    assert_eq!(error(b"\xc1"), "unsupported MessagePack marker 193");
     assert_eq!(error(b"\x07"), "invalid type: integer `7`, expected a map");
     assert_eq!(error(b"\x81\xa1a\xcd\x01\x00"), "invalid value: integer `256`, expected u8");
-    assert_eq!(error(b"\x81\xa1\xff\x01"), "a text is not UTF-8");
+    assert_eq!(error(b"\x81\xa1\xff\x01"), "string is not valid UTF-8");
     let error = decode::<Kind>(b"\xa5holds").unwrap_err().to_string();
-    assert_eq!(error, "a variant lacks what it holds");
+    assert_eq!(error, "enum variant has no payload");
 }

@@ -10,7 +10,7 @@ use super::stored_resource::{StoredResource, for_each_kind};
 use super::{Command, Operation, Rejection, RequestId, State};
 
 impl State {
-    /// The answer to a request that was accepted before and is still remembered. Who is asked again need not plan again.
+    /// The stored response to an accepted request, so that a retry needs no planning.
     pub fn answered(&self, request_id: &RequestId) -> Option<Applied> {
         self.answer_to(request_id).map(|(revision, answer)| self.replay(revision, answer))
     }
@@ -25,7 +25,7 @@ impl State {
         Some((revision, self.record.answers.get(&revision)?))
     }
 
-    /// None: a request to act upon.
+    /// Returns `None` for a new request.
     pub(super) fn answered_before(&self, command: &Command) -> Result<Option<Applied>, Rejection> {
         let Some(request_id) = &command.request_id else { return Ok(None) };
         check_request_id(request_id)?;
@@ -91,7 +91,7 @@ fn check_request_id(RequestId(text): &RequestId) -> Result<(), Rejection> {
         return malformed("is empty".to_owned());
     }
     if let Some(odd) = text.chars().find(|c| !c.is_ascii_graphic() && *c != ' ') {
-        return malformed(format!("has the character {odd:?}"));
+        return malformed(format!("contains the invalid character {odd:?}"));
     }
     if text.len() > MAX_REQUEST_ID {
         return malformed(format!("has {} characters", text.len()));

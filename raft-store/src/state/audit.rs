@@ -1,6 +1,9 @@
 //! The audit trail: who changed what, newest last; the oldest entries are dropped ([`MAX_AUDIT_ENTRIES`]). It omits
 //! commands that changed nothing and the measurements that complete a receipt. It includes changes that no resource
-//! shows: leadership transfers, time corrections, tokens, refused calls, and the quarantine of identities that no adapter had.
+//! shows: leadership transfers, time corrections, tokens, refused calls, and the quarantine of unknown identities.
+//!
+//! Every director generates these texts itself, and they are part of the state hash. Changing one, or the `Display` of
+//! a value in one, needs a new [rules level](super::rules).
 
 use twinrail_proto::domain::{AdapterKind, AdminState, Name, ResourceKey, ResourceKind, UnixMillis};
 

@@ -8,13 +8,13 @@ use twinrail_proto::domain::{
     VnicSettings, Wwn, WwnSource,
 };
 
-use super::vocabulary::Vocabulary;
+use super::compatibility::{Vocabulary, rules};
 use super::{Former, RequestId};
 
 /// One change of the replicated state, as the Raft log carries it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Command {
-    /// Given by the client: the same id gives the same answer and acts once.
+    /// Idempotency key: a retry with the same ID gets the same response and is not applied again.
     pub request_id: Option<RequestId>,
     /// The proposer's wall clock. Time never goes back in the state: an older value counts as the newest one seen.
     pub at: UnixMillis,
@@ -23,20 +23,15 @@ pub struct Command {
     /// A digest of what the client asked for, before the leader planned homes for it: a request id that comes back with
     /// another digest is refused, and one that comes back with the same is answered as before, whatever the plan is now.
     pub intent: u64,
-    /// By which rules it is applied. All directors must give it the same meaning, so a leader names new ones when all of them know those:
-    /// from 1 on a deleted adapter's former device name is forgotten; from 2 on an identity that is given for an adapter of a template may be of
-    /// another pool than the template draws from now, a vHBA that changes its SAN is another adapter, and a director and a
-    /// server get no address in common; from 3 on a vHBA that is made again on another SAN is another adapter, too; from 4 on an
-    /// adapter that is made again, or was never carried, is newer than all that servers have followed, and a timing is set only where the
-    /// cluster has the one of which it was made; from 5 on a binding has the revision at which it began; from 6 on the vHBAs of a profile may share a WWNN.
+    /// The compatibility level under which the command is applied: one of the constants in [`rules`].
     #[serde(default, skip_serializing_if = "is_first")]
     pub rules: u8,
     pub operation: Operation,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks for it")]
-fn is_first(rules: &u8) -> bool {
-    *rules == 0
+fn is_first(level: &u8) -> bool {
+    *level == rules::RELEASE_0_1
 }
 
 /// A vNIC as a client asks for it. The MAC is drawn when the command is applied.
@@ -62,7 +57,7 @@ pub struct ProfileSpec {
     pub template: Option<Name>,
     pub vnics: BTreeMap<Name, VnicSpec>,
     pub vhbas: BTreeMap<Name, VhbaSpec>,
-    /// What the template gives beside is left out; only where it is copied.
+    /// Omit the template's other adapters. Only for initial templates.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub listed_only: bool,
     /// Identities of the template's adapters, out of the pools from which it draws.
@@ -77,13 +72,12 @@ pub struct ProfileSpec {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Operation {
-    /// Nothing new: the client repeats a request that was answered before, so no plan is made for it again. Rejected when
-    /// the request id is not remembered.
+    /// Replays the stored response to a retried request. Rejected if the request ID is no longer stored.
     #[serde(rename = "recall")]
     RepeatAnswer,
-    /// The same, by somebody who may have back what rests: an adapter that is made, or gets another identity, takes what an adapter of
-    /// its profile and name let go, and goes on with its number. Of each adapter the newest comes last. It is in the command, since not
-    /// every director saw whose it was.
+    /// Runs `operation`, letting its adapters reclaim the quarantined identities and the ID of an earlier adapter with
+    /// the same profile and name. Each adapter's newest identity comes last. The command lists the previous owners
+    /// because not every director has recorded them.
     TakeBack {
         operation: Box<Operation>,
         macs: Vec<(MacAddress, Former)>,
@@ -95,17 +89,17 @@ pub enum Operation {
         cluster: String,
     },
 
-    /// The time in the state is ahead of all clocks, because a former leader's was: it is this command's from now on.
+    /// Resets the state's time to this command's, after a previous leader's clock ran ahead.
     CorrectTime,
 
-    /// Servers have followed another branch of this cluster, which has ended, up to there: what this one tells them is newer from now on.
+    /// Raises revisions and epochs above those that servers have seen on an abandoned branch of this cluster.
     Outrun {
         revision: Revision,
         epoch: Epoch,
     },
 
-    /// A server has these, and this cluster, which was made of a backup or of the store that was left, does not know them. They rest for a day, and an
-    /// adapter of that profile and name that is made again has them back.
+    /// Quarantines, for one day, identities that a server uses but the restored or recovered state does not know. An
+    /// adapter recreated with the same profile and name gets them back.
     Rest {
         macs: Vec<(MacAddress, Former)>,
         wwns: Vec<(Wwn, Former)>,
@@ -127,14 +121,13 @@ pub enum Operation {
         director: Director,
         if_match: Option<Revision>,
     },
-    /// Drains it, or ends that; what else is known of it stays.
+    /// Drains or resumes a director.
     SetAdminState {
         director: Name,
         admin_state: AdminState,
         if_match: Option<Revision>,
     },
-    /// An operator gave the leadership to it. Who leads is Raft's affair: this is for the audit trail, and so that the request, when it is repeated,
-    /// is answered and not obeyed again.
+    /// Records a leadership transfer for the audit trail and for idempotent retries. Raft performs the transfer.
     TransferLeadership {
         to: Name,
     },
@@ -143,7 +136,7 @@ pub enum Operation {
         name: Name,
         if_match: Option<Revision>,
     },
-    /// A director's store says which one it is. Refused when another store claimed this id before.
+    /// Registers a director's store ID. Rejected if another store has claimed the director ID.
     ClaimDirector {
         id: DirectorId,
         store_id: String,
@@ -227,7 +220,8 @@ pub enum Operation {
         template: Template,
         if_match: Option<Revision>,
     },
-    /// Whatever it is, but failovers. What refers to it follows; identities, numbers, bindings and homes stay.
+    /// Renames any resource except a failover, and updates references to it. Identities, IDs, bindings and homes are
+    /// unchanged.
     Rename {
         key: ResourceKey,
         to: Name,
@@ -351,8 +345,7 @@ pub enum Operation {
         moves: Vec<HomeMove>,
         receipt: Option<Box<FailoverReceipt>>,
     },
-    /// The new home of these adapters says when it carried and announced them, and the director that decided when it knew
-    /// that this was committed.
+    /// Records when the new home began to serve and announced the adapters, and when the failover was committed.
     CompleteReceipt {
         failover: Name,
         director: Name,
@@ -365,21 +358,12 @@ pub enum Operation {
 }
 
 impl Command {
-    /// The newest first, with what a director must know for them.
-    pub const RULES: [(Vocabulary, u8); 7] = [
-        (Vocabulary::RULES_6, 6),
-        (Vocabulary::RULES_5, 5),
-        (Vocabulary::RESTS, 4),
-        (Vocabulary::RULES_3, 3),
-        (Vocabulary::RULES_2, 2),
-        (Vocabulary::RULES_1, 1),
-        (Vocabulary::FIRST_RELEASE, 0),
-    ];
-    pub const NEWEST_RULES: u8 = Self::RULES[0].1;
+    pub const RULES: [(Vocabulary, u8); 6] = super::compatibility::RULES;
+    pub const NEWEST_RULES: u8 = rules::NEWEST;
 }
 
-/// Than SANs of the first release.
-fn has_more(san: &SanSpec) -> bool {
+/// Whether the SAN uses addressing that 0.1 does not support.
+fn has_extended_addressing(san: &SanSpec) -> bool {
     let several = |it: &SanPort| matches!(it, SanPort::Iscsi(port) if port.portals.len() > 1);
     san.initiator_prefix.is_some() || san.uplinks.values().any(several)
 }
@@ -396,7 +380,7 @@ fn fixed(source: &WwnSource) -> Vec<Wwn> {
 }
 
 impl Operation {
-    /// Directors that know less cannot read it: it is proposed when all know as much.
+    /// The vocabulary that all directors need before this operation may be proposed.
     pub fn vocabulary(&self) -> Vocabulary {
         match self {
             Self::DeferRelease { .. }
@@ -411,24 +395,26 @@ impl Operation {
             | Self::NoteToken { .. }
             | Self::NoteRefusal { .. } => Vocabulary::ACCESS,
             Self::Rename { key, .. } | Self::Delete { key, .. } if key.kind == ResourceKind::User => Vocabulary::ACCESS,
-            Self::CreateSan(san) | Self::UpdateSan { san, .. } if has_more_chap(san) => Vocabulary::MORE_CHAP,
-            _ if self.vnic_settings().iter().any(|it| !it.allowed_macs.is_empty()) => Vocabulary::FURTHER_MACS,
-            _ if self.wwns().into_iter().any(|it| !it.is_of_first_release()) => Vocabulary::RESTS,
-            Self::Rest { .. } => Vocabulary::RESTS,
-            Self::CreateSan(san) | Self::UpdateSan { san, .. } if has_more(san) => Vocabulary::RESTS,
+            Self::CreateSan(san) | Self::UpdateSan { san, .. } if has_more_chap(san) => Vocabulary::EXTENDED_CHAP,
+            _ if self.vnic_settings().iter().any(|it| !it.allowed_macs.is_empty()) => Vocabulary::ALLOWED_MACS,
+            _ if self.wwns().into_iter().any(|it| !it.is_of_first_release()) => Vocabulary::SAN_ADDRESSING,
+            Self::Rest { .. } => Vocabulary::QUARANTINE_REPORTED,
+            Self::CreateSan(san) | Self::UpdateSan { san, .. } if has_extended_addressing(san) => {
+                Vocabulary::SAN_ADDRESSING
+            }
             Self::Outrun { .. } => Vocabulary::BRANCHES,
-            Self::SetTiming { .. } => Vocabulary::ONE_TIMING,
+            Self::SetTiming { .. } => Vocabulary::CLUSTER_TIMING,
             Self::ChangeHomes { receipt: Some(receipt), .. }
                 if matches!(receipt.cause, FailoverCause::SanLost { .. }) =>
             {
-                Vocabulary::RULES_3
+                Vocabulary::SAN_FAILOVER
             }
-            // Those before refuse it, and would have another state.
-            Self::Rename { key, .. } if key.kind == ResourceKind::Director => Vocabulary::RESTS,
+            // Lower levels can decode this operation but reject it, so their state would diverge.
+            Self::Rename { key, .. } if key.kind == ResourceKind::Director => Vocabulary::RENAME_DIRECTORS,
             Self::Rename { key, .. }
                 if matches!(key.kind, ResourceKind::Server | ResourceKind::Lan | ResourceKind::San) =>
             {
-                Vocabulary::ONE_TIMING
+                Vocabulary::CLUSTER_TIMING
             }
             Self::CorrectTime | Self::ForgetMachine { .. } | Self::Rename { .. } | Self::RenameAdapter { .. } => {
                 Vocabulary::TAKES_BACK
@@ -439,7 +425,7 @@ impl Operation {
             {
                 Vocabulary::TAKES_BACK
             }
-            _ => Vocabulary::FIRST_RELEASE,
+            _ => Vocabulary::RELEASE_0_1,
         }
     }
 

@@ -20,6 +20,7 @@ mod apply;
 mod audit;
 pub(crate) mod branch;
 mod command;
+pub mod compatibility;
 mod digest;
 mod draft;
 mod effects;
@@ -35,7 +36,6 @@ mod rejection;
 mod restored;
 mod stored_resource;
 mod time;
-mod vocabulary;
 
 use std::collections::BTreeMap;
 
@@ -46,11 +46,11 @@ use twinrail_proto::domain::{
 };
 
 pub use command::{Command, Operation, ProfileSpec, VhbaSpec, VnicSpec};
+pub use compatibility::{Vocabulary, rules};
 pub use invariants::Violation;
 pub use outcome::{Applied, Audience, Change, Effect, Event, Outcome};
 pub use record::{AuditEntry, Branch, Former, RequestId, Versioned};
 pub use rejection::{Rejection, RejectionKind, Unfitness};
-pub use vocabulary::Vocabulary;
 
 use index::Index;
 use record::Record;
@@ -84,12 +84,12 @@ impl State {
         self.record.cluster.as_ref().map(Name::as_str)
     }
 
-    /// When it was founded, which tells it from one of the same name that was founded anew.
+    /// The bootstrap time, which distinguishes clusters of the same name.
     pub fn founded_at(&self) -> Option<UnixMillis> {
         self.record.founded_at
     }
 
-    /// Of the last command that was accepted.
+    /// The revision of the last accepted command.
     pub fn revision(&self) -> Revision {
         self.record.revision
     }
@@ -99,20 +99,20 @@ impl State {
         self.record.last_at
     }
 
-    /// What every director can read for certain, also one that nobody has seen lately: it is in what they all have to read.
+    /// The vocabulary that the contents of this state prove all directors to have, including unreachable ones.
     pub fn vocabulary(&self) -> Vocabulary {
         if !self.record.awaited_servers.is_empty() {
             return Vocabulary::RELEASE_0_3;
         }
-        self.record.timing.map_or(Vocabulary::FIRST_RELEASE, |_| Vocabulary::ONE_TIMING)
+        self.record.timing.map_or(Vocabulary::RELEASE_0_1, |_| Vocabulary::CLUSTER_TIMING)
     }
 
-    /// What all machines go by; None: each by its configuration.
+    /// The cluster-wide timing. If `None`, each machine uses its configuration file.
     pub fn timing(&self) -> Option<Timing> {
         self.record.timing.map(|it| it.now)
     }
 
-    /// What they went by until lately: somebody who was away may still do. Much later than the end of the longest lease it is forgotten.
+    /// The previous timing, which a disconnected machine may still use. It expires long after the longest lease.
     pub fn former_timing(&self) -> Option<Timing> {
         let recent =
             self.record.timing.filter(|it| self.record.last_at < it.changed_at.saturating_add(HEED_FORMER_TIMING));
@@ -160,7 +160,7 @@ impl State {
         self.record.revoked_keys.contains(&key)
     }
 
-    /// The profiles bound to this server, also those that it is to let go; not those on their way to it.
+    /// The profiles bound to this server, including those being released but not those moving to it.
     pub fn profiles_on(&self, server: &Name) -> impl Iterator<Item = &Profile> {
         let occupants = self.index.occupants.get(server).into_iter().flatten();
         let profiles = occupants.filter_map(|name| self.record.profiles.get(name)).map(|versioned| &versioned.value);

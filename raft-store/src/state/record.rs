@@ -44,7 +44,7 @@ pub(super) type Table<T> = BTreeMap<Name, Versioned<T>>;
 #[serde(default)]
 pub(super) struct Record {
     pub cluster: Option<Name>,
-    /// Tells a cluster from one of the same name that was founded anew. None: it was founded by a build that did not write it down.
+    /// The bootstrap time, if recorded. It distinguishes clusters of the same name.
     pub founded_at: Option<UnixMillis>,
     /// Of the last command that was accepted.
     pub revision: Revision,
@@ -73,7 +73,8 @@ pub(super) struct Record {
     /// Released identities and when each may be used again.
     pub quarantined_macs: BTreeMap<MacAddress, UnixMillis>,
     pub quarantined_wwns: BTreeMap<Wwn, UnixMillis>,
-    /// Whose the resting ones were, as far as this director saw it. Nothing is decided by it but what a leader proposes.
+    /// The previous owners of quarantined identities, as far as this director recorded them. Used only for a leader's
+    /// proposals.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub former_macs: BTreeMap<MacAddress, Former>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -81,10 +82,10 @@ pub(super) struct Record {
     /// None: each machine goes by its configuration.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timing: Option<ClusterTiming>,
-    /// Every time that one store was made the cluster, the oldest first.
+    /// One entry for each recovery or restore, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub branches: Vec<Branch>,
-    /// By how much the revisions that servers are told are ahead of this cluster's.
+    /// The offset added to the revisions that are sent to servers.
     #[serde(skip_serializing_if = "is_zero")]
     pub told_ahead: u64,
     /// After a restore or recovery: the servers that have not reported their profiles yet.
@@ -94,7 +95,7 @@ pub(super) struct Record {
     pub audit: VecDeque<AuditEntry>,
 }
 
-/// What all machines go by, and what they went by before.
+/// The current and previous cluster-wide timing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct ClusterTiming {
@@ -111,7 +112,7 @@ pub struct Former {
     pub id: AdapterId,
     /// It was the adapter's WWNN, and not its WWPN.
     pub node: bool,
-    /// Of a vHBA, since the rules 3.
+    /// The vHBA's SAN: see `rules::QUARANTINE_RECORDS_SAN`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub san: Option<Name>,
 }

@@ -21,15 +21,15 @@ const TITLE: &[u8] = b"twinrail backup of cluster ";
 
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
-    #[error("it is not a backup of a Twinrail cluster")]
+    #[error("the file is not a backup of a Twinrail cluster")]
     NotOne,
-    #[error("it is damaged: {what}; take another one")]
+    #[error("the backup is damaged: {what}; use another backup")]
     Damaged { what: String },
-    #[error("it is of cluster '{found}', and the configuration names '{wanted}'")]
+    #[error("the backup belongs to cluster '{found}', but the configuration specifies '{wanted}'")]
     OtherCluster { found: String, wanted: String },
-    #[error("director {wanted} was not in the cluster when it was made: restore it on {listed}")]
+    #[error("director {wanted} was not in the cluster when the backup was taken; restore it on {listed}")]
     Unlisted { wanted: String, listed: String },
-    #[error("there is a cluster's state in {path} already: move that directory away first")]
+    #[error("{path} already contains cluster state; move that directory away first")]
     Occupied { path: String },
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -63,7 +63,7 @@ impl Backup {
     pub fn read(file: &[u8]) -> Result<Self, BackupError> {
         let title = file.iter().take(1_000).position(|&octet| octet == b'\n').filter(|_| file.starts_with(TITLE));
         if title.is_none() && (TITLE.starts_with(file) || file.starts_with(TITLE)) {
-            return Err(BackupError::Damaged { what: "it is empty, or ends in its first line".to_owned() });
+            return Err(BackupError::Damaged { what: "it is empty or its header is truncated".to_owned() });
         }
         let title = title.ok_or(BackupError::NotOne)?;
         let image = snapshot::decode_received(&file[title + 1..]).map_err(|error| match error {

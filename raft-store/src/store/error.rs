@@ -14,63 +14,70 @@ pub enum StoreError {
     #[error("cannot {operation} at {path}: {source}")]
     Io { operation: &'static str, path: PathBuf, source: io::Error },
 
-    #[error("the store in {path} is in use by another process: one directory serves one director")]
+    #[error("the store in {path} is in use by another process; stop that process, or use a different `data_dir`")]
     InUse { path: PathBuf },
 
-    #[error("the recovery of the store in {path} was cut short: run `twinrail cluster recover` again")]
+    #[error("recovery of the store in {path} was interrupted; run `twinrail cluster recover` again")]
     HalfRecovered { path: PathBuf },
 
-    #[error("director {director} is not in the list of directors that is in {path}: take the store of one that is")]
+    #[error("director {director} is not a cluster member according to the store in {path}; use the store of a member")]
     Unlisted { path: PathBuf, director: DirectorId },
 
-    #[error("there is no cluster's state in {path}")]
+    #[error("there is no cluster state in {path}")]
     Empty { path: PathBuf },
 
     #[error(
-        "the disk of {path} is full: {missing} octets more must be free before the store can be opened. Nothing was written, and nothing \
-         is lost: make room, and start again"
+        "cannot open the store in {path}: the disk is full. No data was changed or lost; free {missing} more bytes and \
+         restart"
     )]
     NoSpace { path: PathBuf, missing: u64 },
 
     /// Never repaired by itself: what is missing may have been acknowledged.
     #[error(
-        "the store in {path} is damaged: {what}. It is left as it is, because what it lost may have been acknowledged. \
-         The way back: remove this director from the cluster (`twinrail director remove`), move the directory {path} \
-         away, and join again under a new id as a new voter: `twinrail director add` with that id, start this director \
-         with that id and `join = true` in its configuration, and name its uplinks anew (`twinrail lan update --uplink`)"
+        "the store in {path} is damaged: {what}. It is not repaired automatically, because acknowledged changes may \
+         be missing. To recover, run `twinrail director remove`, move the directory {path} away, and join again under \
+         a new id as a new voter: run `twinrail director add`, start the director with that id and `join = true`, and \
+         set its uplinks again (`twinrail lan update --uplink`). See docs/how-to/recovery.md"
     )]
     Damaged { what: String, path: PathBuf },
 
     #[error(
-        "the store in {path} belongs to cluster '{found}', not to '{wanted}': is `cluster` right in the configuration? A director that is new needs another directory"
+        "the store in {path} belongs to cluster '{found}', not to '{wanted}'; check `cluster` in the configuration, or \
+         use an empty `data_dir` for a new director"
     )]
     OtherCluster { path: PathBuf, found: String, wanted: String },
 
     #[error(
-        "the store in {path} belongs to director {found}, not to director {wanted}: is `id` right in the configuration? A director that is new needs another directory"
+        "the store in {path} belongs to director {found}, not to director {wanted}; check `id` in the configuration, \
+         or use an empty `data_dir` for a new director"
     )]
     OtherDirector { path: PathBuf, found: DirectorId, wanted: DirectorId },
 
-    #[error("the store in {path} has format {found}, and this program knows formats up to {known}: use a newer one")]
+    #[error(
+        "the store in {path} has format {found}, but this version supports formats up to {known}; upgrade Twinrail"
+    )]
     NewerFormat { path: PathBuf, found: u8, known: u8 },
 
     #[error("cannot encode {what}: {source}")]
     Encode { what: &'static str, source: packed::EncodeError },
 
-    #[error("the command of log entry {revision} cannot be read: {source}; is this director's program too old?")]
+    #[error(
+        "cannot decode the command in log entry {revision}: {source}; if other directors run a newer version, upgrade \
+         this director"
+    )]
     Unreadable { revision: Revision, source: packed::DecodeError },
 
     #[error("a record of {length} bytes is longer than the limit of {limit}")]
     RecordTooLong { length: usize, limit: usize },
 
-    #[error("the snapshot that was received is unusable: {what}")]
+    #[error("the received snapshot is unusable: {what}")]
     BadSnapshot { what: String },
 
-    #[error("log entries {from}.. do not follow the last one; the next index is {next}")]
+    #[error("cannot append log entries at index {from}: the next index is {next}")]
     Gap { from: u64, next: u64 },
 
     /// After a failed write nobody knows what is on the disk: nothing more is written until the store is opened again.
-    #[error("the store takes no more writes since an earlier one failed: {first}")]
+    #[error("the store rejects writes because an earlier write failed: {first}")]
     Stopped { first: String },
 
     #[error("the store is closed")]

@@ -40,7 +40,7 @@ pub enum Notice {
 
 /// The revision that was asked for is forgotten.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("events after the asked revision are forgotten; the oldest that one can resume from is {oldest}")]
+#[error("the requested events have been compacted; the oldest revision to resume from is {oldest}")]
 pub struct Compacted {
     /// The smallest revision after which everything is known.
     pub oldest: Revision,

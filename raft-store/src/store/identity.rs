@@ -37,7 +37,7 @@ pub fn claim(disk: &dyn Disk, wanted: Identity) -> Result<Identity, StoreError> 
 fn format(disk: &dyn Disk, identity: Identity) -> Result<Identity, StoreError> {
     let used = !disk.range(&[], keys::END, 1)?.is_empty() || !disk.file_names()?.is_empty();
     if used {
-        let what = "it has contents, but the record that says whose it is is missing";
+        let what = "it contains data, but its identity record is missing";
         return Err(StoreError::damaged(disk.location(), what));
     }
     disk.commit(vec![record::put("the identity record", keys::IDENTITY, &identity)?])?;

@@ -71,7 +71,7 @@ impl LogStore {
         let mut failure = self.shared.failure.subscribe();
         async move {
             let first = failure.wait_for(Option::is_some).await.ok().and_then(|it| it.clone());
-            first.unwrap_or_else(|| "Raft has closed it".to_owned())
+            first.unwrap_or_else(|| "Raft closed the store".to_owned())
         }
     }
 
@@ -215,7 +215,7 @@ impl LogReader {
         if count as u64 == range.end - range.start {
             return Ok(());
         }
-        let what = format!("of the log entries {}..{} only {count} are there", range.start, range.end);
+        let what = format!("only {count} of the log entries {}..{} are present", range.start, range.end);
         Err(StoreError::damaged(self.shared.disk.location(), what))
     }
 }

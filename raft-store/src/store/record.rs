@@ -41,7 +41,7 @@ pub fn seal<T: Serialize>(what: &'static str, place: &[u8], value: &T) -> Result
 /// Checks and decodes what [`seal`] made for `place`. `path` is only for the error's text.
 pub fn unseal<T: DeserializeOwned>(what: &str, place: &[u8], framed: &[u8], path: &Path) -> Result<T, StoreError> {
     packed::decode(open(what, place, framed, path)?)
-        .map_err(|error| StoreError::damaged(path, format!("{what}: it cannot be decoded: {error}")))
+        .map_err(|error| StoreError::damaged(path, format!("cannot decode {what}: {error}")))
 }
 
 /// The change that keeps `value` under `key`.
@@ -58,14 +58,14 @@ pub fn get<T: DeserializeOwned>(disk: &dyn Disk, what: &str, key: &[u8]) -> Resu
 pub fn open<'a>(what: &str, place: &[u8], framed: &'a [u8], path: &Path) -> Result<&'a [u8], StoreError> {
     let damaged = |flaw: String| Err(StoreError::damaged(path, format!("{what}: {flaw}")));
     let Some((header, payload)) = framed.split_at_checked(HEADER_BYTES) else {
-        return damaged(format!("{} bytes are too few for a record", framed.len()));
+        return damaged(format!("the record is truncated to {} bytes", framed.len()));
     };
     let version = header[0];
     let length_bytes: [u8; 4] = header[1..5].try_into().expect("four of nine bytes");
     let crc = u32::from_le_bytes(header[5..9].try_into().expect("four of nine bytes"));
     let length = u32::from_le_bytes(length_bytes) as usize;
     if length != payload.len() {
-        return damaged(format!("it says {length} bytes and has {}", payload.len()));
+        return damaged(format!("its header declares {length} bytes, but {} are present", payload.len()));
     }
     if checksum(version, length_bytes, place, payload) != crc {
         return damaged("its checksum does not match".to_owned());

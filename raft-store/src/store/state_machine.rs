@@ -175,7 +175,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         let install = move || {
             let image = snapshot::decode_received(&snapshot)?;
             if image.meta != meta {
-                let what = format!("it says {} and contains {}", meta, image.meta);
+                let what = format!("its metadata ({}) does not match its contents ({})", meta, image.meta);
                 return Err(StoreError::BadSnapshot { what });
             }
             snapshots.keep_received(&meta, &snapshot)?;
@@ -223,7 +223,7 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
             if !std::mem::replace(&mut told, true) {
                 tracing::warn!(
                     octets = snapshot.len(),
-                    "the log is not shortened: the disk has no room for a snapshot. Make room"
+                    "cannot compact the Raft log: no disk space for a snapshot; free some space"
                 );
             }
             tokio::time::sleep(ROOM_AGAIN).await;

@@ -127,7 +127,7 @@ struct Plan {
 impl Plan {
     fn read(path: &Path) -> Result<Option<Self>, StoreError> {
         let framed = durable::read_file(&path.join(FRESH).join(PLAN))?;
-        framed.map(|framed| record::unseal("the plan of its recovery", PLAN.as_bytes(), &framed, path)).transpose()
+        framed.map(|framed| record::unseal("the recovery plan", PLAN.as_bytes(), &framed, path)).transpose()
     }
 
     /// Each step may have been done already.
@@ -196,7 +196,7 @@ fn lay_out(path: &Path, revision: Revision, store: &Fresh<'_>) -> Result<Plan, S
     let mut names = (1..).map(|number| format!("before-recovery-{number}"));
     let keep_as = names.find(|name| !path.join(name).exists()).expect("there is always another number");
     let plan = Plan { revision, keep_as };
-    durable::replace_file(&fresh, PLAN, &record::seal("the plan of a recovery", PLAN.as_bytes(), &plan)?)?;
+    durable::replace_file(&fresh, PLAN, &record::seal("the recovery plan", PLAN.as_bytes(), &plan)?)?;
     Ok(plan)
 }
 
@@ -257,6 +257,6 @@ fn read(disk: Arc<dyn Disk>) -> Result<(Machine, u64), StoreError> {
 
 /// Durable when it returns.
 fn move_part(from: &Path, to: &Path) -> Result<(), StoreError> {
-    fs::rename(from, to).map_err(durable::io_error("move a part of the store to", to))?;
+    fs::rename(from, to).map_err(durable::io_error("move store files into place", to))?;
     [to, from].into_iter().filter_map(Path::parent).try_for_each(durable::sync_directory)
 }

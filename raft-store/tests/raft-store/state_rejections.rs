@@ -38,7 +38,7 @@ const VALUES: &[Case] = &[
     case!("", "qos bad min=2 max=1" => InvalidArgument, "INVALID_VALUE", Some("qos_policy.min_mbps"), None, "above"),
     case!("", "server bad max=0" => InvalidArgument, "INVALID_VALUE", Some("server.max_adapters"), None, "1 to 256"),
     case!("", "server bad a=10.9.0.1 b=255.255.255.255" => InvalidArgument, "INVALID_VALUE", Some("server.rails.b"), None,
-        "not a machine's address"),
+        "not a unicast host address"),
     case!("", "director bad id=9 api=host:0" => InvalidArgument, "INVALID_VALUE", Some("director.api_address"), None,
         "host:port"),
     case!("", "director bad id=9 api=:7400" => InvalidArgument, "INVALID_VALUE", Some("director.api_address"), None, "host:port"),
@@ -50,11 +50,11 @@ const VALUES: &[Case] = &[
         Some("lans/nowhere"), "no LAN 'nowhere'"),
     case!(WEB, "bind web-1 s9" => NotFound, "RESOURCE_NOT_FOUND", Some("server"), Some("servers/s9"), "no server 's9'"),
     case!(BOUND, "release web-1 s9" => NotFound, "RESOURCE_NOT_FOUND", Some("server"), Some("servers/s9"), "no server 's9'"),
-    case!("", "lan prod" => AlreadyExists, "RESOURCE_EXISTS", None, Some("lans/prod"), "exists already"),
+    case!("", "lan prod" => AlreadyExists, "RESOURCE_EXISTS", None, Some("lans/prod"), "already exists"),
     case!("", "update-lan prod etag=1" => Aborted, "STALE_ETAG", Some("etag"), Some("lans/prod"), "revision 6"),
     case!(WEB, "delete pools/macs" => FailedPrecondition, "RESOURCE_IN_USE", None, Some("pools/macs"), "and 3 more"),
     case!("timing 20 4 200 4000", "timing-after 20 4 200 5000 30 4 200 4000" => Aborted, "TIMING_CHANGED",
-        Some("cluster.timing"), None, "changed meanwhile"),
+        Some("cluster.timing"), None, "modified concurrently"),
     case!("", "delete failovers/f-1" => InvalidArgument, "NOT_DELETABLE", None, Some("failovers/f-1"), "a record"),
     case!("", "director d9 id=1 a=10.9.0.1 b=10.9.0.2" => AlreadyExists, "DIRECTOR_ID_TAKEN", Some("director.id"),
         Some("directors/d1"), "belongs to director 'd1'"),
@@ -103,9 +103,9 @@ const IDENTITIES: &[Case] = &[
     case!(WEB, "update-pool macs mac=02:00:00:00:00:02-02:00:00:00:00:08" => FailedPrecondition, "POOL_RANGE_IN_USE",
         Some("pool.ranges"), Some("pools/macs"), "02:00:00:00:00:01"),
     case!(WEB, "vnic web-1/eth0 prod,macs" => AlreadyExists, "ADAPTER_EXISTS", Some("vnic"),
-        Some("profiles/web-1/vnics/eth0"), "exists already"),
+        Some("profiles/web-1/vnics/eth0"), "already exists"),
     case!(WEB, "profile p template=web vnic:eth1=prod,macs" => AlreadyExists, "ADAPTER_EXISTS", Some("profile.vnics[eth1]"),
-        Some("profiles/p/vnics/eth1"), "exists already"),
+        Some("profiles/p/vnics/eth1"), "already exists"),
     case!(WEB, "delete-vnic web-1/eth9" => NotFound, "ADAPTER_NOT_FOUND", None, Some("profiles/web-1/vnics/eth9"), "eth9"),
     case!(WEB, "delete-vhba web-1/eth0" => NotFound, "ADAPTER_NOT_FOUND", None, Some("profiles/web-1/vhbas/eth0"), "eth0"),
     case!(WEB, "update-vnic web-1/eth0 dev,macs" => FailedPrecondition, "RULED_BY_TEMPLATE", None,
@@ -127,7 +127,7 @@ const BINDINGS: &[Case] = &[
     case!(BOUND, "release web-1 s1" => InvalidArgument, "SAME_SERVER", Some("server"), Some("profiles/web-1"), "'s1'"),
     case!(WEB, "bind web-1 s3" => FailedPrecondition, "SERVER_IS_SPARE", Some("server"), Some("servers/s3"), "a spare"),
     case!("profile p template=web vnic:own=prod,macs", "bind p s2" => ResourceExhausted, "SERVER_FULL", Some("server"),
-        Some("servers/s2"), "3 adapters, its limit is 2"),
+        Some("servers/s2"), "3 adapters, but its limit is 2"),
     case!("profile p template=web vnic:own=prod,macs\nbind p s1", "release p s2" => ResourceExhausted, "SERVER_FULL",
         Some("server"), Some("servers/s2"), "3 adapters"),
     case!(RELEASING, "update-server s2 max=1" => ResourceExhausted, "SERVER_FULL", Some("server"), Some("servers/s2"), "its limit is 1"),
@@ -146,7 +146,7 @@ const BINDINGS: &[Case] = &[
     case!(BOUND, "homes #99=d1" => NotFound, "ADAPTER_GONE", None, None, "99"),
     case!(BOUND, "homes web-1/eth0=d2 web-1/eth0=d2" => InvalidArgument, "ADAPTER_NAMED_TWICE", None, None, "twice"),
     case!("profile p vnic:a=prod,macs\nprofile q vnic:b=prod,macs", "bind p s1 #2=d1" => InvalidArgument,
-        "FOREIGN_ADAPTER", None, Some("profiles/q/vnics/b"), "not of profile 'p'"),
+        "FOREIGN_ADAPTER", None, Some("profiles/q/vnics/b"), "not in profile 'p'"),
     case!(WEB, "homes web-1/eth0=d1" => FailedPrecondition, "HOME_WITHOUT_SERVER", None, Some("profiles/web-1/vnics/eth0"), "no server"),
     case!(BOUND, "homes web-1/eth0=d4" => FailedPrecondition, "DIRECTOR_UNFIT", None, Some("directors/d4"), "a witness"),
     case!(BOUND, "homes web-1/eth1=d3" => FailedPrecondition, "DIRECTOR_UNFIT", None, Some("directors/d3"), "lans/dev"),
@@ -201,8 +201,8 @@ fn a_disk_of_a_file_san_may_only_grow() {
         cluster.apply(&command).map(drop).map_err(|it| it.to_string())
     };
     assert_eq!((tell("san", 1 << 20, 4096), tell("update-san", 2 << 20, 4096)), (Ok(()), Ok(())));
-    assert!(tell("update-san", 4 << 20, 512).unwrap_err().contains("name it again, as block=4096"));
-    assert!(tell("update-san", 1 << 20, 4096).unwrap_err().contains("has 2097152 octets and cannot shrink"));
+    assert!(tell("update-san", 4 << 20, 512).unwrap_err().contains("specify block=4096"));
+    assert!(tell("update-san", 1 << 20, 4096).unwrap_err().contains("has 2097152 bytes and cannot shrink"));
 }
 
 #[test]

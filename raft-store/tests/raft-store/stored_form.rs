@@ -54,14 +54,14 @@ fn names_that_an_older_director_cannot_read_wait_for_its_upgrade() {
         let ranges = PoolRanges::Wwn(vec![(wwn, wwn)]);
         Operation::CreatePool(Pool { name, ranges, quarantine_seconds: 0 }).vocabulary()
     };
-    assert_eq!(needed("50:01:43:80:00:00:00:01"), Vocabulary::FIRST_RELEASE);
-    assert_eq!(needed("c0:03:ff:00:00:00:00:01"), Vocabulary::RESTS);
+    assert_eq!(needed("50:01:43:80:00:00:00:01"), Vocabulary::RELEASE_0_1);
+    assert_eq!(needed("c0:03:ff:00:00:00:00:01"), Vocabulary::SAN_ADDRESSING);
 }
 
 #[test]
 fn further_macs_wait_for_the_upgrade_of_all_directors_and_are_stored() {
     let name: Name = "web".parse().unwrap();
-    for (allowed, needed) in [(&[][..], Vocabulary::FIRST_RELEASE), (&["any"], Vocabulary::FURTHER_MACS)] {
+    for (allowed, needed) in [(&[][..], Vocabulary::RELEASE_0_1), (&["any"], Vocabulary::ALLOWED_MACS)] {
         let settings =
             VnicSettings { allowed_macs: AllowedMacs::parse(allowed).unwrap(), ..VnicSettings::on(name.clone()) };
         let spec = VnicSpec { settings, mac: MacSource::Pool(name.clone()) };
@@ -78,7 +78,7 @@ fn mutual_chap_and_chap_of_a_vhba_wait_for_the_upgrade_of_all_directors_and_are_
     let mutual = SanSpec { target_chap: Some(chap.clone()), ..plain.clone() };
     let own = SanSpec { vhba_chap: [("5001438000000001".parse().unwrap(), chap)].into(), ..plain.clone() };
     for (san, needed) in
-        [(plain, Vocabulary::FIRST_RELEASE), (mutual, Vocabulary::MORE_CHAP), (own, Vocabulary::MORE_CHAP)]
+        [(plain, Vocabulary::RELEASE_0_1), (mutual, Vocabulary::EXTENDED_CHAP), (own, Vocabulary::EXTENDED_CHAP)]
     {
         let create = Operation::CreateSan(san);
         assert_eq!(create.vocabulary(), needed);

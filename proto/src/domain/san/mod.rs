@@ -100,19 +100,17 @@ pub struct SanDisk {
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SanError {
-    #[error(
-        "{0:?} is not a port of a SAN; write iscsi://ADDRESS/TARGET-NAME, with more addresses after commas, or file:/FOLDER"
-    )]
+    #[error("{0:?} is not a valid SAN port; expected iscsi://ADDRESS[,ADDRESS...]/TARGET-NAME or file:/DIRECTORY")]
     Port(String),
-    #[error("a port has no user and no secret; give them by --chap-user and --chap-secret-file")]
+    #[error("a SAN port must not contain credentials; use --chap-user and --chap-secret-file")]
     PortWithSecret,
-    #[error("the host name {name:?} has no address: {reason}")]
+    #[error("cannot resolve host name {name:?}: {reason}")]
     HostName { name: String, reason: String },
     #[error("LUN {0} is out of range; 0 to 16383 are allowed (SAM-5, 4.7.7.5)")]
     Lun(u32),
-    #[error("{0} LUNs; at most {MAX_LUNS} are allowed")]
+    #[error("too many LUNs ({0}); at most {MAX_LUNS} are allowed")]
     ManyLuns(usize),
-    #[error("LUN {0} is to boot from, and the mask hides it; add it to the mask")]
+    #[error("boot LUN {0} is hidden by the LUN mask; add it to the mask")]
     BootHidden(LunNumber),
 }
 

@@ -66,11 +66,13 @@ impl TryFrom<SanSpec> for San {
             match port {
                 SanPort::Iscsi(port) => ports.insert(director, port),
                 SanPort::File { .. } if directors > 1 => {
-                    let why = "a SAN of files is not shared: only one director reaches it, and its vHBAs do not survive that director";
+                    let why = "a file SAN can have only one uplink: its files are not shared between directors, so its vHBAs \
+                         cannot fail over";
                     return Err(wrong("uplinks", why));
                 }
                 SanPort::File { .. } if login != IscsiLogin::default() => {
-                    let why = "a SAN of files cannot have CHAP, digests or names of initiators: they are for iSCSI";
+                    let why = "a file SAN cannot have CHAP, digests or an initiator prefix; these settings apply only to \
+                         iSCSI";
                     return Err(wrong("chap", why));
                 }
                 SanPort::File { folder } => {
@@ -83,7 +85,7 @@ impl TryFrom<SanSpec> for San {
         } else if files == SanFiles::default() {
             SanKind::Iscsi { ports, login }
         } else {
-            return Err(wrong("disks", "only a SAN of files can have disks and masks; an array has its own"));
+            return Err(wrong("disks", "only a file SAN can have disks and masks; configure iSCSI LUNs on the array"));
         };
         Ok(Self { name, fence, kind })
     }
@@ -140,32 +142,41 @@ impl SanSpec {
     fn check_chap(&self) -> Result<(), SanProblem> {
         if self.vhba_chap.len() > MAX_CHAP_WWPNS {
             let count = self.vhba_chap.len();
-            return Err(wrong("vhba_chap", format!("{count} WWPNs; at most {MAX_CHAP_WWPNS} are allowed")));
+            return Err(wrong("vhba_chap", format!("too many WWPNs ({count}); at most {MAX_CHAP_WWPNS} are allowed")));
         }
         self.chap.iter().try_for_each(|it| it.check("chap"))?;
         self.vhba_chap.iter().try_for_each(|(wwpn, it)| it.check(&format!("vhba_chap[{wwpn}]")))?;
         let Some(target) = &self.target_chap else { return Ok(()) };
         target.check("target_chap")?;
         if self.chap.is_none() {
-            return Err(wrong("target_chap", "an array proves itself only to initiators that do: set a CHAP user too"));
+            return Err(wrong("target_chap", "mutual CHAP requires initiator CHAP; set a CHAP user too"));
         }
         if self.chap.iter().chain(self.vhba_chap.values()).any(|it| it.secret == target.secret) {
-            return Err(wrong("target_chap.secret", "it must differ from the initiators' secrets (RFC 7143, 9.2.1)"));
+            return Err(wrong(
+                "target_chap.secret",
+                "the target secret must differ from all initiator secrets (RFC 7143, 9.2.1)",
+            ));
         }
         Ok(())
     }
 
     fn check_disks(&self) -> Result<(), SanProblem> {
         if self.disks.len() > MAX_SAN_DISKS {
-            return Err(wrong("disks", format!("{} disks; at most {MAX_SAN_DISKS} are allowed", self.disks.len())));
+            return Err(wrong(
+                "disks",
+                format!("too many disks ({}); at most {MAX_SAN_DISKS} are allowed", self.disks.len()),
+            ));
         }
         for (name, SanDisk { octets, block_length }) in &self.disks {
             let field = format!("disks[{name}]");
             if ![512, 4096].contains(block_length) {
-                return Err(wrong(field, format!("blocks of {block_length} octets; 512 and 4096 are possible")));
+                return Err(wrong(field, format!("unsupported block size {block_length}; use 512 or 4096 bytes")));
             }
             if *octets == 0 || !octets.is_multiple_of(u64::from(*block_length)) {
-                return Err(wrong(field, format!("{octets} octets are not one or more blocks of {block_length}")));
+                return Err(wrong(
+                    field,
+                    format!("the size ({octets} bytes) must be a positive multiple of the block size ({block_length})"),
+                ));
             }
         }
         Ok(())
@@ -174,7 +185,7 @@ impl SanSpec {
     fn check_masks(&self) -> Result<(), SanProblem> {
         if self.masks.len() > MAX_MASKED_WWPNS {
             let count = self.masks.len();
-            return Err(wrong("masks", format!("{count} WWPNs; at most {MAX_MASKED_WWPNS} are allowed")));
+            return Err(wrong("masks", format!("too many WWPNs ({count}); at most {MAX_MASKED_WWPNS} are allowed")));
         }
         for (wwpn, luns) in &self.masks {
             let field = format!("masks[{wwpn}]");
@@ -182,7 +193,10 @@ impl SanSpec {
                 return Err(wrong(field, SanError::ManyLuns(luns.len())));
             }
             if let Some((lun, disk)) = luns.iter().find(|(_, disk)| !self.disks.contains_key(*disk)) {
-                return Err(wrong(field, format!("LUN {lun} is disk '{disk}', which does not exist; add it to disks")));
+                return Err(wrong(
+                    field,
+                    format!("LUN {lun} refers to disk '{disk}', which does not exist; add it to disks"),
+                ));
             }
         }
         Ok(())
@@ -195,7 +209,8 @@ fn check_prefix(prefix: &str) -> Result<(), SanProblem> {
     let good = prefix.starts_with("iqn.") && prefix.chars().all(allowed) && !prefix.ends_with(':');
     if !good || prefix.len() > MAX_ISCSI_NAME - PREFIXED {
         let problem = format!(
-            "{prefix:?} cannot begin a name; write it as iqn.2026-11.net.example, in small letters and with at most {} characters",
+            "{prefix:?} is not a valid initiator prefix; expected a lower-case IQN of at most {} characters, such as \
+             iqn.2026-11.net.example",
             MAX_ISCSI_NAME - PREFIXED
         );
         return Err(wrong("initiator_prefix", problem));
@@ -210,11 +225,11 @@ fn wrong(field: impl Into<String>, problem: impl fmt::Display) -> SanProblem {
 impl ChapSecret {
     fn check(&self, field: &str) -> Result<(), SanProblem> {
         if self.user.is_empty() || self.user.len() > MAX_CHAP_USER {
-            return Err(wrong(format!("{field}.user"), format!("1 to {MAX_CHAP_USER} octets are needed")));
+            return Err(wrong(format!("{field}.user"), format!("must be 1 to {MAX_CHAP_USER} bytes long")));
         }
         if !CHAP_SECRET.contains(&self.secret.len()) {
             let (least, most) = (CHAP_SECRET.start(), CHAP_SECRET.end());
-            let problem = format!("{least} to {most} octets are needed (RFC 7143, 12.1.3)");
+            let problem = format!("must be {least} to {most} bytes long (RFC 7143, 12.1.3)");
             return Err(wrong(format!("{field}.secret"), problem));
         }
         Ok(())

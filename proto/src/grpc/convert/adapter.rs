@@ -140,7 +140,7 @@ fn read_mac_source(source: Option<v1::vnic::MacSource>, at: &Path<'_>, problems:
             problems.check(&at.field("fixed_mac"), mac.parse()).map(MacSource::Fixed)
         }
         None => {
-            problems.add(&at.field("mac_pool"), "say where the MAC comes from: mac_pool or fixed_mac");
+            problems.add(&at.field("mac_pool"), "either mac_pool or fixed_mac is required");
             None
         }
     }
@@ -162,7 +162,7 @@ pub fn read_wwn_source(
             Some(WwnSource::Fixed { wwpn: wwpn?, wwnn: wwnn? })
         }
         None => {
-            problems.add(&at.field("wwn_pool"), "say where the world-wide names come from: wwn_pool or fixed_wwns");
+            problems.add(&at.field("wwn_pool"), "either wwn_pool or fixed_wwns is required");
             None
         }
     }

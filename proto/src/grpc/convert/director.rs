@@ -71,7 +71,7 @@ pub fn write_admin_state(state: AdminState) -> v1::AdminState {
 
 fn read_id(id: u64, at: &Path<'_>, problems: &mut Problems) -> Option<DirectorId> {
     let id = (id != 0).then_some(DirectorId(id));
-    problems.check(at, id.ok_or("a director needs an id, a number from 1 that no other director has or had"))
+    problems.check(at, id.ok_or("a director ID is required; use a positive number that no director has used before"))
 }
 
 fn read_role(role: i32, at: &Path<'_>, problems: &mut Problems) -> Option<DirectorRole> {
@@ -80,7 +80,7 @@ fn read_role(role: i32, at: &Path<'_>, problems: &mut Problems) -> Option<Direct
         Ok(v1::DirectorRole::Spare) => Some(DirectorRole::Spare),
         Ok(v1::DirectorRole::Witness) => Some(DirectorRole::Witness),
         Ok(v1::DirectorRole::Unspecified) | Err(_) => {
-            problems.add(at, "say which: DIRECTOR_ROLE_ACTIVE, DIRECTOR_ROLE_SPARE or DIRECTOR_ROLE_WITNESS");
+            problems.add(at, "must be DIRECTOR_ROLE_ACTIVE, DIRECTOR_ROLE_SPARE or DIRECTOR_ROLE_WITNESS");
             None
         }
     }
@@ -91,13 +91,13 @@ fn read_admin_state(state: i32, at: &Path<'_>, problems: &mut Problems) -> Optio
         Ok(v1::AdminState::Unspecified | v1::AdminState::Enabled) => Some(AdminState::Enabled),
         Ok(v1::AdminState::Drained) => Some(AdminState::Drained),
         Err(_) => {
-            problems.add(at, format!("{state} is not an admin state; ADMIN_STATE_ENABLED or ADMIN_STATE_DRAINED"));
+            problems.add(at, format!("{state} is not an admin state; use ADMIN_STATE_ENABLED or ADMIN_STATE_DRAINED"));
             None
         }
     }
 }
 
 fn read_api_address(address: &str, at: &Path<'_>, problems: &mut Problems) -> Option<String> {
-    let wrong = || format!("expected host or host:port, as 192.0.2.1:7400 or [2001:db8::1]:7400, got {address:?}");
+    let wrong = || format!("expected host or host:port, such as 192.0.2.1:7400 or [2001:db8::1]:7400, got {address:?}");
     problems.check(at, api_address::with_port(address).ok_or_else(wrong))
 }

@@ -37,7 +37,8 @@ pub fn parse_reference(kind: ResourceKind, text: &str, at: &Path<'_>, problems: 
         Some(name) => parse_name(name, at, problems),
         None => {
             let got = if text.is_empty() { "nothing".to_owned() } else { format!("{text:?}") };
-            problems.add(at, format!("expected the name of a {}, as \"{collection}/…\", got {got}", kind.noun()));
+            problems
+                .add(at, format!("expected the name of a {} in the form \"{collection}/…\", got {got}", kind.noun()));
             None
         }
     }

@@ -48,7 +48,7 @@ pub(super) fn read_uplinks<P>(
             continue;
         };
         if uplinks.contains_key(&director) {
-            problems.add(&at.field("director"), format!("director {director} has an uplink further up already"));
+            problems.add(&at.field("director"), format!("duplicate uplink for director {director}"));
         }
         uplinks.insert(director, port);
     }
@@ -60,7 +60,9 @@ pub(super) fn read_uplinks<P>(
 fn device(port: String) -> Result<String, String> {
     let bad = |c: char| c == '/' || c == ':' || c.is_whitespace() || c.is_control();
     if port.is_empty() || port.len() > MAX_DEVICE || port.contains(bad) || port == "." || port == ".." {
-        return Err(format!("{port:?} is not a network device; 1 to {MAX_DEVICE} characters, no blank, ':' or '/'"));
+        return Err(format!(
+            "{port:?} is not a network device name; use 1 to {MAX_DEVICE} characters without spaces, ':' or '/'"
+        ));
     }
     Ok(port)
 }

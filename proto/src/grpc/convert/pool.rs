@@ -58,7 +58,7 @@ fn read_ranges(ranges: Option<v1::pool::Ranges>, at: &Path<'_>, problems: &mut P
             read_ends(ends, &at.field("wwn"), problems).map(PoolRanges::Wwn)
         }
         None => {
-            problems.add(&at.field("mac"), "a pool needs ranges, of MACs (mac) or of world-wide names (wwn)");
+            problems.add(&at.field("mac"), "a pool needs either MAC ranges (mac) or WWN ranges (wwn)");
             None
         }
     }

@@ -29,12 +29,12 @@ pub fn read_qos_policy(
     let v1::QosPolicy { name: _, min_mbps, max_mbps, burst_kib, priority, etag: _, create_time: _, update_time: _ } =
         message;
     if max_mbps != 0 && min_mbps > max_mbps {
-        problems.add(&at.field("min_mbps"), format!("{min_mbps} is guaranteed but only {max_mbps} allowed (max_mbps)"));
+        problems.add(&at.field("min_mbps"), format!("min_mbps ({min_mbps}) must not exceed max_mbps ({max_mbps})"));
     }
     let priority = u8::try_from(priority)
         .ok()
         .filter(|priority| *priority <= MAX_PRIORITY)
-        .ok_or_else(|| format!("{priority} is not a priority code point; 0 to {MAX_PRIORITY}"));
+        .ok_or_else(|| format!("priority {priority} is out of range; it must be 0 to {MAX_PRIORITY}"));
     let priority = problems.check(&at.field("priority"), priority);
     Some(QosPolicy { name, min_mbps, max_mbps, burst_kib, priority: priority? })
 }

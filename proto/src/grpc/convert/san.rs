@@ -113,7 +113,7 @@ fn read_vhba_chap(
     for (wwpn, chap) in messages {
         let wwpn: Wwn = problems.check(at, wwpn.parse())?;
         if all.insert(wwpn, read_chap(chap)).is_some() {
-            problems.add(at, format!("{wwpn} is there twice, in different notations"));
+            problems.add(at, format!("{wwpn} is listed twice, in different notations"));
         }
     }
     Some(all)
@@ -124,7 +124,7 @@ fn read_fence(fence: i32, at: &Path<'_>, problems: &mut Problems) -> Option<SanF
         Ok(v1::SanFence::Unspecified | v1::SanFence::LunReset) => Some(SanFence::LunReset),
         Ok(v1::SanFence::Login) => Some(SanFence::Login),
         Err(_) => {
-            problems.add(at, "say which: SAN_FENCE_LUN_RESET or SAN_FENCE_LOGIN");
+            problems.add(at, "must be SAN_FENCE_LUN_RESET or SAN_FENCE_LOGIN");
             None
         }
     }
@@ -144,7 +144,7 @@ fn read_masks(messages: Vec<v1::LunMask>, at: &Path<'_>, problems: &mut Problems
         let disk = parse_name(&disk, &at.field("disk"), problems);
         let (wwpn, lun, disk) = (wwpn?, lun?, disk?);
         if masks.entry(wwpn).or_default().insert(lun, disk).is_some() {
-            problems.add(&at, format!("{wwpn} has LUN {lun} further up already"));
+            problems.add(&at, format!("duplicate mask entry for LUN {lun} of {wwpn}"));
         }
     }
     Some(masks)

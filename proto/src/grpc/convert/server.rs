@@ -69,7 +69,7 @@ pub fn read_rail_addresses(
     let b = read_address(&b, &at.field("b"), problems);
     let (a, b) = (a?, b?);
     if a == b {
-        problems.add(&at.field("b"), format!("{b} is the address on rail A already; the rails are separate networks"));
+        problems.add(&at.field("b"), format!("{b} is already used on rail A; each rail needs a different address"));
     }
     Some(RailAddresses { a, b })
 }
@@ -78,7 +78,7 @@ fn read_address(text: &str, at: &Path<'_>, problems: &mut Problems) -> Option<Ip
     let address = text.parse::<IpAddr>().map_err(|_| format!("{text:?} is not an IP address"));
     let address = problems.check(at, address)?;
     if address.is_unspecified() || address.is_multicast() {
-        problems.add(at, format!("{address} is not the address of one machine"));
+        problems.add(at, format!("{address} is not a unicast host address"));
     }
     Some(address)
 }
@@ -86,7 +86,10 @@ fn read_address(text: &str, at: &Path<'_>, problems: &mut Problems) -> Option<Ip
 fn read_machine_id(text: String, at: &Path<'_>, problems: &mut Problems) -> Option<Option<String>> {
     let printable = text.bytes().all(|byte| byte.is_ascii_graphic());
     if text.len() > MAX_MACHINE_ID || !printable {
-        problems.add(at, format!("a machine id has at most {MAX_MACHINE_ID} printable ASCII characters and no blank"));
+        problems.add(
+            at,
+            format!("a machine ID must be at most {MAX_MACHINE_ID} printable ASCII characters without spaces"),
+        );
         return None;
     }
     Some(Some(text).filter(|text| !text.is_empty()))
@@ -95,7 +98,7 @@ fn read_machine_id(text: String, at: &Path<'_>, problems: &mut Problems) -> Opti
 fn read_max_adapters(number: u32, at: &Path<'_>, problems: &mut Problems) -> Option<u32> {
     let most = MAX_ADAPTERS_PER_SERVER as u32;
     if number > most {
-        problems.add(at, format!("{number} adapters; a server can have {most} at most"));
+        problems.add(at, format!("{number} is out of range; a server can have at most {most} adapters"));
         return None;
     }
     Some(if number == 0 { most } else { number })

@@ -23,8 +23,9 @@ pub fn parse_etag(text: &str, at: &Path<'_>, problems: &mut Problems) -> Option<
     if text.is_empty() {
         return Some(None);
     }
-    let number =
-        text.parse::<u64>().map_err(|_| format!("{text:?} is not an etag of this cluster; send what a read gave"));
+    let number = text
+        .parse::<u64>()
+        .map_err(|_| format!("{text:?} is not a valid etag; use the etag returned when you read the resource"));
     problems.check(at, number).map(|number| Some(Revision(number)))
 }
 

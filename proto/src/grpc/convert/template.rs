@@ -38,7 +38,7 @@ fn read_mode(mode: i32, at: &Path<'_>, problems: &mut Problems) -> Option<Templa
         Ok(v1::TemplateMode::Initial) => Some(TemplateMode::Initial),
         Ok(v1::TemplateMode::Updating) => Some(TemplateMode::Updating),
         Ok(v1::TemplateMode::Unspecified) | Err(_) => {
-            problems.add(at, "say which: TEMPLATE_MODE_INITIAL (copied once) or TEMPLATE_MODE_UPDATING");
+            problems.add(at, "must be TEMPLATE_MODE_INITIAL (copied once) or TEMPLATE_MODE_UPDATING");
             None
         }
     }

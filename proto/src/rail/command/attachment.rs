@@ -104,10 +104,10 @@ impl Credits {
 
     fn parse_with(fields: &mut Reader<'_>) -> Result<(Self, u32), CommandError> {
         let commands = fields.u32("the credit in commands")?;
-        let number = fields.u32("reserved octets")?;
-        let octets = fields.u64("the credit in octets")?;
+        let number = fields.u32("the reserved field")?;
+        let octets = fields.u64("the credit in bytes")?;
         at_least("the credit in commands", commands.into(), Self::LEAST.commands.into())?;
-        at_least("the credit in octets", octets, Self::LEAST.octets)?;
+        at_least("the credit in bytes", octets, Self::LEAST.octets)?;
         Ok((Self { commands, octets }, number))
     }
 }

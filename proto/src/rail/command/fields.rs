@@ -57,7 +57,7 @@ impl<'a> Reader<'a> {
 
     /// Octets that have no meaning in this version.
     pub fn skip(&mut self, length: usize) -> Result<(), CommandError> {
-        self.octets("reserved octets", length).map(drop)
+        self.octets("the reserved field", length).map(drop)
     }
 
     /// A body ends with its last field.

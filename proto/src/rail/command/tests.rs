@@ -124,7 +124,7 @@ fn fields_without_a_meaning_are_refused() {
     let few = CommandError::TooSmall { field: "the credit in commands", says: 0, least: 1 };
     assert_eq!(damaged(1, 16, &[0; 4]), few);
     let least = Credits::LEAST.octets;
-    assert_eq!(damaged(5, 8, &[0; 8]), CommandError::TooSmall { field: "the credit in octets", says: 0, least });
+    assert_eq!(damaged(5, 8, &[0; 8]), CommandError::TooSmall { field: "the credit in bytes", says: 0, least });
     assert_eq!(damaged(2, 0, &[8]), unknown("the cause of a refusal", 8));
     assert_eq!(damaged(6, 16, &[6]), unknown("the function", 6));
     assert_eq!(damaged(6, 16, &[5]), unknown("the command to abort", 7));

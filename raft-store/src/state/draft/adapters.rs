@@ -7,7 +7,7 @@ use twinrail_proto::domain::{AdapterId, AdapterKind, Epoch, Home, MacAddress, Na
 use super::Draft;
 use crate::state::branch::UNKNOWN_ADAPTERS;
 use crate::state::identity::{Conflict, Drawing, Exhausted, Identity};
-use crate::state::{Former, Rejection, State};
+use crate::state::{Former, Rejection, State, rules};
 
 /// `profiles/web-1/vnics/eth0`
 pub(in crate::state) fn adapter_path(profile: &Name, kind: AdapterKind, name: &Name) -> String {
@@ -52,7 +52,11 @@ impl<'a> Draft<'a> {
                     // It is of another branch, which may have made others after it.
                     self.last_adapter = AdapterId(id.0.saturating_add(UNKNOWN_ADAPTERS));
                 }
-                let newest = if self.rules > 3 { self.base.told_revision() } else { self.record().revision };
+                let newest = if self.rules >= rules::EPOCHS_ACROSS_BRANCHES {
+                    self.base.told_revision()
+                } else {
+                    self.record().revision
+                };
                 Ok((id, Home { epoch: Epoch(newest.0), ..Home::default() }))
             }
             None => Ok((self.new_adapter_id()?, Home::default())),
@@ -78,7 +82,7 @@ impl<'a> Draft<'a> {
     pub fn former_of_wwn(&self, wwn: Wwn, san: &Name) -> Option<AdapterId> {
         let former = self.wwns.back.get(&wwn)?;
         let same = former.san.as_ref().is_none_or(|it| it == san);
-        (same || self.rules < 3).then_some(former.id)
+        (same || self.rules < rules::QUARANTINE_RECORDS_SAN).then_some(former.id)
     }
 
     /// A number that no adapter ever had.

@@ -13,7 +13,7 @@ use crate::state::identity::Ledger;
 use crate::state::limits::{FIXED_QUARANTINE_SECONDS, MAX_QUARANTINED};
 use crate::state::record::Versioned;
 use crate::state::stored_resource::{Overlays, StoredResource, for_each_kind};
-use crate::state::{Audience, Change, Effect, Event, Former, Rejection};
+use crate::state::{Audience, Change, Effect, Event, Former, Rejection, rules};
 
 /// A command's changes, worked out and checked.
 #[derive(Debug)]
@@ -127,7 +127,7 @@ impl Draft<'_> {
                 // A shared WWNN returns to the vHBA that drew it.
                 if !kept && (pool.is_some() || !released.wwns.contains_key(&wwn)) {
                     let adapter = adapter_path(&before.name, AdapterKind::Vhba, &vhba.name);
-                    let san = (self.rules > 2).then(|| vhba.san.clone());
+                    let san = (self.rules >= rules::QUARANTINE_RECORDS_SAN).then(|| vhba.san.clone());
                     let former = Former { adapter, id: vhba.id, node, san };
                     released.wwns.insert(wwn, (self.rest_until(pool), former));
                 }

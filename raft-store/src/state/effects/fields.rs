@@ -90,7 +90,7 @@ impl Described for San {
         let digests = [("header_digest", digests.header), ("data_digest", digests.data)];
         fields.extend(digests.into_iter().filter(|it| it.1).map(|(name, _)| field(name, "crc32c")));
         fields.extend(disks.iter().map(|(name, SanDisk { octets, block_length })| {
-            field(format!("disks[{name}]"), format!("{octets} octets in blocks of {block_length}"))
+            field(format!("disks[{name}]"), format!("{octets} bytes in blocks of {block_length}"))
         }));
         let shown = masks.iter().flat_map(|(wwpn, luns)| luns.iter().map(move |(lun, disk)| (wwpn, lun, disk)));
         fields.extend(shown.map(|(wwpn, lun, disk)| field(format!("masks[{wwpn}].{lun}"), disk)));

@@ -47,7 +47,7 @@ impl Identity for MacAddress {
     const PLURAL: &'static str = "MACs";
     const RANGES: &'static str = "pool.mac.ranges";
     const FAMILY_SHIFT: u32 = 40;
-    const FAMILY: &'static str = "first octet";
+    const FAMILY: &'static str = "first byte";
 
     fn number(self) -> u64 {
         self.to_u64()

@@ -24,14 +24,14 @@ fn check_adapter(state: &State, profile: &Profile, adapter: Adapter<'_>) -> Vec<
         problems.push(format!("{label} has successors and no home"));
     }
     if home.epoch == Epoch::default() && profile.binding.is_some() && home.director.is_some() {
-        problems.push(format!("{label} has a home and was never given one"));
+        problems.push(format!("{label} has a home but no epoch"));
     }
     let listed: Vec<&Name> = home.director.iter().chain(&home.successors).collect();
     if listed.iter().collect::<BTreeSet<_>>().len() != listed.len() {
         problems.push(format!("{label} lists a director twice"));
     }
     let unfit = listed.into_iter().filter(|director| !fits(state, &adapter, director));
-    problems.extend(unfit.map(|director| format!("{label} cannot be carried by {director}")));
+    problems.extend(unfit.map(|director| format!("{label} cannot be served by {director}")));
     problems
 }
 

@@ -16,10 +16,10 @@ pub(super) fn check(state: &State) -> Vec<String> {
                 problems.push(format!("{} is held by adapters {other} and {}", vnic.mac, vnic.id));
             }
             if state.quarantined_macs().contains_key(&vnic.mac) {
-                problems.push(format!("{} is held by adapter {} and rests", vnic.mac, vnic.id));
+                problems.push(format!("{} is both used by adapter {} and quarantined", vnic.mac, vnic.id));
             }
             if matches!(vnic.mac_source, MacSource::Fixed(mac) if mac != vnic.mac) {
-                problems.push(format!("adapter {} has another MAC than it was given", vnic.id));
+                problems.push(format!("the MAC of adapter {} differs from its fixed MAC", vnic.id));
             }
         }
         let mut nodes = BTreeSet::new();
@@ -29,12 +29,12 @@ pub(super) fn check(state: &State) -> Vec<String> {
                     problems.push(format!("{wwn} is held by adapters {other} and {}", vhba.id));
                 }
                 if state.quarantined_wwns().contains_key(&wwn) {
-                    problems.push(format!("{wwn} is held by adapter {} and rests", vhba.id));
+                    problems.push(format!("{wwn} is both used by adapter {} and quarantined", vhba.id));
                 }
             }
             let (wwpn, wwnn) = (vhba.wwpn, vhba.wwnn);
             if matches!(vhba.wwn_source, WwnSource::Fixed { wwpn: port, wwnn: node } if (port, node) != (wwpn, wwnn)) {
-                problems.push(format!("adapter {} has other names than it was given", vhba.id));
+                problems.push(format!("the WWNs of adapter {} differ from its fixed WWNs", vhba.id));
             }
         }
     }

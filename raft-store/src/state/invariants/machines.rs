@@ -14,15 +14,15 @@ pub(super) fn check(state: &State) -> Vec<String> {
     let directors = || state.directors().values().map(|versioned| &versioned.value);
     for director in directors() {
         if !ids.insert(director.id) || state.record.retired_directors.contains(&director.id) {
-            problems.push(format!("the id {} of {} is not its own", director.id, director.name));
+            problems.push(format!("director ID {} of {} is not unique", director.id, director.name));
         }
         if director.store_id.as_ref().is_some_and(|store| !stores.insert(store)) {
-            problems.push(format!("the store of {} is not its own", director.name));
+            problems.push(format!("the store ID of {} is not unique", director.name));
         }
     }
     let only_witnesses = directors().all(|director| director.role == DirectorRole::Witness);
     if only_witnesses && !state.record.retired_directors.is_empty() {
-        problems.push("no director is left that can carry".to_owned());
+        problems.push("all remaining directors are witnesses".to_owned());
     }
     let former = state.servers().values().filter_map(|it| it.value.renamed_from.as_ref());
     let mut names: BTreeSet<&Name> = state.servers().keys().collect();

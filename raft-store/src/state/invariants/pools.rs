@@ -16,8 +16,10 @@ fn overlaps<I: Identity>(state: &State) -> Vec<String> {
         ranges.extend(own.iter().map(|(first, last)| (first.number(), last.number(), &pool.name)));
     }
     ranges.sort();
-    let backward =
-        ranges.iter().filter(|(first, last, _)| first > last).map(|(_, _, pool)| format!("{pool} is backward"));
+    let backward = ranges
+        .iter()
+        .filter(|(first, last, _)| first > last)
+        .map(|(_, _, pool)| format!("{pool} has a range that ends before it begins"));
     let pairs = ranges.windows(2).filter(|pair| pair[1].0 <= pair[0].1);
     backward.chain(pairs.map(|pair| format!("{} and {} overlap", pair[0].2, pair[1].2))).collect()
 }

@@ -30,7 +30,7 @@ pub(super) fn check(state: &State) -> Vec<String> {
         named.extend(policies.flatten().map(|qos| (by(), QosPolicy::key(qos))));
     }
     let missing = named.into_iter().filter(|(_, key)| !exists(state, key));
-    missing.map(|(by, key)| format!("{by} names {key}")).chain(uplinks(state)).collect()
+    missing.map(|(by, key)| format!("{by} refers to missing {key}")).chain(uplinks(state)).collect()
 }
 
 fn exists(state: &State, key: &ResourceKey) -> bool {
@@ -43,5 +43,5 @@ fn uplinks(state: &State) -> impl Iterator<Item = String> {
     let lans = state.lans().values().flat_map(|lan| lan.value.uplinks.keys());
     let sans = state.sans().values().flat_map(|san| san.value.directors());
     let unknown = lans.chain(sans).filter(|director| !state.directors().contains_key(*director));
-    unknown.map(|director| format!("an uplink is of {director}"))
+    unknown.map(|director| format!("an uplink refers to missing director {director}"))
 }

@@ -21,5 +21,5 @@ fn differences(profile: &Profile, template: &Template) -> Vec<String> {
         profile.vhbas.get(*name).map(|vhba| (&vhba.san, &vhba.qos)) != Some((&wanted.san, &wanted.qos))
     });
     let names = vnics.map(|(name, _)| name).chain(vhbas.map(|(name, _)| name));
-    names.map(|name| format!("{name} of {} is not as in {}", profile.name, template.name)).collect()
+    names.map(|name| format!("{name} of {} differs from template {}", profile.name, template.name)).collect()
 }

@@ -5,8 +5,8 @@ use twinrail_proto::domain::{
 };
 
 use super::homes::{arrive, leave};
-use crate::state::Rejection;
 use crate::state::draft::{Draft, adapter_path};
+use crate::state::{Rejection, rules};
 
 pub(super) fn bind(
     draft: &mut Draft<'_>,
@@ -26,7 +26,7 @@ pub(super) fn bind(
 }
 
 fn begin(draft: &mut Draft<'_>, profile: &Name, server: Name, homes: &[HomeMove]) -> Result<(), Rejection> {
-    let since = (draft.rules > 4).then_some(draft.revision);
+    let since = (draft.rules >= rules::BINDING_REVISION).then_some(draft.revision);
     let binding = Binding { server, phase: BindingPhase::Active, renamed: Renamed::default(), since, pending: None };
     draft.edit::<Profile>(profile)?.binding = Some(binding);
     arrive(draft, profile, homes)
@@ -147,7 +147,7 @@ fn check_release(
     let modified = draft.record().profiles.get(profile).map_or(revision, |versioned| versioned.modified);
     match binding {
         Some(Binding { server, phase: BindingPhase::Releasing { .. }, .. }) if server != from => {
-            stale(format!("server '{server}' is asked to let go now"))
+            stale(format!("it is now being released by server '{server}'"))
         }
         Some(Binding { phase: BindingPhase::Releasing { to }, .. }) if modified == revision => Ok(to.clone()),
         Some(Binding { phase: BindingPhase::Releasing { .. }, .. }) => {
@@ -156,7 +156,7 @@ fn check_release(
         Some(Binding { server, phase: BindingPhase::Active, .. }) => {
             stale(format!("it is active on server '{server}'"))
         }
-        None => stale("it is bound to no server".to_owned()),
+        None => stale("it is not deployed".to_owned()),
     }
 }
 

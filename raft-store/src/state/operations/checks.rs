@@ -9,7 +9,7 @@ use twinrail_proto::domain::{
 use crate::state::draft::Draft;
 use crate::state::limits::{MAX_MACHINE_TEXT, MAX_VNIC_NAME, RESERVED_DEVICE_NAMES};
 use crate::state::stored_resource::StoredResource;
-use crate::state::{Rejection, VhbaSpec};
+use crate::state::{Rejection, VhbaSpec, rules};
 
 pub(super) fn invalid(field: &str, problem: impl ToString) -> Rejection {
     Rejection::Invalid { field: field.to_owned(), problem: problem.to_string() }
@@ -21,7 +21,10 @@ pub(super) fn check_text(field: &str, text: &str, longest: usize) -> Result<(), 
         return Err(invalid(field, "must not be empty"));
     }
     if let Some(odd) = text.chars().find(|c| !c.is_ascii_graphic()) {
-        return Err(invalid(field, format!("has the character {odd:?}; printable ASCII without blanks is allowed")));
+        return Err(invalid(
+            field,
+            format!("contains the invalid character {odd:?}; use printable ASCII without spaces"),
+        ));
     }
     if text.len() > longest {
         return Err(invalid(field, format!("has {} characters; at most {longest} are allowed", text.len())));
@@ -41,12 +44,12 @@ pub(super) fn check_rails(
 ) -> Result<(), Rejection> {
     for (rail, address) in [("a", rails.a), ("b", rails.b)] {
         if address.is_unspecified() || address.is_multicast() || is_broadcast(address) {
-            let problem = format!("{address} is not a machine's address; give the address on this rail");
+            let problem = format!("{address} is not a unicast host address; use the machine's address on this rail");
             return Err(invalid(&format!("{field}.{rail}"), problem));
         }
     }
     if rails.a == rails.b {
-        let problem = format!("{} is the address on both rails; they are two networks", rails.a);
+        let problem = format!("{} is used on both rails; each rail needs a different address", rails.a);
         return Err(invalid(&format!("{field}.b"), problem));
     }
     for (holder, taken) in others {
@@ -69,7 +72,8 @@ pub(super) fn other_rails(
         let directors = draft.all::<Director>().map(|it| (Director::key(&it.name), it.rails));
         directors.chain(draft.all::<Server>().filter_map(|it| Some((Server::key(&it.name), it.rails?))))
     };
-    let moves = draft.rules > 1 && !all().any(|(key, rails)| key == *own && rails == wanted);
+    let moves =
+        draft.rules >= rules::UNIQUE_RAIL_ADDRESSES && !all().any(|(key, rails)| key == *own && rails == wanted);
     all().filter(move |(key, _)| key != own && (key.kind == own.kind || moves))
 }
 
@@ -82,12 +86,14 @@ fn is_broadcast(address: IpAddr) -> bool {
 pub(super) fn check_device_name(field: &str, name: &Name) -> Result<(), Rejection> {
     let length = name.as_str().len();
     if length > MAX_VNIC_NAME {
-        let problem =
-            format!("'{name}' has {length} characters; a vNIC is a device of its name, {MAX_VNIC_NAME} are allowed");
+        let problem = format!(
+            "'{name}' has {length} characters; a vNIC name is a Linux device name and can have at most \
+                 {MAX_VNIC_NAME}"
+        );
         return Err(invalid(field, problem));
     }
     if RESERVED_DEVICE_NAMES.contains(&name.as_str()) {
-        let problem = format!("'{name}' means something else to Linux; a vNIC is a device of its name");
+        let problem = format!("'{name}' is a reserved device name in Linux; choose another vNIC name");
         return Err(invalid(field, problem));
     }
     Ok(())

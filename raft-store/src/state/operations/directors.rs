@@ -117,7 +117,8 @@ fn check(draft: &Draft<'_>, director: &Director) -> Result<(), Rejection> {
     match port.and_then(|(_, port)| port.parse::<u16>().ok()) {
         Some(1..) => Ok(()),
         _ => {
-            let problem = format!("'{}' is not an address; write host:port, as d1.example:7400", director.api_address);
+            let problem =
+                format!("'{}' is not an address; expected host:port, such as d1.example:7400", director.api_address);
             Err(invalid("director.api_address", problem))
         }
     }

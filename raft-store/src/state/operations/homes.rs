@@ -8,10 +8,10 @@ use twinrail_proto::domain::{
 };
 
 use super::receipts::{self, Moved};
-use crate::state::Rejection;
 use crate::state::draft::{Draft, adapter_path};
 use crate::state::rejection::Unfitness;
 use crate::state::stored_resource::StoredResource;
+use crate::state::{Rejection, rules};
 
 /// Applies the moves atomically. An adapter's epoch grows when its home changes, not when only its successors do.
 pub(super) fn change(
@@ -147,7 +147,7 @@ fn check_fit(
 
 /// Servers have seen this epoch: every home gets a later one, also that of an adapter which only the other branch has carried.
 pub(super) fn outrun(draft: &mut Draft<'_>, seen: Epoch) -> Result<(), Rejection> {
-    let all = draft.rules > 3;
+    let all = draft.rules >= rules::EPOCHS_ACROSS_BRANCHES;
     let grows = |epoch: Epoch| all || epoch != Epoch::default();
     for name in draft.names_where::<Profile>(|it| it.adapters().any(|it| grows(it.home.epoch))) {
         for (_, home) in draft.edit::<Profile>(&name)?.homes_mut().filter(|(_, home)| grows(home.epoch)) {

@@ -23,7 +23,7 @@ use twinrail_proto::domain::{AdapterKind, Director, Name, Timing};
 
 use super::answers::not_remembered;
 use super::draft::Draft;
-use super::{Command, Operation, Rejection};
+use super::{Command, Operation, Rejection, rules};
 
 pub(super) use homes::unfitness;
 
@@ -36,7 +36,7 @@ pub(super) fn run<'a>(draft: &mut Draft<'a>, command: &'a Command) -> Result<(),
         }
         other => run_on_machines(draft, other)?,
     }
-    if command.rules > 0 {
+    if command.rules >= rules::FORGET_DELETED_DEVICES {
         draft.forget_devices_of_deleted_adapters();
     }
     Ok(())
@@ -134,7 +134,7 @@ fn run_on_profiles(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
 
 fn set_timing(draft: &mut Draft<'_>, timing: Timing, if_unset: bool, before: Option<Timing>) -> Result<(), Rejection> {
     let present = draft.record().timing.map(|it| it.now);
-    if draft.rules > 3 && before.is_some() && present.is_some() && before != present {
+    if draft.rules >= rules::CONDITIONAL_TIMING && before.is_some() && present.is_some() && before != present {
         return Err(Rejection::TimingChanged);
     }
     timing.check().map_err(|(field, problem)| {

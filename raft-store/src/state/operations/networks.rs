@@ -33,10 +33,10 @@ pub(super) fn create_san(draft: &mut Draft<'_>, spec: &SanSpec) -> Result<(), Re
 fn cannot_become(before: &SanDisk, after: &SanDisk) -> Option<String> {
     let SanDisk { octets, block_length } = before;
     if after.block_length != *block_length {
-        return Some(format!("a disk keeps its block length: name it again, as block={block_length}"));
+        return Some(format!("the block size of a disk cannot be changed; specify block={block_length}"));
     }
     (after.octets < *octets)
-        .then(|| format!("the disk has {octets} octets and cannot shrink; make another one, and delete this one"))
+        .then(|| format!("the disk has {octets} bytes and cannot shrink; create a new disk and delete this one"))
 }
 
 /// A CHAP secret that is not given stays. A disk's file never shrinks under those who use it.
@@ -55,7 +55,10 @@ pub(super) fn update_san(draft: &mut Draft<'_>, san: &SanSpec, if_match: Option<
     let is_home =
         |it: &Adapter<'_>| it.kind == AdapterKind::Vhba && *it.network == san.name && it.home.director.is_some();
     if renames && draft.all::<Profile>().any(|it| it.adapters().any(|it| is_home(&it))) {
-        return Err(invalid("san.initiator_prefix", "a vHBA of this SAN is deployed: undeploy its profile first"));
+        return Err(invalid(
+            "san.initiator_prefix",
+            "cannot be changed while a vHBA on this SAN is deployed; undeploy its profile first",
+        ));
     }
     let checked = check_san(draft, &san)?;
     give_up_uplinks(draft, AdapterKind::Vhba, &san.name, &san.uplinks)?;
@@ -75,7 +78,7 @@ fn check_lan(draft: &Draft<'_>, lan: &Lan) -> Result<(), Rejection> {
         let field = format!("lan.uplinks[{director}]");
         check_text(&field, device, MAX_VNIC_NAME)?;
         if device.contains('/') || device == "." || device == ".." {
-            return Err(invalid(&field, format!("'{device}' is not a name of a network device")));
+            return Err(invalid(&field, format!("'{device}' is not a network device name")));
         }
     }
     check_directors(draft, "lan", &lan.uplinks)

@@ -5,11 +5,11 @@ use std::mem::discriminant;
 use twinrail_proto::domain::{AdapterKind, MacSource, Name, Pool, PoolRanges, Profile, Revision, WwnSource};
 
 use super::checks::invalid;
-use crate::state::Rejection;
 use crate::state::draft::{Draft, adapter_path};
 use crate::state::identity::Identity;
 use crate::state::limits::{MAX_QUARANTINE_SECONDS, MAX_RANGES_PER_POOL};
 use crate::state::stored_resource::StoredResource;
+use crate::state::{Rejection, rules};
 
 pub(super) fn create(draft: &mut Draft<'_>, pool: &Pool) -> Result<(), Rejection> {
     check(draft, pool)?;
@@ -57,7 +57,10 @@ fn check_ranges<I: Identity>(ranges: &[(I, I)]) -> Result<(), Rejection> {
         }
         let family = |identity: I| identity.number() >> I::FAMILY_SHIFT;
         if family(first) != family(last) {
-            return bad(format!("{first} and {last} differ in their {}; a range keeps to one", I::FAMILY));
+            return bad(format!(
+                "{first} and {last} differ in their {}, which must be the same throughout a range",
+                I::FAMILY
+            ));
         }
         if let Some(earlier) = ranges[..position].iter().position(|&earlier| overlap(earlier, (first, last))) {
             return bad(format!("overlaps {}", field::<I>(earlier)));
@@ -90,7 +93,7 @@ fn check_apart<I: Identity>(draft: &Draft<'_>, pool: &Name, ranges: &[(I, I)]) -
 /// The pool of an identity that is given for an adapter of a template: a template that draws from this pool now may have had another one when the
 /// adapter was made.
 pub(super) fn pool_holding(draft: &Draft<'_>, pool: &Name, identity: impl Identity) -> Name {
-    let others = draft.all::<Pool>().filter(|it| it.name != *pool && draft.rules > 1);
+    let others = draft.all::<Pool>().filter(|it| it.name != *pool && draft.rules >= rules::IDENTITY_FROM_ANY_POOL);
     let own = draft.get::<Pool>(pool);
     own.into_iter().chain(others).find(|it| identity.is_in(it)).map_or(pool, |it| &it.name).clone()
 }
@@ -104,7 +107,7 @@ pub(super) fn check_of_pool(
 ) -> Result<(), Rejection> {
     match identity.is_in(draft.refer::<Pool>(pool, || field.to_owned())?) {
         true => Ok(()),
-        false => Err(invalid(field, format!("{identity} is not in pool '{pool}', from which the template draws"))),
+        false => Err(invalid(field, format!("{identity} is not in the template's pool '{pool}'"))),
     }
 }
 

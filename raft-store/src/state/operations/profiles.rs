@@ -45,7 +45,7 @@ pub(super) fn create(draft: &mut Draft<'_>, name: &Name, spec: &ProfileSpec) -> 
 fn left_of_template(template: Option<Template>, spec: &ProfileSpec) -> Result<Option<Template>, Rejection> {
     let template = match template {
         Some(template) if spec.listed_only && template.mode == TemplateMode::Updating => {
-            let problem = format!("template '{}' rules the adapters of its profiles", template.name);
+            let problem = format!("cannot omit adapters of the updating template '{}'", template.name);
             return Err(invalid("listed_only", problem));
         }
         template => template.filter(|_| !spec.listed_only),
@@ -56,7 +56,7 @@ fn left_of_template(template: Option<Template>, spec: &ProfileSpec) -> Result<Op
     let vhba = spec.template_wwns.keys().find(|name| !has_vhba(name)).map(|name| ("template_wwns", "vHBA", name));
     match vnic.or(vhba) {
         Some((field, noun, name)) => {
-            Err(invalid(&format!("{field}[{name}]"), format!("no {noun} '{name}' comes from the template")))
+            Err(invalid(&format!("{field}[{name}]"), format!("the template provides no {noun} '{name}'")))
         }
         None => Ok(template),
     }

@@ -32,7 +32,7 @@ fn check(policy: &QosPolicy) -> Result<(), Rejection> {
         return Err(invalid("qos_policy.min_mbps", problem));
     }
     if max_mbps == 0 && burst_kib != 0 {
-        return Err(invalid("qos_policy.burst_kib", "a burst needs a limit that it may exceed; set max_mbps too"));
+        return Err(invalid("qos_policy.burst_kib", "a burst size requires a bandwidth limit; set max_mbps too"));
     }
     Ok(())
 }

@@ -18,7 +18,10 @@ pub(super) fn update(draft: &mut Draft<'_>, user: &User, if_match: Option<Revisi
 
 pub(super) fn set_key(draft: &mut Draft<'_>, name: &Name, key: KeyId) -> Result<(), Rejection> {
     if let Some(other) = draft.all::<User>().find(|it| it.key == Some(key) && it.name != *name) {
-        return Err(invalid("public_key", format!("it is the key of user '{}'; make a new one", other.name)));
+        return Err(invalid(
+            "public_key",
+            format!("the key already belongs to user '{}'; generate a new key", other.name),
+        ));
     }
     draft.edit::<User>(name)?.key = Some(key);
     Ok(())

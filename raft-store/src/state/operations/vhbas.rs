@@ -10,7 +10,7 @@ use super::checks::{check_vhba, invalid};
 use super::homes::reset;
 use super::pools::{check_of_pool, pool_holding};
 use crate::state::draft::{Draft, Taker, adapter_path};
-use crate::state::{Rejection, VhbaSpec};
+use crate::state::{Rejection, VhbaSpec, rules};
 
 const KIND: AdapterKind = AdapterKind::Vhba;
 
@@ -47,7 +47,7 @@ pub(super) fn on_another_san(
     id: AdapterId,
     mut home: Home,
 ) -> Result<(AdapterId, Home), Rejection> {
-    if draft.rules > 1 {
+    if draft.rules >= rules::NEW_ID_ON_SAN_CHANGE {
         return draft.start_adapter(None);
     }
     reset(&mut home);
@@ -103,7 +103,11 @@ pub(super) fn add(
 
 /// Those of the profile's other vHBAs.
 fn shared_wwnns(draft: &Draft<'_>, profile: &Name, name: &Name) -> Result<Vec<Wwn>, Rejection> {
-    let others = draft.require::<Profile>(profile)?.vhbas.values().filter(|it| draft.rules > 5 && it.name != *name);
+    let others = draft
+        .require::<Profile>(profile)?
+        .vhbas
+        .values()
+        .filter(|it| draft.rules >= rules::SHARED_WWNN && it.name != *name);
     Ok(others.map(|it| it.wwnn).collect())
 }
 
@@ -121,7 +125,7 @@ fn obtain(
         }
         WwnSource::Fixed { wwpn, wwnn } if wwpn == wwnn => Err(invalid(
             &format!("{field}.fixed_wwns"),
-            format!("{wwpn} is given as WWPN and as WWNN; port and node need one each"),
+            format!("{wwpn} is used as both WWPN and WWNN; they must differ"),
         )),
         WwnSource::Fixed { wwpn, wwnn } => {
             let own = |wwn: Wwn| present.is_some_and(|(port, node)| [port, node].contains(&wwn));

@@ -33,7 +33,7 @@ pub fn check_space(path: &Path) -> Result<(), StoreError> {
 
 /// How many octets may still be written.
 pub fn free(path: &Path) -> Result<u64, StoreError> {
-    let disk = rustix::fs::statvfs(path).map_err(|error| io_error("measure the disk", path)(error.into()))?;
+    let disk = rustix::fs::statvfs(path).map_err(|error| io_error("check the free disk space", path)(error.into()))?;
     // File systems keep some room for root.
     let blocks = if rustix::process::geteuid().is_root() { disk.f_bfree } else { disk.f_bavail };
     Ok(blocks * disk.f_frsize)
@@ -97,7 +97,7 @@ pub fn replace_file(directory: &Path, name: &str, bytes: &[u8]) -> Result<(), St
     };
     write().map_err(io_error("write the file", &unfinished))?;
     let finished = directory.join(name);
-    fs::rename(&unfinished, &finished).map_err(io_error("rename a file to", &finished))?;
+    fs::rename(&unfinished, &finished).map_err(io_error("rename the temporary file", &finished))?;
     sync_directory(directory)
 }
 

@@ -40,10 +40,10 @@ impl Mark {
         let file = match File::open(&path) {
             Ok(file) => file,
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(io_error("open the mark", &path)(error)),
+            Err(error) => return Err(io_error("open the durability marker", &path)(error)),
         };
         let newest = [0, SLOT_DISTANCE].into_iter().filter_map(|offset| read_slot(&file, offset)).max();
-        newest.map(Some).ok_or_else(|| StoreError::damaged(directory, "the mark of its newest batch is unreadable"))
+        newest.map(Some).ok_or_else(|| StoreError::damaged(directory, "its durability marker is unreadable"))
     }
 
     /// Makes the mark, durable and naming `number`.
@@ -56,19 +56,19 @@ impl Mark {
 
     pub fn open(directory: &Path) -> Result<Self, StoreError> {
         let path = directory.join("mark");
-        let file = OpenOptions::new().write(true).open(&path).map_err(io_error("open the mark", &path))?;
+        let file = OpenOptions::new().write(true).open(&path).map_err(io_error("open the durability marker", &path))?;
         Ok(Self { file, path, synced_at: Instant::now() })
     }
 
     /// Call it with the number of a batch that is durable.
     pub fn advance(&mut self, number: u64) -> Result<(), StoreError> {
         let offset = number % 2 * SLOT_DISTANCE;
-        self.file.write_all_at(&slot(number), offset).map_err(io_error("write the mark", &self.path))?;
+        self.file.write_all_at(&slot(number), offset).map_err(io_error("write the durability marker", &self.path))?;
         if self.synced_at.elapsed() < SYNC_INTERVAL {
             return Ok(());
         }
         self.synced_at = Instant::now();
-        self.file.sync_data().map_err(io_error("sync the mark", &self.path))
+        self.file.sync_data().map_err(io_error("sync the durability marker", &self.path))
     }
 }
 

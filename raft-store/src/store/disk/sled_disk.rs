@@ -202,7 +202,7 @@ impl Writer {
     }
 
     fn stage(&mut self, change: Change, batch: &mut sled::Batch) {
-        assert!(change.key() < &[RESERVED_KEYS][..], "key {:?} is the disk's own", change.key());
+        assert!(change.key() < &[RESERVED_KEYS][..], "key {:?} is reserved", change.key());
         let further_before = self.further_parts.remove(change.key()).unwrap_or(0);
         let further = match &change {
             Change::Put { key, value } => stage_value(key, value, batch),
@@ -294,9 +294,9 @@ fn read_everything(tree: &sled::Tree) -> sled::Result<BTreeMap<Vec<u8>, u16>> {
 /// The first batch may be there without a mark: the power went between the two.
 fn check_number(path: &Path, number: u64, marked: Option<u64>) -> Result<(), StoreError> {
     let what = match marked {
-        None if number > 1 => "the mark of its newest batch is missing".to_owned(),
+        None if number > 1 => "its durability marker is missing".to_owned(),
         Some(marked) if number < marked => {
-            format!("the newest {} of {marked} batches that were durable are missing", marked - number)
+            format!("the newest {} of {marked} synced write batches are missing", marked - number)
         }
         _ => return Ok(()),
     };
@@ -376,7 +376,7 @@ mod tests {
         });
         for damage in [told, result.err()] {
             let text = damage.expect("it is damaged").to_string();
-            assert!(text.contains("/there is damaged: sled could not open") && text.contains("The way back"), "{text}");
+            assert!(text.contains("/there is damaged: sled could not open") && text.contains("To recover"), "{text}");
         }
         assert!(damage_behind_panic().is_none(), "it is over");
     }

@@ -26,7 +26,7 @@ pub mod random;
 use std::fmt::Write;
 
 use twinrail_proto::domain::Revision;
-use twinrail_raft_store::state::{Applied, Change, Command, Effect, Outcome, RequestId, State};
+use twinrail_raft_store::state::{Applied, Change, Command, Effect, Outcome, RequestId, State, rules};
 
 use line::Line;
 
@@ -80,7 +80,7 @@ impl Cluster {
         let intent = words.number("intent").unwrap_or(0);
         let actor = words.option("actor").unwrap_or_else(|| "test".to_owned());
         let back = words.flag("back");
-        let rules = if words.flag("old-rules") { 0 } else { Command::NEWEST_RULES };
+        let rules = if words.flag("old-rules") { rules::RELEASE_0_1 } else { rules::NEWEST };
         let operation = operations::parse_operation(words.next(), &mut words, &self.state);
         let operation = if back { self.state.with_former(operation) } else { operation };
         words.finish();

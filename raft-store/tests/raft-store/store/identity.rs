@@ -27,12 +27,12 @@ async fn another_cluster_or_director_is_refused() {
     let error = open_as(&disk, Identity { cluster: "red".to_owned(), ..identity() }).err().unwrap();
     assert_eq!(
         error.to_string(),
-        "the store in memory belongs to cluster 'blue', not to 'red': is `cluster` right in the configuration? A director that is new needs another directory"
+        "the store in memory belongs to cluster 'blue', not to 'red'; check `cluster` in the configuration, or use an empty `data_dir` for a new director"
     );
     let error = open_as(&disk, Identity { director: DirectorId(2), ..identity() }).err().unwrap();
     assert_eq!(
         error.to_string(),
-        "the store in memory belongs to director 1, not to director 2: is `id` right in the configuration? A director that is new needs another directory"
+        "the store in memory belongs to director 1, not to director 2; check `id` in the configuration, or use an empty `data_dir` for a new director"
     );
 }
 

@@ -179,7 +179,7 @@ async fn after_a_failed_write_nothing_is_acknowledged() {
     assert!(refused.contains("cannot write a batch"), "{refused}");
     disk.fail_after(1000);
     let refused = store.log.save_vote(&vote(2)).await.unwrap_err().to_string();
-    assert!(refused.contains("takes no more writes"), "{refused}");
+    assert!(refused.contains("rejects writes"), "{refused}");
     assert!(append(&mut store.log, 1, 3..4).await.is_err());
     drop(store);
     let after = contents(&mut open(disk).unwrap().log).await;

@@ -172,7 +172,7 @@ async fn a_full_queue_pushes_back() {
 async fn a_gap_is_refused_and_changes_nothing() {
     let mut store = filled(ChaosDisk::new(), 3).await;
     let refused = append(&mut store.log, 1, 4..5).await.unwrap_err().to_string();
-    assert!(refused.contains("do not follow the last one; the next index is 3"), "{refused}");
+    assert!(refused.contains("cannot append") && refused.contains("the next index is 3"), "{refused}");
     append(&mut store.log, 1, 3..4).await.unwrap();
     let mut reader = store.log.get_log_reader().await;
     assert_eq!(indexes(&reader.try_get_log_entries(..).await.unwrap()), [0, 1, 2, 3]);

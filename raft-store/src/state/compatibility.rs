@@ -1,0 +1,108 @@
+//! Compatibility levels, which keep the state identical on directors of different versions during an upgrade.
+//!
+//! * A [`Vocabulary`] is the set of commands that a director can decode. Each director reports its own, and the leader
+//!   proposes an operation only when all directors support it.
+//! * The [`rules`] level selects how a command is applied. The leader writes the highest level that all directors
+//!   support into each command, so every later version replays the log with the same result.
+//!
+//! | release | vocabulary                      | rules                     |
+//! |---------|---------------------------------|---------------------------|
+//! | 0.1     | 0, [`Vocabulary::RELEASE_0_1`]  | 0, [`rules::RELEASE_0_1`] |
+//! | 0.2     | 12, [`Vocabulary::RELEASE_0_2`] | 6, [`rules::SHARED_WWNN`] |
+//! | 0.3     | 13, [`Vocabulary::RELEASE_0_3`] | 6, [`rules::SHARED_WWNN`] |
+//!
+//! Each level includes all lower ones. The levels between 0.1 and 0.2 were first released together, in 0.2. The numbers
+//! are stored in logs and sent between directors, so they must never change. A new rules level needs a vocabulary that
+//! no release has yet, and an entry in `RULES`.
+
+/// The set of commands that a director can decode.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Vocabulary(pub u32);
+
+impl Vocabulary {
+    pub const RELEASE_0_1: Self = Self(0);
+    /// Reclaiming quarantined identities, correcting the time, forgetting machines and renaming resources.
+    pub const TAKES_BACK: Self = Self(1);
+    /// Cluster-wide timing, and renaming servers, LANs and SANs.
+    pub const CLUSTER_TIMING: Self = Self(2);
+    /// Support for [`rules::FORGET_DELETED_DEVICES`].
+    pub const FORGET_DELETED_DEVICES: Self = Self(3);
+    /// Branches after a recovery or restore, and the `Outrun` operation.
+    pub const BRANCHES: Self = Self(4);
+    /// Support for [`rules::UNIQUE_RAIL_ADDRESSES`] and the other rules of that level.
+    pub const UNIQUE_RAIL_ADDRESSES: Self = Self(5);
+    /// Failover after the loss of a SAN uplink.
+    pub const SAN_FAILOVER: Self = Self(6);
+    /// Quarantining identities that servers report after a restore.
+    pub const QUARANTINE_REPORTED: Self = Self(7);
+    /// Renaming directors.
+    pub const RENAME_DIRECTORS: Self = Self::QUARANTINE_REPORTED;
+    /// Several portals per uplink, initiator prefixes, and WWNs that begin with 3 or C to F.
+    pub const SAN_ADDRESSING: Self = Self::QUARANTINE_REPORTED;
+    /// Additional source MACs for vNICs.
+    pub const ALLOWED_MACS: Self = Self(8);
+    /// Support for [`rules::BINDING_REVISION`].
+    pub const BINDING_REVISION: Self = Self(9);
+    /// Mutual CHAP and per-vHBA CHAP.
+    pub const EXTENDED_CHAP: Self = Self(10);
+    /// Support for [`rules::SHARED_WWNN`].
+    pub const SHARED_WWNN: Self = Self(11);
+    /// Users and server keys.
+    pub const ACCESS: Self = Self(12);
+    pub const RELEASE_0_2: Self = Self::ACCESS;
+    /// Pending moves and undeployments, and recovering bindings from servers after a restore.
+    pub const RELEASE_0_3: Self = Self(13);
+    pub const NEWEST: Self = Self::RELEASE_0_3;
+    pub const FIRST_RELEASE: Self = Self::RELEASE_0_1;
+    pub const RULES_3: Self = Self::SAN_FAILOVER;
+
+    /// The highest rules level that a director with this vocabulary implements.
+    pub fn rules(self) -> u8 {
+        RULES.iter().find(|(needed, _)| self >= *needed).map_or(rules::RELEASE_0_1, |(_, level)| *level)
+    }
+}
+
+/// The value of `Command::rules` from which each behaviour applies. Behaviours introduced together share a level.
+pub mod rules {
+    pub const RELEASE_0_1: u8 = 0;
+    /// Deleting a renamed adapter also frees its previous device name.
+    pub const FORGET_DELETED_DEVICES: u8 = 1;
+    /// A director and a server cannot be given the same rail address.
+    pub const UNIQUE_RAIL_ADDRESSES: u8 = 2;
+    /// An identity requested for a template's adapter may come from a pool other than the template's current one.
+    pub const IDENTITY_FROM_ANY_POOL: u8 = UNIQUE_RAIL_ADDRESSES;
+    /// A vHBA that changes its SAN gets a new adapter ID.
+    pub const NEW_ID_ON_SAN_CHANGE: u8 = UNIQUE_RAIL_ADDRESSES;
+    /// A quarantined WWN records its SAN, so that a vHBA recreated on another SAN gets a new adapter ID.
+    pub const QUARANTINE_RECORDS_SAN: u8 = 3;
+    /// A recreated or never-served adapter gets an epoch above any that servers have seen on another branch.
+    pub const EPOCHS_ACROSS_BRANCHES: u8 = 4;
+    /// A timing change is rejected if the cluster's timing has changed since it was read.
+    pub const CONDITIONAL_TIMING: u8 = EPOCHS_ACROSS_BRANCHES;
+    /// A binding records the revision at which it began.
+    pub const BINDING_REVISION: u8 = 5;
+    /// The vHBAs of a profile may share a WWNN.
+    pub const SHARED_WWNN: u8 = 6;
+    pub const NEWEST: u8 = super::RULES[0].1;
+}
+
+/// Each rules level with the vocabulary that introduced it, newest first.
+pub(super) const RULES: [(Vocabulary, u8); 6] = [
+    (Vocabulary::SHARED_WWNN, rules::SHARED_WWNN),
+    (Vocabulary::BINDING_REVISION, rules::BINDING_REVISION),
+    (Vocabulary::QUARANTINE_REPORTED, rules::EPOCHS_ACROSS_BRANCHES),
+    (Vocabulary::SAN_FAILOVER, rules::QUARANTINE_RECORDS_SAN),
+    (Vocabulary::UNIQUE_RAIL_ADDRESSES, rules::UNIQUE_RAIL_ADDRESSES),
+    (Vocabulary::FORGET_DELETED_DEVICES, rules::FORGET_DELETED_DEVICES),
+];
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn released_vocabularies_keep_their_rules() {
+        let levels: Vec<u8> = (0..=Vocabulary::RELEASE_0_3.0).map(|it| Vocabulary(it).rules()).collect();
+        assert_eq!(levels, [0, 0, 0, 1, 1, 2, 3, 4, 4, 5, 5, 6, 6, 6]);
+    }
+}
