@@ -17,11 +17,11 @@
 
 use std::time::Duration;
 
-/// A candidate is chosen only when it was heard for so long without a break. After a pause of the server itself all
-/// candidates are silent, and the first one that speaks again is no better than the home.
+/// How long a candidate must be continuously reachable before it is chosen. After the server itself has stalled, all
+/// candidates look silent, and the first to respond is no better than the home.
 pub const STEADY: Duration = Duration::from_millis(10);
 
-/// A server returns to a home that it has heard for so long without a break. This limits how often the LAN's switch
+/// How long a home must be continuously reachable before a server returns to it. This limits how often the LAN's switch
 /// sees the MAC move between two working directors.
 pub const RETURN_AFTER: Duration = Duration::from_millis(500);
 

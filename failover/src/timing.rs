@@ -1,7 +1,7 @@
 //! The cluster's timing on one machine, also during a change.
 //!
-//! Machines learn of a change one after the other, and one that is cut off does not learn of it. So for a while both
-//! timings may be in force, and each machine uses the value that is safe with both:
+//! Machines learn of a change at different times, and a partitioned machine does not learn of it at all. So both
+//! timings may be in use for a while, and each machine uses the value that is safe with both:
 //!
 //! ```text
 //!   what it does itself        (hellos, own lease, own pauses)      the shorter one
@@ -51,7 +51,7 @@ impl InForce {
         true
     }
 
-    /// Somebody may still go by `former`, which was in force until now.
+    /// Records that other machines may still use the previous timing, `former`.
     pub fn heed(&mut self, former: Timing, now: Moment) {
         let until = now + grantor_wait(former.lease()).max(LEAST_OVERLAP);
         let overlap = self.overlap.filter(|it| now < it.until);
@@ -106,8 +106,8 @@ mod tests {
         Timing { lease_ms, ..Timing::default() }
     }
 
-    /// One machine learns of each change up to ten seconds after the other; whatever the changes are, nobody carries for longer than another
-    /// one waits for, and nobody pauses or is silent for longer than another one forgives.
+    /// One machine learns of each change up to ten seconds after the other. For any sequence of changes, no machine
+    /// serves, pauses or stays silent for longer than the other allows for.
     #[test]
     fn what_one_does_another_waits_for() {
         let changes =

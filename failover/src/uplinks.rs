@@ -20,12 +20,12 @@ use crate::lease::renew_every;
 /// How often a director looks at its ports, with one system call each. This is most of the gap that a dead port makes.
 pub const LOOK_EVERY: Duration = Duration::from_millis(50);
 
-/// A port that was bad counts as up when it has been up for so long. Longer than a switch takes to negotiate a link or to
-/// let a port forward (rapid spanning tree: below a second on an edge port), and than the bounces of a bad plug.
+/// How long a failed port must be up before it is used again. This exceeds link negotiation, the forwarding delay of
+/// rapid spanning tree (under a second on an edge port), and the bouncing of a bad plug.
 pub const UP_AFTER: Duration = Duration::from_secs(3);
 
-/// A SAN that a director cannot reach for so long is lost to it. Until then nothing is given to it, and what it has stays: the others look
-/// meanwhile whether they reach it. They hear of it when they renew their leases.
+/// How long a SAN must be unreachable before a director has lost it. Meanwhile the director keeps its vHBAs and gets no
+/// new ones. The other directors learn of the problem at lease renewal, and probe the SAN themselves.
 pub fn san_lost_after(lease: Duration) -> Duration {
     Duration::from_secs(3) + 2 * renew_every(lease)
 }
@@ -69,7 +69,7 @@ struct Uplink {
 }
 
 impl Uplinks {
-    /// What is bad counts when it has lasted for so long.
+    /// Sets how long a failure must last before it counts.
     pub fn set_lost_after(&mut self, lost_after: Duration) {
         self.lost_after = lost_after;
     }

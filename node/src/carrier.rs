@@ -1,4 +1,4 @@
-//! What carries frames, as the API says it.
+//! Converts the datapath's kind to its API form.
 
 use twinrail_datapath::{Carried, Carrier};
 use twinrail_proto::grpc::v1;

@@ -24,9 +24,9 @@ impl Clocks {
     ///
     /// # Panics
     ///
-    /// When somebody has looked at a clock before.
+    /// If a clock has already been read.
     pub fn install(self) {
-        CLOCKS.set(self).expect("a clock was looked at before it was replaced");
+        CLOCKS.set(self).expect("the clocks must be installed before they are first read");
     }
 }
 

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-/// A problem that lasts is told again after so long.
+/// The interval at which a persistent problem is logged again.
 const AGAIN_AFTER: Duration = Duration::from_secs(10);
 /// Problems that are remembered. Callers may choose the words: when it is full all are forgotten, and told once more.
 const REMEMBERED: usize = 64;

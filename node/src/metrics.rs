@@ -22,7 +22,7 @@ pub(crate) async fn serve(listener: TcpListener, collector: impl Collector) {
     let registry = Arc::new(registry);
     let routes = Router::new().route("/metrics", get(move || scrape(registry.clone())));
     if let Err(error) = axum::serve(listener, routes).await {
-        tracing::error!(%error, "the metrics ended");
+        tracing::error!(%error, "the metrics server failed");
     }
 }
 

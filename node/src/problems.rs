@@ -17,10 +17,10 @@ impl Problems {
     pub fn tell(&mut self, present: &[Problem], what: &str) {
         let (appeared, gone) = self.update(present.iter().map(|it| error_text(it)).collect());
         for problem in appeared {
-            tracing::warn!(problem, "a part of {what} is not in force");
+            tracing::warn!(problem, "cannot apply part of {what}");
         }
         for problem in gone {
-            tracing::info!(problem, "a problem with {what} is gone");
+            tracing::info!(problem, "a problem with {what} is resolved");
         }
     }
 

@@ -18,8 +18,8 @@ use tracing_subscriber::{EnvFilter, Layer};
 
 use crate::config::Telemetry;
 
-/// What is logged of others, where the configuration says nothing more than a level: only trouble. `openraft::raft` calls it an error when
-/// somebody who asked Raft something did not wait for the answer.
+/// The filter for dependencies when the configuration gives only a level. `openraft::raft` is off because it logs an
+/// error whenever a caller stops waiting for a response.
 const OF_OTHERS: &str = "openraft=error,openraft::raft=off,sled=warn,h2=warn,hyper=warn,tonic=warn";
 
 #[derive(Debug, thiserror::Error)]
@@ -42,7 +42,7 @@ impl Drop for TelemetryGuard {
         if let Some(provider) = self.provider.take()
             && let Err(error) = provider.shutdown()
         {
-            eprintln!("the last traces were not sent: {error}");
+            eprintln!("cannot export the remaining traces: {error}");
         }
     }
 }

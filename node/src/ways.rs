@@ -39,8 +39,9 @@ fn problems(
         if let Some(Detour { own, by }) = detour(from, to).filter(|_| from != to) {
             found.entry((rail, by.clone())).or_insert_with(|| {
                 format!(
-                    "rail {rail}: packets from {from} ({own}) to director {name} ({to}) leave by {by}: one cable less may cost \
-                     both rails. Are `a` and `b` swapped in `[rails]`, or the cables? Ignore this if the rail is routed"
+                    "rail {rail}: packets from {from} ({own}) to director {name} ({to}) leave by {by}, so one cable \
+                     failure could take down both rails. Check whether the cables, or `a` and `b` in `[rails]`, are \
+                     swapped. Ignore this if the rail is routed"
                 )
             });
         }

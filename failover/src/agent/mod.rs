@@ -44,7 +44,7 @@ pub const FOLLOW_GRACE: Duration = Duration::from_millis(45);
 pub struct Assignment {
     /// The director that says so.
     pub from: Name,
-    /// When its cluster was founded; 0: nobody wrote it down.
+    /// When its cluster was bootstrapped, or 0 if that was not recorded.
     pub founded: UnixMillis,
     /// What it had applied when it did.
     pub revision: Revision,
@@ -155,16 +155,16 @@ impl Effect {
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    #[error("director {from} is of a cluster that was founded anew")]
+    #[error("director {from} belongs to a different cluster with the same name")]
     OtherCluster { from: Name },
     /// Common: directors apply at different speeds.
-    #[error("director {from} pushed an assignment of revision {revision}; {newest} was accepted before")]
+    #[error("director {from} sent an assignment of revision {revision}, but revision {newest} was already accepted")]
     OldRevision { from: Name, revision: Revision, newest: Revision },
     /// Never, unless the cluster's state was replaced by an older one.
-    #[error("director {from} names epoch {epoch} for adapter {adapter}; {newest} was seen before")]
+    #[error("director {from} sent stale epoch {epoch} for adapter {adapter}; the latest epoch is {newest}")]
     OldEpoch { from: Name, adapter: AdapterId, epoch: Epoch, newest: Epoch },
     /// Never, unless two directors disagree about the committed state.
-    #[error("director {from} names another home for adapter {adapter} in epoch {epoch} than the one known")]
+    #[error("director {from} sent a conflicting home for adapter {adapter} in epoch {epoch}")]
     Conflict { from: Name, adapter: AdapterId, epoch: Epoch },
 }
 

@@ -35,18 +35,18 @@ use pairs::Pairs;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// Both paths down for so long: lost. Two hello timeouts more than a path needs to be called down.
+    /// How long both paths must be down before the peer is lost. Two hello timeouts more than `down_after`.
     pub lost_after: Duration,
-    /// A path that is silent for so long is down. The datapath finds that at its next hello, up to `hello_interval` later.
+    /// The silence after which a path is down. The datapath notices at its next hello, up to `hello_interval` later.
     pub down_after: Duration,
     pub hello_interval: Duration,
-    /// A path up for so long: back. Long enough that a flapping link does not move anything to and fro.
+    /// How long a path must be up before the peer counts as back, so that a flapping link moves no adapters.
     pub hold_down: Duration,
     /// Never heard since we began to watch: lost. Long, because after a power cut of all, directors start one by one, and
     /// the first must not take everything from those that are still booting their programs.
     pub never_heard: Duration,
-    /// When less than a majority was heard of, nobody could carry, and directors come back one by one: the first must not
-    /// take everything. Longer than an address takes to be resolved on a rail that was down (1 s) and `hold_down` together.
+    /// The grace period after quorum returns. Directors come back one by one, and the first must not take all adapters.
+    /// Longer than address resolution on a rail that was down (1 s) plus `hold_down`.
     pub gathering: Duration,
 }
 
@@ -177,8 +177,8 @@ impl Detector {
         self.short_at = self.short_at.filter(|short| leader_gathers || *short >= asked_at);
     }
 
-    /// Until when nothing should be given to others because its home is lost: this director has only just begun to hear a
-    /// majority again, and not everybody is back. None: there is nothing to wait for.
+    /// The end of the grace period, if quorum has just returned and some directors are still missing. No adapter should
+    /// fail over before then.
     pub fn gathering(&self, now: Moment) -> Option<Moment> {
         let until = self.short_at? + self.timing.gathering;
         let all_back = self.directors.values().all(|it| it.health() == Health::Alive);
@@ -212,7 +212,7 @@ impl Detector {
         directors.into_iter().chain(self.pairs.next_deadline()).min()
     }
 
-    /// What is believed of a director. One that is not watched is lost: nobody knows it.
+    /// A director's health. An unknown director counts as lost.
     pub fn health(&self, director: &Name) -> Health {
         health_of(&self.me, &self.directors, director)
     }

@@ -69,8 +69,8 @@ pub struct StandForElection;
 #[derive(Debug, Default)]
 pub struct Election {
     armed: Option<Armed>,
-    /// It led at the last step. One that is deposed gives whoever deposed it a round, and then stands again: that one's log may
-    /// be too short to win, and its candidacies keep Raft's own timeout from passing.
+    /// Whether this director led at the last step. A deposed leader waits one round and then campaigns: its rival's log
+    /// may be too short to win, and the rival's candidacies keep resetting Raft's own timeout.
     led: bool,
 }
 
@@ -95,13 +95,13 @@ pub struct Candidacy {
     pub candidate: DirectorId,
 }
 
-/// Leaves out a turn, once for each candidacy, when the vote is given: whoever has it may have won by now, and would be deposed at
-/// once. A disk that stalls while it keeps the vote keeps a director from its turn for longer than the others wait.
+/// Skips one turn for each candidacy that this director voted for: that candidate may have won, and a new election
+/// would depose it. A disk that stalls while saving the vote can delay a director for longer than the others wait.
 #[derive(Debug, Default)]
 pub struct Courtesy(Option<Candidacy>);
 
 impl Courtesy {
-    /// Whoever has that vote cannot win.
+    /// Ignores a candidacy that cannot win.
     pub fn ignore(&mut self, candidacy: Candidacy) {
         self.0 = Some(candidacy);
     }
@@ -147,7 +147,7 @@ impl Election {
         due.then_some(StandForElection)
     }
 
-    /// Its candidacy has failed because of a candidate that cannot win either: there is nobody to wait for, and its turn comes as at first.
+    /// Restarts the turn order after this director's candidacy failed because of a rival that cannot win either.
     pub fn repeat(&mut self, now: Moment) {
         if let Some(armed) = &mut self.armed {
             *armed = Armed { leader: armed.leader.clone(), since: now, candidacies: 0, deadline: now };

@@ -23,7 +23,7 @@ impl Grantor {
         Self { wait: grantor_wait(lease), elected: now, granted: BTreeMap::new() }
     }
 
-    /// Grants may be good for so long from now on, or may have been until now.
+    /// Sets the longest duration that past or future grants may have.
     pub fn set_lease(&mut self, lease: Duration) {
         self.wait = grantor_wait(lease);
     }

@@ -40,9 +40,9 @@ pub struct Request {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GrantError {
-    #[error("the grant answers request {0}, which was never sent, was answered before, or is forgotten")]
+    #[error("the lease grant is for request {0}, which is unknown or was already answered")]
     Unknown(u64),
-    #[error("the grant answers request {sequence}, sent {age:?} ago: longer than the lease that it gives")]
+    #[error("the lease grant for request {sequence} arrived after {age:?}, when the lease had already expired")]
     TooLate { sequence: u64, age: Duration },
 }
 

@@ -21,8 +21,7 @@
 //! * After its lease ran out (or after its start) a holder carries again only when it has applied everything that was
 //!   committed when the first new grant was given: a director that comes back does not act on what it knew before.
 //!
-//! The caller's clock must go on while the machine sleeps (CLOCK_BOOTTIME on Linux): a lease is a promise about real
-//! time.
+//! The caller's clock must advance during suspend (CLOCK_BOOTTIME on Linux): a lease is a promise about real time.
 
 mod grantor;
 mod holder;
@@ -41,8 +40,8 @@ pub fn renew_every(lease: Duration) -> Duration {
     lease / 15
 }
 
-/// How long the answer to a request may take before it is given up. It grows with the lease, since whoever gives longer ones has slower
-/// machines or networks. Never less than a disk that stalls needs, and never so long that questions pile up at a leader that hangs.
+/// The timeout of a lease request. It grows with the lease, since longer leases imply slower machines or networks. It
+/// is long enough for a disk stall, and short enough that requests do not pile up at a hung leader.
 pub fn renew_within(lease: Duration) -> Duration {
     (lease / 3).clamp(Duration::from_millis(500), Duration::from_secs(3))
 }

@@ -131,8 +131,8 @@ pub(super) fn succession(table: &mut LoadTable, piece: &Piece) -> Vec<Name> {
     kept(table, piece).unwrap_or_else(|| fresh(table, piece))
 }
 
-/// The committed order without those that cannot succeed any more. None: somebody is missing in it, or a spare comes
-/// before an active director; then only a new order shares the heritage evenly.
+/// The committed successor order, without directors that are no longer eligible. `None` if a new order is needed,
+/// because a candidate is missing or a spare precedes an active director.
 ///
 /// Keeping it matters: a list that changed with every change of load would be written again for thousands of adapters
 /// whenever one is made.
@@ -149,8 +149,8 @@ pub(super) fn kept(table: &LoadTable, piece: &Piece) -> Option<Vec<Name>> {
     (complete && spares_last).then(|| names(table, &order))
 }
 
-/// Active directors first; then whoever has least of this server, is the first successor of the fewest of this home's adapters, has the
-/// least load; then by name. So the adapters of a home are inherited by all others in equal shares.
+/// Orders successors so that a home's adapters fail over evenly. The sort keys are: active before spare, fewest
+/// adapters of this server, first successor for the fewest of this home's adapters, lowest load, name.
 pub(super) fn fresh(table: &mut LoadTable, piece: &Piece) -> Vec<Name> {
     let mut order: Vec<Place> = candidates(piece).iter().collect();
     if let Some(home) = piece.home {

@@ -6,11 +6,11 @@ use crate::Health;
 /// Why a director cannot carry an adapter.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unfit {
-    #[error("director {0} is a witness: it votes and carries nothing")]
+    #[error("director {0} is a witness and cannot serve adapters")]
     Witness(Name),
     #[error("director {0} is drained; resume it first")]
     Drained(Name),
-    #[error("director {0} is not heard of, or only just came back")]
+    #[error("director {0} is unreachable, or has only just recovered")]
     Silent(Name),
     #[error("director {director} has no uplink to {network}")]
     NoUplink { director: Name, network: Name },

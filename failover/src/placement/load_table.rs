@@ -103,7 +103,7 @@ impl<'v> LoadTable<'v> {
         }
     }
 
-    /// An adapter of the view or a lifted one; None: nobody uses it.
+    /// The piece for an adapter that is in the view or lifted. `None` if no server uses it.
     pub fn piece(&mut self, adapter: &'v AdapterView<'v>) -> Option<Piece<'v>> {
         let server = self.number_of(adapter.server()?);
         let network = self.network(adapter);
@@ -240,7 +240,7 @@ impl<'v> LoadTable<'v> {
     }
 }
 
-/// A server that reaches nobody tells nothing about directors (its own cables are out): planned for as though unknown.
+/// A server that reaches no director is probably unplugged, so its reachability is treated as unknown.
 fn reached<'v>(view: &View<'v>, directors: &[&DirectorView<'v>], server: &Name) -> DirectorSet {
     let set = pick(directors, |it| view.reach.allows(server, it.name));
     if set.is_empty() { pick(directors, |_| true) } else { set }

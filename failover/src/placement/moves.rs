@@ -16,15 +16,14 @@ pub enum MoveRefused {
     UnknownDirector(Name),
     #[error("adapter {0} is not in use by a server; it gets a home when its profile is bound")]
     NotCarried(AdapterId),
-    #[error("director {0} is a spare: it takes adapters only while no active director can carry them")]
+    #[error("director {0} is a spare: it takes adapters only while no active director can serve them")]
     Spare(Name),
     #[error("the adapter cannot be moved there: {0}")]
     Unfit(#[from] Unfit),
 }
 
-/// Homes for adapters that are about to be used: those of a profile that is being bound, as they will be
-/// ([`AdapterView::of_profile_on`]). They may be in the view or not. One that nobody can carry is not in the answer: it
-/// is homeless until [`super::refresh`] finds a home for it.
+/// Chooses homes for the adapters of a profile that is being bound ([`AdapterView::of_profile_on`]). They need not be
+/// in the view. An adapter that no director can serve is omitted, until [`super::refresh`] finds it a home.
 pub fn place(view: &View, adapters: &[AdapterView]) -> Vec<HomeMove> {
     let mut table = LoadTable::new(view, adapters);
     let mut pieces = table.pieces(adapters);
@@ -101,9 +100,9 @@ pub fn on_uplink_lost(view: &View, director: &Name, network: NetworkKey<'_>) -> 
     leave(view, director, |piece| piece.adapter.needs_uplink && piece.adapter.network == network)
 }
 
-/// What one server has on a director that it lost all paths to goes to directors that it is known to reach. A server that
-/// reaches nobody, or of which nothing is known, keeps what it has: no other home would serve it better. So does one that
-/// reaches the director again: whoever became the leader late may hear of a loss that has healed.
+/// Moves a server's adapters from a director that it cannot reach to directors that it can. Nothing moves if the server
+/// reaches no director or its paths are unknown, since no other home would be better. Nor does anything move if the
+/// path is back: a new leader may learn of a loss that has already healed.
 pub fn on_paths_lost(view: &View, server: &Name, director: &Name) -> Plan {
     match view.reach.directors_of(server) {
         Some(reached) if !reached.is_empty() && !reached.contains(director) => {
@@ -161,7 +160,7 @@ pub fn refresh(view: &View) -> Plan {
     Plan { moves, successors: renewed_lists(&mut table, &staying), stranded }.sorted()
 }
 
-/// First the lists that only lose somebody, then those that need a new order: it is shared out around the others.
+/// Handles lists that only shrink first, so that lists needing a new order are balanced around them.
 fn renewed_lists(table: &mut LoadTable, pieces: &[Piece]) -> Vec<HomeMove> {
     let mut renewed = Vec::new();
     let mut out_of_order = Vec::new();

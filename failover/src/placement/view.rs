@@ -71,7 +71,7 @@ impl<'a> AdapterView<'a> {
         profile.adapters().map(move |it| Self::new(&it, TrafficState::Carry(server)))
     }
 
-    /// The server that uses it or lets it go; None while nobody does.
+    /// The server that is using or releasing the adapter, if any.
     pub(super) fn server(&self) -> Option<&'a Name> {
         match self.traffic {
             TrafficState::Carry(server) | TrafficState::Hold(server) => Some(server),
@@ -108,7 +108,7 @@ pub struct Plan {
     /// New successors with the same home (`to` is the present one): no epoch grows and no traffic is touched. Not urgent:
     /// commit them after the moves, in a command of their own.
     pub successors: Vec<HomeMove>,
-    /// Adapters whose home cannot serve and that nobody else can carry either. They keep the home that they have.
+    /// Adapters that neither their home nor another director can serve. They keep their current home.
     pub stranded: Vec<AdapterId>,
 }
 

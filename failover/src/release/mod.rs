@@ -1,4 +1,4 @@
-//! The planned move of a profile between servers. The leader drives it, and decides when the old server has let go.
+//! The planned move of a profile between servers. The leader decides when the old server has released it.
 //!
 //! ```text
 //!   ReleaseProfile committed            let go                       CompleteRelease committed
@@ -38,8 +38,8 @@ use crate::Moment;
 use crate::lease::Grantor;
 use machine::{Machine, World};
 
-/// How long an attached agent is given to acknowledge, once all directors have stopped. It removes a few devices:
-/// milliseconds. Then the move goes on without it; its devices lead nowhere any more.
+/// How long an attached agent has to acknowledge, once all directors have stopped. Removing its devices takes
+/// milliseconds. After this time the move continues anyway, since the devices are already disconnected.
 pub const AGENT_GRACE: Duration = Duration::from_secs(1);
 
 /// After how long a director that did not apply the release gets no lease any more. A healthy one needs milliseconds, one
@@ -54,7 +54,7 @@ pub const RETRY: Duration = Duration::from_millis(200);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Releasing {
     pub profile: Name,
-    /// The server that lets go.
+    /// The server that releases the profile.
     pub from: Name,
     /// The revision of the profile.
     pub revision: Revision,
@@ -77,7 +77,7 @@ pub fn target(profile: &Profile) -> Option<&Name> {
     }
 }
 
-/// Commit this: the server has let go of the profile.
+/// A result to commit: the server has released the profile.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Complete {
     pub profile: Name,

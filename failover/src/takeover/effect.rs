@@ -30,8 +30,8 @@ pub enum Effect {
         lun: Lun,
         registration: Registration,
     },
-    /// The vHBA may have lost its reservation to somebody: nothing unanswered of this LUN is replayed; end all of it with the
-    /// status that makes its initiator decide.
+    /// The vHBA may have lost its reservation. Do not replay this LUN's outstanding commands; fail them with a status
+    /// that leaves the decision to the initiator.
     GiveBack(Lun),
     /// Send what is unanswered for these LUNs as [`super::plan_replay`] says, then say [`super::Heard::Replayed`].
     Replay(BTreeSet<Lun>),
@@ -39,13 +39,13 @@ pub enum Effect {
     Admit(BTreeSet<Lun>),
     /// These LUNs are not shown any more: no command to them goes out until they are admitted again.
     Withdraw(BTreeSet<Lun>),
-    /// Nothing of the initiator goes out to any LUN until it is admitted again, nor what is left of a replay: it waits. What is
-    /// in flight goes on, if its session does.
+    /// Hold all new and replayed commands until the initiator is admitted again. Commands in flight continue as long as
+    /// their session does.
     Hold,
     /// Cut the connection without a word and hold: nothing more goes out. What was in flight has an unknown outcome.
     Stop,
     LogOut,
-    /// Say that this director has let go of the vHBA: it sends nothing any more.
+    /// Report that this director has released the vHBA and sends no more commands.
     Released(Epoch),
     /// Only logged, counted and shown.
     Report(Report),
@@ -54,31 +54,31 @@ pub enum Effect {
 /// What an operator wants to know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Report {
-    /// It goes on waiting.
+    /// The takeover keeps waiting.
     #[error("{phase} has taken {} s so far", waited.as_secs())]
     Slow { phase: Phase, waited: Duration },
-    #[error("the login was refused ({cause:?}); it is tried again in {retry:?}")]
+    #[error("the login was refused ({cause:?}); retrying in {retry:?}")]
     LoginRefused { cause: LoginRefusal, retry: Duration },
-    #[error("the login was not answered; it is tried again in {retry:?}")]
+    #[error("the login timed out; retrying in {retry:?}")]
     LoginUnanswered { retry: Duration },
-    #[error("the session was lost in {phase}: the fence starts again")]
+    #[error("the session was lost during {phase}; restarting the fence")]
     SessionLost { phase: Phase },
-    #[error("{0:?} answers that it is busy: its commands wait, and it is asked again")]
+    #[error("{0:?} is busy; holding its commands and retrying")]
     Busy(Lun),
-    #[error("LUN RESET of {0:?} was rejected: its commands wait, and the reset is tried again")]
+    #[error("LUN RESET of {0:?} was rejected; holding its commands and retrying")]
     ResetRejected(Lun),
-    #[error("LUN RESET of {0:?} has not been answered: its commands wait")]
+    #[error("LUN RESET of {0:?} has not been answered; holding its commands")]
     ResetUnanswered(Lun),
-    #[error("{0:?} was shown, and does not exist")]
+    #[error("the array listed {0:?}, but that LUN does not exist")]
     LunGone(Lun),
-    #[error("{0:?} did not take the vHBA's registration again: nothing is replayed there")]
+    #[error("{0:?} rejected the vHBA's reservation key; its commands will not be replayed")]
     RegistrationRefused(Lun),
-    #[error("the SAN shows {shown} LUNs: only the first {limit} are used")]
+    #[error("the SAN presents {shown} LUNs; only the first {limit} are used")]
     TooManyLuns { shown: usize, limit: usize },
-    #[error("the logout was not answered: the connection was cut")]
+    #[error("the logout timed out; the connection was closed")]
     LogoutUnanswered,
-    #[error("commands were unanswered when the vHBA had to be let go")]
+    #[error("the vHBA was released with commands still outstanding")]
     Unfinished,
-    #[error("named epoch {named}, where {newest} was seen before")]
+    #[error("received stale epoch {named}; the latest epoch is {newest}")]
     OldEpoch { named: Epoch, newest: Epoch },
 }

@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use twinrail_proto::domain::{Epoch, Wwn};
 
-/// The number of a logical unit: the eight octets that REPORT LUNS lists (SAM-5, clause 4.7).
+/// The number of a logical unit: the eight bytes that REPORT LUNS lists (SAM-5, clause 4.7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Lun(pub [u8; 8]);
 
@@ -59,9 +59,9 @@ pub enum Event {
     Confirmed {
         number: u64,
     },
-    /// Somebody (the applied state, an agent, a director) names this epoch, and does not say that the home is here.
+    /// The applied state, an agent or a director reports this epoch without naming this director as the home.
     NewerEpoch(Epoch),
-    /// A planned move: the home of this epoch is to finish what is in flight, and let go.
+    /// A planned move: the home of this epoch must finish its commands in flight and release the vHBA.
     LetGo(Epoch),
     /// The initiator itself has changed what it has registered.
     RegistrationChanged {
@@ -106,7 +106,7 @@ pub enum Heard {
         lun: Lun,
         answer: ResetAnswer,
     },
-    /// LUN RESET was not answered within the time of the session's driver, which goes on waiting for it.
+    /// LUN RESET exceeded the session driver's timeout. The driver keeps waiting for the response.
     ResetUnanswered(Lun),
     Registered(Lun),
     /// The target did not take the registration, or the reservation with it.
@@ -120,7 +120,7 @@ pub enum Heard {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LoginRefusal {
-    /// The target does not admit this initiator until somebody changes something.
+    /// The target rejects this initiator until an operator changes the configuration.
     Denied,
     /// The target does not take logins now.
     Unavailable,

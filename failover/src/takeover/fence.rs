@@ -179,7 +179,7 @@ impl Fence {
         self.step_from(lun, Step::Test, next);
     }
 
-    /// The others go on without it, and it is one of those that come later.
+    /// Defers a busy LUN, so that the other LUNs can proceed.
     fn on_busy(&mut self, lun: Lun, context: &mut Context) {
         if self.batch.get(&lun) != Some(&Step::Test) {
             return;

@@ -102,7 +102,8 @@ use fence::Fence;
 pub use replay::{ReplayPlan, Unanswered, plan_replay};
 pub use times::{Phase, Span, Times};
 
-/// Most LUNs of one vHBA. Each takes some requests of every fence, all at once. The first of them are used, by their octets.
+/// The maximum number of LUNs per vHBA, because a fence sends requests to all of them at once. The first LUNs in byte
+/// order are used.
 pub const MAX_LUNS: usize = 256;
 
 /// How long a phase may take before it is reported, and how often after that. A fence without slow writes takes milliseconds.
@@ -111,7 +112,7 @@ pub const SLOW_AFTER: Duration = Duration::from_secs(1);
 /// When a login is tried again that was not taken now, or whose session broke. Short: the vHBA's commands wait.
 pub const RETRY_LOGIN: Duration = Duration::from_millis(250);
 
-/// When a login is tried again that was denied: somebody has to change something first.
+/// The retry interval for a denied login, which needs an operator's action to succeed.
 pub const RETRY_DENIED: Duration = Duration::from_secs(5);
 
 /// The longest wait that a target may ask for: one that asks for more is asked again earlier.
@@ -120,11 +121,10 @@ pub const MAX_RETRY: Duration = Duration::from_secs(30);
 /// When a rejected LUN RESET is sent again.
 pub const RETRY_RESET: Duration = Duration::from_millis(500);
 
-/// When a session ends in which a LUN RESET was not answered in time, so long after that. The next one begins with resets of its own.
+/// How long after a LUN RESET timeout the session is closed. The next session sends its own resets.
 pub const GIVE_UP_RESET: Duration = Duration::from_secs(20);
 
-/// How long commands in flight are waited for when the vHBA is let go. What is not answered by then is left to the next
-/// home's fence.
+/// How long a release waits for commands in flight. The next home's fence handles any that remain.
 pub const FINISH_WITHIN: Duration = Duration::from_secs(5);
 
 /// How long the answer to a logout is waited for. The next home fences anyway.
@@ -171,7 +171,7 @@ enum State {
     },
     LoggingIn,
     Open(Fence),
-    /// Let go; commands in flight are waited for.
+    /// Being released, and waiting for commands in flight.
     Finishing {
         deadline: Moment,
     },

@@ -21,8 +21,8 @@ pub struct ReplayPlan {
     pub give_back: Vec<u64>,
 }
 
-/// What [`super::Effect::Replay`] asks for. Made anew from what is *still* unanswered whenever a fence starts again: what was
-/// answered meanwhile is not sent again, so that nothing goes out behind what follows it. Commands to other LUNs stay.
+/// Plans a [`super::Effect::Replay`]. Whenever a fence restarts, the plan is rebuilt from the commands that are *still*
+/// unanswered, so a completed command is never resent after its successors. Other LUNs are not affected.
 pub fn plan_replay(unanswered: impl IntoIterator<Item = Unanswered>, luns: &BTreeSet<Lun>) -> ReplayPlan {
     let mut fenced: Vec<Unanswered> = unanswered.into_iter().filter(|it| luns.contains(&it.lun)).collect();
     fenced.sort_by_key(|it| it.order);

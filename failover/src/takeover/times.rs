@@ -46,7 +46,7 @@ impl Phase {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Span {
     pub start: Moment,
-    /// None: it goes on.
+    /// `None` while the phase is running.
     pub end: Option<Moment>,
 }
 
@@ -88,7 +88,7 @@ impl Times {
         self.spans[phase as usize]
     }
 
-    /// The same phase again goes on.
+    /// Entering the current phase again continues it.
     pub(super) fn enter(&mut self, phase: Phase, now: Moment) {
         if self.current.is_some_and(|it| it.phase == phase) {
             return;

@@ -168,7 +168,7 @@ impl Control {
         match self.agents.on_event(server, session, event, &mut self.liveness.detector, now) {
             News::Nothing => {}
             News::Session => self.reconciler.wake(),
-            // Nobody carries the profile until its release has ended.
+            // No director serves the profile until its release completes.
             News::Released => self.reconciler.hurry(),
             News::Paths => {
                 self.liveness.look_again();
@@ -269,7 +269,7 @@ impl Control {
         }
     }
 
-    /// This director gets no lease until another one, or nobody, is named: it is being removed.
+    /// Denies leases to a director that is being removed, until the next call replaces or clears the name.
     pub fn withhold_lease(&mut self, director: Option<Name>) {
         self.grants.leaving = director;
     }

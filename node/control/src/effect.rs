@@ -20,7 +20,7 @@ pub enum Effect {
     /// Build the tables of the vNICs and vHBAs from the state, and give them this number. Answer with
     /// [`Event::Published`](crate::Event::Published), and later with [`Event::Adopted`](crate::Event::Adopted).
     Publish(u64),
-    /// The newest table is in force everywhere: what only older tables needed can be closed.
+    /// The newest table is applied everywhere, so resources that only older tables needed can be closed.
     Settled,
     /// Send these servers their assignments. Without names: all servers.
     NotifyAgents(Option<BTreeSet<Name>>),

@@ -7,8 +7,8 @@
 //!             (a vNIC goes to another home)
 //! ```
 //!
-//! A revision is in force when neither the vNICs nor the vHBAs carry anything that it takes away. The vHBAs adopt their
-//! table later, on their own thread; nothing else waits for that.
+//! A revision is enforced once no vNIC or vHBA that it removes is still served. The vHBAs adopt their table later, on
+//! their own thread; nothing else waits for that.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -40,7 +40,7 @@ pub struct Enforcement {
     published: u64,
     adopted: u64,
     settled: u64,
-    /// The revision that is in force when the vHBAs adopt each table.
+    /// For each table, the revision that is enforced once the vHBAs adopt it.
     waiting: BTreeMap<u64, Revision>,
     vnics: BTreeMap<AdapterId, Epoch>,
     vhbas: BTreeMap<AdapterId, Epoch>,
@@ -162,7 +162,7 @@ impl Enforcement {
         }
     }
 
-    /// Takes the next step that is due. Returns whether a newer revision is in force.
+    /// Takes the next step that is due. Returns whether a newer revision is enforced.
     pub fn advance(&mut self, state: &State, now: Moment, effects: &mut Vec<Effect>) -> bool {
         if self.under_way.is_none() {
             self.begin(state, now, effects);

@@ -21,7 +21,7 @@ pub struct LeaseRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaseGrant {
-    /// The grant takes effect when this revision is in force.
+    /// The grant takes effect once this revision is enforced.
     pub commit: Revision,
     pub lease: Duration,
     /// The ports that do not work, of each director.

@@ -11,7 +11,7 @@ use twinrail_proto::domain::{Name, Rail};
 
 use crate::ServerPath;
 
-/// What was not said again for so long is forgotten: it is said ten times a second.
+/// A report expires after this time. It is normally repeated ten times a second.
 const LASTS: Duration = Duration::from_secs(1);
 
 /// The servers that do not reach this director, as others say, and when that was said last.

@@ -1,7 +1,7 @@
 //! Planned moves of profiles between servers.
 //!
-//! [`twinrail_failover::release`] decides when the old server has certainly let go. This module gives it the state and
-//! the reports of agents and directors.
+//! [`twinrail_failover::release`] decides when the old server has certainly released a profile. This module gives it
+//! the state and the reports of agents and directors.
 
 use twinrail_failover::Moment;
 use twinrail_failover::lease::Grantor;

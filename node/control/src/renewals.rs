@@ -101,8 +101,8 @@ impl Renewals {
         Renewal { leader, request, reports, may_wait, within, sequence, asked_at: now, applied }
     }
 
-    /// Returns whether the grant is accepted. It is not if this director had applied more than the leader has committed:
-    /// then the two logs have parted, and this one may name it as the home of what another director carries.
+    /// Returns whether the grant is accepted. It is rejected if this director had applied more than the leader has
+    /// committed: the logs have diverged, and the local one may assign it adapters that another director serves.
     pub fn on_grant(&mut self, renewal: &Renewal, grant: &LeaseGrant, lease: Duration, now: Moment) -> bool {
         if renewal.applied > grant.commit {
             return false;

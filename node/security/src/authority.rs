@@ -68,7 +68,7 @@ impl Authority {
         Self::new(params.self_signed(&key.0)?.into(), key)
     }
 
-    /// Makes one in a folder without a key. An organisation's certificate there means that its key was forgotten.
+    /// Creates a CA in a directory without a key. An organisation's certificate there means that its key was forgotten.
     pub fn create(cluster: &str, folder: &Path) -> Result<(), SecurityError> {
         let is_own = |der: CertificateDer<'_>| der.windows(OWN_NAME.len()).any(|it| it == OWN_NAME.as_bytes());
         let path = folder.join(files::CA_CERTIFICATE);
@@ -111,10 +111,10 @@ impl Authority {
     pub fn flaw(&self, now: Seconds) -> Option<&'static str> {
         let usage = parse(&self.certificate).ok()?.key_usage().ok().flatten().map(|it| *it.value);
         let lacks_usage = usage.is_some_and(|it| !it.key_cert_sign()).then_some("its key usage lacks keyCertSign");
-        lacks_usage.or((now > self.not_after).then_some("it has ended, by this machine's clock"))
+        lacks_usage.or((now > self.not_after).then_some("it has expired according to this machine's clock"))
     }
 
-    /// None: the folder has no key.
+    /// None: the directory has no key.
     pub fn read(folder: &Path) -> Result<Option<Self>, SecurityError> {
         if folder.join(files::CA_KEY).try_exists().is_ok_and(|exists| !exists) {
             return Ok(None);
@@ -123,7 +123,7 @@ impl Authority {
         files::read(folder, files::CA_CERTIFICATE, |text| Self::in_chain(text, key)).map(Some)
     }
 
-    /// Another CA that the folder has is moved aside. The key comes last: with it the folder is complete.
+    /// Moves any other CA in the directory aside. The key is written last, and marks the directory as complete.
     pub fn write(&self, folder: &Path) -> Result<(), SecurityError> {
         if let Ok(Some(former)) = Self::read(folder)
             && former.fingerprint() != self.fingerprint()
@@ -189,7 +189,7 @@ impl Authority {
         Certificate::from_der(&self.with_exact_issuer(params.signed_by(&key.0, &self.issuer)?.der())?)
     }
 
-    /// The name must match octet by octet, and rcgen cannot write all names: `DC=org,DC=example` has one kind twice.
+    /// The name must match byte by byte, and rcgen cannot write all names: `DC=org,DC=example` has one kind twice.
     fn with_exact_issuer(&self, certificate: &[u8]) -> Result<Vec<u8>, SecurityError> {
         /// Among the signed fields (RFC 5280, section 4.1).
         const ISSUER: usize = 3;
@@ -239,7 +239,7 @@ fn issuers(certificate: &[u8], mut candidates: Vec<CertificateDer<'static>>) -> 
     chain
 }
 
-/// Each part behind its length, so that other parts never make the same octets.
+/// Prefixes each part with its length, so that the encoding is unambiguous.
 fn framed(parts: &[&[u8]]) -> Vec<u8> {
     parts.iter().flat_map(|it| (it.len() as u64).to_be_bytes().into_iter().chain(it.iter().copied())).collect()
 }

@@ -17,7 +17,7 @@ use crate::SecurityError;
 /// Since 1970.
 pub type Seconds = u64;
 
-/// A certificate is valid from so long before it was made, for machines whose clocks are behind.
+/// How far certificates are backdated, for machines whose clocks are behind.
 pub(crate) const BACKDATED: Seconds = 3_600;
 
 pub fn now() -> Seconds {
@@ -107,9 +107,9 @@ pub struct Certificate {
 /// The dates of a certificate do not include the present.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DateError {
-    #[error("the certificate is valid from {}, and the director's clock says {}: one clock is wrong", date(*.from), date(*.now))]
+    #[error("the certificate is not valid until {}, but the director's clock shows {}: check the clocks", date(*.from), date(*.now))]
     NotYet { from: Seconds, now: Seconds },
-    #[error("the certificate ended at {}, and the director's clock says {}", date(*.at), date(*.now))]
+    #[error("the certificate expired at {} (the director's clock shows {})", date(*.at), date(*.now))]
     Ended { at: Seconds, now: Seconds },
 }
 

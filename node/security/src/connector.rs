@@ -22,14 +22,12 @@ pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
-/// Somebody answered, and it is not a director of this cluster.
+/// The peer responded, but is not a director of this cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandshakeError {
-    #[error(
-        "it has a certificate of another CA: it belongs to another cluster, or one of the two has lost the CA's files"
-    )]
+    #[error("its certificate is from another CA: it belongs to another cluster, or one side has lost its CA files")]
     OtherAuthority,
-    #[error("it does not speak TLS: a director without [security], or with `insecure = true`, is open")]
+    #[error("it does not use TLS: its configuration has no [security] section, or has `insecure = true`")]
     Open,
 }
 

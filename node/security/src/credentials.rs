@@ -1,4 +1,4 @@
-//! What a server or a user has: a key, its certificate, and the certificate of the CA. They are three files in a folder.
+//! The credentials of a server or user: a key, its certificate and the CA certificate, as three files in a directory.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

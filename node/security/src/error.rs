@@ -8,29 +8,30 @@ pub enum SecurityError {
     File { operation: &'static str, path: PathBuf, source: io::Error },
     #[error("cannot use {path}: {source}")]
     Content { path: PathBuf, source: Box<SecurityError> },
-    #[error("it is not a certificate in PEM")]
+    #[error("not a PEM certificate")]
     NoCertificate,
-    #[error("the certificate does not name its holder as twinrail://CLUSTER/KIND/NAME")]
+    #[error("the certificate has no identity of the form twinrail://CLUSTER/KIND/NAME")]
     NoPrincipal,
     #[error(
-        "it is not an unencrypted P-256 key in PKCS #8; `openssl pkcs8 -topk8 -nocrypt` converts other formats, but no RSA key or other curve"
+        "not an unencrypted P-256 key in PKCS #8 format; convert it with `openssl pkcs8 -topk8 -nocrypt` (RSA keys \
+         and other curves are not supported)"
     )]
     NoKey,
-    #[error("it is not a P-256 public key (SubjectPublicKeyInfo in DER)")]
+    #[error("not a P-256 public key (SubjectPublicKeyInfo in DER)")]
     NoPublicKey,
-    #[error("the certificate is not that of a CA")]
+    #[error("not a CA certificate")]
     NoAuthority,
-    #[error("its key must lie beside it as ca.key; take the certificate away if Twinrail shall make a CA")]
+    #[error("ca.key is missing from the same directory; add it, or remove the certificate to let Twinrail create a CA")]
     KeyMissing,
-    #[error("the CA's constraints allow no certificate for twinrail:// names: {0}")]
+    #[error("the CA's constraints do not allow certificates for twinrail:// names: {0}")]
     Constrained(rustls::Error),
-    #[error("the certificate is for another key")]
+    #[error("the certificate does not match the private key")]
     OtherKey,
-    #[error("cannot make a key or a certificate: {0}")]
+    #[error("cannot generate a key or certificate: {0}")]
     Sign(#[from] rcgen::Error),
-    #[error("cannot set TLS up: {0}")]
+    #[error("cannot set up TLS: {0}")]
     Tls(#[from] rustls::Error),
-    #[error("it is not the file with a CA that `twinrail cluster backup` writes")]
+    #[error("not an encrypted CA file from `twinrail cluster backup`")]
     NotEncrypted,
     #[error("the passphrase is wrong, or the file is damaged")]
     Passphrase,

@@ -1,12 +1,12 @@
-//! Who is who: the cluster's certificate authority (CA), certificates, join tokens and TLS.
+//! Authentication: the cluster's certificate authority (CA), certificates, join tokens and TLS.
 //!
 //! ```text
 //!   Authority ──signs──▶ Certificate ──with its key──▶ Credentials ──▶ Connector ══ TLS 1.3 ══▶ acceptor
 //!       └─────signs──▶ Token: a machine redeems it for its first certificate
 //! ```
 //!
-//! A certificate says only who its holder is. What a holder may do is in the replicated state. The manual is
-//! `node/docs/security.md`.
+//! A certificate proves identity only. Permissions are in the replicated state. See
+//! `docs/how-to/security.md`.
 
 mod authority;
 mod certificate;

@@ -101,7 +101,7 @@ fn a_ca_is_private_and_comes_back_from_its_files_and_from_a_backup() {
     assert!(matches!(Authority::decrypt(&file, "open barley"), Err(SecurityError::Passphrase)));
     assert_ne!(ours.derive(&[b"ab", b"c"]), ours.derive(&[b"a", b"bc"]));
     files::write(folder.path(), files::CA_CERTIFICATE, authority().certificate_pem().as_bytes()).unwrap();
-    assert!(Authority::read(folder.path()).err().unwrap().to_string().contains("for another key"));
+    assert!(Authority::read(folder.path()).err().unwrap().to_string().contains("does not match the private key"));
 }
 
 #[test]

@@ -1,7 +1,8 @@
 //! TLS 1.3 for both ends.
 //!
-//! A handshake proves that the CA has signed the peer's key. It does not judge dates: a refusal in TLS cannot say why,
-//! and a machine with a wrong clock must go on. Whoever admits a caller judges them ([`Certificate::check_dates`]).
+//! A handshake proves that the CA has signed the peer's key. It does not check validity dates, because a TLS alert
+//! cannot explain the cause, and a machine with a wrong clock must keep working. The code that admits a caller checks
+//! them ([`Certificate::check_dates`]).
 
 use std::fmt;
 use std::sync::Arc;

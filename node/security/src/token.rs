@@ -34,11 +34,14 @@ pub struct Token {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TokenError {
-    #[error("that is not a whole token: a token is one word that begins with `twr1.`, from `twinrail token create`")]
+    #[error(
+        "the token is incomplete or malformed: copy the whole string that begins with `twr1.` from `twinrail token \
+         create`"
+    )]
     Malformed,
-    #[error("the token was altered, or it is for a director and the director that made it has been restarted")]
+    #[error("the token was altered, or it is a director token whose issuer has restarted: create a new token")]
     Signature,
-    #[error("the token ended at {}, and the director's clock says {}: make a new one", date(*.at), date(*.now))]
+    #[error("the token expired at {} (the director's clock shows {}): create a new token", date(*.at), date(*.now))]
     Ended { at: Seconds, now: Seconds },
 }
 

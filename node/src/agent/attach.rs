@@ -77,9 +77,9 @@ pub(crate) async fn stay_attached(attacher: Attacher, director: Name) {
         match refusal {
             Some(status) => {
                 if attacher.refusals.due(&format!("{director}: {}", status.message()), Instant::now()) {
-                    tracing::warn!(%director, problem = status.message(), "not attached");
+                    tracing::warn!(%director, problem = status.message(), "cannot attach to the director");
                 }
-                // Nobody is there, who could have much to do.
+                // No director is listening, so retries cannot overload one.
                 if broken_connection(&status) {
                     failing_since = None;
                 }
@@ -132,7 +132,7 @@ async fn attach_once(attacher: &Attacher, director: &Name, untried: Rail) -> Opt
         () = &mut lost => return drop_channel(attacher, director, rail),
     };
     mark(attacher, false).await;
-    tracing::info!(%director, %rail, "attached");
+    tracing::info!(%director, %rail, "attached to the director");
     attacher.sessions.lock().insert(director.clone(), Ok(()));
     let mut inspections = JoinSet::new();
     let mut said = attacher.said.clone();

@@ -1,4 +1,4 @@
-//! What carries each vNIC of this server, for the log and for the directors.
+//! Tracks which datapath forwards each vNIC of this server, for the log and for the directors.
 
 use std::collections::BTreeMap;
 
@@ -17,10 +17,13 @@ impl Carriers {
         for (id, now) in &newest {
             let Some(before) = self.0.get(id) else { continue };
             if let Some(successor) = now.successor.as_ref().filter(|_| before.successor != now.successor) {
-                tracing::info!(adapter = id.0, %successor, "switched ahead of a commit");
+                tracing::info!(
+                    adapter = id.0, %successor,
+                    "adapter switched to its successor before the failover was committed"
+                );
             }
             if before.carrier != now.carrier {
-                tracing::info!(adapter = id.0, carrier = ?now.carrier, "carried otherwise");
+                tracing::info!(adapter = id.0, carrier = ?now.carrier, "adapter changed datapath");
             }
         }
         self.0 = newest;

@@ -48,7 +48,7 @@ pub enum WordError {
     Address(String),
     #[error("{0} is not a logical unit number")]
     Lun(u32),
-    #[error("a MAC address of {0} octets")]
+    #[error("invalid MAC address length: {0} bytes")]
     MacLength(usize),
 }
 
@@ -129,7 +129,7 @@ fn profile(
     Ok(AssignedProfile { profile: name, revision: Revision(revision), phase, adapters })
 }
 
-/// The names and the boot LUN are for whoever asks directors; here they change nothing.
+/// The names and the boot LUN are informational, and have no effect here.
 fn vhba(
     vhba: wire::AssignedVhba,
     (profile, bound_since): (&Name, u64),

@@ -1,5 +1,5 @@
-//! The mark that this machine is a copy of its server, set when a director sees both. The agent keeps it in the state
-//! folder and reports it, so that a copy does not get the name while the original is silent.
+//! Marks this machine as a clone of its server, once a director has seen both. The agent persists and reports the mark,
+//! so that the clone cannot take the name while the original is silent.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,7 +10,7 @@ use super::state_dir::replace;
 
 const FILE: &str = "copy";
 
-/// It counts for a machine with these addresses. Where the folder is that of the other one, which has its own, it means nothing.
+/// The mark applies only to a machine with these addresses, so it has no effect on the original.
 pub struct CopyMark {
     folder: PathBuf,
     text: String,
@@ -39,7 +39,10 @@ impl CopyMark {
             false => std::fs::remove_file(self.folder.join(FILE)),
         };
         if let Err(error) = written {
-            tracing::warn!(%error, folder = %self.folder.display(), copy, "cannot write down whether this is a copy");
+            tracing::warn!(
+                %error, folder = %self.folder.display(), copy,
+                "cannot record whether this server is a clone"
+            );
         }
     }
 }

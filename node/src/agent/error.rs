@@ -1,4 +1,4 @@
-//! Why an agent or its holder cannot run.
+//! Errors that stop the agent or the device daemon.
 
 use super::state_dir::StateError;
 use super::vhba::LunMemoryError;
@@ -9,18 +9,19 @@ pub enum AgentError {
     State(#[from] StateError),
     #[error(transparent)]
     LunMemory(#[from] LunMemoryError),
-    #[error("the datapath cannot start: {0}")]
+    #[error("cannot start the datapath: {0}")]
     Datapath(#[from] twinrail_datapath::StartError),
     #[error(
-        "{folder} has no key: this server has not joined. Run `twinrail token create --server {server}` on a director, and `twinrail server join --config FILE` here"
+        "this server has not joined a cluster: there is no key in {folder}. Run `twinrail token create --server \
+         {server}` on a director, then `twinrail server join --config FILE` here"
     )]
     NotJoined { folder: std::path::PathBuf, server: twinrail_proto::domain::Name },
     #[error(transparent)]
     Keys(#[from] twinrail_security::SecurityError),
-    #[error("the cluster's name cannot be sent in a header")]
+    #[error("the cluster name is not valid in a gRPC header")]
     ClusterName,
-    #[error("the holder of the disks cannot start: {0}")]
+    #[error("cannot start the device daemon: {0}")]
     Holder(std::io::Error),
-    #[error("the rails were closed")]
+    #[error("the datapath stopped unexpectedly")]
     Closed,
 }

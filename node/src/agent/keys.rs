@@ -52,7 +52,7 @@ impl Keys {
         if !message.certificate.is_empty() {
             match credentials.renew(&message.certificate) {
                 Ok(()) => write(credentials, Credentials::save),
-                Err(error) => tracing::error!(%error, "a director has sent a certificate that is of no use"),
+                Err(error) => tracing::error!(%error, "cannot use the renewed certificate from a director"),
             }
         }
         let sent = message.rail_key[..].try_into().ok().map(RailKey);
@@ -72,7 +72,7 @@ impl Keys {
         (ahead.unsigned_abs() > CLOCKS_DIFFER_BY).then(|| {
             let way = if *ahead > 0 { "ahead of" } else { "behind" };
             format!(
-                "its clock was {} h {way} those of the directors when it last heard them: set it",
+                "its clock was {} h {way} the directors' clocks at the last contact; set the correct time",
                 (ahead.abs() + 1_800) / 3_600
             )
         })
@@ -86,6 +86,6 @@ fn write(
 ) {
     let credentials = credentials.clone();
     tokio::task::spawn_blocking(move || {
-        write(&credentials).inspect_err(|error| tracing::warn!(%error, "a key file is not written"))
+        write(&credentials).inspect_err(|error| tracing::warn!(%error, "cannot write a key file"))
     });
 }

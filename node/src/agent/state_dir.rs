@@ -1,4 +1,4 @@
-//! The agent's state folder: its lock, the machine's id, and the durable replacement of a file.
+//! The agent's state directory: its lock, the machine's id, and the durable replacement of a file.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Write};
@@ -17,10 +17,11 @@ const LOOK_AGAIN: Duration = Duration::from_millis(50);
 pub enum StateError {
     #[error(transparent)]
     File(#[from] FileError),
-    #[error("another agent runs with the `state_dir` {0}: each needs its own")]
+    #[error("another agent is using the `state_dir` {0}; stop it, or use a different directory")]
     Taken(PathBuf),
     #[error(
-        "{0} does not hold a machine id; restore it, or delete it and let the server be claimed anew (`twinrail server update --forget-machine`)"
+        "{0} does not contain a machine ID; restore the file, or delete it and run `twinrail server update NAME \
+         --forget-machine`"
     )]
     NoMachineId(PathBuf),
     #[error("{path} is damaged: {source}; delete it only if all directors of the cluster can be reached")]
@@ -59,8 +60,8 @@ pub fn machine_id(folder: &Path) -> Result<String, StateError> {
     }
 }
 
-/// Locks an existing folder until the file is dropped, and waits up to `patience` for another agent to end. Two agents
-/// in one folder would look like one machine and take each other's adapters.
+/// Locks an existing directory until the file is dropped, and waits up to `patience` for another agent to end. Two
+/// agents in one directory would look like one machine and take each other's adapters.
 pub async fn lock(folder: &Path, patience: Duration) -> Result<File, StateError> {
     let path = folder.join(LOCK);
     let file =
@@ -76,7 +77,7 @@ pub async fn lock(folder: &Path, patience: Duration) -> Result<File, StateError>
     }
 }
 
-/// Whether an agent has this folder.
+/// Whether an agent has this directory.
 pub fn is_running(folder: &Path) -> bool {
     File::open(folder.join(LOCK)).is_ok_and(|it| it.try_lock().is_err())
 }
@@ -88,8 +89,8 @@ pub fn replace(folder: &Path, name: &str, text: &[u8]) -> Result<(), FileError> 
     file.write_all(text).map_err(cannot("write", &path))?;
     file.sync_all().map_err(cannot("sync", &path))?;
     std::fs::rename(&temporary, &path).map_err(cannot("rename", &path))?;
-    let parent = File::open(folder).map_err(cannot("open the folder of", &path))?;
-    parent.sync_all().map_err(cannot("sync the folder of", &path))
+    let parent = File::open(folder).map_err(cannot("open the directory of", &path))?;
+    parent.sync_all().map_err(cannot("sync the directory of", &path))
 }
 
 #[cfg(test)]

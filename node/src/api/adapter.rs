@@ -189,7 +189,7 @@ impl Api {
         let home = vhba.session.as_ref().map(|it| it.director.clone()).unwrap_or_default();
         let at = Path::Root("home.director");
         let Some(home) = parse_reference(ResourceKind::Director, &home, &at, &mut Problems::default()) else {
-            let problem = format!("{name} has no home: its profile is on no server, or nobody can carry it");
+            let problem = format!("{name} has no home: its profile is not deployed, or no director can serve it");
             return Err(status::of_call(CallError::InvalidTarget(problem)));
         };
         self.cluster.rescan_vhba(AdapterId(vhba.adapter_id), &home).await.map_err(status::of_call)?;

@@ -13,7 +13,7 @@ use super::gate::Admitted;
 use super::{Api, status};
 use crate::director::{Caller, Checked, GuardError, Intent, LeaderRequest, Permit, StateRef, new_request_id};
 
-/// The default deadline of a call: longer than an election, short enough that nobody waits for ever.
+/// The default deadline of a call, which is longer than an election.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How much earlier than the caller's deadline we answer: a tenth of the time, at most this. The caller's clock started
 /// when it sent the call, ours when we read it; on a busy machine there are 100 ms between them, and a late response is
@@ -21,7 +21,7 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_MARGIN: Duration = Duration::from_millis(200);
 /// The longest timeout we wait for; a longer one counts as this. It keeps the sum of clock and timeout in range.
 const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
-/// Most octets of an actor. It is kept in the audit trail; what is longer is cut.
+/// The maximum length of an actor in the audit trail, in bytes. Longer values are truncated.
 const MAX_ACTOR: usize = 128;
 
 /// What a method of a service returns.

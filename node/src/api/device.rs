@@ -103,13 +103,14 @@ impl Api {
             let san = vhba.san.rsplit('/').next().unwrap_or_default();
             let target = if target.is_empty() { String::new() } else { format!(" to {target}") };
             device.problem = format!(
-                "director {home}{target}: {problem}; look at `twinrail san show {san}`, and whether the array admits {}",
+                "director {home}{target}: {problem}; check `twinrail san show {san}`, and that the array allows \
+                 access from {}",
                 vhba.wwpn
             );
         }
     }
 
-    /// Says of the adapters of a profile why they are not in force. It reads the state: nobody who holds it may call this.
+    /// Explains why the profile's adapters are not ready. The caller must not hold the state lock.
     pub(crate) async fn explain(&self, profile: &mut v1::Profile) {
         for vnic in profile.vnics.values_mut() {
             self.explain_homeless(&mut vnic.device, &vnic.lan);
@@ -126,7 +127,7 @@ impl Api {
         }
     }
 
-    /// The same of one adapter that nobody carries.
+    /// Does the same for one adapter that no director serves.
     pub fn explain_homeless(&self, device: &mut Option<v1::Device>, network: &str) {
         if let (Some(device), Some(key)) = (waiting(device, Reason::NoHome), key_of(network)) {
             device.problem = self.cluster.why_homeless(&key);
@@ -146,11 +147,11 @@ impl Api {
         let device = match (self.cluster.device(server, adapter), self.cluster.vhba(server, adapter)) {
             (DeviceState::Failed(problem), _) => write_device(state_for(problem.reason()), problem),
             _ if is_homeless(home) || self.is_carried_by_nobody(home, network) => {
-                return pending(Reason::NoHome, "nobody carries it");
+                return pending(Reason::NoHome, "no director serves it");
             }
             (DeviceState::Unattached | DeviceState::Unheard, _) => pending(Reason::DeviceNotReported, ""),
             (DeviceState::Up, Some(report)) if report.path.director.is_empty() => {
-                pending(Reason::HomeNotReady, "its home does not take the server's commands yet")
+                pending(Reason::HomeNotReady, "its home does not accept commands yet")
             }
             (DeviceState::Up, report) => match report.as_ref().and_then(useless) {
                 Some(problem) => write_device(v1::DeviceState::Pending, problem),
@@ -192,7 +193,7 @@ fn not_shown(vhba: &v1::Vhba) -> Option<String> {
     let name = vhba.name.trim_start_matches("profiles/").replace("/vhbas/", "/");
     (!absent.is_empty()).then(|| {
         format!(
-            "the SAN shows {} no LUN {}: when the array does, `twinrail vhba rescan {name}` looks again",
+            "WWPN {} sees no LUN {} on the SAN: fix the mapping on the array, then run `twinrail vhba rescan {name}`",
             vhba.wwpn,
             absent.join(", ")
         )
@@ -306,7 +307,7 @@ mod tests {
         assert_eq!(not_shown(&vhba), None, "all that there are");
         assert_eq!(not_shown(&v1::Vhba { lun_mask: vec![7], ..vhba.clone() }), None);
         let said = not_shown(&v1::Vhba { lun_mask: vec![0, 3, 9], ..vhba }).unwrap();
-        assert!(said.contains("shows 50:01 no LUN 3, 9") && said.contains("rescan db/hba0"), "{said}");
+        assert!(said.contains("50:01 sees no LUN 3, 9") && said.contains("rescan db/hba0"), "{said}");
     }
 
     #[test]

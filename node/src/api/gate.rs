@@ -18,7 +18,8 @@ use crate::director::{Caller, Certified, Cluster, Permit, Proof, Refusal};
 /// A refused user may have been created or changed a moment ago, at another director.
 const CATCHES_UP_WITHIN: Duration = Duration::from_secs(1);
 
-const WHO: &str = "who are you? Call over TLS with the certificate of a user, or as root at the director's unix socket";
+const WHO: &str =
+    "authentication required: connect over TLS with a user certificate, or as root on the director's unix socket";
 
 /// What the gate has found out. Handlers find it in the request's extensions.
 #[derive(Clone, Debug, Default)]
@@ -57,11 +58,11 @@ async fn admit(cluster: &Cluster, caller: &Caller, path: &str) -> Result<Admitte
         }
         _ if is_open || need == Some(Need::Nothing) => Ok(Admitted::default()),
         Proof::Certified(it) if !cluster.is_of_this(&it.certificate.principal) => {
-            Err(unknown(format!("this certificate is of another cluster: {}", it.certificate.principal)))
+            Err(unknown(format!("the certificate belongs to another cluster: {}", it.certificate.principal)))
         }
         Proof::Certified(it) => match need {
             Some(need) => admit_certified(cluster, it, need, path).await,
-            None => Err(Status::unimplemented(format!("this director does not know the method {path}"))),
+            None => Err(Status::unimplemented(format!("this director does not implement the method {path}"))),
         },
         Proof::Nothing | Proof::Anonymous | Proof::Local => Err(unknown(WHO.to_owned())),
     }
@@ -77,10 +78,12 @@ async fn admit_certified(cluster: &Cluster, caller: &Certified, need: Need, path
     let refusal = match (principal.kind, caller.dates) {
         // Only who has the CA's key can have such a certificate.
         (Kind::Director, _) => return Ok(Admitted { name: Some(format!("root on {}", principal.name)), permit: None }),
-        (Kind::Server, _) => status::denied(format!("{name} may not call the API: it is for users")),
+        (Kind::Server, _) => status::denied(format!("{name} may not call the API: a user certificate is required")),
         (Kind::User, Err(dates)) if need != Need::UserKey => {
             cluster.security().count(Refusal::Unauthenticated);
-            return Err(status::unauthenticated(format!("{dates}; `twinrail user renew` gets a new one")));
+            return Err(status::unauthenticated(format!(
+                "{dates}; run `twinrail user renew` to get a new certificate"
+            )));
         }
         (Kind::User, _) => {
             match check(cluster, Permit { user: principal.name.clone(), key, roles: roles.to_vec() }).await {

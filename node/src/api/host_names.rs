@@ -38,7 +38,7 @@ pub async fn look_up_portal(text: String) -> Result<String, Status> {
 async fn in_time(look_up: impl FnOnce() -> Result<String, SanError> + Send + 'static) -> Result<String, String> {
     match tokio::time::timeout(WITHIN, tokio::task::spawn_blocking(look_up)).await {
         Ok(Ok(found)) => found.map_err(|it| it.to_string()),
-        _ => Err("the director's name server does not answer; give an address".to_owned()),
+        _ => Err("the DNS lookup on the director timed out; use an IP address".to_owned()),
     }
 }
 

@@ -60,7 +60,8 @@ impl<C: Ord + Display + FromStr> Pager<C> {
         let after = match page_token {
             "" => Some(None),
             token => {
-                let cursor = decode(list, token).ok_or("is not a token of this list; send what the page before gave");
+                let cursor = decode(list, token)
+                    .ok_or("is not a page token of this list; use next_page_token from the previous response");
                 problems.check(&Path::Root("page_token"), cursor).map(Some)
             }
         };
@@ -96,7 +97,7 @@ impl<C: Ord + Display + FromStr> Pager<C> {
     }
 }
 
-/// In hex, so that nobody builds on what is inside.
+/// Uses hex, so that clients treat the token as opaque.
 fn encode(list: &str, cursor: &impl Display) -> String {
     format!("{list}:{cursor}").bytes().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -1,4 +1,4 @@
-//! The one table from each method of the API to what it needs. A method that is not in it is for nobody.
+//! The permissions that each API method requires. A method that is not listed is denied.
 
 use twinrail_proto::domain::Role::{self, ClusterAdmin, NetworkAdmin, ServerAdmin, StorageAdmin};
 

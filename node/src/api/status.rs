@@ -13,11 +13,11 @@ use crate::director::{CallError, WatchError};
 
 /// `google.rpc.ErrorInfo.domain` of all our errors.
 pub const DOMAIN: &str = "twinrail.v1";
-/// Most octets of a message: it travels in a header, of which hyper takes 16 KiB in all. What is longer is cut.
+/// Messages are truncated to this many bytes. They travel in headers, which hyper limits to 16 KiB in total.
 const MAX_MESSAGE: usize = 1024;
 /// Blockers that an error names.
 const MAX_BLOCKERS: usize = 3;
-/// When to call again after nobody led: elections take about a third of a second.
+/// The suggested retry delay when there is no leader. An election takes about a third of a second.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
 pub fn of_call(error: CallError) -> Status {
@@ -210,7 +210,8 @@ mod tests {
     fn a_long_text_does_not_burst_the_headers() {
         let errors = (0..16).map(|_| FieldError { field: "f".repeat(96), problem: "ü".repeat(120) }).collect();
         for status in [of_fields(errors), of_call(CallError::InvalidTarget("x".repeat(100_000)))] {
-            // In headers the details are base64 (4 for 3) and every octet of the message that is not ASCII becomes three.
+            // In headers the details are base64 (4 for 3) and every byte of the message that is not ASCII becomes
+            // three.
             let octets = status.details().len() * 4 / 3 + status.message().len() * 3;
             assert!(octets < 14 * 1024, "{octets}");
         }

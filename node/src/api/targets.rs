@@ -33,14 +33,14 @@ pub async fn list_targets(request: v1::ListTargetsRequest) -> Result<v1::ListTar
         if !known || initiator.len() > LONGEST_NAME || initiator.contains(|it: char| !it.is_ascii_graphic()) {
             problems.add(
                 &Path::Root("initiator"),
-                format!("{initiator:?} is not an iSCSI name, which begins with iqn., eui. or naa."),
+                format!("{initiator:?} is not an iSCSI name: it must begin with iqn., eui. or naa."),
             );
         }
         let read = read_portal(&portal);
         if read.is_none() {
             problems.add(
                 &Path::Root("portal"),
-                format!("{portal:?} is not a portal; write 192.0.2.7, array.example or either with :3260"),
+                format!("{portal:?} is not a portal; use HOST or HOST:PORT, such as 192.0.2.7:3260"),
             );
         }
         read

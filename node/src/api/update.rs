@@ -43,12 +43,12 @@ impl<M: Message + Name + Default + Clone> Update<M> {
         }
     }
 
-    /// Whoever repeats a change that was made finds nothing left to name.
+    /// A client that repeats an applied change has no fields left to name.
     fn names_nothing(&self) -> bool {
         matches!(&self.scope, Scope::Named(paths) if paths.is_empty())
     }
 
-    /// Whether somebody else's change came between the look at the resource and its update, and there is time for another.
+    /// Whether a concurrent change came between the read and the update, and there is time to retry.
     pub fn try_again(&self, head: &ChangeHead, status: &Status) -> bool {
         self.scope != Scope::Whole && self.if_match.is_none() && status.code() == Code::Aborted && head.in_time()
     }

@@ -49,7 +49,7 @@ pub struct DirectorConfig {
     pub telemetry: Telemetry,
     #[serde(default)]
     pub trial: Trial,
-    /// What the file calls this director, where the cluster has another name for it.
+    /// This director's name in the file, if it has since been renamed in the cluster.
     #[serde(skip)]
     pub name_in_file: Option<Name>,
 }
@@ -69,7 +69,8 @@ pub struct InitialDirector {
 
 fn read_api_address<'de, D: Deserializer<'de>>(text: D) -> Result<String, D::Error> {
     let text = String::deserialize(text)?;
-    let problem = || Error::custom(format!("{text:?} is not an address: write host or host:port, as d1.example:7400"));
+    let problem =
+        || Error::custom(format!("{text:?} is not an address: use HOST or HOST:PORT, such as d1.example:7400"));
     api_address::with_port(&text).ok_or_else(problem)
 }
 
@@ -116,7 +117,8 @@ fn read_metrics_listener<'de, D: Deserializer<'de>>(text: D) -> Result<SocketAdd
 /// The port may be left out.
 fn read_listener<E: Error>(text: &str, port: u16) -> Result<SocketAddr, E> {
     let alone = || text.trim_matches(['[', ']']).parse().map(|address: IpAddr| SocketAddr::new(address, port));
-    let problem = |_| E::custom(format!("{text:?} is not an address: write 0.0.0.0, 10.71.1.1:{port} or [::]:{port}"));
+    let problem =
+        |_| E::custom(format!("{text:?} is not an address: use IP or IP:PORT, such as 0.0.0.0 or [::]:{port}"));
     text.parse().or_else(|_| alone()).map_err(problem)
 }
 
@@ -183,10 +185,16 @@ impl Check for DirectorConfig {
             return Err(Problem::new("name", format!("{} is not one of the listed directors", self.name)));
         };
         if own.rails() != self.rails.addresses() {
-            return Err(Problem::new("rails", format!("differ from those listed for {}", self.name)));
+            return Err(Problem::new(
+                "rails",
+                format!("must match rail_a and rail_b of {} in [[directors]]", self.name),
+            ));
         }
         if !self.join && self.directors.iter().all(|it| it.role == DirectorRole::Witness) {
-            return Err(Problem::new("directors.role", "all are witnesses: nobody would carry adapters"));
+            return Err(Problem::new(
+                "directors.role",
+                "all directors are witnesses; at least one must be able to serve adapters",
+            ));
         }
         self.mode().check(&self.rails)?;
         self.timing.check()

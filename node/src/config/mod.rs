@@ -33,7 +33,7 @@ pub enum ConfigError {
     Invalid { path: PathBuf, field: String, problem: String },
 }
 
-/// What is wrong with one setting; the path of the file is added by [`load`].
+/// An error in one setting. [`load`] adds the file's path.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Problem {
     pub field: String,
@@ -98,8 +98,8 @@ impl Rails {
     }
 }
 
-/// What this file says of the cluster's timing. The first leader's values become the cluster's (`twinrail cluster update`);
-/// until then, and where a machine knows of no cluster yet, its own hold.
+/// The `[timing]` section. The first leader's values become the cluster's timing (`twinrail cluster update`). A machine
+/// uses its own values only until it knows the cluster's.
 #[derive(Clone, Copy, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct TimingSettings {
@@ -118,8 +118,8 @@ impl TimingSettings {
     pub fn overruled_by(&self, cluster: &Timing) -> Option<String> {
         (self.over(cluster) != *cluster).then(|| {
             format!(
-                "[timing] in its configuration says otherwise and is not followed: the cluster goes by {cluster}. Take it out of the file, or \
-                 change it for all: `twinrail cluster update`"
+                "[timing] in its configuration is ignored because the cluster uses {cluster}. Remove the section, or \
+                 change the cluster's timing with `twinrail cluster update`"
             )
         })
     }
@@ -144,7 +144,7 @@ impl TimingSettings {
 pub struct Telemetry {
     /// OTLP over gRPC, as `http://collector:4317`. Not set: no traces are exported.
     pub otlp_endpoint: Option<String>,
-    /// What is logged to standard error, as in `RUST_LOG`.
+    /// The log filter, in the syntax of `RUST_LOG`.
     pub log: Option<String>,
     /// JSON lines instead of text.
     pub log_json: bool,
@@ -160,7 +160,7 @@ pub struct Trial {
     pub skip_fence: bool,
 }
 
-/// What the datapath of either kind of machine must know of its rails.
+/// The datapath's rail configuration, for a director or a server.
 pub fn rails_config(
     cluster: &str,
     addresses: RailAddresses,
@@ -171,7 +171,7 @@ pub fn rails_config(
     RailsConfig { kinds, carrier: carrier.into(), tempo: tempo(timing), ..RailsConfig::new(cluster, addresses) }
 }
 
-/// How fast the datapath says hello and judges.
+/// The datapath's hello interval and failure-detection limits.
 pub fn tempo(timing: &Timing) -> Tempo {
     Tempo {
         hello_interval: timing.hello_interval(),
@@ -211,7 +211,7 @@ fn check_directors<'a>(
         if id.is_some_and(|id| ids.contains(&id) || id == 0) {
             return Err(Problem::new(
                 "directors.id",
-                format!("{} ({name}) is zero or used by another director too", id.unwrap_or_default()),
+                format!("{} ({name}) must be unique and greater than zero", id.unwrap_or_default()),
             ));
         }
         for (rail, address) in [("rail_a", a), ("rail_b", b)] {

@@ -5,7 +5,7 @@ use twinrail_datapath::rail::verbs::VerbsConfig;
 
 use super::Problem;
 
-/// `carrier`: whether the kernel or this process carries the frames of vNICs.
+/// `carrier`: selects the kernel (eBPF) or the user-space datapath.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum CarrierSetting {
@@ -74,7 +74,7 @@ pub struct Verbs {
     pub b: Option<VerbsRail>,
 }
 
-/// One rail over verbs. What is not set is found by the rail's address.
+/// The RDMA settings of one rail. Unset values are found from the rail's address.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct VerbsRail {
@@ -84,7 +84,7 @@ pub struct VerbsRail {
     /// Which of the port's GIDs packets come from. On InfiniBand: not set, packets are addressed by LIDs alone.
     pub gid_index: Option<u8>,
     pub service_level: u8,
-    /// What RoCE switches sort packets by (the DSCP is its upper six bits).
+    /// The RoCE traffic class. Its upper six bits are the DSCP.
     pub traffic_class: u8,
     pub pkey_index: u16,
     /// Not set: what the port takes.
@@ -110,7 +110,7 @@ impl VerbsRail {
     fn check(&self, rail: &str) -> Result<(), Problem> {
         let wrong = |field: &str, problem: String| Err(Problem::new(format!("verbs.{rail}.{field}"), problem));
         if self.port == Some(0) {
-            return wrong("port", "ports are counted from 1".into());
+            return wrong("port", "must be 1 or greater".into());
         }
         if self.service_level > 15 {
             return wrong("service_level", "must be 0 to 15".into());
@@ -125,7 +125,7 @@ impl VerbsRail {
     }
 }
 
-/// What carries rail A and rail B.
+/// The transports of rail A and rail B.
 pub fn rail_kinds(choice: RailChoice, verbs: &Verbs) -> [RailKind; 2] {
     [(choice.a, &verbs.a), (choice.b, &verbs.b)].map(|(carrier, table)| match carrier {
         Transport::Udp => RailKind::Udp,
@@ -140,7 +140,7 @@ pub(super) fn check_rails(choice: RailChoice, verbs: &Verbs) -> Result<(), Probl
             (_, None) => {}
             (Transport::Verbs, Some(table)) => table.check(rail)?,
             (Transport::Udp, Some(_)) => {
-                let problem = format!("rail {rail} is not carried by verbs: set `rail`");
+                let problem = format!("rail {rail} does not use verbs: set `rail`, or remove this section");
                 return Err(Problem::new(format!("verbs.{rail}"), problem));
             }
         }
@@ -192,7 +192,7 @@ mod tests {
         let table = [
             ("rail = 'tcp'", "\"udp\", \"verbs\", or"),
             ("rail = { a = 'verbs' }", "\"udp\", \"verbs\", or"),
-            ("[verbs.a]\nport = 1", "verbs.a: rail a is not carried by verbs"),
+            ("[verbs.a]\nport = 1", "verbs.a: rail a does not use verbs"),
             ("rail = 'verbs'\n[verbs.c]", "unknown field `c`"),
             ("rail = 'verbs'\n[verbs.a]\ndevise = 'x'", "unknown field `devise`"),
             ("rail = 'verbs'\n[verbs.a]\nport = 0", "verbs.a.port"),

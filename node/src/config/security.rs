@@ -14,7 +14,7 @@ use super::{Problem, Rails};
 const FOLDER: &str = "security";
 const LIFETIMES: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(3_650 * 86_400)];
 
-/// What has a seal on the rails of a secure machine.
+/// Which rail messages a secure machine authenticates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Protect {
@@ -23,7 +23,7 @@ pub enum Protect {
     Frames,
 }
 
-/// By which a machine makes its seals.
+/// The cipher for authentication tags.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum CipherSetting {
@@ -32,13 +32,13 @@ pub enum CipherSetting {
     AesGcm,
 }
 
-/// Whom a machine answers.
+/// Whether a machine requires authentication.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
     /// Its file has no `[security]`.
     Open,
     OpenOnPurpose,
-    /// Of a director: it has the CA, and still answers everybody.
+    /// A director that has the CA, but still accepts unauthenticated callers.
     AcceptsOpen,
     Secure,
 }
@@ -73,7 +73,7 @@ impl Default for DirectorSecurity {
 fn read_lifetime<'de, D: Deserializer<'de>>(text: D) -> Result<Duration, D::Error> {
     let text = String::deserialize(text)?;
     let lifetime = humantime::parse_duration(&text).ok().filter(|it| (LIFETIMES[0]..=LIFETIMES[1]).contains(it));
-    lifetime.ok_or_else(|| Error::custom(format!("{text:?} is not a time from 3s to 3650d, as \"30d\"")))
+    lifetime.ok_or_else(|| Error::custom(format!("{text:?} is not a duration from 3s to 3650d, such as \"30d\"")))
 }
 
 impl Mode {
@@ -98,13 +98,13 @@ impl Mode {
     /// At each start.
     pub fn warn(self) {
         let why = match self {
-            Self::Open => "its configuration has no [security]",
+            Self::Open => "its configuration has no [security] section",
             Self::AcceptsOpen => "`accept_open = true`",
-            Self::OpenOnPurpose => return tracing::info!("this machine is open on purpose (`insecure = true`)"),
+            Self::OpenOnPurpose => return tracing::info!("authentication is disabled by `insecure = true`"),
             Self::Secure => return,
         };
         tracing::warn!(
-            "INSECURE: this machine trusts everybody who reaches its ports, because of this: {why}. See node/docs/security.md"
+            "INSECURE: this machine trusts anyone who can reach its ports ({why}). See docs/how-to/security.md"
         );
     }
 
@@ -115,11 +115,11 @@ impl Mode {
             (_, CipherSetting::AesGcm) => "rails.cipher",
             (Protect::Control, CipherSetting::Aegis) => return Ok(()),
         };
-        Err(Problem::new(field, "seals need keys: add [security], without `insecure`"))
+        Err(Problem::new(field, "requires security: add a [security] section without `insecure = true`"))
     }
 }
 
-/// `dir`, or the usual folder beside the machine's other files.
+/// `dir`, or the usual directory beside the machine's other files.
 pub(super) fn folder(dir: Option<&PathBuf>, beside: &Path) -> PathBuf {
     dir.cloned().unwrap_or_else(|| beside.join(FOLDER))
 }

@@ -48,9 +48,9 @@ pub struct ServerConfig {
 pub struct VhbaSettings {
     /// Exports are sockets `PROFILE/VHBA/lunN.sock` in here.
     pub run_dir: PathBuf,
-    /// How long I/O waits for a director that carries the vHBA before it fails.
+    /// How long I/O waits for a director before it fails.
     pub io_timeout_s: u64,
-    /// How long I/O waits for an array that its director does not reach. None: as [`VhbaSettings::array_timeout_s`] says.
+    /// How long I/O waits for an unreachable array. See [`VhbaSettings::array_timeout_s`] for the default.
     pub array_timeout_s: Option<u64>,
     /// Whether each LUN is a block device as well: a loop device on a file that the agent serves.
     pub device_nodes: bool,
@@ -90,7 +90,7 @@ impl TryFrom<String> for SocketMode {
     fn try_from(text: String) -> Result<Self, String> {
         let octal = text.bytes().all(|it| it.is_ascii_digit()).then(|| u32::from_str_radix(&text, 8).ok()).flatten();
         let mode = octal.filter(|it| *it <= 0o777);
-        mode.map(Self).ok_or_else(|| format!("{text:?} is not a mode of a file; write octal digits, as in \"0600\""))
+        mode.map(Self).ok_or_else(|| format!("{text:?} is not a file mode; use octal digits, such as \"0600\""))
     }
 }
 

@@ -62,7 +62,7 @@ use crate::config::DirectorConfig;
 use crate::link::{Dial, Identity, Links, PathTable};
 use crate::{api, clock};
 
-/// A client of which nothing is heard is asked so often whether it is there.
+/// The keepalive interval for idle clients.
 const PING_EVERY: Duration = Duration::from_secs(10);
 /// And must answer within this: longer than a busy machine takes.
 const PONG_WITHIN: Duration = Duration::from_secs(10);
@@ -81,7 +81,7 @@ pub struct Environment {
     pub dial: Dial,
     pub security: Security,
     pub raft: RaftSettings,
-    /// Its store has changes that another cluster of its name lacks, which has gone on: it does not join that one.
+    /// The store has changes that a running cluster of the same name lacks, so the director does not join that cluster.
     pub stays: bool,
 }
 
@@ -156,12 +156,12 @@ impl Director {
         });
         core.peers.history.stays.store(stays, Ordering::Relaxed);
         let mut director = Self { core: core.clone(), parts: JoinSet::new() };
-        director.parts.spawn(async { format!("its store: {}", failure.await) });
+        director.parts.spawn(async { format!("store: {}", failure.await) });
         director.spawn("paths", pump(core.clone(), news, path_table));
         director.spawn("control", drive(core.clone(), inbox, tables));
         director.spawn("tables", publish(core.clone(), to_publish));
         let vhbas = core.vhbas.shared.clone();
-        director.spawn("the thread of the vHBAs", async move { vhbas.ended().await });
+        director.spawn("vHBA thread", async move { vhbas.ended().await });
         director.spawn("peers", ask_for_stores(core.clone()));
         director.spawn("uplinks", watch_ports(core.clone()));
         director.spawn("SANs", watch_portals(core.clone()));
@@ -213,7 +213,7 @@ impl Director {
                 .add_service(JoinServiceServer::new(JoinEndpoint { cluster: Cluster::new(core.clone()) }))
                 .serve_with_incoming(incoming);
             if let Err(error) = served.await {
-                tracing::error!(%error, "the internal API ended");
+                tracing::error!(%error, "the internal API server failed");
             }
         });
     }
@@ -229,7 +229,7 @@ impl Director {
             let (routes, reporter) = api::router(Cluster::new(core.clone()));
             let watching = tokio::spawn(health::report_health(core.clone(), reporter));
             if let Err(error) = server().add_routes(routes).serve_with_incoming(incoming).await {
-                tracing::error!(%error, "the API ended");
+                tracing::error!(%error, "the API server failed");
             }
             watching.abort();
         });
@@ -269,7 +269,7 @@ impl Director {
         }
         self.parts.shutdown().await;
         if let Err(error) = core.raft.shutdown().await {
-            tracing::warn!(%error, "Raft did not stop in order");
+            tracing::warn!(%error, "Raft did not shut down cleanly");
         }
         ended
     }
@@ -321,15 +321,12 @@ async fn take(core: &SharedCore, event: Event) -> bool {
         Event::Stalled { for_ns } => {
             core.control.send(ControlEvent::RenewNow).await;
             let stalled_ms = for_ns / 1_000_000;
-            tracing::warn!(
-                stalled_ms,
-                "the datapath was stopped for a while: nothing is carried until the lease is renewed"
-            );
+            tracing::warn!(stalled_ms, "the datapath stalled; forwarding is paused until the lease is renewed");
         }
         Event::SetBack => {
-            tracing::warn!("this machine was set back to a snapshot with its memory: the director starts anew");
+            tracing::warn!("this machine was rolled back to a memory snapshot; restarting the director");
             let error = restart::again();
-            tracing::error!(%error, "it cannot start anew, and must not go on");
+            tracing::error!(%error, "cannot restart the director; aborting");
             std::process::abort();
         }
         Event::Stranger { from, rail: _, director } => restart::meet(from, director),
@@ -337,10 +334,10 @@ async fn take(core: &SharedCore, event: Event) -> bool {
             %from,
             %rail,
             ours = core.config.cluster,
-            "a machine of another cluster speaks on our rail and is not heard: check `cluster` in its configuration"
+            "ignoring rail traffic from a machine of another cluster; check `cluster` in its configuration"
         ),
         Event::PortFailed { lan } => {
-            tracing::warn!(%lan, "the port of a LAN failed: opening it anew");
+            tracing::warn!(%lan, "a LAN port failed; reopening it");
             core.control.republish();
         }
         Event::Started

@@ -72,8 +72,8 @@ impl Core {
         self.members.name_of(id)
     }
 
-    /// A director's process is gone. If it led, nobody leads: another process of that machine has to be elected anew, also where it is there
-    /// before anybody misses the first one.
+    /// Handles the exit of a director's process. If it was the leader, an election is needed, even if the process
+    /// restarts before any timeout expires.
     pub(super) fn process_ended(&self, director: &Name) {
         let (leader, vote) = {
             let metrics = self.raft.server_metrics();
@@ -94,7 +94,7 @@ impl Core {
         self.raft.is_leader()
     }
 
-    /// Before this the list of directors is not whole, and nobody is served.
+    /// Whether bootstrap is complete. Until then the list of directors is partial, and no client is served.
     pub fn founded(&self) -> bool {
         self.state.read().cluster().is_some()
     }

@@ -14,10 +14,11 @@ use super::raft::RaftSetupError;
 pub enum DirectorError {
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("the datapath cannot start: {0}")]
+    #[error("cannot start the datapath: {0}")]
     Datapath(#[from] twinrail_datapath::StartError),
     #[error(
-        "cannot carry vHBAs on TCP port {} of both rails: {source}; are the addresses of `rails` configured on this machine?",
+        "cannot serve vHBAs on TCP port {} of both rails: {source}; check that this machine has the addresses in \
+         [rails]",
         twinrail_proto::rail::command::COMMAND_PORT
     )]
     Vhbas { source: std::io::Error },
@@ -26,34 +27,36 @@ pub enum DirectorError {
     #[error("cannot listen for {what} on {address}: {source}; {hint}")]
     Listen { what: &'static str, address: SocketAddr, source: std::io::Error, hint: &'static str },
     #[error(
-        "cannot listen on the socket {path}: {source}; does another director run here? `socket` in [listen] names another one"
+        "cannot listen on the socket {path}: {source}; if another director runs on this machine, set a different \
+         `socket` in [listen]"
     )]
     Socket { path: std::path::PathBuf, source: std::io::Error },
     #[error(transparent)]
     Keys(#[from] KeysError),
-    /// Handled by starting anew.
-    #[error("the other directors have gone on without this one")]
+    /// Handled by restarting.
+    #[error("the other directors have formed a cluster without this director")]
     OtherBranch,
-    #[error("cannot start anew: {0}")]
+    #[error("cannot restart: {0}")]
     StartAnew(std::io::Error),
     #[error(
-        "director {living} leads a living cluster, and this store was made a cluster of its own (`twinrail cluster recover` or `restore`). It \
-         has changes that the other one lacks, and one side has to be given up. To keep the living cluster move this director's data_dir away, and \
-         see \"One director has lost its store\" in node/docs/recovery.md. To keep this store's state stop the others, run `twinrail cluster \
-         recover` here once more, and start the others with an empty data_dir"
+        "director {living} leads a running cluster, but this store has diverged from it after `twinrail cluster \
+         recover` or `restore`. The changes on one side must be discarded. To keep the running cluster, move this \
+         director's data_dir away and see \"One director has lost its store\" in docs/how-to/recovery.md. To keep this \
+         store, stop the other directors, run `twinrail cluster recover` here again, and start the others with an \
+         empty data_dir"
     )]
     Alive { living: Name },
-    #[error("director {leader} leads a cluster that was recovered or restored, and its state cannot be had: {source}")]
+    #[error("cannot fetch the state from director {leader}, which leads a recovered or restored cluster: {source}")]
     Join { leader: Name, source: TakeError },
     #[error(
-        "director {leader} has gone on with this cluster, and knows no director with this id and address. Where it was removed: stop it for good, \
-         or add it under a new id. Where its machine has another address: `twinrail director update`"
+        "the cluster led by director {leader} has no director with this ID and address. If this director was removed, \
+         stop it permanently or add it with a new ID. If its address changed, run `twinrail director update`"
     )]
     Removed { leader: Name },
     #[error(transparent)]
     Refused(#[from] BootstrapError),
-    #[error("the cluster's name or the store's id cannot be sent in a header")]
+    #[error("the cluster name or store ID is not valid in a gRPC header")]
     Identity,
-    #[error("a part of the director ended: {0}")]
+    #[error("a component of the director stopped unexpectedly: {0}")]
     Ended(String),
 }

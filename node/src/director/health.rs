@@ -1,5 +1,5 @@
-//! grpc.health.v1: `""` says whether this director reaches a quorum, `twinrail.carrying` whether it may carry. A director
-//! that is cut off from the others is NOT_SERVING in both once its lease has ended.
+//! grpc.health.v1: `""` reports whether this director reaches a quorum, and `twinrail.carrying` whether it may serve
+//! adapters. A partitioned director is NOT_SERVING in both once its lease expires.
 
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ pub(crate) async fn report_health(core: SharedCore, reporter: HealthReporter) {
             tracing::info!(
                 carrying = now.1,
                 "the lease {}",
-                if now.1 { "runs" } else { "has ended, or has not begun" }
+                if now.1 { "is valid" } else { "has expired or is not granted yet" }
             );
         }
         said = Some(now);

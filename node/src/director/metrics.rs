@@ -45,26 +45,37 @@ fn director(core: &Core, families: &mut Families<'_>) -> fmt::Result {
     let log = core.newest_entry();
     let store = core.store.view();
     let (leads, status) = (core.leads() && core.reaches_majority(), core.status());
-    families.gauge("leader", "1 where this director leads", if leads { 1.0 } else { 0.0 })?;
-    families.gauge("term", "Raft's term", core.term() as f64)?;
-    families.gauge("log_index", "The last entry of the Raft log", log as f64)?;
-    families.gauge("applied_revision", "The last applied revision", core.state.applied().borrow().0 as f64)?;
-    families.gauge("lease_seconds", "For how long this director may still carry", lease)?;
+    families.gauge(
+        "leader",
+        "1 if this director is the leader and reaches a quorum, otherwise 0",
+        if leads { 1.0 } else { 0.0 },
+    )?;
+    families.gauge("term", "Current Raft term", core.term() as f64)?;
+    families.gauge("log_index", "Index of the last Raft log entry", log as f64)?;
+    families.gauge(
+        "applied_revision",
+        "Last revision applied by this director",
+        core.state.applied().borrow().0 as f64,
+    )?;
+    families.gauge("lease_seconds", "Seconds until this director's lease expires; 0 without a lease", lease)?;
     let carried = if lease > 0.0 { core.control.read(|it| it.carried()) } else { 0 };
-    families.gauge("adapters_carried", "Adapters that this director carries", carried as f64)?;
+    families.gauge("adapters_carried", "Adapters served by this director", carried as f64)?;
     let adapters = if leads { core.count_adapters(true) } else { AdapterCounts::default() };
     let (homeless, last) = (f64::from(adapters.without_home), f64::from(adapters.without_successor));
-    families.gauge("adapters_without_home", "Said by the leader: adapters that nobody carries", homeless)?;
-    let what =
-        "Said by the leader: adapters that nobody could take over, though more than one director has a port for them";
+    families.gauge("adapters_without_home", "Adapters that no director serves (leader only)", homeless)?;
+    let what = "Adapters that cannot fail over although several directors have a port for them (leader only)";
     families.gauge("adapters_without_successor", what, last)?;
     let tolerated = status.losses_tolerated() as f64;
-    families.gauge("losses_tolerated", "How many more directors with a vote may be lost", tolerated)?;
+    families.gauge(
+        "losses_tolerated",
+        "Number of further voting directors that can fail without loss of quorum",
+        tolerated,
+    )?;
     let votes = status.directors.iter().filter(|_| leads).map(|it| {
         let counts = it.voter && matches!(it.vote, Vote::Counts);
         (vec![("director", it.name.to_string())], if counts { 1.0 } else { 0.0 })
     });
-    families.gauges("vote_counts", "Said by the leader: whether the vote of each director counts", votes)?;
+    families.gauges("vote_counts", "1 if the director's vote counts towards the quorum (leader only)", votes)?;
     let votes = status.directors.iter().filter(|_| leads).map(|it| {
         let vote = match it.vote {
             Vote::Counts => "counts",
@@ -74,7 +85,7 @@ fn director(core: &Core, families: &mut Families<'_>) -> fmt::Result {
         };
         (vec![("director", it.name.to_string()), ("vote", vote.to_owned())], 1.0)
     });
-    families.gauges("vote", "Said by the leader: what the vote of each director is worth", votes)?;
+    families.gauges("vote", "Voting state of each director, in the vote label (leader only)", votes)?;
     let ports = |label: &'static str, kind: ResourceKind| {
         let own = status.directors.iter().filter(|it| it.name == core.own).flat_map(|it| &it.uplinks);
         own.filter(move |it| it.network.kind == kind).map(move |it| {
@@ -82,10 +93,10 @@ fn director(core: &Core, families: &mut Families<'_>) -> fmt::Result {
             (labels, if it.state == Some(UplinkState::Up) { 1.0 } else { 0.0 })
         })
     };
-    families.gauges("uplink_up", "Whether this director's port on a LAN works", ports("lan", ResourceKind::Lan))?;
-    families.gauges("san_up", "Whether this director reaches a SAN", ports("san", ResourceKind::San))?;
+    families.gauges("uplink_up", "1 if this director's port on the LAN is up", ports("lan", ResourceKind::Lan))?;
+    families.gauges("san_up", "1 if this director can reach the SAN", ports("san", ResourceKind::San))?;
     let disk = f64::from(core.disk_of(core.own_id)) / 100.0;
-    families.gauge("disk_used_ratio", "How full the disk with the store is", disk)?;
+    families.gauge("disk_used_ratio", "Used fraction of the file system that holds the store", disk)?;
     let store = [
         ("batches", store.batches),
         ("entries", store.entries),
@@ -95,7 +106,7 @@ fn director(core: &Core, families: &mut Families<'_>) -> fmt::Result {
         ("snapshots_installed", store.snapshots_installed),
     ];
     let store = store.map(|(what, count)| (vec![("what", what.to_owned())], count));
-    families.counters("store", "What the store has written and read", store)
+    families.counters("store", "Store read, write and snapshot activity, by kind", store)
 }
 
 fn security(core: &Core, families: &mut Families<'_>) -> fmt::Result {
@@ -103,14 +114,18 @@ fn security(core: &Core, families: &mut Families<'_>) -> fmt::Result {
     let open =
         [(Mode::Open, "no_security_section"), (Mode::OpenOnPurpose, "on_purpose"), (Mode::AcceptsOpen, "accept_open")];
     let open = open.map(|(mode, why)| (vec![("why", why.to_owned())], f64::from(u8::from(mode == security.mode))));
-    families.gauges("insecure", "1 where this director answers everybody, by the reason", open)?;
+    families.gauges("insecure", "1 if this director accepts unauthenticated requests, by reason", open)?;
     let own = security.keys.iter().flat_map(|keys| {
         let own = keys.own.certificate().map(|it| (format!("directors/{}", core.own), it.not_after));
         own.into_iter().chain([("ca".to_owned(), keys.authority.not_after)])
     });
     let servers = core.agents.certificates().into_iter().map(|(server, ends)| (format!("servers/{server}"), ends));
     let left = own.chain(servers).map(|(holder, ends)| (vec![("holder", holder)], ends as f64 - now() as f64));
-    families.gauges("certificate_seconds_left", "Of the CA, this director and the attached servers", left)?;
+    families.gauges(
+        "certificate_seconds_left",
+        "Seconds until the certificate of the CA, this director or an attached server expires",
+        left,
+    )?;
     let by_cause = |(cause, count): (&str, u64)| (vec![("cause", cause.to_owned())], count);
     families.counters(
         "callers_refused",
@@ -118,7 +133,7 @@ fn security(core: &Core, families: &mut Families<'_>) -> fmt::Result {
         security.refusals().map(by_cause),
     )?;
     let streams = core.vhbas.refusals.counts().map(by_cause);
-    families.counters("command_streams_refused", "Connections of vHBAs refused or ended, by cause", streams)
+    families.counters("command_streams_refused", "vHBA connections refused or terminated, by cause", streams)
 }
 
 /// Drops by cause, traffic by adapter, paths.
@@ -128,10 +143,10 @@ fn datapath(core: &Core, families: &mut Families<'_>) -> fmt::Result {
     families.counters("frames_dropped", "Frames and rail messages dropped, by cause", drops)?;
     families.counters(
         "frames",
-        "Frames by adapter and direction; a super-frame counts as one",
+        "Frames forwarded, by adapter and direction; a GSO frame counts as one",
         traffic(&counters, |it| it.0),
     )?;
-    families.counters("octets", "Octets of frames by adapter and direction", traffic(&counters, |it| it.1))?;
+    families.counters("octets", "Bytes forwarded, by adapter and direction", traffic(&counters, |it| it.1))?;
     let by_adapter = counters.adapters.iter().flat_map(|(adapter, it)| {
         let mut drops = BTreeMap::from(ISOLATION_CAUSES.map(|cause| (cause, 0)));
         drops.extend(&it.drops);
@@ -146,9 +161,9 @@ fn datapath(core: &Core, families: &mut Families<'_>) -> fmt::Result {
         ("fragmented", counters.messages_fragmented),
     ];
     let messages = messages.map(|(kind, count)| (vec![("kind", kind.to_owned())], count));
-    families.counters("rail_messages", "Rail messages", messages)?;
+    families.counters("rail_messages", "Rail messages sent, received and fragmented", messages)?;
     let up = paths.iter().map(|path| (path_labels(path), if path.up { 1.0 } else { 0.0 }));
-    families.gauges("path_up", "Whether the path to a peer on a rail is up", up)
+    families.gauges("path_up", "1 if the path to the peer on the rail is up", up)
 }
 
 fn traffic(counters: &Counters, pick: fn((u64, u64)) -> u64) -> Vec<(Labels, u64)> {
@@ -170,12 +185,12 @@ fn path_labels(path: &PathState) -> Labels {
 fn vhbas(core: &Core, families: &mut Families<'_>) -> fmt::Result {
     let facts = core.vhbas.shared.facts();
     let of = |pick: fn(&Facts) -> u64| facts.iter().map(move |(id, it)| (vec![("adapter", id.to_string())], pick(it)));
-    families.counters("vhba_commands", "Commands given to the SAN", of(|it| it.counters.commands))?;
-    families.counters("vhba_read_octets", "Octets read from the SAN", of(|it| it.counters.read_octets))?;
-    families.counters("vhba_written_octets", "Octets written to the SAN", of(|it| it.counters.written_octets))?;
-    families.counters("vhba_logins", "Logins that the SAN answered", of(|it| it.logins))?;
-    families.counters("vhba_sessions_lost", "Sessions at the SAN that were lost", of(|it| it.sessions_lost))?;
+    families.counters("vhba_commands", "SCSI commands sent to the SAN", of(|it| it.counters.commands))?;
+    families.counters("vhba_read_octets", "Bytes read from the SAN", of(|it| it.counters.read_octets))?;
+    families.counters("vhba_written_octets", "Bytes written to the SAN", of(|it| it.counters.written_octets))?;
+    families.counters("vhba_logins", "Logins answered by the SAN", of(|it| it.logins))?;
+    families.counters("vhba_sessions_lost", "SAN sessions lost", of(|it| it.sessions_lost))?;
     let gauge = |pick: fn(&Facts) -> u64| of(pick).map(|(labels, value)| (labels, value as f64));
-    families.gauges("vhba_commands_held", "Commands held for the server now", gauge(|it| it.held))?;
-    families.gauges("vhba_admitted", "1 where the server's commands pass", gauge(|it| u64::from(it.admitted)))
+    families.gauges("vhba_commands_held", "SCSI commands currently held for the server", gauge(|it| it.held))?;
+    families.gauges("vhba_admitted", "1 if the vHBA accepts the server's commands", gauge(|it| u64::from(it.admitted)))
 }

@@ -43,7 +43,7 @@ pub fn run(config: DirectorConfig) -> LocalBoxFuture<'static, Result<(), Directo
     Box::pin(async {
         match run_until_told(config).await {
             Err(why @ (DirectorError::OtherBranch | DirectorError::Refused(BootstrapError::OtherName { .. }))) => {
-                tracing::warn!("{why}: starting anew");
+                tracing::warn!("{why}: restarting");
                 Err(DirectorError::StartAnew(restart::again()))
             }
             ended => ended,
@@ -61,8 +61,8 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     let (store, stays) = with_newest_state(&config, &dial, own.id, store).await?;
     config.follow_names(store.view.read().directors().values().map(|it| &it.value));
     let internal = listen_internal(&config).await?;
-    let public = listen("the API", config.listen.api, "is another program there?").await?;
-    let scraped = listen("metrics", config.listen.metrics, "is another program there?").await?;
+    let public = listen("the API", config.listen.api, "check whether the port is in use").await?;
+    let scraped = listen("metrics", config.listen.metrics, "check whether the port is in use").await?;
     let bind = |path: std::path::PathBuf| bind_socket(&path).map_err(|source| DirectorError::Socket { path, source });
     let socket = config.socket().map(bind).transpose()?;
     let ((to_internal, internal_callers), (to_public, public_callers)) = (acceptor(&security)?, acceptor(&security)?);
@@ -139,7 +139,7 @@ async fn listen_internal(config: &DirectorConfig) -> Result<Vec<TcpListener>, Di
     let mut listeners = Vec::new();
     for rail in Rail::ALL {
         let address = SocketAddr::new(config.rails.addresses().on(rail), INTERNAL_PORT);
-        let hint = "is the address of `rails` configured on this machine, and is no other director running here?";
+        let hint = "check that this machine has the addresses in [rails], and that no other director runs on it";
         let listener = listen("directors and agents", address, hint).await?;
         prioritize(listener.as_fd());
         listeners.push(listener);

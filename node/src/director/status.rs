@@ -33,9 +33,9 @@ pub struct ClusterStatus {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct AdapterCounts {
     pub bound: u32,
-    /// Nobody carries these.
+    /// Adapters that no director serves.
     pub without_home: u32,
-    /// Nobody could take these over, though more than one director has a port for them.
+    /// Adapters that cannot fail over, although several directors have a port for them.
     pub without_successor: u32,
 }
 
@@ -122,7 +122,7 @@ impl Core {
         !lost && !self.refuses(director) && self.peers.settled.is_led(clock::now())
     }
 
-    /// A leader that is cut off leads nobody, nor does one whose followers have other stores by now.
+    /// False for a partitioned leader, and for one whose followers' stores have been replaced.
     pub fn reaches_majority(&self) -> bool {
         let (voters, members) = (self.voter_ids(), self.members.all());
         let follows = |name: &Name| self.control.health(name) != Health::Failed && !self.refuses(name);

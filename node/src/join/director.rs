@@ -14,12 +14,12 @@ use crate::director::{Membership, director_with_another_ca, membership};
 pub struct DirectorJoin {
     #[command(flatten)]
     token: TokenSource,
-    /// The director's configuration.
+    /// The director's configuration file.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
 }
 
-/// Answers what to do next.
+/// Fetches the cluster's CA with a token. Returns the message for the operator.
 pub fn join_director(arguments: DirectorJoin) -> LocalBoxFuture<'static, Result<String, JoinError>> {
     Box::pin(async move {
         let config = secure(&arguments.config)?;
@@ -27,7 +27,7 @@ pub fn join_director(arguments: DirectorJoin) -> LocalBoxFuture<'static, Result<
         let holder = &given.token.principal;
         if (&holder.cluster, &holder.name) != (&config.cluster, &config.name) {
             return Err(JoinError::Unfit(format!(
-                "the token is for director {} of cluster {}, and the configuration is of director {} of cluster {}",
+                "the token is for director {} of cluster {}, but the configuration is for director {} of cluster {}",
                 holder.name, holder.cluster, config.name, config.cluster
             )));
         }
@@ -42,19 +42,22 @@ pub fn join_director(arguments: DirectorJoin) -> LocalBoxFuture<'static, Result<
         files::check_writable(&folder)?;
         let had_one = folder.join(files::CA_KEY).exists();
         Authority::from_secret_pem(&given.redeem(Vec::new()).await?.authority)?.write(&folder)?;
-        let next =
-            if had_one { "Restart the director" } else { "Start the director; one that waits goes on by itself" };
-        Ok(format!("{} has the CA of cluster {} now. {next}", folder.display(), config.cluster))
+        let next = if had_one {
+            "Restart the director"
+        } else {
+            "Start the director, unless it is already running and waiting for the CA"
+        };
+        Ok(format!("{} now contains the CA of cluster {}. {next}", folder.display(), config.cluster))
     })
 }
 
-/// For a cluster that has been open.
+/// Creates the CA of a cluster that has so far run without security.
 pub fn create_ca(path: PathBuf) -> LocalBoxFuture<'static, Result<String, JoinError>> {
     Box::pin(async move {
         let config = secure(&path)?;
         let folder = config.security_dir();
         if Authority::read(&folder)?.is_some() {
-            return Err(JoinError::Unfit(format!("{} has a CA already", folder.display())));
+            return Err(JoinError::Unfit(format!("{} already contains a CA", folder.display())));
         }
         let advice = format!(
             "To get the cluster's CA, run `twinrail token create --director {}` on a director that has it, and `twinrail director \
@@ -71,7 +74,8 @@ pub fn create_ca(path: PathBuf) -> LocalBoxFuture<'static, Result<String, JoinEr
         }
         Authority::create(&config.cluster, &folder)?;
         Ok(format!(
-            "{} has a new CA. Restart this director; then `twinrail token create --director NAME` lets each other one in",
+            "created a CA in {}. Restart this director, then run `twinrail token create --director NAME` for each \
+             other director",
             folder.display()
         ))
     })
@@ -87,7 +91,7 @@ async fn refuse_if_member(config: &DirectorConfig, problem: &str) -> Result<(), 
             "director {name} may be a member of cluster {cluster} (its store is in use, and it does not answer), and {problem}"
         ),
     };
-    Err(JoinError::Unfit(format!("{refusal}. See \"A director has lost the CA\" in node/docs/recovery.md")))
+    Err(JoinError::Unfit(format!("{refusal}. See \"A director has lost the CA\" in docs/how-to/recovery.md")))
 }
 
 fn secure(path: &Path) -> Result<DirectorConfig, JoinError> {
@@ -95,7 +99,7 @@ fn secure(path: &Path) -> Result<DirectorConfig, JoinError> {
     match config.mode().has_keys() {
         true => Ok(config),
         false => Err(JoinError::Unfit(format!(
-            "{} is open: add [security] first, as node/docs/security.md says",
+            "security is disabled in {}: add [security] first; see docs/how-to/security.md",
             path.display()
         ))),
     }

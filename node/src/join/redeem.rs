@@ -19,7 +19,7 @@ use crate::config::{ConfigError, INTERNAL_PORT};
 
 const CONNECTS_WITHIN: Duration = Duration::from_secs(3);
 const ANSWERS_WITHIN: Duration = Duration::from_secs(10);
-/// No token is so long.
+/// The input limit, far above the size of any token.
 const MOST_READ: u64 = 16 << 10;
 
 #[derive(Debug, thiserror::Error)]
@@ -32,26 +32,27 @@ pub enum JoinError {
     OtherKind(&'static str),
     #[error(transparent)]
     Config(#[from] ConfigError),
-    /// What stands in the way, in words.
+    /// A precondition is not met.
     #[error("nothing was changed: {0}")]
     Unfit(String),
     #[error("nothing was changed: cannot check whether this director is a member of a cluster: {0}")]
     Store(#[from] StoreError),
-    #[error("no director of the token can be reached; tried{0}")]
+    #[error("cannot reach any director listed in the token; tried{0}")]
     Unreached(String),
-    #[error("the director refuses: {0}")]
+    #[error("the director rejected the token: {0}")]
     Refused(String),
     #[error(transparent)]
     Files(#[from] SecurityError),
     #[error("cannot {operation} {path}: {source}")]
     File { operation: &'static str, path: PathBuf, source: io::Error },
-    #[error("the server has joined, and its agent has ended at once: see {0}")]
+    #[error("the server has joined, but its agent exited immediately: see {0}")]
     AgentEnded(PathBuf),
 }
 
 #[derive(Args)]
 pub struct TokenSource {
-    /// From `twinrail token create`. Others on this machine can see a command line: without it, or with `-`, the token is read from standard input.
+    /// Join token from `twinrail token create`. If omitted or `-`, it is read from standard input, which keeps it out
+    /// of the process list.
     token: Option<String>,
     /// Read the token from this file.
     #[arg(long, value_name = "FILE", conflicts_with = "token")]
@@ -118,7 +119,7 @@ impl Given {
                     Ok(answer) if Fingerprint::of_pem(&answer.get_ref().authority)? == self.token.authority => {
                         return Ok(answer.into_inner());
                     }
-                    Ok(_) => "it has sent another CA".to_owned(),
+                    Ok(_) => "its CA does not match the token".to_owned(),
                     Err(status)
                         if matches!(status.code(), tonic::Code::Unauthenticated | tonic::Code::PermissionDenied) =>
                     {

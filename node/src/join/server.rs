@@ -19,7 +19,7 @@ use crate::agent;
 use crate::config::{self, Mode, ServerConfig};
 
 const STATE_DIR: &str = "/var/lib/twinrail-server";
-/// In the state folder.
+/// In the state directory.
 const LOG: &str = "agent.log";
 /// An agent that cannot start ends sooner.
 const STARTS_WITHIN: Duration = Duration::from_millis(300);
@@ -28,11 +28,11 @@ const STARTS_WITHIN: Duration = Duration::from_millis(300);
 pub struct ServerJoin {
     #[command(flatten)]
     token: TokenSource,
-    /// The configuration to write. One that exists is kept, and gets a [security] section.
+    /// Configuration file to create. An existing file is kept, and a `[security]` section is added if missing.
     #[arg(long, value_name = "FILE", default_value = "/etc/twinrail/server.toml")]
     config: PathBuf,
     /// The `state_dir` of a new configuration [default: /var/lib/twinrail-server]
-    #[arg(long, value_name = "FOLDER")]
+    #[arg(long, value_name = "DIR")]
     state_dir: Option<PathBuf>,
     /// This server's address on rail A, for a new configuration [default: its permanent address on that rail]
     #[arg(long, value_name = "ADDRESS")]
@@ -40,12 +40,12 @@ pub struct ServerJoin {
     /// This server's address on rail B, for a new configuration [default: its permanent address on that rail]
     #[arg(long, value_name = "ADDRESS")]
     rail_b: Option<IpAddr>,
-    /// Do not start the agent: a service manager does.
+    /// Do not start the agent (use this when systemd manages it).
     #[arg(long)]
     no_start: bool,
 }
 
-/// Answers what was done. Whatever can be found wrong is found before the token is spent.
+/// Returns the message for the operator. All local checks run before the single-use token is sent.
 pub fn join_server(arguments: ServerJoin) -> LocalBoxFuture<'static, Result<String, JoinError>> {
     Box::pin(async move {
         let ServerJoin { token, config: path, state_dir, rail_a, rail_b, no_start } = arguments;
@@ -71,7 +71,7 @@ pub fn join_server(arguments: ServerJoin) -> LocalBoxFuture<'static, Result<Stri
         Credentials::create(&folder, &answer.authority, key, &answer.certificate)?;
         append(&path, &added).map_err(cannot("write", &path))?;
         let next = match agent::is_running(&config.state_dir) {
-            true => "Restart its agent: the one that runs does not have the new key".to_owned(),
+            true => "Restart its agent to load the new key".to_owned(),
             false if no_start => format!("Start its agent: twinrail server --config {}", path.display()),
             false => start_agent(&path, &config.state_dir.join(LOG)).await?,
         };
@@ -130,10 +130,10 @@ fn what_is_missing(present: &ServerConfig, token: &Token, path: &Path) -> Result
     let (holder, path) = (&token.principal, path.display());
     match present.mode() {
         _ if (&holder.cluster, &holder.name) != (&present.cluster, &present.name) => Err(JoinError::Unfit(format!(
-            "the token is for server {} of cluster {}, and {path} is of server {} of cluster {}",
+            "the token is for server {} of cluster {}, but {path} is for server {} of cluster {}",
             holder.name, holder.cluster, present.name, present.cluster
         ))),
-        Mode::OpenOnPurpose => Err(JoinError::Unfit(format!("take `insecure = true` out of {path} first"))),
+        Mode::OpenOnPurpose => Err(JoinError::Unfit(format!("remove `insecure = true` from {path} first"))),
         Mode::Open => Ok("\n[security]\n"),
         Mode::AcceptsOpen | Mode::Secure => Ok(""),
     }
@@ -151,8 +151,8 @@ fn new_configuration(token: &Token, state_dir: &Path, given: [Option<IpAddr>; 2]
     let (a, b) = (own_address(token, Rail::A, given[0])?, own_address(token, Rail::B, given[1])?);
     if a == b {
         return Err(JoinError::Unfit(format!(
-            "this machine reaches the directors on both rails from {a}: give it an address of its own on each rail, \
-             or name them with --rail-a and --rail-b"
+            "this machine reaches the directors on both rails from {a}: configure a separate address on each rail, or \
+             specify the addresses with --rail-a and --rail-b"
         )));
     }
     text += &format!("\n[rails]\na = \"{a}\"\nb = \"{b}\"\n");
@@ -180,7 +180,7 @@ async fn start_agent(config: &Path, log: &Path) -> Result<String, JoinError> {
     match tokio::time::timeout(STARTS_WITHIN, agent.wait()).await {
         Ok(_) => Err(JoinError::AgentEnded(log.to_owned())),
         Err(_) => Ok(format!(
-            "Its agent runs as process {pid}, and logs to {}; nothing starts it again after a reboot",
+            "Its agent runs as process {pid}, and logs to {}. To start it at boot, install twinrail-server.service",
             log.display()
         )),
     }

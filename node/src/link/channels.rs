@@ -58,7 +58,7 @@ impl Identity {
 
 #[derive(Debug, thiserror::Error)]
 pub enum LinkError {
-    #[error("director {0} is not known here")]
+    #[error("unknown director {0}")]
     Unknown(Name),
     #[error("no path to director {0} is up")]
     NoPath(Name),
@@ -146,8 +146,8 @@ impl Links {
         let _ = self.inner.paths.clone().wait_for(|path_table| path_table.alive(&machine)).await;
     }
 
-    /// Calls a director whether or not a path to it is up, and says in the log when it refuses this machine. For one whose
-    /// hellos nobody answers, because nobody knows its addresses.
+    /// Calls a director even if no path to it is up, and logs a rejection. This is for a machine whose hellos are not
+    /// answered because the cluster does not know its addresses.
     pub(crate) async fn probe<T, F, Fut>(&self, peer: &Name, rail: Rail, timeout: Duration, call: F)
     where
         F: FnOnce(Channel) -> Fut,
@@ -166,7 +166,7 @@ impl Links {
         if matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated)
             && self.inner.throttle.due(status.message(), Instant::now())
         {
-            tracing::error!(%peer, problem = status.message(), "this director is refused");
+            tracing::error!(%peer, problem = status.message(), "a peer rejected this machine");
         }
     }
 

@@ -28,7 +28,7 @@ impl Dial {
             if throttle.due(address, Instant::now()) {
                 tracing::error!(
                     address,
-                    "the director at this address is not trusted: {problem}. See node/docs/security.md"
+                    "the director at this address is not trusted: {problem}. See docs/how-to/security.md"
                 );
             }
         });

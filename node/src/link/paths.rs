@@ -87,7 +87,7 @@ pub(crate) async fn path_ended(mut watch: PathWatch, peer: Machine, rail: Rail) 
     path_lost(watch, peer, rail).await;
 }
 
-/// Returns when the path is down (at once if it is), or never when nobody watches paths any more.
+/// Returns once the path is down. Never returns if path monitoring has stopped.
 pub(crate) async fn path_lost(mut watch: PathWatch, peer: Machine, rail: Rail) {
     if watch.wait_for(|path_table| !path_table.up(&peer, rail)).await.is_err() {
         std::future::pending::<()>().await;

@@ -40,8 +40,8 @@ fn mistakes_of_a_server_are_named() {
         ("run_dir = \"/run", "run_dir = \"run", "vhba.run_dir: \"run/twinrail\" is not an absolute path"),
         ("io_timeout_s = 60", "io_timeout_s = 0", "vhba.io_timeout_s: must be 1 to 86400"),
         ("# array_timeout_s = 180", "array_timeout_s = 59", "vhba.array_timeout_s: must be io_timeout_s to 86400"),
-        ("\"0600\"", "\"0900\"", "\"0900\" is not a mode of a file"),
-        ("\"0600\"", "\"4755\"", "\"4755\" is not a mode of a file"),
+        ("\"0600\"", "\"0900\"", "\"0900\" is not a file mode"),
+        ("\"0600\"", "\"4755\"", "\"4755\" is not a file mode"),
         ("socket_mode", "socket_modes", "unknown field `socket_modes`"),
     ] {
         let text = sample.replacen(from, to, 1);
@@ -85,10 +85,10 @@ fn mistakes_are_named() {
     for (from, to, expected) in [
         ("data_dir", "datadir", "unknown field `datadir`"),
         ("name = \"d1\"  ", "name = \"d9\"  ", "name: d9 is not one of the listed directors"),
-        ("id = 2", "id = 1", "directors.id: 1 (d2) is zero or used by another director too"),
+        ("id = 2", "id = 1", "directors.id: 1 (d2) must be unique and greater than zero"),
         ("name = \"d2\"", "name = \"d1\"", "directors.name: d1 is listed twice"),
         ("rail_b = \"10.72.1.2\"", "rail_b = \"10.72.1.1\"", "directors.rail_b: 10.72.1.1 (d2) is listed twice"),
-        ("a = \"10.71.1.1\"\nb", "a = \"10.71.1.9\"\nb", "rails: differ from those listed for d1"),
+        ("a = \"10.71.1.1\"\nb", "a = \"10.71.1.9\"\nb", "rails: must match rail_a and rail_b of d1"),
         ("role = \"witness\"", "role = \"wittness\"", "unknown variant `wittness`"),
         ("name = \"d3\"", "name = \"D3\"", "the name \"D3\" has 'D' at position 0"),
         ("lease_ms = 1500", "lease_ms = 500", "timing.lease_ms: must be at least ten times"),

@@ -9,7 +9,7 @@ use tempfile::TempDir;
 use twinrail_proto::domain::{Name, RailAddresses};
 use twinrail_security::{Authority, Credentials, Kind, LIFETIME, Principal, PrivateKey, Token, now};
 
-const SENT: &str = "no director of the token can be reached";
+const SENT: &str = "cannot reach any director listed in the token";
 const JOIN_DIRECTOR: &str = "$TWINRAIL director join --token-file d1.token --config d1.toml";
 const JOIN_SERVER: &str = "$TWINRAIL server join --token-file s1.token --config s1.toml";
 
@@ -75,7 +75,7 @@ fn a_token_with_line_breaks_is_read_at_the_prompt() {
     for (input, expected) in [
         ("fold -w 40 d1.token; echo", SENT),
         ("fold -w 40 d1.token | sed 's/$/\\r/'; echo", SENT),
-        ("head -c 60 d1.token; echo; echo; echo", "not a whole token"),
+        ("head -c 60 d1.token; echo; echo; echo", "the token is incomplete"),
     ] {
         assert_fails(machine.path(), &format!("({input}) | {at_terminal}"), expected);
     }

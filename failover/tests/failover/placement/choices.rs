@@ -225,7 +225,7 @@ fn the_operator_is_told_why_not() {
     assert_eq!(refused(1, "d4"), MoveRefused::Unfit(Unfit::Silent(name("d4"))));
     assert_eq!(
         refused(1, "d4").to_string(),
-        "the adapter cannot be moved there: director d4 is not heard of, or only just came back"
+        "the adapter cannot be moved there: director d4 is unreachable, or has only just recovered"
     );
     let no_uplink = Unfit::NoUplink { director: name("d5"), network: name("lan") };
     assert_eq!(refused(1, "d5"), MoveRefused::Unfit(no_uplink));

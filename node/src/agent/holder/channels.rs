@@ -13,7 +13,7 @@ pub(super) struct Channels {
 }
 
 impl Channels {
-    /// Cancel-safe. Whoever drops the sender ends this task too.
+    /// Cancel-safe. Dropping the sender also ends this task.
     pub async fn next_order(&mut self) -> HolderOrder {
         if self.orders.changed().await.is_err() {
             std::future::pending().await

@@ -12,7 +12,7 @@ use super::channels::Channels;
 use super::order::Order;
 use crate::agent::vhba::{Common, Vhbas};
 
-/// Counters are reported so often.
+/// The interval between counter reports.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
 
 /// Begins with the vHBAs that are remembered. It never returns; they are closed when it is dropped.
@@ -29,7 +29,7 @@ pub(super) async fn hold(common: Common, mut channels: Channels) {
                 match Order::read(message) {
                     Ok(_) if number == 0 => followed = 0,
                     Ok((order, own)) => (names, followed) = (follow(&mut vhbas, order, own), number),
-                    Err(error) => tracing::error!(%error, "an order of the agent cannot be read"),
+                    Err(error) => tracing::error!(%error, "cannot decode a request from the agent"),
                 }
             }
             () = news.notified() => vhbas.reconcile(),

@@ -1,4 +1,4 @@
-//! The agent's link to its holder: it finds the process or starts it, and passes orders and reports on.
+//! The agent's connection to the device daemon: it finds or starts the process, and relays orders and reports.
 
 use std::convert::Infallible;
 use std::io::{self, ErrorKind};
@@ -26,7 +26,7 @@ const TRY_AGAIN: Duration = Duration::from_millis(10);
 /// After the end of a holder: one that always fails must not keep the machine busy.
 const START_AGAIN: Duration = Duration::from_millis(500);
 
-/// So often it is seen whether the holder hangs.
+/// The interval between liveness checks of the device daemon.
 const ASK_EVERY: Duration = Duration::from_secs(2);
 
 /// What a holder is started with.
@@ -60,7 +60,7 @@ pub(super) async fn keep(
         hangs(greeted.as_ref().is_err_and(|it| it.kind() != ErrorKind::PermissionDenied));
         let greeted = match greeted {
             Err(error) if error.kind() != ErrorKind::PermissionDenied => {
-                tracing::warn!(%error, "the holder of the disks cannot be asked");
+                tracing::warn!(%error, "cannot contact the device daemon");
                 sleep(START_AGAIN).await;
                 continue;
             }
@@ -69,24 +69,36 @@ pub(super) async fn keep(
         match greeted {
             Some((_, HolderGreeting { busy: true, .. })) => sleep(TRY_AGAIN).await,
             Some((connection, greeting)) if !launch.fits(&greeting, &common.machine_id) => {
-                tracing::warn!(vhbas = greeting.vhbas, "the settings of the disks have changed: they are closed first");
+                tracing::warn!(
+                    vhbas = greeting.vhbas,
+                    "the disk settings have changed; closing the disks to apply them"
+                );
                 for problem in stop(connection).await {
                     tracing::error!(problem, "cannot flush a disk before closing it; unwritten data is lost");
                 }
             }
             Some((connection, greeting)) => {
-                tracing::info!(vhbas = greeting.vhbas, inherited = starting.take().is_none(), "a holder has the disks");
+                tracing::info!(
+                    vhbas = greeting.vhbas,
+                    inherited = starting.take().is_none(),
+                    "connected to the device daemon"
+                );
                 let Err(error) = tokio::select! {
                     ended = relay(connection, channels) => ended,
                     never = watch_over(&address, &hangs) => match never {},
                 };
-                tracing::error!(%error, "the holder of the disks has ended, and programs have lost them; another one starts");
+                tracing::error!(
+                    %error,
+                    "the device daemon exited and applications have lost their disks; restarting it"
+                );
                 channels.report(HolderReport::default());
                 sleep(START_AGAIN).await;
             }
             None if !launch.config.vhba.holder => return Ok(()),
             None => match starting.as_mut().map(Child::try_wait).transpose()? {
-                Some(Some(status)) => return Err(io::Error::other(format!("the holder did not start ({status})"))),
+                Some(Some(status)) => {
+                    return Err(io::Error::other(format!("the device daemon did not start ({status})")));
+                }
                 Some(None) => sleep(TRY_AGAIN).await,
                 None => {
                     if common.memory.read_all().is_empty() {
@@ -147,7 +159,7 @@ impl Launch {
             let vhba = VhbaSettings { poll: false, ..it.vhba.clone() };
             (it.cluster.clone(), it.name.clone(), it.rail, it.verbs.clone(), vhba)
         };
-        let theirs = parse_server(Path::new("of the holder"), &holder.configuration);
+        let theirs = parse_server(Path::new("of the device daemon"), &holder.configuration);
         let fits = |it: ServerConfig| disks(&it) == disks(&self.config) && self.has_a_rail(holder, &it);
         holder.machine_id == machine_id && theirs.is_ok_and(fits)
     }
@@ -171,8 +183,12 @@ impl Launch {
 /// None: no holder runs, or it is just ending.
 async fn greet(address: &Address) -> io::Result<Option<(Connection, HolderGreeting)>> {
     let Some(mut connection) = address.connect().await?.map(Connection::new) else { return Ok(None) };
-    let silent =
-        |_| io::Error::new(ErrorKind::TimedOut, "the process `twinrail-disks` does not answer: is it stopped?");
+    let silent = |_| {
+        io::Error::new(
+            ErrorKind::TimedOut,
+            "the device daemon `twinrail-disks` does not answer; check whether it is suspended",
+        )
+    };
     Ok(timeout(ANSWERS_WITHIN, connection.receive()).await.map_err(silent)?.ok().map(|greeting| (connection, greeting)))
 }
 

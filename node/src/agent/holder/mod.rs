@@ -1,5 +1,6 @@
-//! The holder: a second process on a server that has the vHBAs, with their sockets, device nodes and commands. It goes on
-//! while the agent is killed, restarted or upgraded, so programs do not notice that. It also keeps the agent's TAP devices.
+//! The device daemon (`twinrail-disks`, "holder" in the code): a second process on a server that owns the vHBAs with
+//! their sockets, device nodes and commands, and keeps the TAP devices open. It keeps running while the agent is
+//! killed, restarted or upgraded, so applications are not affected.
 //!
 //! ```text
 //!   agent: run ── Holder ── link ══ unix socket ══ process ── hold ── Vhbas ══ rails ══ home
@@ -37,9 +38,10 @@ pub use order::{Order, Wanted};
 pub use process::run_holder;
 use socket::Address;
 
-const HANGS: &str = "the process `twinrail-disks` on the server does not answer; if it is not just stopped, kill it";
-const TOO_OLD: &str = "the process `twinrail-disks` on the server is of a release without keys, and secure directors refuse it: \
-                       when the disks may be closed, stop the agent, run `twinrail server leave`, and start it";
+const HANGS: &str =
+    "the server's device daemon `twinrail-disks` does not answer; resume it if it is suspended, otherwise kill it";
+const TOO_OLD: &str = "the server's device daemon `twinrail-disks` is too old to authenticate, so secure directors \
+     reject it. When the disks can be unmounted, stop the agent, run `twinrail server leave`, and start the agent";
 
 /// The agent's end.
 pub struct Holder {
@@ -61,7 +63,9 @@ impl Holder {
         if let Some(address) = launch.as_ref().and_then(|it| Address::of(&it.config.state_dir).ok()) {
             match taps::inherit(&address.of_taps()).await {
                 Ok(inherited) => _ = taps.send_replace(inherited),
-                Err(error) => tracing::warn!(%error, "the holder does not hand the former agent's devices over"),
+                Err(error) => {
+                    tracing::warn!(%error, "cannot take over the previous agent's TAP devices from the device daemon")
+                }
             }
             tasks.spawn(taps::share(address.of_taps(), taps.subscribe()));
         }
@@ -72,7 +76,7 @@ impl Holder {
             if let Some(launch) = launch
                 && let Err(error) = link::keep(&launch, &common, &mut channels, wanted, note).await
             {
-                tracing::warn!(%error, "no process holds the disks: they will go when this agent ends");
+                tracing::warn!(%error, "running without a device daemon: disks will be removed when this agent exits");
             }
             hold::hold(common, channels).await;
         });
@@ -122,7 +126,7 @@ impl Holder {
 fn note(hangs: Arc<AtomicBool>, news: Arc<Notify>) -> impl Fn(bool) {
     move |now| {
         if hangs.swap(now, Ordering::Relaxed) != now {
-            tracing::warn!("the holder of the disks {}", if now { "does not answer" } else { "answers again" });
+            tracing::warn!("the device daemon {}", if now { "does not answer" } else { "answers again" });
             news.notify_one();
         }
     }

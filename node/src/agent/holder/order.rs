@@ -1,4 +1,4 @@
-//! An agent's order to its holder, and the conversion from and to the message.
+//! The agent's order to the device daemon, and its wire format.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! The holder's process from start to stop.
+//! The life cycle of the device daemon's process.
 
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -24,7 +24,7 @@ use crate::stop;
 
 /// As `ps` shows it.
 const NAME: &str = "twinrail-disks";
-/// Without an agent it looks so often whether it is still needed.
+/// How often the daemon checks whether it is still needed while no agent is connected.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// The agent that starts it comes within this.
 const FIRST_AGENT_WITHIN: Duration = Duration::from_secs(5);
@@ -52,8 +52,8 @@ pub fn run_holder(config: ServerConfig, text: String) -> LocalBoxFuture<'static,
         let machine_id = common.machine_id.clone();
         let greeting = HolderGreeting { configuration: text, machine_id, follows_rails: true, ..<_>::default() };
         let mut process = Process { listener, greeting, orders, reports, taps };
-        tracing::info!(pid = std::process::id(), "a process holds the disks");
-        // The disks are closed before the sockets: whoever stops it knows from the end of the connection that they are gone.
+        tracing::info!(pid = std::process::id(), "device daemon started");
+        // Close the disks before the sockets, so that the end of the connection proves that the disks are gone.
         let _stopper = tokio::select! {
             () = hold(common, Channels { orders: ordered, reports: reported, news: <_>::default() }) => None,
             never = taps::store(for_taps, stored) => match never {},
@@ -61,7 +61,7 @@ pub fn run_holder(config: ServerConfig, text: String) -> LocalBoxFuture<'static,
             _ = stop::signal() => None,
         };
         drop(process);
-        tracing::info!("the holder of the disks ends");
+        tracing::info!("device daemon stopping");
         Ok(())
     })
 }
@@ -84,10 +84,12 @@ impl Process {
             if let Ok(mut connection) = timeout(patience, accept(&self.listener)).await.map(Connection::new) {
                 match self.relay(&mut connection).await {
                     Ok(()) => return Some(connection),
-                    Err(_) => tracing::info!(vhbas = self.vhbas(), "the agent has gone; the disks go on"),
+                    Err(_) => {
+                        tracing::info!(vhbas = self.vhbas(), "the agent disconnected; the disks remain available")
+                    }
                 }
             }
-            // No agent can come for a state folder that was removed or replaced.
+            // No agent can come for a state directory that was removed or replaced.
             if self.vhbas() + self.vnics() == 0 || folder() != own_folder {
                 return None;
             }

@@ -1,4 +1,4 @@
-//! The sockets between an agent and its holder.
+//! The sockets between the agent and the device daemon.
 //!
 //! They have abstract names (unix(7)), so they go with their process and `server leave` finds them without a configuration.
 //! Such a socket has no permissions: each end checks that the other one is of its own user.
@@ -19,7 +19,7 @@ const ACCEPT_AGAIN: Duration = Duration::from_millis(50);
 
 const PREFIX: &str = "twr_disks:";
 const PREFIX_OF_TAPS: &str = "twr_taps:";
-/// Of the state folder's path, whose end is kept. The kernel has room for 107 octets.
+/// How much of the end of the state directory's path is used. The kernel's limit is 107 bytes.
 const LONGEST_PATH: usize = 96;
 /// A longer message ends the connection. The report of a thousand LUNs has a fiftieth of it.
 const LONGEST_MESSAGE: usize = 16 << 20;
@@ -33,7 +33,7 @@ pub(super) struct Connection {
 }
 
 impl Address {
-    /// A state folder has one agent, and so one holder.
+    /// Each state directory has one agent, and therefore one device daemon.
     pub fn of(state_dir: &Path) -> io::Result<Self> {
         let path = state_dir.canonicalize()?.as_os_str().as_encoded_bytes().escape_ascii().to_string();
         Ok(Self(format!("{PREFIX}{}", &path[path.len().saturating_sub(LONGEST_PATH)..])))
@@ -73,7 +73,7 @@ pub(super) async fn accept(listener: &UnixListener) -> UnixStream {
     loop {
         match listener.accept().await.map(|(stream, _)| of_own_user(stream)) {
             Ok(Ok(stream)) => return stream,
-            Ok(Err(error)) => tracing::debug!(%error, "a connection is refused"),
+            Ok(Err(error)) => tracing::debug!(%error, "rejected a connection"),
             Err(_) => tokio::time::sleep(ACCEPT_AGAIN).await,
         }
     }
@@ -82,7 +82,7 @@ pub(super) async fn accept(listener: &UnixListener) -> UnixStream {
 fn of_own_user(stream: UnixStream) -> io::Result<UnixStream> {
     let user = stream.peer_cred()?.uid();
     if user != rustix::process::geteuid().as_raw() {
-        let problem = format!("the other end of the holder's socket belongs to user {user}");
+        let problem = format!("the peer on the device daemon's socket belongs to user {user}");
         return Err(io::Error::new(ErrorKind::PermissionDenied, problem));
     }
     Ok(stream)

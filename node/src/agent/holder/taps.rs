@@ -1,7 +1,7 @@
-//! The holder keeps the descriptors of the agent's TAP devices open, so that the devices outlive the agent.
+//! The device daemon keeps the descriptors of the agent's TAP devices open, so that the devices outlive the agent.
 //!
-//! They pass by a socket of their own. The holder begins each connection with the set that it has; then the agent sends
-//! the whole set whenever it changes. A set is one record for each device, with its descriptor, and one without.
+//! The descriptors use a separate socket. The daemon first sends the set that it has; the agent then sends the whole
+//! set on every change. A set is one record per device, with its descriptor, and a final record without one.
 
 use std::convert::Infallible;
 use std::io::{self, IoSlice, IoSliceMut};
@@ -22,7 +22,7 @@ use twinrail_proto::domain::AdapterId;
 
 use super::socket::{ANSWERS_WITHIN, Address, accept};
 
-/// While the holder starts. The pause grows, because a holder of an older release never listens.
+/// The initial retry delay while the daemon starts. It grows, because a daemon without TAP support never listens.
 const TRY_AGAIN: Duration = Duration::from_millis(20);
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 

@@ -135,14 +135,17 @@ async fn run_until_told(
             Some(message) = heard.recv() => runner.hear(message),
             Some(written) = durable.recv() => runner.wrote(written),
             event = events.recv() => match event.ok_or(AgentError::Closed)? {
-                Event::Stalled { for_ns } => tracing::warn!(stalled_ms = for_ns / 1_000_000, "the datapath was stopped for a while"),
+                Event::Stalled { for_ns } => tracing::warn!(stalled_ms = for_ns / 1_000_000, "the datapath stalled"),
                 Event::PathUp { .. } | Event::PathDown { .. } => runner.look_at_paths(),
                 Event::Steered => runner.look_at_carriers(),
                 Event::OtherCluster { from, rail } => {
-                    tracing::warn!(%from, %rail, "a machine of another cluster speaks on our rail and is not heard: check `cluster` in its configuration");
+                    tracing::warn!(
+                        %from, %rail,
+                        "ignoring rail traffic from a machine of another cluster; check `cluster` in its configuration"
+                    );
                 }
                 Event::DeviceFailed { adapter } => {
-                    tracing::warn!(adapter = adapter.0, "somebody removed a device: making it anew");
+                    tracing::warn!(adapter = adapter.0, "a vNIC's device was removed externally; recreating it");
                     runner.publish();
                 }
                 _ => {}
@@ -259,7 +262,7 @@ impl Runner {
         let heard = match convert::read(message) {
             Ok(heard) => heard,
             Err(error) => {
-                tracing::error!(%error, "a director's assignment cannot be read");
+                tracing::error!(%error, "cannot decode an assignment from a director");
                 return;
             }
         };
@@ -293,7 +296,7 @@ impl Runner {
                 self.keeper.persist(self.agent.memory(), &self.learnt);
             }
         }
-        tracing::debug!(%from, revision = revision.0, ?effects, "assigned");
+        tracing::debug!(%from, revision = revision.0, ?effects, "assignment received");
         if changed {
             self.publish();
         }
@@ -362,7 +365,7 @@ impl Runner {
         Wanted { assigned, home, up: Rail::ALL.map(|rail| path(rail).map(is_usable)) }
     }
 
-    /// Something of a vHBA is new. What waited for its end may go on.
+    /// Handles a change in a vHBA, and resumes work that was waiting for its removal.
     fn look_at_vhbas(&mut self) {
         let gone = self.releasing.extract_if(.., |profile, _| !self.holder.may_have(profile));
         gone.for_each(|(profile, revision)| self.keeper.acknowledge(profile, revision));
@@ -387,27 +390,31 @@ impl Runner {
         for effect in effects {
             match effect {
                 Effect::Switch { adapter, route } => {
-                    tracing::info!(adapter = adapter.0, home = ?route.home, epoch = route.epoch.0, "switched");
+                    tracing::info!(
+                        adapter = adapter.0, home = ?route.home, epoch = route.epoch.0,
+                        "adapter switched to a new home or epoch"
+                    );
                 }
-                Effect::Create { adapter, .. } => tracing::info!(adapter = adapter.0, "created"),
-                Effect::Remove { adapter } => tracing::info!(adapter = adapter.0, "removed"),
+                Effect::Create { adapter, .. } => tracing::info!(adapter = adapter.0, "adapter created"),
+                Effect::Remove { adapter } => tracing::info!(adapter = adapter.0, "adapter removed"),
                 Effect::Persist => self.keeper.persist(self.agent.memory(), &self.learnt),
                 Effect::AcknowledgeRelease { profile, revision } => self.acknowledge_release(profile, revision),
                 Effect::Refuse(Refusal::OldRevision { .. }) => {}
-                Effect::Refuse(refusal) => tracing::warn!(%refusal, "an assignment was refused"),
+                Effect::Refuse(refusal) => tracing::warn!(%refusal, "rejected an assignment"),
             }
         }
     }
 
-    /// The memory is on the disk, or is not: then the adapters go on, and releases wait.
+    /// Handles the result of saving the agent's state. After a failure, adapters keep working but releases wait.
     fn wrote(&mut self, written: Result<Durable, StateError>) {
-        let problem = written.as_ref().err().map(|error| {
-            format!("what this server follows cannot be written to its `state_dir`: {}", error_text(error))
-        });
+        let problem = written
+            .as_ref()
+            .err()
+            .map(|error| format!("cannot save the agent's state in `state_dir`: {}", error_text(error)));
         if self.unwritten != problem {
             match &problem {
                 Some(problem) => tracing::error!("{problem}"),
-                None => tracing::info!("what this server follows can be written again"),
+                None => tracing::info!("the agent's state can be saved again"),
             }
             self.unwritten = problem;
             self.say();

@@ -21,7 +21,7 @@ pub struct Wait {
 
 #[derive(Debug, thiserror::Error)]
 pub enum StatusError {
-    #[error("no agent is running on this machine, or it is of release 0.2 or older")]
+    #[error("no agent is running on this machine, or its version is 0.1 or 0.2")]
     NoAgent,
     #[error("cannot get the agent's status: {0}")]
     Fetch(io::Error),

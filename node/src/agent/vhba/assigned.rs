@@ -26,7 +26,7 @@ impl Assigned {
         self.same_place(other) && self.bound_since == other.bound_since
     }
 
-    /// The folder of its exports.
+    /// The directory of its exports.
     pub(super) fn folder(&self, run_dir: &Path) -> PathBuf {
         run_dir.join(self.profile.as_str()).join(self.name.as_str())
     }

@@ -15,7 +15,7 @@ pub struct Common {
     /// The addresses at the start; see [`super::Vhbas::set_rails`].
     pub rails: RailAddresses,
     pub kinds: [RailKind; 2],
-    /// By which command data go on rails over verbs.
+    /// The ports for command data on RDMA rails.
     pub data: DataPorts,
     pub settings: VhbaSettings,
     pub memory: LunMemory,

@@ -39,7 +39,7 @@ impl Exports {
     pub fn follow(&mut self, disks: &BTreeMap<u16, DiskState>, vhba: &Vhba, folder: &Path, mode: u32) {
         let stays = |lun: &u16, export: &Export| disks.get(lun).is_some_and(|it| it.generation == export.generation);
         for (lun, export) in self.open.extract_if(.., |lun, export| !stays(lun, export)) {
-            tracing::info!(lun, socket = ?export.server.path(), "an export goes");
+            tracing::info!(lun, socket = ?export.server.path(), "closing an NBD export");
         }
         self.problems.clear();
         for (&lun, state) in disks {
@@ -69,7 +69,10 @@ impl Export {
     fn update(&mut self, shown: nbd::Export) -> Result<(), String> {
         if shown != self.shown {
             self.server.update(vec![shown.clone()]).map_err(|it| error_text(&it))?;
-            tracing::info!(socket = ?self.server.path(), size = shown.size, was = self.shown.size, "an export has changed");
+            tracing::info!(
+                socket = ?self.server.path(), size = shown.size, was = self.shown.size,
+                "NBD export updated"
+            );
             self.shown = shown;
         }
         Ok(())
@@ -87,6 +90,6 @@ fn open(lun: u16, generation: u64, unit: &Unit, vhba: &Vhba, folder: &Path, mode
     let offer = Offer { export: shown.clone(), device: vhba.disk(lun, generation) };
     let config = ServerConfig { path, mode, owner: None, clients: CLIENTS };
     let server = Server::start(&config, vec![offer]).map_err(|it| error_text(&it))?;
-    tracing::info!(lun, socket = ?server.path(), size = shown.size, "an export opens");
+    tracing::info!(lun, socket = ?server.path(), size = shown.size, "NBD export opened");
     Ok(Export { generation, shown, server })
 }

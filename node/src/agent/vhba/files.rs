@@ -19,13 +19,14 @@ use twinrail_storage::nbd::{self, BlockDevice, Request, Ticket, Zeroing};
 
 use super::loops;
 
-/// Octets of one write at most: as much as one command carries.
+/// The largest write in bytes, equal to the largest transfer of one command.
 const LARGEST_WRITE: u32 = 1 << 20;
 /// Requests that the kernel has under way without anybody waiting for each: as deep as a unit's queue.
 const BACKGROUND: u16 = 64;
 /// What the kernel knows of a file it asks again: the LUNs may be others.
 const FORGET_AT_ONCE: Duration = Duration::ZERO;
-/// A container or another mount namespace may have a copy of the mount, with which the session goes on until its folder is removed.
+/// The unmount timeout. A copy of the mount in another namespace keeps the session alive until the directory is
+/// removed.
 const ENDS_WITHIN: Duration = Duration::from_secs(1);
 /// `fallocate`'s modes: what a loop device asks for when blocks are discarded, and when they are zeroed.
 const PUNCH_HOLE: i32 = 0x02;
@@ -87,12 +88,15 @@ impl Drop for Files {
         // Without a thread the session is dropped, which unmounts too.
         let _ = std::thread::Builder::new().name("unmount".into()).spawn(unmount);
         if let Ok(Err(error)) = end.recv_timeout(ENDS_WITHIN) {
-            tracing::warn!(%error, folder = ?self.folder, "a vHBA's LUNs are still in use: whoever has them gets errors");
+            tracing::warn!(
+                %error, folder = ?self.folder,
+                "removing LUNs that are still in use; applications will get I/O errors"
+            );
             if let Err(error) = loops::unmount(&self.folder) {
-                tracing::warn!(%error, folder = ?self.folder, "the files of a vHBA's LUNs are not unmounted");
+                tracing::warn!(%error, folder = ?self.folder, "cannot unmount a vHBA's FUSE file system");
             }
         }
-        // Copies of the mount in other namespaces go with its folder.
+        // Copies of the mount in other namespaces go with its directory.
         let _ = std::fs::remove_dir(&self.folder);
     }
 }
@@ -118,8 +122,8 @@ impl Luns {
 
 impl Filesystem for Luns {
     fn init(&mut self, _request: &fuser::Request, config: &mut KernelConfig) -> io::Result<()> {
-        let refused = |what: &str, most: u32| io::Error::other(format!("the kernel's FUSE has room for {most} {what}"));
-        config.set_max_write(LARGEST_WRITE).map_err(|most| refused("octets of a write", most))?;
+        let refused = |what: &str, most: u32| io::Error::other(format!("the kernel limits FUSE to {most} {what}"));
+        config.set_max_write(LARGEST_WRITE).map_err(|most| refused("bytes per write", most))?;
         config.set_max_background(BACKGROUND).map_err(|most| refused("requests", most.into()))?;
         Ok(())
     }

@@ -160,7 +160,7 @@ impl Drop for Keeper {
     fn drop(&mut self) {
         self.stop();
         if self.thread.take().is_some_and(|it| it.join().is_err()) {
-            tracing::error!("a thread that keeps a vHBA's exports had panicked");
+            tracing::error!("a vHBA's export thread panicked");
         }
     }
 }
@@ -227,22 +227,22 @@ impl Thread {
         match self.common.memory.write(self.adapter, &remembered) {
             Ok(()) => (self.written, self.problem) = (Some(remembered), String::new()),
             Err(error) => {
-                tracing::warn!(adapter = self.adapter.0, %error, "a vHBA's LUNs are not remembered");
+                tracing::warn!(adapter = self.adapter.0, %error, "cannot save a vHBA's LUN list");
                 self.problem = error.to_string();
             }
         }
     }
 
-    /// The kernel writes what it still has for a device node while I/O goes on; then what has begun ends.
+    /// Flushes the device nodes while I/O still works, then waits for outstanding commands.
     fn release(&mut self) {
         self.nodes.iter_mut().for_each(|it| it.close(&self.vhba));
         self.vhba.quiesce();
         self.close();
         if let Err(error) = self.common.memory.forget(self.adapter) {
-            tracing::warn!(adapter = self.adapter.0, %error, "a vHBA is not forgotten");
+            tracing::warn!(adapter = self.adapter.0, %error, "cannot delete a vHBA's saved LUN list");
         }
         paths::clear(&self.folder);
-        tracing::info!(adapter = self.adapter.0, "a vHBA has gone");
+        tracing::info!(adapter = self.adapter.0, "vHBA removed");
         self.tell(Told { ended: true, ..Told::default() });
     }
 

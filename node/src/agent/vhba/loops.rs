@@ -45,23 +45,23 @@ pub fn detach(device: &Path) -> Result<(), LoopError> {
 pub fn clear(ours: &str) -> Result<(), LoopError> {
     let list = run("losetup", &["--list", "--noheadings", "--raw", "--output", "NAME,BACK-FILE"], None)?;
     for device in devices_of(&list, ours) {
-        tracing::info!(device, "a loop device of a former agent is detached");
+        tracing::info!(device, "detaching a loop device left by a previous agent");
         detach(Path::new(device))?;
     }
     let mounts = std::fs::read_to_string("/proc/self/mountinfo").unwrap_or_default();
     for folder in mounts_of(&mounts, ours) {
-        tracing::info!(folder, "the files of a former agent are unmounted");
+        tracing::info!(folder, "unmounting a FUSE file system left by a previous agent");
         unmount(Path::new(folder))?;
     }
     Ok(())
 }
 
-/// The folder is free at once; who has something open in there has it until it is closed.
+/// Unmounts lazily: the directory is free at once, and open files stay usable until they are closed.
 pub fn unmount(folder: &Path) -> Result<(), LoopError> {
     run("umount", &["--lazy"], Some(folder)).map(drop)
 }
 
-/// Of `losetup`'s list. The folder of the file is none that can be relied on: its mount may be gone.
+/// Parses `losetup`'s list. The backing file's directory is unreliable, because its mount may be gone.
 fn devices_of<'a>(list: &'a str, ours: &str) -> Vec<&'a str> {
     let lines = list.lines().filter_map(|it| it.split_once(' '));
     let is_ours = |file: &str| file.rsplit('/').next().is_some_and(|it| it.starts_with(ours));

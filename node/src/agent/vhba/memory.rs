@@ -31,7 +31,7 @@ pub struct LunMemoryError {
     source: std::io::Error,
 }
 
-/// The folder of these files.
+/// The directory of these files.
 #[derive(Clone, Debug)]
 pub struct LunMemory {
     folder: PathBuf,
@@ -118,9 +118,12 @@ fn file(adapter: AdapterId) -> String {
 }
 
 fn read(path: &Path) -> Option<Remembered> {
-    let text = std::fs::read(path).map_err(|error| tracing::warn!(?path, %error, "a vHBA is not remembered")).ok()?;
+    let text = std::fs::read(path)
+        .map_err(|error| tracing::warn!(?path, %error, "cannot read a vHBA's saved LUN list"))
+        .ok()?;
     let stored = serde_json::from_slice(&text);
-    let stored: Stored = stored.map_err(|error| tracing::warn!(?path, %error, "a vHBA is not remembered")).ok()?;
+    let stored: Stored =
+        stored.map_err(|error| tracing::warn!(?path, %error, "cannot parse a vHBA's saved LUN list")).ok()?;
     let Stored { profile, name, mask, bound_since, luns } = stored;
     let units = luns.into_iter().filter_map(|(lun, unit)| Some((lun, unit.into_unit()?))).collect();
     Some(Remembered { assigned: Assigned { profile, name, mask, bound_since: bound_since.unwrap_or(0) }, units })

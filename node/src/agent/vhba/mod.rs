@@ -53,7 +53,7 @@ use keeper::Keeper;
 use memory::Remembered;
 pub use memory::{LunMemory, LunMemoryError};
 
-/// A vHBA that is going waits so long for its home to take the kernel's last writes.
+/// How long a vHBA that is being removed waits for its home to accept the kernel's last writes.
 const LAST_WRITES: Duration = Duration::from_secs(2);
 
 /// A flush before disks are closed gives up when no director has served them for this long; the unwritten data is lost.
@@ -99,7 +99,7 @@ impl Vhbas {
         if (common.settings.device_nodes || had_nodes)
             && let Err(error) = loops::clear(&nodes::prefix(&common.machine_id))
         {
-            tracing::warn!(%error, "what a former agent left of device nodes is not removed");
+            tracing::warn!(%error, "cannot remove the device nodes left by a previous agent");
         }
         let mut vhbas = Self {
             rails: common.rails,
@@ -177,7 +177,7 @@ impl Vhbas {
                 _ => running.release(),
             }
         }
-        // One that is made anew under the name of another one waits for that to end.
+        // A new vHBA with the name of an old one waits until the old one is gone.
         let is_free = |place: &Assigned| !self.running.values().any(|it| it.assigned.same_place(place));
         let absent = self.wanted.iter().filter(|(adapter, (it, _))| !self.running.contains_key(adapter) && is_free(it));
         let absent: Vec<_> = absent.map(|(&adapter, (assigned, _))| (adapter, assigned.clone())).collect();
@@ -199,7 +199,7 @@ impl Vhbas {
             cluster: self.common.cluster,
             server: self.common.server.clone(),
             adapter,
-            // A vHBA that begins again counts its attempts and its commands anew.
+            // A restarted vHBA numbers its attempts and commands from the beginning.
             incarnation: Incarnation::from_random(rand::random()),
             timeouts: timeouts(&self.common.settings),
         };
@@ -214,7 +214,7 @@ impl Vhbas {
         let config = VhbaConfig { initiator, addresses, mask: assigned.mask.clone(), remembered: units, poll_permit };
         match self.try_begin(adapter, &assigned, config) {
             Ok((vhba, keeper)) => {
-                tracing::info!(adapter = adapter.0, profile = %assigned.profile, vhba = %assigned.name, "a vHBA begins");
+                tracing::info!(adapter = adapter.0, profile = %assigned.profile, vhba = %assigned.name, "vHBA started");
                 let way = Way { home: None, up: [true; 2] };
                 let mut running = Running { assigned, way, vhba, keeper, released: None };
                 if let Some((assigned, way)) = self.wanted.get(&adapter) {
@@ -222,7 +222,7 @@ impl Vhbas {
                 }
                 self.running.insert(adapter, running);
             }
-            Err(error) => tracing::error!(adapter = adapter.0, %error, "a vHBA cannot begin"),
+            Err(error) => tracing::error!(adapter = adapter.0, %error, "cannot start a vHBA"),
         }
     }
 

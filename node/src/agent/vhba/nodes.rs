@@ -79,7 +79,7 @@ impl Nodes {
         self.flush(|lun| gone.contains(&lun), vhba);
         for lun in gone {
             let remade = |it: &Node| disks.get(&lun).is_some_and(|state| state.generation == it.generation);
-            // Whoever still reads by the former device goes on.
+            // Readers of the previous device can continue.
             let hide = !self.devices.get(&lun).is_some_and(remade);
             self.remove(lun, hide);
         }
@@ -145,7 +145,7 @@ impl Nodes {
             let size = shown.size;
             files.show(lun, shown);
             loops::resize(&node.device, &node.file).map_err(|it| it.to_string())?;
-            tracing::info!(lun, device = ?node.device, size, was = node.size, "a device node has another size");
+            tracing::info!(lun, device = ?node.device, size, was = node.size, "device node resized");
             node.size = size;
         }
         Ok(())
@@ -154,7 +154,7 @@ impl Nodes {
     fn make(&mut self, lun: u16, generation: u64, unit: &Unit, vhba: &Vhba) -> Result<Node, String> {
         let block = unit.facts.block_length;
         if block > LARGEST_BLOCK {
-            return Err(format!("no loop device has blocks of {block} octets; attach the export instead"));
+            return Err(format!("loop devices do not support {block}-byte blocks; use the NBD export instead"));
         }
         if self.files.is_none() {
             let folder = self.folder.join("disks");
@@ -167,12 +167,12 @@ impl Nodes {
         let file = files.show(lun, shown);
         let (device, pin) = attach(&file, block, read_only, &link_of(&self.folder, lun))
             .inspect_err(|_| files.hide(lun, generation))?;
-        tracing::info!(lun, ?device, "a device node is there");
+        tracing::info!(lun, ?device, "device node created");
         if let Err(error) = self.watch(&device) {
             tracing::warn!(lun, ?device, %error, "cannot watch a device node; closing it will not flush its cache");
         }
         if let Err(error) = link(&self.folder, lun, &device) {
-            tracing::warn!(lun, ?device, %error, "a device node has no link");
+            tracing::warn!(lun, ?device, %error, "cannot create the symlink to a device node");
         }
         Ok(Node { generation, size, read_only, file, device, pin })
     }
@@ -205,7 +205,7 @@ impl Nodes {
         self.closes.iter().for_each(|it| it.forget(&device));
         detach(&device, &file);
         drop(pin);
-        tracing::info!(lun, ?device, "a device node goes");
+        tracing::info!(lun, ?device, "device node removed");
         if let Some(files) = self.files.as_ref().filter(|_| hide) {
             files.hide(lun, generation);
         }

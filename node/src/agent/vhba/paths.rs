@@ -2,25 +2,24 @@
 
 use std::path::{Path, PathBuf};
 
-/// The kernel has room for 107 octets in the address of a unix socket, and a socket is made under its name with a dot
-/// before and the process's number behind, which takes up to nine more.
+/// A unix socket address holds 107 bytes. The temporary name adds a dot and the process ID, up to nine bytes.
 const LONGEST: usize = 107 - 9;
 
 /// Why there is no place for an export.
 #[derive(Debug, thiserror::Error)]
 pub enum PathError {
     #[error(
-        "the path {path:?} has {length} octets, and the kernel's sockets have room for {LONGEST}; \
-         set a shorter `vhba.run_dir` in the server's configuration, or use shorter names"
+        "the socket path {path:?} is {length} bytes long, but the limit is {LONGEST}; set a shorter `vhba.run_dir` in \
+         the server's configuration, or use shorter names"
     )]
     TooLong { path: PathBuf, length: usize },
     #[error(
-        "cannot make the folder {folder:?} for exports: {source}; check `vhba.run_dir` in the server's configuration"
+        "cannot create the export directory {folder:?}: {source}; check `vhba.run_dir` in the server's configuration"
     )]
     Folder { folder: PathBuf, source: std::io::Error },
 }
 
-/// The socket of a LUN, in a folder that is there when this returns.
+/// The socket of a LUN, in a directory that is there when this returns.
 pub fn socket(folder: &Path, lun: u16) -> Result<PathBuf, PathError> {
     let path = folder.join(format!("lun{lun}.sock"));
     let length = path.as_os_str().len();
@@ -33,7 +32,7 @@ pub fn socket(folder: &Path, lun: u16) -> Result<PathBuf, PathError> {
     }
 }
 
-/// Removes the vHBA's folder and its profile's, as far as they are empty.
+/// Removes the vHBA's directory and its profile's, as far as they are empty.
 pub fn clear(folder: &Path) {
     for it in [Some(folder), folder.parent()].into_iter().flatten() {
         if std::fs::remove_dir(it).is_err() {

@@ -25,7 +25,7 @@ impl v1::event_service_server::EventService for Api {
         let (head, v1::WatchRequest { after_revision, resource_prefixes }) = Head::split(request);
         let after = match after_revision {
             Some(revision) => Revision(revision),
-            // Named at once, so that the first message can say from where the watch goes on.
+            // Resolved now, so that the first message can report the revision at which the watch starts.
             None => self.read(&head, true).await?.revision(),
         };
         let changes = self.cluster.watch(after).map_err(status::of_watch)?;

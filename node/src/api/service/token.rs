@@ -31,7 +31,8 @@ impl v1::token_service_server::TokenService for Api {
             self.read(head.head(), false).await?.server_called(&name).and_then(|it| it.key.map(|_| it.name.clone()));
         if let Some(server) = joined {
             return Err(status::of_call(CallError::InvalidTarget(format!(
-                "server '{server}' has joined already; to let another machine be it: `twinrail server update {server} --forget-machine`"
+                "server '{server}' has already joined; to replace its machine, first run `twinrail server update \
+                 {server} --forget-machine`"
             ))));
         }
         let outcome = Some(self.note_token(&head, ResourceKind::Server, name).await?);
@@ -56,7 +57,10 @@ impl v1::token_service_server::TokenService for Api {
         let outcome = match noted {
             Ok(Ok(outcome)) => outcome,
             _ => {
-                tracing::warn!(director = %name, by = head.head().actor(), "a token was made, and the audit trail cannot have it");
+                tracing::warn!(
+                    director = %name, by = head.head().actor(),
+                    "created a token, but cannot record it in the audit trail"
+                );
                 v1::Outcome { validate_only, ..Default::default() }
             }
         };

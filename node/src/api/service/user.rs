@@ -41,7 +41,7 @@ standard_service! {
 
         async fn get_own_certificate(&self, request: Request<v1::GetOwnCertificateRequest>) -> Reply<v1::Certificate> {
             let (caller, (head, _)) = (Caller::of(request.extensions()), Head::split(request));
-            let no_user = || status::of_call(CallError::InvalidTarget("this call has no certificate of a user".to_owned()));
+            let no_user = || status::of_call(CallError::InvalidTarget("this call requires a user certificate".to_owned()));
             let (permit, certified) = head.permit().zip(caller.certified()).ok_or_else(no_user)?;
             drop(self.read(&head, false).await?);
             let user = self.cluster.permits(permit).map_err(status::of_call)?;

@@ -1,4 +1,4 @@
-//! Who is at the other end of a connection, as far as that is proved.
+//! The authenticated identity of a connection's peer.
 
 use std::net::SocketAddr;
 use std::sync::Arc;

@@ -60,11 +60,11 @@ impl JoinEndpoint {
         let (kind, name) = (token.principal.kind, &token.principal.name);
         match kind {
             _ if token.principal != keys.principal(kind, name) => {
-                Err(Status::unauthenticated("the token is of another cluster"))
+                Err(Status::unauthenticated("the token belongs to another cluster"))
             }
             Kind::Server => self.admit_server(keys, &token, &request.public_key).await,
             Kind::Director => self.admit_director(keys, &token),
-            Kind::User => Err(Status::unauthenticated("tokens are for machines")),
+            Kind::User => Err(Status::unauthenticated("only servers and directors can join with a token")),
         }
     }
 
@@ -84,11 +84,13 @@ impl JoinEndpoint {
     fn admit_director(&self, keys: &Keys, token: &Token) -> Result<JoinResponse, Status> {
         let (_, maker) = keys.unspent_tokens.lock().remove(&token.id).ok_or_else(|| {
             Status::permission_denied(
-                "this token was used before; `twinrail token create --director NAME` makes a new one",
+                "this token was already used; create a new one with `twinrail token create --director NAME`",
             )
         })?;
         if let Some(Err(denial)) = maker.map(|it| self.cluster.permits(&it)) {
-            return Err(Status::permission_denied(format!("this token has ended with its maker's rights: {denial}")));
+            return Err(Status::permission_denied(format!(
+                "the user who created this token is no longer authorized: {denial}"
+            )));
         }
         Ok(JoinResponse { authority: keys.authority.secret_pem(), certificate: String::new() })
     }
@@ -99,7 +101,7 @@ impl JoinService for JoinEndpoint {
     async fn join(&self, request: Request<JoinRequest>) -> Result<Response<JoinResponse>, Status> {
         let (Caller { from, proof }, security) = (Caller::of(request.extensions()), &self.cluster.core().security);
         let keys = security.keys.as_ref().filter(|_| !matches!(proof, Proof::Nothing));
-        let keys = keys.ok_or_else(|| Status::unauthenticated("who are you? A token is redeemed over TLS"))?;
+        let keys = keys.ok_or_else(|| Status::unauthenticated("joining with a token requires TLS"))?;
         let holder = Token::read(&request.get_ref().token).map(|it| it.principal.to_string()).unwrap_or_default();
         let redeemed = self.redeem(keys, request.into_inner()).await;
         match &redeemed {

@@ -26,7 +26,7 @@ use crate::log_throttle::LogThrottle;
 const ACCEPT_AGAIN: Duration = Duration::from_millis(500);
 /// For a caller's first word and its handshake.
 const HANDSHAKE_WITHIN: Duration = Duration::from_secs(10);
-/// The first octet of a TLS connection (RFC 8446, 5.1).
+/// The first byte of a TLS connection (RFC 8446, 5.1).
 const TLS_HANDSHAKE: u8 = 22;
 
 pub struct Accepted {
@@ -102,7 +102,10 @@ impl Acceptor {
             Err(error) => {
                 self.security.count(Refusal::Handshake);
                 if error.kind() == ErrorKind::InvalidData && self.throttle.due("handshake", Instant::now()) {
-                    tracing::warn!(from = ?caller.from, %error, "a caller's TLS handshake failed: does it have this cluster's CA?");
+                    tracing::warn!(
+                        from = ?caller.from, %error,
+                        "TLS handshake failed; check that the client has this cluster's CA certificate"
+                    );
                 }
             }
         }
@@ -114,13 +117,13 @@ impl Acceptor {
 
     async fn rest(&self, error: &io::Error) {
         if self.throttle.due(&error.to_string(), Instant::now()) {
-            tracing::warn!(%error, "no connection can be accepted");
+            tracing::warn!(%error, "cannot accept connections");
         }
         tokio::time::sleep(ACCEPT_AGAIN).await;
     }
 }
 
-/// Takes the place of a socket at which nobody listens any more.
+/// Replaces a stale socket that has no listener.
 pub fn bind_socket(path: &Path) -> io::Result<UnixListener> {
     path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
     let is_socket = path.symlink_metadata().is_ok_and(|it| it.file_type().is_socket());

@@ -1,4 +1,4 @@
-//! Who gets in at a director.
+//! Authentication and authorization on a director.
 //!
 //! ```text
 //!   connection ──▶ listen ──▶ Caller ──▶ internal port: `calls::peer_check`     directors, agents; `join` for tokens

@@ -1,5 +1,5 @@
-//! What a user needs for a call. It is checked when the call comes, and again by the state from which it is answered: so
-//! a revocation that is committed holds for every change and every linearizable read, at whichever director.
+//! The permission that a user needs for a call. It is checked on arrival, and again against the state that answers the
+//! call. A committed revocation therefore applies to every change and linearizable read, on any director.
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{KeyId, Name, Role, User};
@@ -16,9 +16,9 @@ pub struct Permit {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Denial {
-    #[error("the certificate of user '{0}' was revoked: the user was deleted, or has got a newer one")]
+    #[error("the certificate of user '{0}' was revoked: the user was deleted or was issued a newer certificate")]
     Revoked(Name),
-    #[error("user '{user}' may not do that: it needs one of the roles {}", words(needs))]
+    #[error("permission denied: user '{user}' needs one of the roles {}", words(needs))]
     Role { user: Name, needs: Vec<Role> },
 }
 

@@ -1,4 +1,4 @@
-//! How a director comes to the CA: from its folder, by making one for a new cluster, or by waiting for `director join`.
+//! Obtains the CA at startup: reads it, creates one for a new cluster, or waits for `director join`.
 
 use std::time::{Duration, Instant};
 
@@ -32,17 +32,18 @@ pub async fn wait_for_keys(config: &DirectorConfig, is_new: bool) -> Result<Secu
                 if has_ca.is_none() && Authority::read(&config.security_dir())?.is_none() {
                     Authority::create(&config.cluster, &config.security_dir())?;
                     tracing::info!(
-                        "created a CA, because no other director answers with one. In a new cluster, run `twinrail token create \
-                         --director NAME` here for each other director. If this machine was reinstalled, see node/docs/recovery.md"
+                        "created a CA, because no reachable director has one. In a new cluster, run `twinrail token \
+                         create --director NAME` here for each other director. If this machine was reinstalled, see \
+                         docs/how-to/recovery.md"
                     );
                 }
             }
             Err(KeysError::Missing(problem)) => {
                 let problem = has_ca.as_ref().map_or(problem, |other| {
                     format!(
-                        "this director has no CA, and director {other} already has a CA. Run `twinrail token create --director {}` \
-                         there, and `twinrail director join --config FILE` here. If this machine was reinstalled, see \
-                         node/docs/recovery.md",
+                        "this director has no CA, but director {other} already has a CA. Run `twinrail token create \
+                         --director {}` there, then `twinrail director join --config FILE` here. If this machine was \
+                         reinstalled, see docs/how-to/recovery.md",
                         config.name
                     )
                 });

@@ -1,4 +1,4 @@
-//! What the API asks of a director about its callers.
+//! The director's access checks, as used by the API.
 
 use std::time::Duration;
 
@@ -22,7 +22,11 @@ impl Cluster {
 
     pub fn keys(&self) -> Result<&Keys, CallError> {
         self.security().keys.as_deref().ok_or_else(|| {
-            CallError::InvalidTarget("this director is open, so nobody needs a token or a certificate; node/docs/security.md says how to secure it".to_owned())
+            CallError::InvalidTarget(
+                "security is disabled on this director, so it issues no tokens or certificates; to enable it, see \
+                 docs/how-to/security.md"
+                    .to_owned(),
+            )
         })
     }
 
@@ -40,7 +44,7 @@ impl Cluster {
     pub async fn note_refusal(&self, caller: String, method: &str) {
         self.security().count(Refusal::Denied);
         if self.core().refused.due(&format!("{caller} {method}"), std::time::Instant::now()) {
-            tracing::warn!(caller, method, "a call was refused");
+            tracing::warn!(caller, method, "denied an API call");
             _ = self
                 .apply(Operation::NoteRefusal { method: method.to_owned() }, caller, Instant::now() + NOTED_WITHIN)
                 .await;

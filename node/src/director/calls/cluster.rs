@@ -24,7 +24,7 @@ use crate::reason::problem;
 
 /// How long a call waits before it looks again for a leader when nothing says that there is one.
 const LOOK_AGAIN: Duration = Duration::from_millis(25);
-/// How long one attempt to reach the leader may take before the next is made; the call itself goes on to its deadline.
+/// The timeout of one attempt to reach the leader. Attempts repeat until the call's deadline.
 const ATTEMPT: Duration = Duration::from_secs(5);
 
 /// The replicated state, locked for reading: keep it short, and never across an await.
@@ -167,8 +167,8 @@ impl Cluster {
         let Core { config, own, .. } = &*self.core;
         let name = config.name_in_file.as_ref().map(|it| {
             format!(
-                "its configuration calls it '{it}' still, which goes on working: write `name = \"{own}\"` there, and this name for it in \
-                 [[directors]] of all machines"
+                "its configuration still uses the old name '{it}', which remains valid: set `name = \"{own}\"` there, \
+                 and update [[directors]] on all machines"
             )
         });
         let rails = self.core.network_problems(own, &Default::default());

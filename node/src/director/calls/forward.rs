@@ -1,6 +1,5 @@
-//! Calls on their way from a director to the leader, and their answers: one gRPC stream for each leader, made when it is
-//! first needed. Many calls at a time share it, each with a number, and are answered as they are done: a call costs a few
-//! octets of framing and no HTTP/2 stream of its own.
+//! Forwards calls to the leader over one gRPC stream per leader, opened on first use. Concurrent calls are numbered and
+//! may complete in any order, so a call costs a few bytes of framing instead of an HTTP/2 stream.
 //!
 //! ```text
 //!   ask ──▶ queue ──▶ ┌────────── stream of calls ──────────▶ ┐ leader: up to CALLS_IN_FLIGHT of a stream at a time
@@ -8,8 +7,8 @@
 //!    └── waiting ◀─── └ ◀──────── stream of answers ───────── ┘
 //! ```
 //!
-//! A stream ends with its path or its leader. Whoever waited is told that the answer is lost: the call may have acted, and
-//! is repeated with the same request id.
+//! A stream ends when its path or leader is lost. Pending calls may have been applied, and are retried with the same
+//! request ID.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -63,7 +62,7 @@ impl Core {
         forget(&line.waiting, number);
         let CallAnswer { data, .. } = answer.map_err(|_| AskError::Lost)??;
         let answer: Option<Answer> = decode("a call's answer", &Payload { data }).map_err(|error| {
-            tracing::error!(%error, %leader, "the leader's answer cannot be read");
+            tracing::error!(%error, %leader, "cannot decode the leader's response");
             AskError::Lost
         })?;
         answer.ok_or(AskError::NotLeader)
@@ -118,7 +117,7 @@ async fn exchange(
 ) -> Result<(), Status> {
     let mut answers = client.call(calls).await?.into_inner();
     while let Some(answer) = answers.message().await? {
-        // Nobody waits any more for what came too late.
+        // A late response has no waiter.
         if let Some(waiting) = forget(waiting, answer.number) {
             let _ = waiting.send(answer);
         }

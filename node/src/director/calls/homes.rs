@@ -13,7 +13,7 @@ use super::message::CallError;
 use crate::director::vhba::HomeEndpoint;
 use crate::link::{LinkError, broken_connection};
 
-/// How long a home may take to answer: it only looks at what it has. Whoever shows a vHBA waits for it.
+/// The timeout for a status query to a home, which answers from memory. Showing a vHBA waits for it.
 const ASK: Duration = Duration::from_millis(500);
 
 impl Cluster {
@@ -30,14 +30,14 @@ impl Cluster {
             answer.await.map_err(|it| it.to_string())
         };
         let sessions = answer?.into_inner().sessions;
-        sessions.into_iter().next().ok_or_else(|| format!("director {home} does not carry it yet"))
+        sessions.into_iter().next().ok_or_else(|| format!("director {home} does not serve the vHBA yet"))
     }
 
     fn own_home(&self) -> HomeEndpoint {
         HomeEndpoint { core: self.core().clone() }
     }
 
-    /// Has the home read anew which LUNs the SAN shows.
+    /// Asks the home to rescan the SAN's LUNs.
     pub(crate) async fn rescan_vhba(&self, adapter: AdapterId, home: &Name) -> Result<(), CallError> {
         let message = RescanRequest { adapter: adapter.0 };
         if *home == self.core().own {

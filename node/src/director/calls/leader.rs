@@ -92,7 +92,7 @@ impl Core {
     pub(crate) async fn propose(&self, command: Command) -> Result<Answer, NotLeader> {
         let proposal = match Proposal::new(command) {
             Ok(proposal) => proposal,
-            Err(error) => return Ok(Err(CallError::Storage(format!("the command cannot be written: {error}")))),
+            Err(error) => return Ok(Err(CallError::Storage(format!("cannot encode the command: {error}")))),
         };
         let mut written = self.raft.client_write(proposal.clone()).await;
         if waits_for_majority(&written) && self.read_index().await.is_ok() {
@@ -136,9 +136,9 @@ impl Core {
         Ok(Revision(linearizer.read_log_id().index()))
     }
 
-    /// `Parted`: what is applied here is not of the leader's history.
+    /// Returns `Parted` if the applied state has diverged from the leader's history.
     pub(crate) async fn ask_read_index(&self, leader: &Name, timeout: Duration) -> Option<Result<Revision, CallError>> {
-        // Nobody has applied more than was committed when he asks.
+        // A director cannot have applied more than was committed before its request.
         let applied = *self.state.applied().borrow();
         let answer = self.links.call(leader, timeout, |channel| {
             let request = self.identity.request(ReadIndexRequest { newest: raft::newest_change(&self.state) });
@@ -183,7 +183,7 @@ pub struct LeaderEndpoint {
 }
 
 fn not_leader(_: NotLeader) -> Status {
-    Status::failed_precondition("this director does not lead")
+    Status::failed_precondition("this director is not the leader")
 }
 
 #[tonic::async_trait]

@@ -22,7 +22,7 @@ pub(super) struct Line {
     pub(super) waiting: Waiting,
 }
 
-/// Who waits for which answer; None once the stream has ended, when nobody may begin to wait.
+/// The pending calls, by number. `None` once the stream has ended, so that no call can be added.
 pub(super) type Waiting = Arc<Mutex<Option<HashMap<u64, oneshot::Sender<CallAnswer>>>>>;
 
 pub(super) fn forget(waiting: &Waiting, number: u64) -> Option<oneshot::Sender<CallAnswer>> {

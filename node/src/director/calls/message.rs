@@ -21,7 +21,7 @@ pub enum Intent {
         to: Name,
         if_match: Option<Revision>,
     },
-    /// Spreads homes anew over the active directors.
+    /// Redistributes homes over the active directors.
     Rebalance,
     /// Without `to`, any fit director takes over. `done` names the one that has taken over; only the record is missing.
     TransferLeadership {
@@ -51,14 +51,15 @@ impl Intent {
 pub enum CallError {
     #[error(transparent)]
     Rejected(Rejection),
-    #[error("no leader for {waited:?}: no majority of the directors that vote is there; see `twinrail cluster show`")]
-    NoLeader { waited: Duration },
     #[error(
-        "the deadline passed before the answer came; the change may or may not have been made: repeat the call with the same request_id"
+        "no leader for {waited:?}: a majority of the voting directors is not available; see `twinrail cluster show`"
     )]
+    NoLeader { waited: Duration },
+    #[error("the deadline was exceeded, and the change may or may not have been made: retry with the same request_id")]
     DeadlineExceeded,
     #[error(
-        "the store of this director has changes that the cluster lacks: its log says what to do. Ask another director"
+        "this director's store has changes that the cluster lacks. Use another director, and see this director's log \
+         for recovery steps"
     )]
     Parted,
     #[error("{0}")]
@@ -71,13 +72,13 @@ pub enum CallError {
     #[error("the store of this director failed: {0}")]
     Storage(String),
     /// The call is repeated with its request id before a client hears of it.
-    #[error("the leader was deposed while it made the change: it may have been made, or not")]
+    #[error("the leader changed during the request, and the change may or may not have been made")]
     Deposed,
     /// The next leader writes that down before a client hears of it.
-    #[error("the leadership was given to {to}, and that is not written down yet")]
+    #[error("leadership was transferred to {to}, but the transfer is not recorded yet")]
     HandedOver { to: Name },
     /// Nothing was done.
-    #[error("the home, director {home}, was not reached: {problem}")]
+    #[error("cannot reach the adapter's home, director {home}: {problem}")]
     HomeSilent { home: Name, problem: String },
 }
 
@@ -118,7 +119,7 @@ pub struct NotLeader;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AskError {
-    /// Nobody led, so nothing was done.
+    /// The request reached no leader, so nothing was done.
     NotLeader,
     /// No answer came: it may have been done.
     Lost,

@@ -18,8 +18,8 @@ use crate::director::raft::branch::name_in;
 use crate::link::{CLUSTER_KEY, DIRECTOR_KEY, STORE_KEY, TARGET_KEY};
 use crate::log_throttle::LogThrottle;
 
-const WHO: &str =
-    "who are you? This port is for machines that have joined with a token and have [security] in their configuration";
+const WHO: &str = "authentication required: this port accepts only machines that have joined with a token and have \
+     [security] in their configuration";
 
 #[derive(Clone)]
 pub struct PeerCheck {
@@ -45,12 +45,16 @@ impl PeerCheck {
             None if self.security.mode != Mode::Secure => return Ok(()),
             None => (Refusal::Unauthenticated, Status::unauthenticated(WHO)),
             Some(holder) if holder.cluster != *self.cluster => {
-                let problem = format!("you are {holder}, of another cluster: check `cluster` in the configuration");
+                let problem =
+                    format!("the caller {holder} belongs to another cluster: check `cluster` in the configuration");
                 (Refusal::Denied, Status::permission_denied(problem))
             }
             Some(holder) if holder.kind != self.admits => (
                 Refusal::Denied,
-                Status::permission_denied(format!("you are {holder}, and this is for a {}", self.admits.word())),
+                Status::permission_denied(format!(
+                    "the caller is {holder}, but only a {} may use this service",
+                    self.admits.word()
+                )),
             ),
             Some(_) => return Ok(()),
         };
@@ -62,19 +66,20 @@ impl PeerCheck {
         match header(request, CLUSTER_KEY) {
             Some(theirs) if name_in(theirs, &self.cluster) == &*self.cluster => Ok(()),
             Some(theirs) => Err(format!(
-                "this is a director of the cluster {:?}, and you are of {theirs:?}: check `cluster` in the configuration",
+                "this director belongs to cluster {:?}, but the caller belongs to {theirs:?}: check `cluster` in the \
+                 configuration",
                 self.cluster
             )),
             None => Err(format!("the metadata {CLUSTER_KEY} is missing: this port is for directors and agents")),
         }
     }
 
-    /// Whoever is asked in place of another director must not answer for it.
+    /// Rejects a request that is addressed to another director.
     fn check_target(&self, request: &Request<()>) -> Result<(), String> {
         match header(request, TARGET_KEY) {
             Some(target) if target != self.own_id.to_string() => Err(format!(
-                "you look for director {target}, and here is director {}: if that one was removed, stop it; a director that \
-                 comes back needs its new `id`, an empty data_dir and `join = true`",
+                "the request is for director {target}, but this is director {}. Stop a director that was removed; to \
+                 rejoin, it needs its new `id`, an empty data_dir and `join = true`",
                 self.own_id
             )),
             _ => Ok(()),
@@ -88,7 +93,7 @@ impl PeerCheck {
         let id: u64 = id.parse().map_err(|_| format!("{DIRECTOR_KEY} {id:?} is not a number"))?;
         if id == self.own_id {
             return Err(format!(
-                "you say that you are director {id}, and so am I: check `id` in the configuration, ids must differ"
+                "the caller and this director both have ID {id}: set a unique `id` in each configuration"
             ));
         }
         let state = self.state.read();
@@ -96,9 +101,9 @@ impl PeerCheck {
             state.directors().values().find(|it| it.value.id.0 == id).and_then(|it| it.value.store_id.as_deref());
         match claimed {
             Some(known) if known != store => Err(format!(
-                "director {id} is the machine with the store {known}, and yours is {store}. Either another machine has this \
-                 `id`: check it in the configuration; or this machine's store is not there: is `data_dir` right, and its disk \
-                 mounted? If it is gone for good, remove the director from the cluster and let it join under a new id"
+                "director {id} is registered with store {known}, but the caller has store {store}. Check that its \
+                 `id` is unique, its `data_dir` is correct and the disk is mounted. If the store is permanently lost, \
+                 remove the director and add it with a new ID"
             )),
             _ => Ok(()),
         }
@@ -120,7 +125,10 @@ impl Interceptor for PeerCheck {
             Ok(()) => Ok(request),
             Err(status) => {
                 if self.throttle.due(status.message(), Instant::now()) {
-                    tracing::warn!(from = ?caller.from, problem = status.message(), "refused a caller on the internal port");
+                    tracing::warn!(
+                        from = ?caller.from, problem = status.message(),
+                        "refused a caller on the internal port"
+                    );
                 }
                 Err(status)
             }

@@ -5,7 +5,7 @@ use twinrail_datapath::{Carrier, Counters, DirectorDatapath, DirectorTable, Gran
 use twinrail_proto::domain::UplinkState;
 
 pub trait FramePath: Send + Sync + 'static {
-    /// Puts a table in force; when it returns, nothing is carried any more that the table takes away.
+    /// Applies a table. On return, no adapter that the table removes is forwarded any more.
     fn publish(&self, table: DirectorTable) -> PublishReport;
 
     /// What the table says may be carried until then.

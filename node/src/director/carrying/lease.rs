@@ -16,7 +16,7 @@ pub(crate) async fn renew(core: SharedCore, renewal: Box<Renewal>) {
     } else {
         core.ask_lease(&renewal.leader, &request, renewal.within).await
     };
-    // A store that has parted from the leader's may name this director as the home of what another one carries.
+    // A diverged store may assign this director adapters that another director serves.
     if let Some(granted) = granted.filter(|it| !lacks(&core.state, it.newest)) {
         core.control.send(Event::LeaseGranted(renewal, convert::read_grant(granted))).await;
     }
@@ -37,12 +37,12 @@ impl Core {
         }
         let answer = self.control.request_lease(Event::LeaseRequested { ticket, request, commit }).await;
         if answer == Err(Refusal::Release) {
-            tracing::warn!(%director, "gets no lease: it has not put a release into force");
+            tracing::warn!(%director, "lease denied: the director has not applied a profile release");
         }
         let grant = answer.map_err(|_| NotLeader)?;
         for operation in wire.reports.into_iter().filter_map(|it| convert::complete_receipt(&director, it)) {
             if let Err(error) = self.propose(self.own_command(operation)).await? {
-                tracing::debug!(%error, %director, "a receipt was not completed");
+                tracing::debug!(%error, %director, "cannot complete a failover receipt");
             }
         }
         Ok(convert::write_grant(grant, newest_change(&self.state)))

@@ -1,4 +1,4 @@
-//! The adapters that this director carries, and its lease to carry them.
+//! The adapters that this director serves, and its lease to serve them.
 //!
 //! ```text
 //!   publish   builds the tables from the state: table ──▶ frame_path, and the vHBAs

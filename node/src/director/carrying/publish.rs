@@ -58,7 +58,7 @@ fn publish_vnics(core: &Core, problems: &mut Problems) -> BTreeMap<AdapterId, Ep
     let wanted: Vec<(AdapterId, Epoch, Name)> = wanted.map(|it| (it.id, it.epoch, it.lan.clone())).collect();
     let report = core.frames.publish(table);
     *core.peers.own_carrier.lock() = Some(write_carrier(core.frames.carrier()));
-    problems.tell(&report.problems, "the table");
+    problems.tell(&report.problems, "the forwarding table");
     let without_port = report.problems.iter().filter_map(|it| match it {
         Problem::Port { lan, .. } | Problem::UnknownLan { lan, .. } => Some(lan),
         _ => None,
@@ -72,7 +72,7 @@ pub fn trace(own: &Name, Carrying { failover, trace_id, adapter, epoch, resource
     let Some(traceparent) = telemetry::traceparent_of(trace_id) else { return };
     let span = tracing::info_span!("carry", director = %own, adapter = adapter.0, epoch = epoch.0, %resource);
     telemetry::continue_trace(&span, &traceparent);
-    span.in_scope(|| tracing::info!(%failover, "carrying"));
+    span.in_scope(|| tracing::info!(%failover, "serving the adapter"));
 }
 
 /// The callback for the datapath's threads. It must be cheap and never block: a full queue drops the event, and the next

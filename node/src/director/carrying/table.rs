@@ -12,7 +12,7 @@ pub fn director_table(state: &State, members: &Members, own: &Name, stands_by: b
     let directors = directors.iter().filter(|(name, _)| *name != own);
     let servers = state.servers().values().filter_map(|it| Some((&it.value.name, it.value.rails?)));
     let lans = state.lans().values().filter_map(|it| Some((&it.value.name, it.value.uplinks.get(own)?)));
-    // A drained director is nobody's successor. It goes on with the vNICs that leave it until their servers have followed.
+    // A drained director is never a successor. It forwards departing vNICs until their servers have switched.
     let is_drained = state.directors().get(own).is_some_and(|it| it.value.admin_state == AdminState::Drained);
     let is_on = |lan: &Name| state.lans().get(lan).is_some_and(|it| it.value.uplinks.contains_key(own));
     let stands_by =

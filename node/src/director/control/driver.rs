@@ -114,7 +114,7 @@ impl Driver {
                 core.use_timing(own, of_others);
                 let timing = core.control.timing();
                 if std::mem::replace(&mut self.timing, timing) != timing {
-                    tracing::info!(%timing, "the cluster has another timing");
+                    tracing::info!(%timing, "the cluster's timing changed");
                 }
             }
             Effect::Verdicts(verdicts) => {
@@ -196,11 +196,11 @@ fn log_verdict(verdict: &detector::Event) {
     match verdict {
         detector::Event::Lost { director, last_seen } => {
             let silent_ms = clock::now().since(*last_seen).as_millis();
-            tracing::warn!(%director, silent_ms, "a director is lost");
+            tracing::warn!(%director, silent_ms, "director lost");
         }
-        detector::Event::Returned { director } => tracing::info!(%director, "a director is back"),
+        detector::Event::Returned { director } => tracing::info!(%director, "director reachable again"),
         detector::Event::PathsLost { server, director, .. } => {
-            tracing::warn!(%server, %director, "a server has lost all its paths to a director that lives");
+            tracing::warn!(%server, %director, "a server has lost all its paths to a running director");
         }
     }
 }

@@ -25,8 +25,8 @@ impl Core {
         lost || self.control.is_stalled(director) || port_lost()
     }
 
-    /// `sees`: whether this director belongs to the majority; one that is cut off takes all others for dead. It reads the state: nobody who
-    /// holds it may call this.
+    /// `sees` is whether this director is in the majority; a partitioned director considers all others dead. The caller
+    /// must not hold the state lock.
     pub fn count_adapters(&self, sees: bool) -> AdapterCounts {
         let state = self.state.read();
         let (mut counts, mut homes) = (AdapterCounts::default(), BTreeMap::new());
@@ -62,7 +62,7 @@ impl Cluster {
         self.core().count_adapters(status.leader.is_some())
     }
 
-    /// Of an adapter on this LAN or SAN. It reads the state: nobody who holds it may call this.
+    /// Explains why an adapter on this LAN or SAN has no home. The caller must not hold the state lock.
     pub fn why_homeless(&self, network: &ResourceKey) -> String {
         let core = self.core();
         let troubles = core.control.troubles();
@@ -72,14 +72,14 @@ impl Cluster {
             let lost = it.name != core.own && core.control.health(&it.name) == Health::Failed;
             let reason = match core.control.is_stalled(&it.name) {
                 _ if core.peers.is_refused(it.id.0) => {
-                    "has another store than the cluster knows: see `twinrail cluster show`".to_owned()
+                    "has an unrecognized store (see `twinrail cluster show`)".to_owned()
                 }
                 true => NO_LEASE.to_owned(),
                 false => obstacle(&state, it, lost, troubles.get(&it.name), network),
             };
             format!("director {} {reason}", it.name)
         });
-        format!("nobody carries it: {}{}", reasons.collect::<Vec<_>>().join(", "), way_out(&state, network))
+        format!("no director serves it: {}{}", reasons.collect::<Vec<_>>().join(", "), way_out(&state, network))
     }
 }
 
@@ -92,15 +92,15 @@ fn obstacle(state: &State, director: &Director, lost: bool, ports: Option<&Troub
     let on_san = state.sans().get(network_name).is_some_and(|it| it.value.is_reached_by(name));
     let trouble = ports.and_then(|it| it.get(network)).map(|it| it.state);
     match port {
-        _ if lost => "is not alive".to_owned(),
+        _ if lost => "is unreachable".to_owned(),
         _ if director.admin_state == AdminState::Drained => "is drained".to_owned(),
         Some(port) => match trouble.filter(|it| *it != UplinkState::Settling) {
-            Some(trouble) => format!("has the port {port}, which is {}", in_words(trouble)),
-            None => "could: does it reach the server (`twinrail cluster paths`)?".to_owned(),
+            Some(trouble) => format!("cannot use its port {port} ({})", in_words(trouble)),
+            None => "may have no path to the server (see `twinrail cluster paths`)".to_owned(),
         },
         None if network.kind == ResourceKind::San && on_san => match trouble {
-            Some(_) => "does not reach the array".to_owned(),
-            None => "could: does it reach the server (`twinrail cluster paths`)?".to_owned(),
+            Some(_) => "cannot reach the array".to_owned(),
+            None => "may have no path to the server (see `twinrail cluster paths`)".to_owned(),
         },
         None => format!("has no port on {noun} {network_name}"),
     }
@@ -108,7 +108,7 @@ fn obstacle(state: &State, director: &Director, lost: bool, ports: Option<&Troub
 
 fn in_words(trouble: UplinkState) -> &'static str {
     match trouble {
-        UplinkState::NoCarrier => "without a carrier",
+        UplinkState::NoCarrier => "no carrier",
         other => other.as_str(),
     }
 }
@@ -121,11 +121,13 @@ fn way_out(state: &State, ResourceKey { kind, name }: &ResourceKey) -> String {
     let directors = state.directors().values();
     let mut drained = directors.filter(|it| it.value.admin_state == AdminState::Drained && has_port(&it.value.name));
     if let Some(drained) = drained.next() {
-        return format!("; `twinrail director resume {}` ends a drain", drained.value.name);
+        return format!("; to end the drain, run `twinrail director resume {}`", drained.value.name);
     }
     match kind {
-        ResourceKind::Lan => format!("; `twinrail lan update {name} --uplink DIRECTOR=DEVICE` names another port"),
+        ResourceKind::Lan => {
+            format!("; to set another port, run `twinrail lan update {name} --uplink DIRECTOR=DEVICE`")
+        }
         _ if state.directors().keys().any(has_port) => String::new(),
-        _ => format!("; `twinrail san update {name} --uplink DIRECTOR=iscsi://ADDRESS/TARGET` names one"),
+        _ => format!("; to add a port, run `twinrail san update {name} --uplink DIRECTOR=iscsi://ADDRESS/TARGET`"),
     }
 }

@@ -28,8 +28,8 @@ async fn place(core: &Core, world: &World, mut losses: Losses) -> Option<Losses>
     }
     let span = tracing::info_span!("failover", director = %core.own, %cause, adapters);
     let committed = async {
-        tracing::info!(%cause, adapters, "decided");
-        commit(core, change).await.then(|| tracing::info!(%cause, adapters, "committed"))
+        tracing::info!(%cause, adapters, "failover decided");
+        commit(core, change).await.then(|| tracing::info!(%cause, adapters, "failover committed"))
     };
     committed.instrument(span).await.map(|()| losses)
 }
@@ -45,8 +45,8 @@ async fn commit(core: &Core, change: Change) -> bool {
     for operation in change.operations(&core.own, unix_millis(), trace_id) {
         match core.propose(core.own_command(operation)).await {
             Ok(Ok(_)) => continue,
-            Ok(Err(error)) => tracing::info!(%error, "a plan was refused"),
-            Err(_) => tracing::debug!("the leadership went, or is being handed over, while a plan was committed"),
+            Ok(Err(error)) => tracing::info!(%error, "a placement plan was rejected"),
+            Err(_) => tracing::debug!("leadership changed while committing a placement plan"),
         }
         return false;
     }
@@ -58,8 +58,8 @@ async fn end_releases(core: &Core, complete: Vec<Complete>) {
         let profile = complete.profile.clone();
         let operation = core.control.world().end_release(&core.state.read(), complete);
         match core.propose(core.own_command(operation)).await {
-            Ok(Ok(_)) => tracing::info!(%profile, "released"),
-            Ok(Err(error)) => tracing::info!(%profile, %error, "the end of a release was refused"),
+            Ok(Ok(_)) => tracing::info!(%profile, "profile released"),
+            Ok(Err(error)) => tracing::info!(%profile, %error, "cannot complete a profile release"),
             Err(_) => return,
         }
     }

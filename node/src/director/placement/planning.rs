@@ -15,12 +15,12 @@ use crate::{clock, telemetry};
 /// A change that this director may not know.
 pub fn unreadable(director: &Name) -> CallError {
     CallError::InvalidTarget(format!(
-        "director '{director}' may be of an older release, which cannot read this change: upgrade and start it, or remove it"
+        "director '{director}' may run a version that does not support this change: upgrade and start it, or remove it"
     ))
 }
 
 /// The problem of a stalled director.
-pub const NO_LEASE: &str = "is heard, and has no lease: do TCP connections pass between it and the leader?";
+pub const NO_LEASE: &str = "is reachable but has no lease: check TCP connectivity between it and the leader";
 
 impl Core {
     /// Decides with the planner's view of the world as it is now.

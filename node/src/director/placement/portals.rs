@@ -21,16 +21,16 @@ use crate::director::core::{Core, SharedCore};
 
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
-/// A portal that takes no connection for so long is not reached. The kernel repeats a first packet that was lost after a second.
+/// The connect timeout for a portal. The kernel retransmits a lost SYN after one second.
 const WITHIN: Duration = Duration::from_millis(1_200);
 
-/// Without a session for so long a vHBA may have lost its SAN: a takeover takes less.
+/// A vHBA without a session for this long may have lost its SAN; a takeover is faster.
 const WAITS_FOR: Duration = Duration::from_millis(500);
 
-/// What others say is looked into for so long. A cable that is out for days at one of them is nothing to the rest.
+/// How long to probe after another director reports a problem. A lasting fault there must not cause endless probes.
 const LOOK_INTO: Duration = Duration::from_secs(10);
 
-/// A SAN of which nobody complains.
+/// The probe interval for a SAN without reported problems.
 const LOOK_ANYWAY: Duration = Duration::from_secs(600);
 
 /// They keep this director from asking at all.
@@ -75,7 +75,7 @@ fn best(seen: Vec<Option<UplinkState>>) -> Option<UplinkState> {
     }
 }
 
-/// None, for an attempt: nobody answered. A director without free descriptors learns nothing of the array.
+/// An `attempt` of `None` timed out. Running out of descriptors proves nothing about the array.
 fn reached<T>(attempt: Option<io::Result<T>>) -> Option<UplinkState> {
     match attempt {
         Some(Ok(_)) => Some(UplinkState::Up),
@@ -120,12 +120,12 @@ pub fn log(core: &Core, change: &PortChange) {
     let san = &change.network.name;
     let portal = join_portals(&own_portals(core).remove(san).unwrap_or_default());
     match change.state {
-        UplinkState::Up if change.was_in_trouble => tracing::info!(%san, %portal, "the SAN is reached"),
-        UplinkState::Up => tracing::debug!(%san, %portal, "the SAN is reached"),
+        UplinkState::Up if change.was_in_trouble => tracing::info!(%san, %portal, "the SAN is reachable"),
+        UplinkState::Up => tracing::debug!(%san, %portal, "the SAN is reachable"),
         UplinkState::Settling => {
-            tracing::info!(%san, %portal, "the SAN is not reached, or only just: no more vHBAs come")
+            tracing::info!(%san, %portal, "the SAN connection is not stable yet; no new vHBAs are placed here")
         }
-        _ => tracing::warn!(%san, %portal, "the SAN is not reached: its vHBAs go to directors that reach it"),
+        _ => tracing::warn!(%san, %portal, "the SAN is unreachable; its vHBAs move to directors that can reach it"),
     }
 }
 

@@ -31,12 +31,12 @@ pub fn log(core: &Core, change: &PortChange) {
     let port = core.state.read().lans().get(lan).and_then(|it| it.value.uplinks.get(&core.own).cloned());
     match change.state {
         UplinkState::Up if change.was_in_trouble => {
-            tracing::info!(%lan, port, "the uplink works again, and is relied upon");
+            tracing::info!(%lan, port, "the uplink has recovered");
         }
-        UplinkState::Up => tracing::debug!(%lan, port, "the uplink works"),
+        UplinkState::Up => tracing::debug!(%lan, port, "the uplink is up"),
         UplinkState::Settling => {
             tracing::info!(%lan, port, "the uplink is up, but gets no new adapters until it is known to work")
         }
-        state => tracing::warn!(%lan, port, %state, "uplink lost: its adapters go to other directors"),
+        state => tracing::warn!(%lan, port, %state, "uplink lost: its adapters move to other directors"),
     }
 }

@@ -30,7 +30,7 @@ impl Core {
         self.state.read().preview(command).map_err(CallError::Rejected)
     }
 
-    /// What moves away from a director that is drained. What nobody else can carry stays, and is not in it.
+    /// The moves that drain a director. Adapters that no other director can serve are omitted.
     fn evacuation(&self, command: &Command, director: &Name) -> Result<Vec<Effect>, CallError> {
         let moves: Vec<HomeMove> = self.with_view(|_, view| placement::drain(view, director).moves);
         if moves.is_empty() {

@@ -56,7 +56,7 @@ pub fn is_alone<T>(request: &Request<T>) -> bool {
 
 fn other_branch() -> Status {
     Status::failed_precondition(
-        "one of us belongs to a cluster that was made of a recovered or restored store, and the other one does not",
+        "the two directors belong to different clusters: one was recovered or restored without the other",
     )
 }
 
@@ -80,8 +80,9 @@ impl FirstBranch {
     }
 }
 
-/// Whether it is of the same branch. `is_ahead`: this director votes with others, and has applied more than the sender. If that one votes alone its
-/// store is from when nobody else did, and it would overwrite what the others have acknowledged since.
+/// Checks that the sender is on the same branch. `is_ahead` means that this director has fellow voters and has applied
+/// more than the sender. A sender that is its own only voter then has an old store, and would overwrite changes that
+/// the others have acknowledged since.
 pub fn check<T>(request: &Request<T>, cluster: &str, own: u64, is_ahead: bool) -> Result<(), Status> {
     if of(request, cluster) == own && !(is_alone(request) && is_ahead) { Ok(()) } else { Err(other_branch()) }
 }

@@ -127,15 +127,16 @@ impl Connection {
     fn check_store(&self, peer: &Name, answer: &tonic::Response<Payload>) -> Result<(), RPCError<TypeConfig>> {
         let answering = answer.metadata().get(STORE_KEY).and_then(|value| value.to_str().ok()).unwrap_or("");
         let Some(claimed) = foreign_store(&self.network.state, peer, answering) else { return Ok(()) };
-        let problem = format!("director {peer} answers with the store {answering:?}, and {claimed:?} claimed its id");
+        let problem =
+            format!("director {peer} responded with store {answering:?}, but is registered with store {claimed:?}");
         if self.network.told.due(&problem, Instant::now()) {
-            tracing::warn!(%peer, problem, "not counted");
+            tracing::warn!(%peer, problem, "the peer does not count towards the quorum");
         }
         Err(RPCError::Unreachable(Unreachable::from_string(problem)))
     }
 
-    /// Before a leader sends its log: whether the other director's store has gone on from the same one. openraft compares ids of entries, and where
-    /// a majority of the stores was set back two leaders may have given the same ones.
+    /// Checks that the follower shares this leader's history before sending it the log. openraft compares only entry
+    /// IDs, and two leaders may have issued the same IDs if a majority of the stores was rolled back.
     async fn check_history(&mut self) -> Result<(), RPCError<TypeConfig>> {
         if self.same_history {
             return Ok(());
@@ -149,7 +150,7 @@ impl Connection {
         });
         let answer = match asked.await {
             Ok(answer) => answer.into_inner(),
-            // A director of an older release says nothing of it.
+            // The peer's version does not implement this check.
             Err(LinkError::Refused { status, .. }) if status.code() == Code::Unimplemented => return Ok(()),
             Err(error) => return Err(self.rpc_error(RPCTypes::AppendEntries, error)),
         };
@@ -157,7 +158,11 @@ impl Connection {
             Some(true) => {
                 let problem = format!("the store of director {peer} has changes that this cluster lacks");
                 if self.network.told.due(&problem, Instant::now()) {
-                    tracing::warn!(%peer, "its store has changes that this cluster lacks: it is not counted, and its log says what to do");
+                    tracing::warn!(
+                        %peer,
+                        "the peer's store has changes that this cluster lacks, so it does not count towards the \
+                         quorum; see its log for recovery steps"
+                    );
                 }
                 Err(RPCError::Unreachable(Unreachable::from_string(problem)))
             }

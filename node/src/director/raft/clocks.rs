@@ -13,7 +13,7 @@ use crate::director::core::{Core, unix_millis};
 const CLOCKS_DIFFER: i64 = 10_000;
 /// By how much the time in the state may be ahead of most directors' clocks, in milliseconds.
 const MAX_AHEAD: u64 = 60_000;
-/// It is corrected when it was ahead for so long.
+/// How long the replicated time must be ahead before it is corrected.
 const AHEAD_FOR: Duration = Duration::from_secs(600);
 
 impl Core {
@@ -36,7 +36,7 @@ impl Core {
         if (correction.abs() > CLOCKS_DIFFER) != (told.abs() > CLOCKS_DIFFER) {
             tracing::warn!(
                 seconds = correction / 1_000,
-                "this machine's clock and those of most directors differ by so much: theirs dates changes"
+                "this machine's clock offset from most directors has changed; changes are timestamped with their time"
             );
             *told = correction;
         }
@@ -49,7 +49,7 @@ impl Core {
         if lasts && self.leads() && self.director_without(Operation::CorrectTime.vocabulary()).is_none() {
             tracing::warn!(
                 seconds = ahead / 1_000,
-                "the time in the replicated state is ahead of the directors' clocks: corrected"
+                "correcting the time in the replicated state, which is ahead of the directors' clocks"
             );
             let _ = self.propose(self.own_command(Operation::CorrectTime)).await;
         }

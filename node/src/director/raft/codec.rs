@@ -7,9 +7,9 @@ use twinrail_raft_store::packed;
 /// A message between directors could not be written or read: a bug, or a director of a build too far away.
 #[derive(Debug, thiserror::Error)]
 pub enum CodecError {
-    #[error("cannot write {what}: {source}")]
+    #[error("cannot encode {what}: {source}")]
     Write { what: &'static str, source: packed::EncodeError },
-    #[error("cannot read {what}: {source}")]
+    #[error("cannot decode {what}: {source}")]
     Read { what: &'static str, source: packed::DecodeError },
 }
 

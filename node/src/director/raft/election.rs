@@ -8,10 +8,9 @@ use crate::clock;
 use crate::director::core::{Core, SharedCore};
 use crate::director::raft::members::Member;
 
-/// Stands for election as soon as the rails say that the leader is dead, in turn with the other survivors. Raft's own
-/// leader lease is set aside for it, as in a leadership transfer (Raft dissertation, 4.2.3): that lease is there so that nobody
-/// disturbs a leader who lives, and this one is known to be dead; what must not be carried twice is kept apart by our own
-/// leases and epochs, and linearizable reads ask a quorum.
+/// Starts an election, in turn with the other survivors, as soon as the rails report the leader dead. This overrides
+/// Raft's leader lease, as a leadership transfer does (Raft dissertation, 4.2.3). That lease only protects a live
+/// leader from disruption: safety rests on our own leases and epochs, and linearizable reads ask a quorum.
 pub(crate) async fn watch_leader(core: SharedCore) {
     let mut election = Election::default();
     let mut metrics = core.raft.server_metrics();
@@ -69,19 +68,23 @@ async fn stand(core: &Core, lost: Option<DirectorId>, courtesy: &mut Courtesy) {
     let given = Candidacy { term: vote.leader_id.term, candidate: DirectorId(vote.leader_id.node_id) };
     let another = given.candidate != DirectorId(core.own_id) && Some(given.candidate) != lost;
     if courtesy.leaves_out(Some(given).filter(|_| another)) {
-        tracing::info!(term = given.term, to = given.candidate.0, "the vote is given already: waiting a round");
+        tracing::info!(
+            term = given.term,
+            to = given.candidate.0,
+            "already voted for another candidate; waiting one round"
+        );
         return;
     }
-    tracing::info!(term = vote.leader_id.term, "the leader is lost: standing for election");
+    tracing::info!(term = vote.leader_id.term, "leader lost; starting an election");
     let request = TransferLeaderRequest::new(vote, core.own_id, None);
     match core.raft.handle_transfer_leader(request).await {
         Ok(Ok(())) => {}
         Ok(Err(error)) => {
-            tracing::info!(%error, "standing without setting the lease aside");
+            tracing::info!(%error, "cannot override the leader's lease; starting a regular election");
             if let Err(error) = core.raft.trigger().elect(false).await {
-                tracing::warn!(%error, "cannot stand for election");
+                tracing::warn!(%error, "cannot start an election");
             }
         }
-        Err(error) => tracing::warn!(%error, "cannot stand for election"),
+        Err(error) => tracing::warn!(%error, "cannot start an election"),
     }
 }

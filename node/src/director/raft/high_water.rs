@@ -10,11 +10,12 @@ pub const APPLIED_KEY: &str = "x-twinrail-applied";
 /// In a request of a candidate: up to where its log is known to hold committed entries.
 pub const HOLDS_KEY: &str = "x-twinrail-holds";
 
-/// How far the log of this director's store had been, as the others remember it. A store that was set back to an older copy has forgotten
-/// what it acknowledged, and its vote could make a leader of a director that never had it: so before it has caught up it votes only for one that certainly has it.
+/// The highest log index that other directors have seen in this store. A rolled-back store has lost entries that it
+/// acknowledged, and its vote could elect a leader without them. Until it has caught up, it therefore votes only for
+/// candidates that certainly have those entries.
 ///
-/// The others remember it for as long as they run. Where those that have the newer log are lost for good, the processes of all that are left
-/// are restarted, with their stores, and go on without it.
+/// The others keep the mark in memory only. If all copies of the newer log are lost, restarting the remaining directors
+/// lets them continue without it.
 #[derive(Debug, Default)]
 pub struct HighWater {
     own: AtomicU64,
@@ -27,7 +28,7 @@ pub struct HighWater {
 /// Of an entry: its term, who led that, and its index. In the order of logs: who has the later one has all that was committed before.
 pub type Position = (u64, u64, u64);
 
-/// Who has said nothing for so long may be gone for good.
+/// A director that is silent for this long may be permanently lost.
 const IN_REACH: Duration = Duration::from_millis(2_500);
 
 impl HighWater {
@@ -39,13 +40,14 @@ impl HighWater {
         }
     }
 
-    /// In Raft a majority elects nobody who lacks what was committed. Where stores of that majority were set back while all processes started anew
-    /// it would: as long as somebody is in reach who has more, he is to lead.
+    /// Rejects a candidate whose log is behind what a reachable director has applied. Raft alone could elect it, if a
+    /// majority of the stores was rolled back while all processes restarted.
     pub fn check_candidate(&self, last: Position, now: Moment) -> Result<(), Status> {
         match *self.of_others.lock() {
             Some((applied, at)) if last < applied && now.since(at) <= IN_REACH => {
                 Err(Status::failed_precondition(format!(
-                    "no vote: the candidate's log ends at {last:?}, and a director in reach has applied {applied:?}"
+                    "vote denied: the candidate's log ends at {last:?}, but a reachable director has applied \
+                     {applied:?}"
                 )))
             }
             _ => Ok(()),
@@ -63,15 +65,15 @@ impl HighWater {
         self.holds.load(Ordering::Relaxed)
     }
 
-    /// Somebody has seen this log reach that entry.
+    /// Records that another director has seen this log reach entry `seen`.
     pub fn remember(&self, seen: u64, last: u64) {
         // An empty one gets nothing from the others.
         if self.own.fetch_max(seen, Ordering::Relaxed) < seen && 0 < last && last < seen {
             tracing::error!(
                 last,
                 seen,
-                "this store is older than what the others have seen of it: was it, or this machine, set back to an older copy? What is \
-                 missing comes from the others, and until then this director votes for nobody who may lack it"
+                "this store lacks entries that it had acknowledged; it may have been rolled back to an older copy. \
+                 Until it has caught up, this director will not vote for a candidate that may lack those entries"
             );
         }
     }
@@ -81,7 +83,7 @@ impl HighWater {
     pub fn check(&self, last: u64, candidate_has: u64) -> Result<(), Status> {
         match self.own.load(Ordering::Relaxed) {
             seen if last.max(candidate_has) < seen => Err(Status::failed_precondition(format!(
-                "no vote: this store was set back, ends with the entry {last} and had been at {seen}"
+                "vote denied: this store was rolled back from entry {seen} to entry {last}"
             ))),
             _ => Ok(()),
         }
@@ -104,7 +106,7 @@ mod tests {
         assert!(high_water.check(3, 10).is_ok(), "the candidate has applied it all");
     }
 
-    /// The leader applied entry 318 and was set back before its only follower heard of that commit.
+    /// The leader applied entry 318 and was rolled back before its only follower heard of that commit.
     #[test]
     fn a_candidate_that_holds_the_newest_commit_without_having_applied_it_is_elected() {
         let (set_back, candidate) = (HighWater::default(), HighWater::default());

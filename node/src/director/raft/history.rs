@@ -1,5 +1,5 @@
 //! The check that a leader's log and this one share one history. Raft assumes that, but logs can diverge when stores
-//! are set back, and openraft would mix them.
+//! are rolled back, and openraft would mix them.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -39,13 +39,13 @@ pub struct History {
     parted_from: Mutex<Option<(u64, Moment)>>,
     /// Directors that lack changes which are here, and when they said so last.
     lacking: Mutex<BTreeMap<u64, Moment>>,
-    /// An operator was told how to go on.
+    /// Whether the recovery advice has been logged.
     advised: AtomicBool,
 }
 
 impl History {
-    /// Refuses a leader whose log is not the one that was applied here: it, or this director, goes on from an old copy of its store. Such a leader
-    /// is not followed either, so that the others elect one that has their changes.
+    /// Rejects a leader whose log conflicts with the entries applied here, which means that one store is an old copy.
+    /// Not following that leader lets the others elect one that has their changes.
     pub async fn check_leader(&self, raft: &Raft, rpc: &AppendEntriesRequest<TypeConfig>) -> Result<(), Status> {
         let (leader, now) = (*rpc.vote.leader_id(), clock::now());
         if *self.agrees_with.lock() == Some(leader) {
@@ -53,7 +53,7 @@ impl History {
         }
         let vote = rpc.vote;
         let theirs: Vec<LogId> = rpc.prev_log_id.into_iter().chain(rpc.entries.iter().map(RaftEntry::log_id)).collect();
-        // Who led before has entries of its own that nobody committed, until it hears of its successor. openraft tells it.
+        // A deposed leader has uncommitted entries until it learns of its successor. openraft handles that case.
         let compare = move |own: &RaftState<TypeConfig>| {
             let leads = vote >= *own.vote_ref();
             leads.then(|| compare_logs(own.local_committed().copied(), |index| own.log_ids.get(index), &theirs))
@@ -78,7 +78,7 @@ impl History {
         if former.is_none_or(|(it, _)| it != leader) {
             tracing::warn!(
                 leader,
-                "the log of that leader has parted from this one: one of the two stores is an older copy"
+                "the leader's log has diverged from this director's log: one of the two stores is an older copy"
             );
         }
     }
@@ -90,18 +90,17 @@ impl History {
         lacking.insert(director, now);
         if 2 * lacking.len() > voters && !self.advised.swap(true, Ordering::Relaxed) {
             tracing::error!(
-                "the other directors have gone on from older copies of their stores, and lack changes that are in this one. To give these changes up \
-                 go on as after the loss of its store: see \"One director has lost its store\" in node/docs/recovery.md. To keep them stop all \
-                 directors, run `twinrail cluster recover` here, and start the others with an empty data_dir"
+                "the other directors were rolled back to older copies of their stores, and lack changes that this \
+                 store has. To discard these changes, see \"One director has lost its store\" in \
+                 docs/how-to/recovery.md. To keep them, stop all directors, run `twinrail cluster recover` here, and \
+                 start the others with an empty data_dir"
             );
         }
     }
 }
 
 pub fn parted_logs() -> Status {
-    Status::failed_precondition(
-        "our logs have parted after what is applied here: one of the two stores is an older copy",
-    )
+    Status::failed_precondition("the Raft logs have diverged: one of the two stores is an older copy")
 }
 
 /// Whether the log of a leader has all that is committed here; None: these entries of it do not tell. openraft takes it for granted.
@@ -119,7 +118,7 @@ pub(crate) fn newest_change(state: &StateView) -> Option<StoredChange> {
     state.read().newest_change().map(|(revision, at)| StoredChange { revision: revision.0, at })
 }
 
-/// Whether this store has parted from one that has this change: it has applied as much, and not that.
+/// Whether this store has diverged: it has applied at least as far as this change, but does not contain it.
 pub(crate) fn lacks(state: &StateView, change: Option<StoredChange>) -> bool {
     let applied = *state.applied().borrow();
     change.is_some_and(|it| applied.0 >= it.revision && !state.read().has_change(Revision(it.revision), it.at))

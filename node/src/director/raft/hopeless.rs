@@ -6,8 +6,8 @@ use twinrail_failover::election::Candidacy;
 use twinrail_proto::domain::DirectorId;
 use twinrail_raft_store::raft::{TypeConfig, Vote};
 
-/// The newest candidate that could not win, since its log is shorter than this director's, and that refused its vote all the same: it had
-/// stood in the same term or a later one. openraft gives a candidacy up then, whoever else would have voted for it.
+/// The latest candidate that cannot win, because its log is shorter than this director's, but that denied its vote
+/// because it campaigned in the same or a later term. openraft then abandons our candidacy regardless of other votes.
 #[derive(Debug, Default)]
 pub struct Hopeless(Mutex<Option<Vote>>);
 

@@ -40,7 +40,7 @@ impl Core {
         let Some(successor) = successor else { return };
         tracing::warn!(
             %successor,
-            "this director leads, and no other one can call it: does a firewall keep connections from it? Another one is to lead"
+            "transferring leadership because no other director can connect to this one; check its firewall"
         );
         if !self.hand_over(&successor).await {
             self.peers.callers.note(clock::now() + ASKED_AGAIN_AFTER);
@@ -56,7 +56,7 @@ impl Core {
     /// Starts a transfer; returns when another leads or the time is over. Says whether it came about.
     pub(crate) async fn hand_over(&self, to: &Name) -> bool {
         let Some(id) = self.members.id_of(to) else { return false };
-        tracing::info!(%to, "handing the leadership over");
+        tracing::info!(%to, "transferring leadership");
         let handed = tokio::time::timeout(TRANSFER_TIMEOUT, self.transfer_until_gone(id));
         let handed = tokio::select! {
             handed = handed => handed.unwrap_or(false),
@@ -76,19 +76,18 @@ impl Core {
             return;
         };
         let next = raft::Vote::new(vote.leader_id.term + 1, successor);
-        tracing::info!(term = next.leader_id.term, "the successor did not take over: leading on");
+        tracing::info!(term = next.leader_id.term, "the successor did not take over; resuming leadership");
         let request = VoteRequest { leadership_transfer: true, ..VoteRequest::new(next, last) };
         if !self.raft.vote(request).await.is_ok_and(|it| it.vote_granted) {
             return;
         }
         let stands = self.raft.handle_transfer_leader(TransferLeaderRequest::new(next, self.own_id, None)).await;
         if !matches!(stands, Ok(Ok(()))) && self.raft.trigger().elect(false).await.is_err() {
-            tracing::warn!("cannot stand for election");
+            tracing::warn!("cannot start an election");
         }
     }
 
-    /// Asks again and again: a successor whose disk has not written the newest entry yet declines, and until somebody takes over
-    /// nobody can write.
+    /// Retries, because a successor declines until it has persisted the newest entry, and writes are blocked meanwhile.
     async fn transfer_until_gone(&self, id: u64) -> bool {
         let own = self.own_id;
         let mut metrics = self.raft.server_metrics();
@@ -113,7 +112,7 @@ impl Core {
         }
     }
 
-    /// The API's transfer. Whoever leads then writes down that it is done: see [`CallError::HandedOver`].
+    /// Transfers leadership for the API. The next leader records the result: see [`CallError::HandedOver`].
     pub(crate) async fn transfer_leadership(
         &self,
         to: Option<&Name>,
@@ -136,7 +135,7 @@ impl Core {
         }
         if goes && !self.hand_over(&target).await {
             return Ok(Err(CallError::InvalidTarget(format!(
-                "director '{target}' did not take the leadership within {TRANSFER_TIMEOUT:?}; {} still leads",
+                "director '{target}' did not become the leader within {TRANSFER_TIMEOUT:?}; {} is still the leader",
                 self.own
             ))));
         }
@@ -145,7 +144,11 @@ impl Core {
 
     fn successor(&self, wanted: Option<&Name>) -> Result<Name, CallError> {
         let Some(name) = wanted else {
-            let nobody = || CallError::InvalidTarget("no other director is fit to lead now".to_owned());
+            let nobody = || {
+                CallError::InvalidTarget(
+                    "no other director can become the leader now; see `twinrail cluster show`".to_owned(),
+                )
+            };
             return self.best_leader().ok_or_else(nobody);
         };
         if *name == self.own {
@@ -157,7 +160,7 @@ impl Core {
         // One that has come back a moment ago is there, as `cluster show` says.
         match self.control.is_alive(name) {
             true => self.fit_to_lead(name),
-            false => Err(CallError::InvalidTarget(format!("director '{name}' is not reached on any rail now"))),
+            false => Err(CallError::InvalidTarget(format!("director '{name}' is unreachable on both rails"))),
         }
     }
 

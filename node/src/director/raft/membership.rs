@@ -20,7 +20,7 @@ use crate::director::calls::message::{CallError, NotLeader};
 use crate::director::control::shared::Leaving;
 use crate::director::core::{Core, SharedCore};
 
-/// A new director votes when it is at most so many entries behind.
+/// The maximum lag, in entries, at which a new director becomes a voter.
 const CAUGHT_UP: u64 = 100;
 /// How often the two lists are compared beside the times when something changed.
 const COMPARE_EVERY: Duration = Duration::from_secs(1);
@@ -38,7 +38,7 @@ pub(crate) async fn follow_directors(core: SharedCore) {
         if core.leads()
             && let Err(error) = step(&core).await
         {
-            tracing::warn!(%error, "the Raft group could not be changed yet");
+            tracing::warn!(%error, "cannot change the Raft membership yet");
             tokio::time::sleep(COMPARE_EVERY).await;
         }
     }
@@ -97,7 +97,7 @@ async fn step(core: &Core) -> Result<(), Box<dyn std::error::Error + Send + Sync
     let Ok(revision) = core.read_index().await else { return Ok(()) };
     core.applied(revision).await;
     if let Some(change) = core.due_change() {
-        tracing::info!(%change, "the Raft group changes");
+        tracing::info!(%change, "changing the Raft membership");
         core.raft.change_membership(change, false).await?;
     }
     Ok(())
@@ -135,7 +135,7 @@ impl Core {
             let claimed = directors().filter(|it| it.store_id.is_some()).map(|it| it.id.0);
             (directors().map(|it| it.id.0).collect(), claimed.collect())
         };
-        // A vote belongs to a store: whoever comes back without it must be noticed.
+        // A vote belongs to a store, so that a director that returns without its store is detected.
         due(&Group::of(self), &wanted, |id| claimed.contains(&id) && self.reaches(id))
     }
 
@@ -178,20 +178,20 @@ impl Core {
     }
 
     async fn set_voters(&self, voters: BTreeSet<u64>) -> Result<Result<(), CallError>, NotLeader> {
-        tracing::info!(?voters, "a director that is to be removed votes no more");
+        tracing::info!(?voters, "revoking a director's vote before removing it");
         match self.raft.change_membership(voters, false).await {
             Ok(_) => Ok(Ok(())),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => Err(NotLeader),
             Err(RaftError::APIError(error)) => {
-                tracing::warn!(%error, "the Raft group could not be changed yet");
+                tracing::warn!(%error, "cannot change the Raft membership yet");
                 Ok(Err(CallError::Deposed))
             }
             Err(RaftError::Fatal(error)) => Ok(Err(CallError::Storage(error.to_string()))),
         }
     }
 
-    /// Who votes when this director does not any more; `None`: it has no vote. They must be able to decide alone, or nobody could
-    /// ever again.
+    /// The voters that remain without this director, or `None` if it is not a voter. They must be able to form a
+    /// quorum.
     pub fn voters_without(&self, director: &Name) -> Result<Option<BTreeSet<u64>>, CallError> {
         let mut rest = Group::of(self).voters;
         if !self.members.id_of(director).is_some_and(|id| rest.remove(&id)) {
@@ -203,8 +203,7 @@ impl Core {
         }
         let names = missing.into_iter().filter_map(|id| Some(self.members.name_of(id)?.to_string()));
         Err(CallError::InvalidTarget(format!(
-            "without director '{director}' no majority of the directors that vote would be left, and nothing could be \
-             changed any more: first start or remove {}",
+            "cannot remove director '{director}', because the cluster would lose its quorum: first start or remove {}",
             names.collect::<Vec<_>>().join(", ")
         )))
     }
@@ -214,7 +213,8 @@ impl Core {
         match self.best_leader() {
             Some(successor) if self.hand_over(&successor).await => Err(NotLeader),
             _ => Ok(Err(CallError::InvalidTarget(format!(
-                "director '{}' leads, and no other one took that over: try again when another one is fit to lead",
+                "director '{}' is the leader, and no other director took over: try again when another director is \
+                 healthy",
                 self.own
             )))),
         }

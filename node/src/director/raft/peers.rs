@@ -21,7 +21,7 @@ use crate::director::raft::{Callers, HighWater, History, Hopeless, Settled};
 
 /// What was said longer ago counts for nothing.
 const FRESH: Duration = Duration::from_secs(4);
-/// A director that has so many entries less than this one is catching up. Under load each is some behind.
+/// The lag, in entries, at which a director counts as catching up. Some lag is normal under load.
 const FAR_BEHIND: u64 = 1_000;
 
 /// What a director can do for the quorum.
@@ -30,7 +30,7 @@ pub enum Vote {
     Counts,
     /// It has none yet, or does not use it: others have what it lacks.
     CatchingUp,
-    /// Nobody counts it; why, and what to do.
+    /// The vote does not count. The text gives the cause and the remedy.
     Refused(String),
     Unreached,
 }
@@ -107,7 +107,7 @@ pub(super) enum Answer {
 }
 
 impl Peers {
-    /// Whether nobody counts that director, as it answered last.
+    /// Whether that director's vote is rejected, according to its last response.
     pub fn is_refused(&self, id: u64) -> bool {
         self.told.lock().get(&id).is_some_and(|told| matches!(told.vote(0, clock::now()), Vote::Refused(_)))
     }
@@ -132,7 +132,7 @@ impl Peers {
         })
     }
 
-    /// Whether most who vote have gone on without this director: as another cluster, or with other changes than it has.
+    /// Whether most voters have diverged from this director, as another cluster or with other changes.
     pub fn have_left(&self, voters: &BTreeSet<u64>, now: Moment) -> bool {
         let gone = |it: &Told| it.is_fresh(now) && matches!(it.last, Some((_, Answer::Elsewhere | Answer::Parted(_))));
         2 * self.told.lock().iter().filter(|(id, it)| voters.contains(id) && gone(it)).count() > voters.len()
@@ -187,10 +187,14 @@ impl Told {
                 Answer::At { .. } | Answer::Silent => Vote::Counts,
                 Answer::Refused(problem) => Vote::Refused(problem.clone()),
                 Answer::Parted(_) => Vote::Refused(
-                    "its store has changes that this cluster lacks: was a majority set back to older copies? Its log says what to do".to_owned(),
+                    "its store has changes that this cluster lacks; a majority may have been rolled back to older \
+                     copies. See its log for recovery steps"
+                        .to_owned(),
                 ),
                 Answer::Elsewhere => Vote::Refused(
-                    "it belongs to another cluster, made of a store that was recovered or restored: its log says what to do".to_owned(),
+                    "it belongs to another cluster, created from a recovered or restored store. See its log for \
+                     recovery steps"
+                        .to_owned(),
                 ),
             },
             _ => Vote::Unreached,
@@ -199,14 +203,15 @@ impl Told {
 }
 
 /// Of the director that says this.
-pub const LEFT_BEHIND: &str = "most directors have gone on without it, as another cluster or with other changes: its log says what to do. Ask another one how the \
-                               cluster is";
+pub const LEFT_BEHIND: &str = "it has diverged from most other directors. See its log for recovery steps, and query \
+     another director for the cluster's status";
 
 pub fn has_lost_its_store(director: &Name) -> String {
     format!(
-        "it has another store than the one that claimed its id, so its vote does not count. Is its `data_dir` right, and the disk \
-         mounted? If that store is gone for good: `twinrail director remove {director}`, and add it under a new id. Where most directors have \
-         lost theirs, see \"Most directors have lost their stores\" in node/docs/recovery.md"
+        "its store is not the one registered for its ID, so its vote does not count. Check that its `data_dir` is \
+         correct and the disk is mounted. If the store is permanently lost, run `twinrail director remove {director}` \
+         and add the director with a new ID. After quorum loss, see \"Most directors have lost their stores\" in \
+         docs/how-to/recovery.md"
     )
 }
 

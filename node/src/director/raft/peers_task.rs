@@ -33,13 +33,13 @@ const ASK_EVERY: Duration = Duration::from_secs(1);
 const ANSWER_WITHIN: Duration = Duration::from_millis(500);
 /// A disk that is fuller, in per cent, is told.
 const NEARLY_FULL: u32 = 90;
-/// Rounds that a director belongs to another cluster before it starts anew: 2 to the power of it.
+/// The base-2 logarithm of the most rounds that a director in another cluster waits before restarting.
 const MOST_PATIENCE: u32 = 9;
 
 /// Rounds without a leader before one is looked for at the others' addresses: they say no hello to a director that was removed.
 const LOOKED_FOR_EVERY: u32 = 5;
 
-/// At once when the health of one changes, so that a store that was set back hears of it before it votes.
+/// Also queries at once when a director's health changes, so that a rolled-back store finds out before it votes.
 pub(crate) async fn ask_for_stores(core: SharedCore) {
     let mut every = tokio::time::interval(ASK_EVERY);
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -85,8 +85,8 @@ pub(crate) async fn ask_for_stores(core: SharedCore) {
         core.step_aside_if_nobody_calls().await;
         core.look_at_clocks(&mut correction, &mut ahead_since).await;
         if std::mem::replace(&mut full, core.own_disk() >= NEARLY_FULL) != full {
-            let what = if full { "is nearly full" } else { "has room again" };
-            tracing::warn!(used_percent = core.own_disk(), "the disk with the store {what}");
+            let what = if full { "is nearly full" } else { "has free space again" };
+            tracing::warn!(used_percent = core.own_disk(), "the store's disk {what}");
         }
     }
 }
@@ -179,7 +179,7 @@ impl Core {
 
     fn elsewhere(&self, answer: &DescribeStoreResponse) -> Option<Elsewhere> {
         let other = self.branches_in(answer).or_else(|| {
-            // This store is a copy from when nobody else voted: they follow another leader.
+            // This store may date from when it was the only voter, while the others now follow another leader.
             let alone = self.founded() && self.votes_alone();
             let gone_on = alone && answer.voters > 1 && answer.leader != self.own_id;
             gone_on.then(|| self.state.read().branches().to_vec())
@@ -188,8 +188,8 @@ impl Core {
         Some(Elsewhere { branches, voters: answer.voters, heard: answer.hears })
     }
 
-    /// This director leads alone, from a copy of its store of when nobody else voted, and the others have gone on since: the sooner it ends, the
-    /// less it acknowledges that they do not have.
+    /// Whether this director leads alone from an old copy of its store, while the others have moved on. The sooner it
+    /// stops, the fewer changes it acknowledges that they lack.
     fn is_left_behind_by(&self, answer: &DescribeStoreResponse) -> bool {
         self.leads()
             && self.votes_alone()
@@ -199,7 +199,8 @@ impl Core {
             && answer.applied > self.state.applied().borrow().0
     }
 
-    /// The newest entry there that may have been acknowledged. What a leader has just written is on its way; while nobody leads all of a log counts.
+    /// The peer's newest entry that may have been acknowledged. A leader's latest entries are still in flight; without
+    /// a leader, the whole log counts.
     pub(in crate::director) fn certain_in(&self, answer: &DescribeStoreResponse) -> Position {
         let led = answer.leader != 0 || self.peers.settled.is_led(clock::now());
         match led {
@@ -230,14 +231,14 @@ impl Core {
         }
     }
 
-    /// A director that may be unable to read commands which need this: it is of an older release, or has not said so since this one was
-    /// started. One that was added and never ran has yet to show that it can read the log.
+    /// A director that may not understand this vocabulary: its version is too old, or it has not reported since this
+    /// director started. A director that was added but never ran has yet to show that it can read the log.
     pub fn director_without(&self, needed: Vocabulary) -> Option<Name> {
         self.directors_without(needed).into_iter().next()
     }
 
     pub fn directors_without(&self, needed: Vocabulary) -> Vec<Name> {
-        // No director of an older release can speak with a secure one.
+        // Only versions that support security can connect to a secure director.
         if self.security.mode == crate::config::Mode::Secure && needed <= Vocabulary::ACCESS {
             return Vec::new();
         }
@@ -331,11 +332,11 @@ impl Core {
         let told = self.peers.told.lock().get(&id).map_or(0, |it| it.seen);
         let metrics = self.raft.metrics();
         let matched = metrics.borrow_watched().replication.as_ref().and_then(|it| it.get(&id)?.map(|log| log.index));
-        // An entry that nobody has applied may still be taken back.
+        // An entry that no director has applied may still be truncated.
         told.max(matched.unwrap_or(0).min(self.state.applied().borrow().0))
     }
 
-    /// What the vote of a director is worth. It does not look at the state, which whoever asks may hold.
+    /// The status of a director's vote. Does not lock the state, so the caller may hold that lock.
     pub fn vote_of(&self, director: &Name, id: u64) -> Vote {
         if id == self.own_id {
             if self.peers.have_left(&self.voter_ids(), clock::now()) {

@@ -92,7 +92,7 @@ impl RaftEndpoint {
         let peers = &self.core.peers;
         if !peers.history.looked_around.load(Ordering::Relaxed) {
             return Err(Status::unavailable(
-                "this director has just started and looks whether there is another cluster",
+                "this director has just started and is still checking for another cluster",
             ));
         }
         self.check_branch(request)?;
@@ -126,13 +126,13 @@ fn index_in<T>(request: &Request<T>, key: &str) -> u64 {
 async fn receive_snapshot(
     mut pieces: impl Stream<Item = Result<Payload, Status>> + Unpin,
 ) -> Result<(SnapshotHeader, Vec<u8>), Status> {
-    let first = pieces.next().await.ok_or_else(|| Status::invalid_argument("a snapshot without a header"))??;
+    let first = pieces.next().await.ok_or_else(|| Status::invalid_argument("the snapshot has no header"))??;
     let header = decode("a snapshot header", &first)?;
     let mut data = Vec::new();
     while let Some(piece) = pieces.next().await {
         data.extend_from_slice(&piece?.data);
         if data.len() > MAX_SNAPSHOT {
-            return Err(Status::resource_exhausted(format!("a snapshot of more than {MAX_SNAPSHOT} octets")));
+            return Err(Status::resource_exhausted(format!("the snapshot exceeds {MAX_SNAPSHOT} bytes")));
         }
     }
     check_snapshot(&data).map_err(|error| Status::data_loss(error.to_string()))?;
@@ -140,7 +140,7 @@ async fn receive_snapshot(
 }
 
 fn failed(error: impl std::fmt::Display) -> Status {
-    Status::internal(format!("Raft refused: {error}"))
+    Status::internal(format!("the Raft request failed: {error}"))
 }
 
 #[tonic::async_trait]

@@ -12,9 +12,9 @@ use twinrail_raft_store::store::{LogStore, StateMachine};
 use super::client::Network;
 use crate::config::{DirectorConfig, INTERNAL_PORT, InitialDirector};
 
-/// Raft's own timers are the second line: the hellos of the rails notice a dead leader in tens of milliseconds, and
-/// start an election then. These are long enough that a disk that stalls does not start one. Whoever gives directors longer leases
-/// has slower machines or networks, and gets fewer heartbeats: 50 ms at the usual lease.
+/// Raft's timers are a fallback: rail hellos detect a dead leader in tens of milliseconds and start an election. The
+/// timers are long enough that a disk stall starts none. They scale with the lease, since longer leases imply slower
+/// machines or networks. The heartbeat interval is 50 ms at the default lease.
 const HEARTBEATS_PER_LEASE: u64 = 30;
 const PACE_MS: RangeInclusive<u64> = 10..=250;
 /// Raft's timers are those of when a director was started. So that directors which were started before and after a change of the lease get
@@ -25,9 +25,9 @@ const MISSED_HEARTBEATS: (u64, u64) = (6, 10);
 /// How often the log is compacted.
 #[derive(Clone, Copy, Debug)]
 pub struct RaftSettings {
-    /// A snapshot is made after so many commands: a restart applies at most these again.
+    /// The number of commands between snapshots, which bounds the replay after a restart.
     pub snapshot_every: u64,
-    /// So many are kept behind it, for followers that were away for a moment.
+    /// The number of entries kept before a snapshot, for followers that were briefly away.
     pub keep_behind_snapshot: u64,
 }
 
@@ -42,7 +42,7 @@ impl Default for RaftSettings {
 pub enum RaftSetupError {
     #[error(transparent)]
     Start(#[from] raft::StartError),
-    #[error("the founding members cannot be written: {0}")]
+    #[error("cannot write the initial Raft membership: {0}")]
     Found(String),
 }
 

@@ -42,7 +42,7 @@ impl Cluster {
         let vhbas = || impact.disks.iter().map(|it| AdapterId(it.adapter));
         let (unknown, blocking) = match answer.contact() {
             Contact::Inspected => (None, false),
-            Contact::OldAgent => (Some("the agent is of release 0.2 or older"), false),
+            Contact::OldAgent => (Some("the agent runs version 0.1 or 0.2"), false),
             Contact::NoAnswer => (Some("the agent does not answer"), true),
             Contact::Recent => (Some("the agent is not attached, but the server may be running"), true),
             Contact::Off if self.has_connected_disks(vhbas()).await => {

@@ -76,7 +76,7 @@ impl Cluster {
         let operation =
             Operation::ReleaseProfile { profile: profile.clone(), to: release.to, if_match: Some(revision) };
         if let Ok(Ok(_)) = self.core().propose(self.core().own_command(operation)).await {
-            tracing::info!(%profile, "a pending release is no longer blocked, and begins");
+            tracing::info!(%profile, "starting a pending release that is no longer blocked");
         }
     }
 

@@ -45,10 +45,12 @@ impl AgentEndpoint {
         let problem = match caller.dates {
             _ if state.server_called(called).is_some_and(|it| it.key == Some(key)) => return Ok(()),
             _ if holder != called => {
-                format!("this machine has joined as server '{holder}', and cannot be server '{called}'")
+                format!("this machine has joined as server '{holder}', and cannot attach as server '{called}'")
             }
             _ if state.is_revoked(key) => Rejection::KeyRevoked { server: called.clone() }.to_string(),
-            Err(dates) => format!("{dates}; this cluster does not know its key, so join again if the clocks are right"),
+            Err(dates) => format!(
+                "{dates}; the server's key is not registered in this cluster. If the clocks are correct, join again"
+            ),
             Ok(()) => return Ok(()),
         };
         self.core.security.count(Refusal::Denied);
@@ -69,14 +71,15 @@ impl AgentEndpoint {
         let founded = tokio::time::timeout(REGISTER_TIMEOUT, self.core.founded_at()).await;
         let Ok(ours) = founded else {
             note();
-            return Err(Status::unavailable("this director is of no cluster yet"));
+            return Err(Status::unavailable("this director is not a member of a cluster yet"));
         };
         if theirs == ours {
             return Ok(());
         }
         Err(Status::failed_precondition(format!(
-            "this cluster was founded at {}, and this server remembers another one of the same name, founded at {}: if that one is gone for \
-             good, delete epochs.json in the server's `state_dir` and restart its agent",
+            "this cluster was bootstrapped at {}, but the server belongs to another cluster of the same name, \
+             bootstrapped at {}. If that cluster is permanently lost, delete epochs.json in the server's `state_dir` \
+             and restart its agent",
             timestamp(ours),
             timestamp(theirs)
         )))
@@ -99,7 +102,7 @@ impl AgentEndpoint {
         let done = done.map_err(|error| self.refusal(error))?;
         self.core.applied(done.revision).await;
         let server = machine.server(&self.core.state.read());
-        server.ok_or_else(|| Status::unavailable("the server was changed just now: attach anew"))
+        server.ok_or_else(|| Status::unavailable("the server was modified concurrently; attach again"))
     }
 
     fn refusal(&self, error: CallError) -> Status {
@@ -108,7 +111,7 @@ impl AgentEndpoint {
             CallError::Rejected(_) => Status::failed_precondition(message),
             CallError::Claim(ClaimError::Copy { server, here, .. }) => {
                 if self.core.claims.refused(&server, here) {
-                    tracing::warn!(%server, problem = message, "a copy of a server is refused");
+                    tracing::warn!(%server, problem = message, "rejected a clone of a server");
                 }
                 Status::already_exists(message)
             }
@@ -154,7 +157,10 @@ impl AgentService for AgentEndpoint {
 
     async fn attach(&self, request: Request<Streaming<AgentMessage>>) -> Result<Response<Self::AttachStream>, Status> {
         let (caller, mut incoming) = (Caller::of(request.extensions()), request.into_inner());
-        let first = incoming.next().await.ok_or_else(|| Status::invalid_argument("the stream ended at once"))??;
+        let first = incoming
+            .next()
+            .await
+            .ok_or_else(|| Status::invalid_argument("the stream ended before its first message"))??;
         let Some(Message::Attach(attach)) = first.message else {
             return Err(Status::invalid_argument("the first message must be AttachRequest"));
         };
@@ -175,7 +181,7 @@ impl AgentService for AgentEndpoint {
         tokio::spawn(async move {
             core.control.send(Event::Agent { server: server.clone(), session, event: AgentEvent::Attached }).await;
             let pushing = push(core.clone(), (&machine, renewal), (server.clone(), session), wake, sender);
-            // Whoever is not the server any more is not heard any more either.
+            // Stop listening as soon as the machine is no longer registered as the server.
             tokio::select! {
                 () = pushing => {}
                 () = listen(&core, &machine, &server, session, incoming) => {}
@@ -204,7 +210,8 @@ async fn push(
             () = sender.closed() => return,
         }
         if machine.server(&core.state.read()).as_ref() != Some(&server) {
-            let _ = sender.try_send(Err(Status::aborted("this machine is not the server any more: attach anew")));
+            let _ = sender
+                .try_send(Err(Status::aborted("this machine is no longer registered as the server; attach again")));
             return;
         }
         let mut message = super::assignment::assignment(&core, &server);

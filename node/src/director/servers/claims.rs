@@ -8,9 +8,9 @@
 //!           └── they stay silent for `SILENT` ──────────────────▶ there is one: it has moved
 //! ```
 //!
-//! The leader decides, since it hears of every server that lives. Who was called a copy remembers that by itself and says so
-//! ([`AttachRequest::copy`](twinrail_proto::grpc::internal::v1::AttachRequest)): it does not get the name when the other one is
-//! started again or loses its rails, whoever leads then.
+//! The leader decides, since it knows of every live server. A machine identified as a clone remembers and reports that
+//! ([`AttachRequest::copy`](twinrail_proto::grpc::internal::v1::AttachRequest)). Under any leader, it therefore cannot
+//! take the name when the original restarts or loses its rails.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,30 +27,32 @@ use crate::agent::LONGEST_RETRY;
 use crate::clock;
 use crate::link::PathTable;
 
-/// Nobody has answered at the known addresses for so long: longer than an agent needs to start again.
+/// How long the known addresses must be silent. Longer than an agent's restart.
 const SILENT: Duration = Duration::from_secs(10);
-/// What was under way when a machine asked for the first time may be heard so much later.
+/// How long after a machine's first claim messages that were already in flight may still arrive.
 const UNDER_WAY: Duration = Duration::from_secs(1);
-/// Who has not asked for so long begins anew.
+/// A claim starts over if it is not repeated within this time.
 const PAUSE: Duration = LONGEST_RETRY.saturating_mul(4);
 /// Of servers that others hear: longer than the longest lease, with the renewals of which they say so.
 const REMEMBERED: Duration = Duration::from_secs(300);
-/// Machines that ask at a time, and copies that are remembered. When there are more all begin anew.
+/// The limit on concurrent claims and remembered clones. When it is exceeded, all start over.
 const MAX_CLAIMS: usize = 64;
 
 /// Why a machine does not get a server's name, or not yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum ClaimError {
     #[error(
-        "server '{server}' is the machine at {}, and this one at {} has the same `state_dir`: one is a copy of the other, and this one gets \
-         no adapters. To make it a server of its own: `twinrail server create NAME`, then that `name` and an empty `state_dir` on this \
-         machine. If the other one is the copy: stop that, `twinrail server update {server} --forget-machine`, and an empty `state_dir` here",
+        "server '{server}' is running at {}, and this machine at {} has a copy of its `state_dir`, so it gets no \
+         adapters. To make this machine a separate server, run `twinrail server create NAME`, then use that `name` and \
+         an empty `state_dir` here. If the other machine is the clone, stop it, run `twinrail server update {server} \
+         --forget-machine`, and empty `state_dir` here",
         both(known),
         both(here)
     )]
     Copy { server: Name, known: RailAddresses, here: RailAddresses },
     #[error(
-        "server '{server}' was at {}: this machine at {} gets its name when nobody has answered there for {} s",
+        "server '{server}' was last at {}; this machine at {} can attach once the old addresses have been silent for \
+         {} s",
         both(known),
         both(here),
         SILENT.as_secs()
@@ -200,7 +202,7 @@ impl ClaimBook {
         let inner = self.inner.lock();
         let (here, at) = inner.copies.get(server)?;
         (clock::now().since(*at) < PAUSE).then(|| {
-            format!("a copy of it asks for its name from {}, and is refused: its log says what to do", both(here))
+            format!("a clone of this server at {} was rejected; see the clone's log for instructions", both(here))
         })
     }
 }

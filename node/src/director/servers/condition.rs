@@ -61,13 +61,16 @@ impl Cluster {
         let (core, name) = (self.core(), &server.name);
         let former = server.renamed_from.as_ref().map(|it| {
             let text = format!(
-                "its machine has `name = \"{it}\"` in its configuration still, which goes on working: write `name = \"{name}\"` \
-                 there and restart its agent; until then no other server can be called '{it}'"
+                "its configuration still has `name = \"{it}\"`, which remains valid: set `name = \"{name}\"` there \
+                 and restart its agent. Until then, no other server can be named '{it}'"
             );
             problem(Reason::OldNameInConfiguration, text)
         });
         let open = (core.security.mode.has_keys() && core.agents.is_open(name)).then(|| {
-            let text = format!("its agent is open: `twinrail token create --server {name}`, then `twinrail server join` there, and restart it");
+            let text = format!(
+                "its agent is not authenticated: run `twinrail token create --server {name}`, then run `twinrail \
+                 server join` on the server and restart the agent"
+            );
             problem(Reason::AgentInsecure, text)
         });
         let copy = core.claims.copy_of(name).map(|text| problem(Reason::ServerCopied, text));

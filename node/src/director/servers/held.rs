@@ -43,15 +43,15 @@ pub async fn lay_to_rest(core: &SharedCore, server: &Name, has: &[HeldAdapter]) 
         Ok(_) => tracing::warn!(
             %server,
             adapters,
-            "a server has adapters that are not in the state of which this cluster was made, and loses them. Their MACs and WWNs rest for a day: made \
-             again in these profiles, under these names, they have them back"
+            "removing adapters from a server because they are not in the restored state. Their MACs and WWNs are \
+             quarantined for a day; to get them back, recreate the adapters with the same profile and adapter names"
         ),
-        // A director of an older release cannot read it, or too many rest already.
+        // A director is too old to read the command, or the quarantine is full.
         Err(error @ (CallError::Rejected(_) | CallError::InvalidTarget(_))) => tracing::warn!(
             %server,
             adapters,
             %error,
-            "a server has adapters that this cluster does not know, and their MACs and WWNs may be given to others"
+            "cannot quarantine the MACs and WWNs of a server's unknown adapters; they may be allocated again"
         ),
         Err(error) => return Err(unavailable(error)),
     }

@@ -1,4 +1,4 @@
-//! What an agent with a certificate gets beside its assignment: its key for the rails, and fresh certificates.
+//! Sends an authenticated agent its rail key and renewed certificates along with its assignment.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -39,7 +39,7 @@ impl Renewal {
         }
         match self.keys.issue(Kind::Server, &self.called, &self.certificate.key) {
             Ok(fresh) => (message.certificate, self.certificate) = (fresh.pem(), fresh),
-            Err(error) => tracing::error!(server = %self.called, %error, "a certificate cannot be renewed"),
+            Err(error) => tracing::error!(server = %self.called, %error, "cannot renew a certificate"),
         }
         self.due = Instant::now() + self.certificate.renew_in(now()).max(AT_LEAST);
     }

@@ -199,7 +199,7 @@ impl Home {
         self.takeover.next_deadline().map(Moment::as_nanos)
     }
 
-    /// Another director is the home, or nobody.
+    /// Called when this director is no longer the home.
     pub fn close(mut self, place: &mut Place) {
         self.drop_target(RefusalCause::NotHome, place);
     }
@@ -383,13 +383,13 @@ impl Home {
         self.port_changed = false;
         if self.admission.is_none() {
             let phases = self.phases(place.clock.now());
-            tracing::info!(director = %place.director, %adapter, %epoch, ?phases, "the vHBA's commands pass");
+            tracing::info!(director = %place.director, %adapter, %epoch, ?phases, "the vHBA accepts commands");
             self.admission = Some(Admission { epoch, phases });
         }
     }
 
     fn released(&mut self, epoch: Epoch, place: &mut Place) {
-        tracing::info!(director = %place.director, adapter = %self.adapter, %epoch, "the vHBA is let go");
+        tracing::info!(director = %place.director, adapter = %self.adapter, %epoch, "vHBA released");
         self.drop_target(RefusalCause::NotHome, place);
     }
 
@@ -400,12 +400,12 @@ impl Home {
                 std::mem::take(&mut self.problem)
             }
             (Report::Slow { .. }, _) if !self.last_end.is_empty() => {
-                format!("{}; the last try ended: {}", error_text(&report), self.last_end)
+                format!("{}; the last attempt failed: {}", error_text(&report), self.last_end)
             }
             _ => error_text(&report),
         };
-        let (adapter, epoch, problem) = (self.adapter, self.wanted.epoch, &self.problem);
-        tracing::warn!(director = %place.director, %adapter, %epoch, problem, report = error_text(&report), "vHBA");
+        let (adapter, epoch, problem, report) = (self.adapter, self.wanted.epoch, &self.problem, error_text(&report));
+        tracing::warn!(director = %place.director, %adapter, %epoch, problem, report, "vHBA problem");
     }
 
     /// With its session and its connections.

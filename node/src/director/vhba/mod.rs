@@ -1,5 +1,4 @@
-//! The vHBA service of a home director. One thread carries all vHBAs; as for vNICs, the applied state decides what it
-//! may carry.
+//! The vHBA service of a home director. One thread serves all vHBAs that the applied state assigns to it.
 //!
 //! ```text
 //!   applied state ─▶ table ─┐                                  ┌─▶ carrying, phases ─▶ agents, receipts
@@ -50,7 +49,7 @@ pub struct Vhbas {
     pub(crate) shared: Arc<SharedStatus>,
     pub(crate) refusals: Arc<Refusals>,
     sans: Sans,
-    /// None: nobody carries.
+    /// `None` if no thread serves vHBAs.
     thread: Option<JoinHandle<()>>,
 }
 
@@ -59,7 +58,7 @@ pub struct Setting {
     pub own: Name,
     pub cluster: ClusterTag,
     pub rails: RailAddresses,
-    /// By which command data go on rails over verbs.
+    /// The ports for command data on RDMA rails.
     pub data: DataPorts,
     pub keyring: Keyring,
     /// See [`Tempo::longest_pause`](twinrail_datapath::Tempo::longest_pause).
@@ -81,7 +80,8 @@ impl Vhbas {
         if skip_fence {
             tracing::error!(
                 director = %own,
-                "trial.skip_fence: LUNs are not reset when a vHBA is taken over. DATA WILL BE LOST. This is for proving that tests notice"
+                "trial.skip_fence is set: LUNs are not reset when a vHBA is taken over. DATA WILL BE LOST. Use this \
+                 setting only in tests"
             );
         }
         let servers = BTreeMap::new();
@@ -99,7 +99,7 @@ impl Vhbas {
             let _ended = ended;
             Priority::Carrying.take();
             if let Err(error) = carrier.run(waiter, Polling::new(permit)) {
-                tracing::error!(%error, "the thread of the vHBAs ended");
+                tracing::error!(%error, "the vHBA thread failed");
             }
         };
         let thread = Some(std::thread::Builder::new().name("vhbas".into()).spawn(run)?);
@@ -121,12 +121,12 @@ impl Vhbas {
         }
     }
 
-    /// No table that is or will be in force names the SANs that were given up: they are closed beside.
+    /// Closes retired SANs in the background, once no current or future table refers to them.
     pub fn close_given_up(&self) {
         self.sans.close();
     }
 
-    /// For how long another director may go on after it was replaced here.
+    /// Sets how long a previous home may keep serving after this director replaced it.
     pub fn set_others_lease(&self, lease: Duration) {
         self.sans.set_stopped_after(grantor_wait(lease));
     }
@@ -136,7 +136,7 @@ impl Drop for Vhbas {
     fn drop(&mut self) {
         self.shared.stop();
         if self.thread.take().is_some_and(|it| it.join().is_err()) {
-            tracing::error!("the thread of the vHBAs had panicked");
+            tracing::error!("the vHBA thread panicked");
         }
     }
 }

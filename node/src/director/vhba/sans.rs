@@ -27,7 +27,7 @@ const REOPEN: Duration = Duration::from_millis(500);
 /// For each WWPN its LUNs by number, and the disk behind each.
 type Masks = BTreeMap<Wwn, BTreeMap<u16, String>>;
 
-/// Has the table made anew.
+/// Requests a rebuild of the table.
 pub type Renew = Arc<dyn Fn() + Send + Sync>;
 
 #[derive(Default)]
@@ -93,7 +93,7 @@ impl Sans {
         inner.portals.values().for_each(|it| it.set_stopped_after(stopped_after));
     }
 
-    /// The table that named what was given up is in force no longer. Its threads are waited for beside.
+    /// Closes retired SANs once their table is no longer in use. Their threads are joined in the background.
     pub fn close(&self) {
         let closing = std::mem::take(&mut self.inner.lock().closing);
         if !closing.is_empty() {
@@ -138,7 +138,7 @@ impl Used {
     fn show(&self) {
         if let Some(Err(error)) = self.files.as_ref().map(|it| it.set_masks(self.masks.clone())) {
             let (san, error) = (&self.settings.name, error_text(&error));
-            tracing::error!(%san, error, "the masks of a SAN of files were not changed");
+            tracing::error!(%san, error, "cannot update the LUN masks of a file-backed SAN");
         }
     }
 
@@ -149,12 +149,12 @@ impl Used {
     }
 
     fn failed(&mut self, problem: String) {
-        tracing::warn!(san = %self.settings.name, problem, "a SAN of files cannot be opened");
+        tracing::warn!(san = %self.settings.name, problem, "cannot open a file-backed SAN");
         self.port = Port::Unusable { problem };
     }
 }
 
-/// A SAN that is the same but for its name goes on with what it has.
+/// A SAN that was only renamed keeps its open resources.
 fn rename(used: &mut BTreeMap<Name, Used>, sans: &[&San], own: &Name) {
     for san in sans {
         let (wanted, free) = (settings(san, own), !used.contains_key(&san.name));

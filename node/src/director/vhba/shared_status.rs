@@ -1,5 +1,4 @@
-//! Data shared between the vHBA thread and the rest of the director. Nobody waits here: a lock is held only to store a
-//! value.
+//! Data shared between the vHBA thread and the rest of the director. Locks are held only to store a value.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -112,7 +111,7 @@ impl SharedStatus {
     }
 }
 
-/// Everybody else's side.
+/// The interface for all other threads.
 impl SharedStatus {
     /// `number` grows. It is adopted when the thread carries nothing that the table takes away.
     pub(super) fn publish(&self, number: u64, table: VhbaTable) {
@@ -136,7 +135,7 @@ impl SharedStatus {
         self.bell.ring();
     }
 
-    /// Reads anew which LUNs are shown.
+    /// Requests a rescan of the LUNs.
     pub fn rescan(&self, adapter: AdapterId) {
         self.orders.lock().rescans.insert(adapter);
         self.bell.ring();
@@ -147,7 +146,7 @@ impl SharedStatus {
         self.bell.ring();
     }
 
-    /// The number of the table that is in force: the thread carries nothing that it takes away.
+    /// The number of the adopted table. The thread serves no vHBA that this table removes.
     pub fn adopted(&self) -> watch::Receiver<u64> {
         self.adopted.subscribe()
     }
@@ -170,7 +169,7 @@ impl SharedStatus {
         self.facts.lock().get(&adapter).cloned()
     }
 
-    /// Those that have not been admitted, and have not come further, for so long.
+    /// The vHBAs that are not admitted and have made no progress for `long`.
     pub fn waiting_since(&self, now: Moment, long: Duration) -> Vec<AdapterId> {
         let then = now.as_nanos().saturating_sub(long.as_nanos() as Nanos);
         let facts = self.facts.lock();
@@ -182,7 +181,7 @@ impl SharedStatus {
         self.hurry.notified().await;
     }
 
-    /// Returns when the thread has ended: the director cannot go on without it.
+    /// Returns when the thread has ended, which is fatal for the director.
     pub(crate) async fn ended(&self) {
         self.ended.notified().await;
     }

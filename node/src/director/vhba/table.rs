@@ -101,7 +101,7 @@ pub fn vhba_table(state: &State, ports: &BTreeMap<Name, Port>, own: &Name) -> Vh
     let credits = share(homed.len());
     let vhbas = homed.into_iter().enumerate().map(|(place, Homed { server, letting_go, vhba })| {
         let unknown = || Port::Unusable { problem: format!("director {own} has no uplink to SAN {}", vhba.san) };
-        let full = || Port::Unusable { problem: format!("director {own} carries {MAX_VHBAS} vHBAs, and no more") };
+        let full = || Port::Unusable { problem: format!("director {own} has reached its limit of {MAX_VHBAS} vHBAs") };
         let port = ports.get(&vhba.san).cloned().unwrap_or_else(unknown);
         let homed = HomedVhba {
             epoch: vhba.home.epoch,
@@ -162,8 +162,8 @@ fn fenced_by(san: &SanSettings) -> FencedBy {
     }
 }
 
-/// What each of so many vHBAs may have in flight: less, but never too little for a command, where [`MEMORY`] is not enough for all. In steps,
-/// since everybody is told of each change.
+/// The credits for each of `count` vHBAs. They shrink if [`MEMORY`] is not enough for all, but always allow one
+/// command. They change in steps, because every change is sent to all servers.
 fn share(count: usize) -> Credits {
     let (most, least) = (TargetConfig::DEFAULT_CREDITS, Credits::LEAST);
     let octets = MEMORY / count.next_power_of_two() as u64;

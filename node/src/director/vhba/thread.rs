@@ -1,5 +1,5 @@
-//! The thread that carries all vHBAs of a director. It waits for nothing but its connections, its sessions, its bell and the
-//! time, and it runs in turns:
+//! The thread that serves all vHBAs of a director. It waits only for its connections, sessions, wake-up signal and
+//! timers, and runs in turns:
 //!
 //! ```text
 //!   wait ─▶ away for too long? ─▶ orders: table, grant, rescans ─▶ may it carry? ─▶ times that have come ─▶ connections and sessions
@@ -27,7 +27,7 @@ use super::homes::Homes;
 use super::shared_status::{Orders, SharedStatus};
 use super::table::VhbaTable;
 
-/// The counters in the shared status are refreshed so often; and where that takes long, after so many times what it took.
+/// The refresh interval of the shared counters. A slow refresh stretches it to a multiple of the time taken.
 const REFRESH: Nanos = 100_000_000;
 const REFRESH_RESTS: Nanos = 50;
 
@@ -56,7 +56,7 @@ enum Right {
     Carry,
     /// It may have slept through the news that it may not: nothing moves until that is known.
     Wait,
-    /// There is no session: whoever connects is refused.
+    /// There is no session, and connections are refused.
     Lapsed,
 }
 
@@ -113,7 +113,7 @@ impl Carrier {
             tracing::warn!(
                 director = %self.place.director,
                 stopped_ms = away / 1_000_000,
-                "the vHBAs were not carried for a while: they go on when the lease is renewed"
+                "the vHBA thread stalled; I/O is paused until the lease is renewed"
             );
         }
         self.follow_lease();
