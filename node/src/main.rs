@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use clap::error::{ContextKind, ContextValue};
-use clap::{Args, CommandFactory, Parser, Subcommand};
+use clap::{Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 use futures::future::LocalBoxFuture;
 use rustix::process::{Resource, Rlimit, configure_io_flusher_behavior, getrlimit, setrlimit};
 use twinrail::config::{DirectorConfig, ServerConfig};
@@ -14,11 +14,15 @@ use twinrail_cli as cli;
 use twinrail_datapath::{KernelError, Priority, Role, remove_remnants};
 use twinrail_raft_store::store::disk::damage_behind_panic;
 
-/// Directors make many small objects a call, on several threads: a fifth of their time went into the system's allocator.
+/// Directors allocate many small objects per request, on several threads. With the system allocator that takes a fifth
+/// of their CPU time.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// An I/O director as a cluster: virtual network cards and Fibre Channel adapters that belong to the application.
+/// Run and manage Twinrail, a clustered I/O director that provides servers with virtual NICs and HBAs.
+///
+/// Results go to standard output, and all other messages to standard error. Durations need a unit, such as 80ms, 10s or
+/// 2m.
 #[derive(Parser)]
 #[command(name = "twinrail", version, arg_required_else_help = true)]
 struct Arguments {
@@ -30,9 +34,13 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Runs this machine as a director (--config), or manages the cluster's directors.
+    /// Run a director (--config), or manage the cluster's directors.
+    ///
+    /// Directors store the cluster's configuration and forward traffic between servers and LANs or SANs.
     Director(DirectorArguments),
-    /// Runs the agent of this server (--config), or manages the cluster's servers.
+    /// Run a server's agent (--config), or manage the cluster's servers.
+    ///
+    /// The agent creates the network interfaces and disks of the profiles that are deployed on its server.
     Server(ServerArguments),
     #[command(flatten)]
     Client(cli::Client),
@@ -41,7 +49,7 @@ enum Command {
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true, arg_required_else_help = true)]
 struct DirectorArguments {
-    /// Run as a director, with this configuration (TOML).
+    /// Run a director in the foreground with this TOML configuration file.
     #[arg(long, value_name = "FILE", required = true)]
     config: Option<PathBuf>,
     #[command(subcommand)]
@@ -52,11 +60,16 @@ struct DirectorArguments {
 enum DirectorVerb {
     #[command(flatten)]
     Client(cli::DirectorCommand),
-    /// Fetches the cluster's CA for this machine's director, with a token.
+    /// Fetch the cluster's certificate authority (CA) using a join token.
+    ///
+    /// Run this on the joining director, with a token from `twinrail token create --director`.
     Join(join::DirectorJoin),
-    /// Makes a CA for a cluster that has been open. A new cluster makes its own.
+    /// Create a certificate authority (CA) to secure an existing insecure cluster.
+    ///
+    /// Run this on one director, and `twinrail director join` on the others. A new secure cluster creates its CA
+    /// automatically.
     CreateCa {
-        /// The director's configuration.
+        /// Configuration file of the local director.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
     },
@@ -65,7 +78,7 @@ enum DirectorVerb {
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true, arg_required_else_help = true)]
 struct ServerArguments {
-    /// Run as a server's agent, with this configuration (TOML).
+    /// Run the agent in the foreground with this TOML configuration file.
     #[arg(long, value_name = "FILE", required = true)]
     config: Option<PathBuf>,
     #[command(subcommand)]
@@ -76,21 +89,32 @@ struct ServerArguments {
 enum ServerVerb {
     #[command(flatten)]
     Client(cli::ServerCommand),
-    /// Makes this machine a server of a secure cluster, with a token: writes its keys and its configuration, and starts its agent.
+    /// Join this machine to a secure cluster using a join token.
+    ///
+    /// Run this on the joining server, with a token from `twinrail token create --server`. The command writes the
+    /// server's keys and configuration file, and starts the agent.
     Join(join::ServerJoin),
-    /// Show this server's adapters and whether they are ready. Runs on the server, without credentials.
+    /// Show this server's adapters and whether they are ready.
+    ///
+    /// Run this on the server. It needs no credentials.
     Status,
-    /// Wait until this server's adapters are ready, for at most --timeout. Runs on the server, without credentials.
+    /// Wait until this server's adapters are ready.
+    ///
+    /// Run this on the server. It needs no credentials. The exit status is 3 if the adapters are not ready within
+    /// --timeout.
     Wait(agent::Wait),
-    /// Removes the network cards, the disks and the kernel's programs that a stopped agent has left on this machine.
+    /// Remove Twinrail's network interfaces, disks and eBPF programs from this machine.
+    ///
+    /// Stop the agent first. The server and its profiles remain in the cluster's configuration.
     Leave,
-    /// Holds the disks of the agent that starts it, with the configuration from standard input.
+    /// Run the device daemon. The agent starts it and passes the configuration on standard input.
     #[command(hide = true)]
     HoldDisks,
 }
 
 fn main() -> ExitCode {
-    let Arguments { options, command } = Arguments::try_parse().unwrap_or_else(|error| with_reason(error).exit());
+    let parsed = program().try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches));
+    let Arguments { options, command } = parsed.unwrap_or_else(|error| with_reason(error).exit());
     match command {
         Command::Director(DirectorArguments { config: Some(config), .. }) => exit_code(run_director(&config)),
         Command::Server(ServerArguments { config: Some(config), .. }) => exit_code(run_server(&config, agent::run)),
@@ -133,8 +157,12 @@ fn main() -> ExitCode {
             }))
         }
         Command::Client(command) => run_client(options, cli::Request::Client(command)),
-        Command::Director(_) | Command::Server(_) => unreachable!("clap asks for --config or a verb"),
+        Command::Director(_) | Command::Server(_) => unreachable!("clap requires --config or a subcommand"),
     }
+}
+
+fn program() -> clap::Command {
+    cli::with_examples(Arguments::command())
 }
 
 fn consent(options: &cli::Options, yes: bool) -> Consent {
@@ -145,12 +173,12 @@ fn consent(options: &cli::Options, yes: bool) -> Consent {
     }
 }
 
-/// Who writes `--if-match` where it means nothing is told so, not only that the flag is not known.
+/// Adds a hint to clap's "unexpected argument" error for a misplaced `--if-match`.
 fn with_reason(mut error: clap::Error) -> clap::Error {
     if let Some(ContextValue::String(flag)) = error.get(ContextKind::InvalidArg)
         && flag == "--if-match"
     {
-        let reason = "an etag belongs to a resource that is there: give it, behind the verb, to what changes one";
+        let reason = "--if-match must follow a subcommand that changes an existing resource";
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![reason.into()]));
     }
     error
@@ -169,7 +197,7 @@ fn exit_code(done: anyhow::Result<()>) -> ExitCode {
 fn run_client(options: cli::Options, request: cli::Request) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     match runtime {
-        Ok(runtime) => runtime.block_on(cli::run(options, request, Arguments::command())),
+        Ok(runtime) => runtime.block_on(cli::run(options, request, program())),
         Err(error) => exit_code(Err(error.into())),
     }
 }
@@ -195,7 +223,7 @@ fn run_director(path: &Path) -> anyhow::Result<()> {
     })
 }
 
-/// What asks no cluster, but is about this machine's director.
+/// Runs a backup or recovery command for the local director and prints its report.
 fn on_this_machine<'a, E>(
     options: &cli::Options,
     path: &Path,
@@ -225,7 +253,10 @@ fn get_keys(
     options: &cli::Options,
     work: LocalBoxFuture<'static, Result<String, join::JoinError>>,
 ) -> anyhow::Result<()> {
-    anyhow::ensure!(!options.dry_run(), "this command has no dry run: it writes keys, and a token works only once");
+    anyhow::ensure!(
+        !options.dry_run(),
+        "this command does not support --dry-run: it writes keys, and a token works only once"
+    );
     let done = tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work)?;
     match options.format() {
         cli::Format::Table => println!("{done}"),
@@ -234,14 +265,14 @@ fn get_keys(
     Ok(())
 }
 
-/// The agent, or the holder of its disks.
+/// Runs the agent or the device daemon.
 fn run_server(
     path: &Path,
     run: fn(ServerConfig, String) -> LocalBoxFuture<'static, Result<(), agent::AgentError>>,
 ) -> anyhow::Result<()> {
     let text = config::read(path)?;
     let config = config::parse_server(path, &text)?;
-    // Threads have it from the one that starts them.
+    // Set before the runtime starts, so that its threads inherit the flag.
     let flushes = configure_io_flusher_behavior(true);
     runtime()?.block_on(async {
         let _telemetry = telemetry::start(&config.telemetry, "twinrail-server", config.name.as_str())?;
@@ -250,19 +281,20 @@ fn run_server(
         {
             tracing::warn!(
                 %error,
-                "the kernel does not take this agent for a part of its disks: where memory is short, programs that write to a vHBA through a \
-                 device node of this machine may hang. It needs CAP_SYS_RESOURCE, and Linux 5.6"
+                "cannot mark this process as an I/O flusher, so writes to vHBA block devices may hang when \
+                 memory is low; run the agent with CAP_SYS_RESOURCE on Linux 5.6 or later"
             );
         }
         Ok(run(config, text).await?)
     })
 }
 
-/// It asks no cluster: the server stays known there, with its profiles.
+/// Removes the local devices without contacting the cluster.
 fn leave(options: &cli::Options) -> anyhow::Result<()> {
     anyhow::ensure!(
         !options.dry_run(),
-        "`server leave` has no dry run; it removes the devices `twr_…` of `ip link`, and ends the process `twinrail-disks`"
+        "`server leave` does not support --dry-run; it removes the `twr_*` network interfaces and stops the \
+         device daemon (twinrail-disks)"
     );
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let held = runtime.block_on(agent::stop_holders())?;
@@ -287,8 +319,7 @@ fn leave(options: &cli::Options) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// sled panics at some damaged files. A director must not go on after a panic, and this one ends with what it means and the way back in place of
-/// a core dump.
+/// sled panics on some corrupt files. This hook replaces the core dump with an error that explains how to recover.
 fn say_damage() {
     let usual = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| match damage_behind_panic() {
@@ -300,18 +331,66 @@ fn say_damage() {
     }));
 }
 
-/// A director has a connection for each vHBA and rail, an agent a socket for each LUN: more than the usual 1,024.
+/// A director needs a connection per vHBA and rail, and an agent a socket per LUN, which can exceed the usual 1,024.
 fn raise_descriptor_limit() {
     let limit = getrlimit(Resource::Nofile);
     let raised = Rlimit { current: limit.maximum, ..limit };
     if let Err(error) = setrlimit(Resource::Nofile, raised) {
-        tracing::warn!(%error, ?limit, "the limit of open files stays as it is");
+        tracing::warn!(%error, ?limit, "cannot raise the open file limit");
     }
 }
 
-/// Of directors and agents: homes and leases must not wait for what else the machine does.
+/// The runtime of directors and agents. Its priority is raised so that other load does not delay failover or leases.
 fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
     Priority::Deciding.take();
     raise_descriptor_limit();
     tokio::runtime::Builder::new_multi_thread().enable_all().build()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Subcommands with these names must have examples, as must `twinrail` itself.
+    const MAIN_COMMANDS: &str = "twinrail director server create add update deploy undeploy move drain join wait \
+        discover certificate backup restore recover watch export apply completion";
+
+    #[test]
+    fn the_help_is_complete_and_its_examples_parse() {
+        let mut root = program();
+        root.build();
+        check_help(&mut root, "twinrail");
+    }
+
+    fn check_help(command: &mut clap::Command, path: &str) {
+        assert!(command.get_about().is_some(), "`{path}` has no help text");
+        let (short, long) = (command.render_help().to_string(), command.render_long_help().to_string());
+        assert!(!short.contains("Client options:") && !short.contains("Examples:"), "`{path} -h`:\n{short}");
+        assert!(long.contains("Client options:") && long.contains("--endpoint <URL>"), "`{path} --help`:\n{long}");
+        for argument in command.get_arguments() {
+            let id = argument.get_id();
+            assert!(argument.get_help().is_some(), "`{path}`: {id} has no help text");
+            assert!(!argument.is_hide_long_help_set(), "`{path} --help` omits {id}");
+            assert!(!argument.is_global_set() || argument.is_hide_short_help_set(), "`{path} -h` lists {id}");
+        }
+        check_examples(command, path);
+        for subcommand in command.get_subcommands_mut().filter(|it| it.get_name() != "help") {
+            let path = format!("{path} {}", subcommand.get_name());
+            check_help(subcommand, &path);
+        }
+    }
+
+    fn check_examples(command: &clap::Command, path: &str) {
+        let text = command.get_after_long_help().map(ToString::to_string).unwrap_or_default().replace("\\\n", "");
+        let examples: Vec<&str> = text.lines().skip_while(|it| *it != "Examples:").skip(1).collect();
+        let is_main = MAIN_COMMANDS.split(' ').any(|it| it == command.get_name());
+        assert!(!is_main || !examples.is_empty(), "`{path}` has no examples");
+        for example in examples {
+            assert!(example.trim_start().starts_with(path), "`{path}` has an unrelated example: {example}");
+            let words = example.split_whitespace().take_while(|it| *it != ">");
+            if let Err(error) = Arguments::try_parse_from(words) {
+                panic!("{example}\n{error}");
+            }
+        }
+    }
 }

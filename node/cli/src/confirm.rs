@@ -1,4 +1,4 @@
-//! The disruptions of a change: a question at a terminal, a warning in a script, a list in a dry run.
+//! Reports what a change disrupts: as a prompt at a terminal, a warning in a script, or a list in a dry run.
 
 use std::io::{self, BufRead, IsTerminal, Write};
 
@@ -7,7 +7,7 @@ use twinrail_proto::grpc::v1;
 use super::failure::Failure;
 use super::session::Session;
 
-/// Disruptions that a question or a warning names; `--dry-run` lists them all.
+/// Maximum number of disruptions in a prompt or warning. `--dry-run` lists them all.
 const NAMED: usize = 10;
 
 impl Session {
@@ -29,7 +29,8 @@ impl Session {
         }
     }
 
-    /// Reports what a change disrupts to a user who was not asked. Blockers are reported by the command that waits for them.
+    /// Reports what a change disrupts to a user who was not asked. Blockers are reported by the command that waits for
+    /// them.
     pub fn warn(&self, outcome: &v1::Outcome) {
         if !self.dry_run() && !self.is_interactive() {
             let texts = outcome.disruptions.iter().filter(|it| !it.blocking);
@@ -74,7 +75,8 @@ mod tests {
         let disruption = |text: &str, blocking| v1::Disruption { text: text.into(), blocking, ..Default::default() };
         let disruptions = vec![disruption("a", false), disruption("mount", true), disruption("b", false)];
         let plan = v1::Outcome { disruptions, pending: true, ..Default::default() };
-        let expected = "This change would disrupt:\n  a\n  and 1 more\nIt would wait until these are resolved (--force overrides):\n  mount";
+        let expected = "This change would disrupt:\n  a\n  and 1 more\nIt would wait until these are resolved \
+            (--force overrides):\n  mount";
         assert_eq!(describe(&plan, 1), expected);
         assert!(!is_refused(&plan) && is_refused(&v1::Outcome { pending: false, ..plan }));
     }

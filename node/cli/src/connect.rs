@@ -10,13 +10,13 @@ use tonic::transport::{Channel, Endpoint};
 use twinrail_proto::domain::api_address;
 use twinrail_security::{Connector, Credentials, Trust};
 
-/// A director of which nothing is heard for so long on a stream is asked whether it is there,
+/// Idle time on a stream before the client sends a keepalive ping.
 const PING_EVERY: Duration = Duration::from_secs(1);
-/// and must answer within this. Together with the way to the next one this is less than five seconds.
+/// Keepalive timeout, chosen so that switching to the next director takes less than five seconds in total.
 const PONG_WITHIN: Duration = Duration::from_secs(2);
 
-pub const NO_CREDENTIALS: &str =
-    "https needs a user's certificate: name its folder by --credentials; `twinrail user certificate NAME` writes one";
+pub const NO_CREDENTIALS: &str = "https needs a user's certificate; create one with `twinrail user certificate \
+    NAME` and pass its directory with --credentials";
 
 /// See [`crate::credentials::find`].
 pub type Found = Option<Result<Arc<Credentials>, String>>;
@@ -25,7 +25,7 @@ pub fn uses_tls(text: &str, credentials: &Found) -> bool {
     text.starts_with("https://") || credentials.is_some() && !text.contains("://") && !text.starts_with("unix:")
 }
 
-/// By the API's port where none is named; where nobody is there, by that of the URL's scheme, as a proxy may have it.
+/// If an `http` endpoint has no port, tries the API's default port and then port 80, where a proxy may listen.
 pub async fn connect(text: &str, credentials: &Found, limit: Duration, ping: bool) -> Result<Channel, String> {
     if text.starts_with("unix:") {
         return connect_to(text.to_owned(), None, limit, ping).await;
@@ -34,7 +34,7 @@ pub async fn connect(text: &str, credentials: &Found, limit: Duration, ping: boo
         let credentials = credentials.clone().unwrap_or(Err(NO_CREDENTIALS.to_owned()))?;
         let connector = Connector::new(Trust::Client(credentials)).map_err(|error| error.to_string())?;
         let address = api_address::with_port(text.trim_start_matches("https://").trim_end_matches('/'));
-        let address = address.ok_or("that is not an address: write https://HOST or https://HOST:PORT")?;
+        let address = address.ok_or("invalid address: expected https://HOST or https://HOST:PORT")?;
         return connect_to(format!("http://{address}"), Some(connector), limit, ping).await;
     }
     let url = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
@@ -70,7 +70,7 @@ pub fn no_answer_within(time: Duration) -> String {
     format!("no answer within {}", humantime::format_duration(Duration::from_millis(millis)))
 }
 
-/// The root of an error: "transport error" alone helps nobody.
+/// The root cause of an error. tonic's outermost message is only "transport error".
 pub fn deepest(error: &dyn Error) -> String {
     let mut deepest = error;
     while let Some(source) = deepest.source() {

@@ -2,12 +2,12 @@
 //!
 //! ```text
 //!   call ──▶ the endpoint that answered last ──▶ answer
-//!                 │ no connection, no answer in its share of the time, or "nobody leads"
+//!                 │ no connection, no answer in its share of the time, or no leader
 //!                 ▼
 //!            the next one, with the same request id ──▶ … ──▶ the last one has all the time that is left
 //! ```
 //!
-//! A change that is sent twice is made once: both calls carry the same request id.
+//! A change that is sent twice is applied once, because both requests have the same request ID.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -27,18 +27,17 @@ use tower::{Service, ServiceExt};
 
 use crate::connect::{Found, connect, deepest, no_answer_within};
 
-/// How long one endpoint may take to accept a connection before the next is tried. A director that is up answers within
-/// milliseconds; one without power never does.
+/// Connection timeout per endpoint. A running director accepts within milliseconds; a powered-off one never responds.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long one endpoint may take for its first answer before the next is asked: longer than an election or a transfer of
-/// the leadership. The last endpoint has all the time that is left.
+/// Response timeout per endpoint, longer than an election or leadership transfer. The last endpoint gets all the
+/// remaining time instead.
 const FIRST_ANSWER: Duration = Duration::from_secs(3);
-/// Most octets of a request: what the directors take. A larger one fails before it is sent.
+/// Maximum request size in bytes, equal to the directors' limit. A larger request fails before it is sent.
 const MAX_REQUEST: usize = 4 << 20;
-/// Methods that start so change nothing.
+/// Name prefixes of the methods that do not change the cluster state.
 const READS: [&str; 4] = ["Get", "List", "Watch", "Rescan"];
 
-/// All endpoints; clones share what they learnt.
+/// All endpoints. Clones share the connections and the preferred endpoint.
 #[derive(Clone)]
 pub struct Endpoints(Arc<Shared>);
 
@@ -46,11 +45,11 @@ struct Shared {
     timeout: Duration,
     credentials: Found,
     all: Vec<Known>,
-    /// The one that is asked first: it answered last.
+    /// Index of the endpoint that responded last, which is tried first.
     first: AtomicUsize,
-    /// Whether the newest call asked for a change.
+    /// Whether the latest request was a write.
     changing: AtomicBool,
-    /// Whether new connections notice a director that is gone while a stream is silent.
+    /// Whether new connections use keepalive pings.
     pinging: AtomicBool,
 }
 
@@ -63,9 +62,9 @@ struct Known {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("no director answered")]
 pub struct NoAnswer {
-    /// Each endpoint with its reason.
+    /// Each endpoint with its error.
     pub tried: Vec<(String, String)>,
-    /// One of them may have done what was asked.
+    /// Whether a director may have executed the request.
     pub sent: bool,
 }
 
@@ -82,7 +81,7 @@ struct Call {
 }
 
 impl NoAnswer {
-    /// What is behind a status, if nobody answered.
+    /// Extracts this error from a status that it caused.
     pub fn of(status: &Status) -> Option<&Self> {
         status.source()?.downcast_ref()
     }
@@ -101,7 +100,7 @@ impl Endpoints {
         }))
     }
 
-    /// These and more, with the connections that there are.
+    /// Returns a set with additional endpoints, which takes over the open connections.
     pub fn and(&self, texts: &[String]) -> Self {
         let Shared { timeout, credentials, all, first, changing, pinging } = &*self.0;
         let known = |it: &Known| Known { text: it.text.clone(), channel: Mutex::new(it.channel.lock().take()) };
@@ -116,8 +115,8 @@ impl Endpoints {
         }))
     }
 
-    /// For streams that may be silent for long: from now on a director that does not answer a ping loses its connection. Not for
-    /// changes, which may take longer on a director that is slow just then.
+    /// Enables keepalive pings on new connections, for streams that may be idle. Writes do not use pings, because a
+    /// briefly overloaded director would lose its connection.
     pub fn ping(&self) {
         self.0.pinging.store(true, Ordering::Relaxed);
     }
@@ -131,7 +130,7 @@ impl Endpoints {
         self.0.all.iter().for_each(|it| _ = it.channel.lock().take());
     }
 
-    /// The next one is asked first: the one that answered last is gone.
+    /// Drops the current connection and prefers the next endpoint.
     pub fn leave(&self) {
         let Shared { all, first, .. } = &*self.0;
         let left = first.load(Ordering::Relaxed);
@@ -147,7 +146,7 @@ impl Endpoints {
         all.get(first.load(Ordering::Relaxed)).map_or("a director", |it| &it.text)
     }
 
-    /// Whether the newest call asked for a change.
+    /// Whether the latest request was a write.
     pub fn changing(&self) -> bool {
         self.0.changing.load(Ordering::Relaxed)
     }
@@ -175,14 +174,14 @@ impl Service<Request<Body>> for Endpoints {
     }
 }
 
-/// `/twinrail.v1.LanService/CreateLan` does.
+/// Whether a method path, such as `/twinrail.v1.LanService/CreateLan`, is a write.
 fn changes(path: &str) -> bool {
     let method = path.rsplit('/').next().unwrap_or_default();
     !READS.iter().any(|read| method.starts_with(read))
 }
 
 impl Shared {
-    /// Asks one after the other, beginning with the one that answered last.
+    /// Tries each endpoint in turn, starting with the one that responded last.
     async fn ask(&self, call: &Call) -> Result<Response<Body>, NoAnswer> {
         let end = Instant::now() + self.timeout;
         let (count, first) = (self.all.len(), self.first.load(Ordering::Relaxed));
@@ -209,7 +208,7 @@ impl Shared {
 }
 
 impl Known {
-    /// The answer, whatever it is if nobody else is there to be asked.
+    /// Sends the request. The `last` endpoint's response is returned even if it is a retryable error.
     async fn ask(
         &self,
         call: &Call,
@@ -265,16 +264,16 @@ impl Call {
     }
 }
 
-/// Another director may know better when this one knows no leader, or had no time to hear from it.
+/// Detects errors that are worth retrying on another director: no known leader, or a timeout waiting for it.
 fn refusal(answer: &Response<Body>) -> Option<Silence> {
     let status = Status::from_header_map(answer.headers())?;
-    // What our handlers refuse has details, and of what is unavailable nothing was done.
+    // Errors from our handlers have details, and their UNAVAILABLE means that nothing was executed.
     let sent = status.code() != Code::Unavailable || status.details().is_empty();
     let elsewhere = matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded);
     elsewhere.then(|| Silence { reason: status.message().to_owned(), sent })
 }
 
-/// tonic's own clock for the call counts whole milliseconds, and may be a little earlier than ours.
+/// tonic's deadline is rounded to milliseconds, so it may expire slightly before ours.
 fn timed_out(error: &(dyn Error + 'static)) -> bool {
     let mut causes = std::iter::successors(Some(error), |&it| it.source());
     causes.any(|it| it.is::<tonic::TimeoutExpired>())
@@ -291,7 +290,7 @@ mod tests {
     use tonic_health::pb::health_client::HealthClient;
     use twinrail_proto::grpc::FILE_DESCRIPTOR_SET;
 
-    /// Accepts connections and says nothing.
+    /// An endpoint that accepts connections but never responds.
     async fn hung() -> (String, TcpListener) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         (format!("http://{}", listener.local_addr().unwrap()), listener)
@@ -351,7 +350,7 @@ mod tests {
         assert!(!NoAnswer::of(&status).expect("nobody answered").sent);
     }
 
-    /// What has a request id is a change and can be sent again, and nothing else is.
+    /// Exactly the write methods have a request ID, which makes them safe to retry.
     #[test]
     fn changes_are_known_by_the_names_of_their_methods() {
         let descriptors = FileDescriptorSet::decode(FILE_DESCRIPTOR_SET).unwrap();

@@ -1,4 +1,4 @@
-//! Error messages for people.
+//! Error messages and exit statuses.
 
 use std::process::ExitCode;
 
@@ -12,16 +12,16 @@ use super::text::short;
 
 #[derive(Debug)]
 pub enum Failure {
-    /// The command line was wrong in a way that only we can see.
+    /// A usage error that clap cannot detect.
     Usage(String),
     Unreachable(NoAnswer),
-    /// A director refused, or the call failed on its way.
+    /// A director rejected the request, or the transport failed.
     Refused(Box<Status>),
-    /// Somebody was asked and did not agree.
+    /// The user declined the confirmation prompt.
     Declined,
-    /// The change is committed, but what should follow from it did not within the time.
+    /// The change is committed but did not take effect within the timeout.
     NotInForce(String),
-    /// Of what was asked for, something cannot be done, in words.
+    /// The client could not complete the command.
     Stopped(String),
 }
 
@@ -34,7 +34,7 @@ impl From<Status> for Failure {
     }
 }
 
-/// How alike two names must be (Jaro-Winkler, 0 to 1) for one to be suggested for the other.
+/// Minimum Jaro-Winkler similarity (0 to 1) for a "did you mean" suggestion.
 const ALIKE: f64 = 0.8;
 
 impl Failure {
@@ -46,7 +46,7 @@ impl Failure {
         })
     }
 
-    /// The text for standard error. Asks the director once more to find what was probably meant.
+    /// The message for standard error. If a resource was not found, queries the director for similar names.
     pub(crate) async fn explain(&self, session: &Session) -> String {
         let again = session.may_have_changed().then(|| session.request_id());
         match self {
@@ -64,23 +64,25 @@ impl Failure {
     }
 }
 
-/// `again` is the request id of a change: it is told where nobody knows whether the change was made.
+/// `again` is the request ID of a write. It is shown if the outcome is unknown.
 fn unreachable(none: &NoAnswer, again: Option<&str>) -> String {
     let NoAnswer { tried, sent } = none;
     if tried.iter().all(|(_, reason)| reason == NO_CREDENTIALS) {
         return format!("error: {NO_CREDENTIALS}");
     }
     let lines: Vec<String> = tried.iter().map(|(endpoint, reason)| format!("  {endpoint}: {reason}")).collect();
-    let hint = "name a director's API by --endpoint or TWINRAIL_ENDPOINT";
+    let hint = "check that a director is running, and set its address with --endpoint or TWINRAIL_ENDPOINT";
     let again = again.filter(|_| *sent).map(repeat).unwrap_or_default();
     format!("error: no director can be reached; tried\n{}\n{hint}{again}", lines.join("\n"))
 }
 
 fn repeat(request_id: &str) -> String {
-    format!("\nthe change may or may not have been made: send it again safely with --request-id {request_id}")
+    format!(
+        "\nthe change may or may not have been made; to retry safely, repeat the command with --request-id {request_id}"
+    )
 }
 
-/// Each thing that is wrong, in words.
+/// One message per invalid field, or else the status message.
 pub fn problems_of(status: &Status) -> Vec<String> {
     match status.get_details_bad_request() {
         Some(it) if it.field_violations.len() > 1 => {
@@ -92,13 +94,13 @@ pub fn problems_of(status: &Status) -> Vec<String> {
 
 fn refused(status: &Status, meant: Option<&str>, endpoint: &str, again: Option<&str>) -> String {
     if let problems @ [_, _, ..] = problems_of(status).as_slice() {
-        return format!("error: {} fields are wrong\n  {}", problems.len(), problems.join("\n  "));
+        return format!("error: {} fields are invalid\n  {}", problems.len(), problems.join("\n  "));
     }
     let message = if status.message().is_empty() { status.code().description() } else { status.message() };
     let meant = meant.map(|meant| format!("; did you mean '{meant}'?")).unwrap_or_default();
     let again = again.map(repeat).unwrap_or_default();
     match (status.get_error_details().error_info().is_some(), status.code()) {
-        // Not from our handlers: the way there failed, or nobody there knows what we want.
+        // Not from our handlers: the transport failed, or the endpoint does not implement the method.
         (false, _) => format!("error: the call to {endpoint} failed: {message}{again}"),
         (true, Code::DeadlineExceeded) => format!("error: {message}{again}"),
         (true, _) => format!("error: {message}{meant}"),
@@ -195,7 +197,7 @@ mod tests {
         let status = Status::with_error_details(Code::InvalidArgument, "x", ErrorDetails::with_bad_request(violations));
         assert_eq!(
             refused(&status, None, ENDPOINT, Some("4711")),
-            "error: 2 fields are wrong\n  lan.a: is wrong\n  lan.b: too"
+            "error: 2 fields are invalid\n  lan.a: is wrong\n  lan.b: too"
         );
     }
 

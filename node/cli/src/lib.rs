@@ -1,21 +1,20 @@
-//! The client commands: nouns and verbs, thin over the public API.
+//! The client commands: a thin layer of nouns and verbs over the public API.
 //!
 //! ```text
 //!   twinrail [options] <noun> <verb> …
-//!               │         └── noun/*      one file a noun: its options and its rows for people; `verbs` has the common verbs
+//!               │         └── noun/*      options and display of each resource type; `verbs` has the common verbs
 //!               ▼
 //!            session      deadline, request id and actor of every call
-//!            endpoints    the directors that may be asked, one after the other until one answers
-//!            connect      one connection: with the user's `credentials`, open, or by the socket
-//!            output       tables for people, JSON (Protobuf's mapping) for programs, plans for --dry-run
-//!            confirm      questions and warnings about what a change disrupts
-//!            failure      what went wrong, in words, with what was probably meant
+//!            endpoints    tries each director in turn until one responds
+//!            connect      one connection: TLS with the user's `credentials`, plain HTTP, or a Unix socket
+//!            output       tables, JSON (Protobuf's mapping), and plans for --dry-run
+//!            confirm      prompts and warnings about what a change disrupts
+//!            failure      error messages, suggestions and exit statuses
 //! ```
 //!
-//! * `export` and `apply` have the same resources as one file (`cluster_file`).
+//! * `export` and `apply` represent the resources as one file (`cluster_file`).
 //! * Every method of the API has a command.
-//! * Exit code 0: done; 1: refused or failed; 2: the command line was wrong (nothing was sent);
-//!   3: the change is committed, but is not in force within the time.
+//! * Doc comments on clap items are the help texts. `help` adds the examples and lists the exit statuses.
 //! * Standard output has only the result; all other text goes to standard error.
 //! * An update reads the resource, changes the named fields, and sends it back with its etag and a mask. So no
 //!   concurrent change and no unknown field is lost. It sends the whole resource, because directors that predate masks
@@ -27,6 +26,7 @@ mod connect;
 mod credentials;
 mod endpoints;
 mod failure;
+mod help;
 mod noun;
 mod options;
 mod output;
@@ -40,6 +40,7 @@ use clap::Subcommand;
 use futures::future::LocalBoxFuture;
 use twinrail_proto::grpc::v1;
 
+pub use help::with_examples;
 pub use noun::{ClusterCommand, DirectorCommand, ServerCommand};
 pub use options::{CaFile, Format, Options, Precondition};
 pub use output::{render, say, table};
@@ -52,54 +53,66 @@ use noun::{
 };
 use session::Session;
 
-/// The nouns that only clients have. `director` and `server` are programs too: their verbs are apart.
+/// The client-only commands. `director` and `server` also run daemons, so the binary defines them.
 #[derive(Subcommand, Debug)]
 pub enum Client {
-    /// Networks outside, and the device by which each director reaches them.
+    /// Manage LANs: external Ethernet networks and the directors' uplinks to them.
     #[command(subcommand)]
     Lan(Verb<v1::Lan>),
-    /// Storage networks outside, and the port by which each director reaches them.
+    /// Manage SANs: storage networks and the directors' uplinks to them.
     #[command(subcommand)]
     San(SanCommand),
-    /// Ranges from which MACs and world-wide names are drawn.
+    /// Manage pools of MAC addresses and World Wide Names (WWNs).
     #[command(subcommand)]
     Pool(Verb<v1::Pool>),
-    /// Classes of service.
+    /// Manage quality-of-service (QoS) policies.
+    ///
+    /// Policies are stored and validated, but not yet enforced.
     #[command(subcommand)]
     Qos(Verb<v1::QosPolicy>),
-    /// What profiles are made from.
+    /// Manage templates for creating profiles.
     #[command(subcommand)]
     Template(Verb<v1::Template>),
-    /// Sets of adapters that move as one.
+    /// Manage profiles: sets of adapters that are deployed and moved together.
     #[command(subcommand)]
     Profile(ProfileCommand),
-    /// Virtual network cards: PROFILE/VNIC.
+    /// Manage virtual network interface cards (vNICs).
     #[command(subcommand)]
     Vnic(VnicCommand),
-    /// Virtual Fibre Channel host bus adapters: PROFILE/VHBA.
+    /// Manage virtual host bus adapters (vHBAs).
     #[command(subcommand)]
     Vhba(VhbaCommand),
-    /// Who may call the API of a secure cluster, and in which roles.
+    /// Manage the users of a secure cluster, their roles and certificates.
     #[command(subcommand)]
     User(UserCommand),
-    /// What a machine joins a secure cluster with.
+    /// Create join tokens for servers and directors.
     #[command(subcommand)]
     Token(TokenCommand),
-    /// The cluster as a whole.
+    /// Inspect, tune, back up and recover the cluster.
     #[command(subcommand)]
     Cluster(ClusterCommand),
-    /// What happened when homes changed, and how fast.
+    /// Inspect past failovers and their timing.
     #[command(subcommand)]
     Failover(FailoverCommand),
-    /// Changes as they happen.
+    /// Watch changes to the cluster.
     #[command(subcommand)]
     Event(EventCommand),
-    /// Prints what people have set up (LANs, SANs, pools, QoS policies, templates, profiles) as a file for `apply`.
+    /// Print the cluster's configuration as a TOML file for `apply`.
+    ///
+    /// The file contains LANs, SANs, pools, QoS policies, templates and profiles. It omits directors, servers, users,
+    /// deployments and CHAP secrets; use `twinrail cluster backup` for a full backup.
     Export(cluster_file::Export),
-    /// Brings the cluster to what a file says; resources that are not in the file stay.
+    /// Create or update resources from a TOML file.
+    ///
+    /// Resources, adapters, uplinks and disks that are not in the file are kept. Settings omitted from an entry return
+    /// to their defaults. The file is validated first and then applied one resource at a time. If a step fails, it is
+    /// safe to apply the file again.
     Apply(cluster_file::Apply),
-    /// Prints a completion script for a shell.
-    Completion { shell: clap_complete::Shell },
+    /// Print a shell completion script.
+    Completion {
+        /// Shell to generate the script for.
+        shell: clap_complete::Shell,
+    },
 }
 
 /// One client command.
@@ -110,7 +123,7 @@ pub enum Request {
     Server(ServerCommand),
 }
 
-/// Runs a client command and prints its answer or its failure. `program` is the whole command line, for completion.
+/// Runs a client command and prints its result or error. `program` is the full command tree, for shell completion.
 pub fn run(options: Options, request: Request, program: clap::Command) -> LocalBoxFuture<'static, ExitCode> {
     Box::pin(answer(options, request, program))
 }
@@ -149,7 +162,7 @@ async fn dispatch(session: &Session, request: Request) -> Result<(), Failure> {
         Request::Client(Client::Event(command)) => command.run(session).await,
         Request::Client(Client::Export(command)) => command.run(session).await,
         Request::Client(Client::Apply(command)) => command.run(session).await,
-        Request::Client(Client::Completion { .. }) => unreachable!("answered without a session"),
+        Request::Client(Client::Completion { .. }) => unreachable!("completion is handled without a session"),
     }
 }
 

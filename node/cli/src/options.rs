@@ -1,4 +1,4 @@
-//! The options that many commands have.
+//! Options shared by several commands.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -6,46 +6,50 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 
-/// What all client commands have in common.
+/// The global client options. Only the long help lists them.
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Client options")]
 pub struct Options {
-    /// Where a director's API is; repeat it or separate by commas: the next is asked when one does not answer
-    /// (https://HOST, http://HOST, unix://PATH) [env: TWINRAIL_ENDPOINT] [default: the director of this machine]
-    // clap would take what comes from the environment for an argument, and show no help where there is no other.
-    #[arg(long, global = true, value_name = "URL", value_delimiter = ',')]
+    /// Director API address: `https://HOST`, `http://HOST` or `unix://PATH`. Repeat the option or separate addresses
+    /// with commas to try them in order [env: TWINRAIL_ENDPOINT] [default: the local director]
+    // Not clap's `env`: the variable would count as an argument and defeat `arg_required_else_help`.
+    #[arg(long, global = true, hide_short_help = true, value_name = "URL", value_delimiter = ',')]
     pub(crate) endpoint: Vec<String>,
-    /// The folder with your key and certificate, for https [env: TWINRAIL_CREDENTIALS] [default: ~/.config/twinrail]
-    #[arg(long, global = true, value_name = "FOLDER")]
+    /// Directory with your key and certificate, for https endpoints [env: TWINRAIL_CREDENTIALS]
+    /// [default: ~/.config/twinrail]
+    #[arg(long, global = true, hide_short_help = true, value_name = "DIR")]
     pub(crate) credentials: Option<PathBuf>,
-    /// How long a call may take, an election included.
-    #[arg(long, global = true, value_name = "TIME", default_value = "10s", value_parser = humantime::parse_duration)]
+    /// Timeout for each request, and for waiting until a change takes effect.
+    #[arg(long, global = true, hide_short_help = true, value_name = "TIME")]
+    #[arg(default_value = "10s", value_parser = humantime::parse_duration)]
     pub(crate) timeout: Duration,
-    /// The id under which a change acts once, however often it is sent. A new one when not given.
-    #[arg(long, global = true, value_name = "ID", value_parser = NonEmptyStringValueParser::new())]
+    /// Idempotency key: a retry with the same ID is not applied again [default: a random ID]
+    #[arg(long, global = true, hide_short_help = true, value_name = "ID")]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) request_id: Option<String>,
-    /// Who the audit trail names, behind a verified name; you and this machine when not given [env: TWINRAIL_ACTOR]
-    #[arg(long, global = true, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    /// Name to record in the audit log, after the authenticated user's name [env: TWINRAIL_ACTOR]
+    /// [default: cli:USER@HOST]
+    #[arg(long, global = true, hide_short_help = true, value_name = "NAME")]
+    #[arg(value_parser = NonEmptyStringValueParser::new())]
     pub(crate) actor: Option<String>,
-    /// Only say what a change would do.
-    #[arg(long, global = true)]
+    /// Show what would change, without changing anything.
+    #[arg(long, global = true, hide_short_help = true)]
     pub(crate) dry_run: bool,
-    /// Do not ask before a change that disrupts running servers.
-    #[arg(long, global = true)]
+    /// Skip the confirmation prompt for changes that disrupt running servers.
+    #[arg(long, global = true, hide_short_help = true)]
     pub(crate) yes: bool,
-    /// Make a change even if a disk is in use or the target server cannot take the profile. File systems are flushed first.
-    #[arg(long, global = true)]
+    /// Proceed even if a disk is in use or the target server cannot run the profile. File systems are flushed first.
+    #[arg(long, global = true, hide_short_help = true)]
     pub(crate) force: bool,
-    /// Read what the asked director has, without asking a quorum.
-    #[arg(long, global = true)]
+    /// Read the director's local state, which may be out of date. This works without a quorum.
+    #[arg(long, global = true, hide_short_help = true)]
     pub(crate) stale: bool,
-    /// For people or for programs.
-    #[arg(long, short, global = true, value_enum, default_value_t)]
+    /// Output format.
+    #[arg(long, short, global = true, hide_short_help = true, value_enum, default_value_t)]
     pub(crate) output: Format,
 }
 
 impl Options {
-    /// Only what a change would do is to be said.
     pub fn dry_run(&self) -> bool {
         self.dry_run
     }
@@ -59,33 +63,34 @@ impl Options {
     }
 }
 
-/// Only verbs that change something that is there have it: what is new has no etag, and neither has the cluster.
+/// `--if-match`, for commands that change an existing resource. New resources and the cluster itself have no etag.
 #[derive(Args, Debug)]
 pub struct Precondition {
-    /// Refuse the change unless this is the current etag; an adapter has that of its profile.
-    #[arg(long, value_name = "ETAG", help_heading = "Client options", value_parser = NonEmptyStringValueParser::new())]
+    /// Apply the change only if the resource has this etag. For an adapter, use the etag of its profile.
+    #[arg(help_heading = "Client options", hide_short_help = true)]
+    #[arg(long, value_name = "ETAG", value_parser = NonEmptyStringValueParser::new())]
     pub(crate) if_match: Option<String>,
 }
 
 impl Precondition {
-    /// Empty: any.
+    /// An empty etag matches any version.
     pub(crate) fn etag(self) -> String {
         self.if_match.unwrap_or_default()
     }
 
-    /// For a resource that is written whole: what the user demands, or else what we read.
+    /// The etag for a read-modify-write: the user's if given, otherwise the one that was read.
     pub(crate) fn or(self, read: String) -> String {
         self.if_match.unwrap_or(read)
     }
 }
 
-/// The second file of a secure cluster's backup, which has the CA's key.
+/// Options for the encrypted CA file that accompanies a secure cluster's backup.
 #[derive(Args, Debug)]
 pub struct CaFile {
-    /// Of a secure cluster: a file whose first line is the passphrase for the CA's key [env: TWINRAIL_PASSPHRASE_FILE]
+    /// File whose first line is the passphrase for the CA file (secure clusters only) [env: TWINRAIL_PASSPHRASE_FILE]
     #[arg(long, value_name = "FILE")]
     pub passphrase_file: Option<PathBuf>,
-    /// Of a secure cluster: the file with the CA's key [default: the backup's name with .ca added]
+    /// Path of the encrypted CA file (secure clusters only) [default: the backup's path plus .ca]
     #[arg(long, value_name = "FILE")]
     pub ca_file: Option<PathBuf>,
 }

@@ -1,4 +1,4 @@
-//! Results on standard output: tables for people, JSON for programs.
+//! Prints results to standard output, as tables or JSON.
 
 use std::fmt::Display;
 use std::io::Write;
@@ -14,16 +14,16 @@ use super::session::Session;
 use super::text::{NOTHING, short, word};
 use super::{Format, confirm};
 
-/// A resource that people read.
+/// A resource that can be displayed as a table.
 pub trait Readable: Message + Name {
     /// The columns of a list.
     const HEADINGS: &'static [&'static str];
     fn row(&self, now: SystemTime) -> Vec<String>;
-    /// What `show` tells, one fact a line.
+    /// The labelled values that `show` prints, one per line.
     fn facts(&self, now: SystemTime) -> Vec<(&'static str, String)> {
         Self::HEADINGS.iter().copied().zip(self.row(now)).collect()
     }
-    /// Tables of `show` below the facts, each with its title.
+    /// The titled tables that `show` prints below the values.
     fn parts(&self, _now: SystemTime) -> Vec<(&'static str, Table)> {
         Vec::new()
     }
@@ -39,16 +39,16 @@ pub fn table(headings: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> 
     table
 }
 
-/// A table as text: no blanks at the ends of lines, so that it can be compared and cut.
+/// Renders a table without trailing spaces.
 pub fn render(table: &Table) -> String {
     let lines: Vec<String> = table.lines().map(|line| line.trim_end().to_owned()).collect();
     lines.join("\n")
 }
 
-/// The exit code of a program whose reader went away: 128 and SIGPIPE, as shells tell it.
+/// Exit status after a broken pipe: 128 + SIGPIPE, as shells report it.
 const READER_GONE: i32 = 141;
 
-/// Writes to standard output. When nobody reads any more (`… | head`), the program ends without a word.
+/// Writes a line to standard output. Exits silently if the pipe is closed, as with `| head`.
 pub fn say(text: impl Display) {
     if writeln!(std::io::stdout(), "{text}").is_err() {
         std::process::exit(READER_GONE);
@@ -75,7 +75,8 @@ impl Session {
         }
     }
 
-    /// The answer of a change: `done` says it in the past (`created`), `what` is the resource as it is then.
+    /// Prints the response to a write. `what` is the resulting resource, and `done` a past participle such as
+    /// `created`.
     pub fn print_changed<R: Message + Name, T: Readable>(
         &self,
         response: &R,
@@ -90,7 +91,7 @@ impl Session {
         self.print_done(response, outcome, done);
     }
 
-    /// The same where the answer has no resource.
+    /// Prints the response to a write that returns no resource.
     pub fn print_done<R: Message + Name>(&self, response: &R, outcome: Option<&v1::Outcome>, done: &str) {
         match self.format() {
             Format::Json => print_json(&to_json(response)),
@@ -124,7 +125,7 @@ fn tell(outcome: &v1::Outcome, done: &str) -> String {
             let disruptions = confirm::describe(outcome, usize::MAX);
             format!("{}\n\n{disruptions}\n\ndry run: nothing was changed", render(&plan(effects)))
         }
-        (false, true) => format!("{done} at revision {revision} already, by an earlier call with this request id"),
+        (false, true) => format!("{done} at revision {revision} by an earlier call with the same request ID"),
         // Leadership is not replicated state: its transfer has no revision.
         (false, false) if *revision == 0 => done.to_owned(),
         (false, false) => format!("{done} at revision {revision}"),
@@ -142,7 +143,7 @@ fn plan(effects: &[v1::Effect]) -> Table {
     table(&["RESOURCE", "CHANGE", "FIELD", "BEFORE", "AFTER"], rows)
 }
 
-/// `d1 > d2, d3`: the home and who comes next.
+/// Formats a home and its successors: `d1 > d2, d3`.
 pub fn home(home: Option<&v1::Home>) -> String {
     let Some(v1::Home { director, epoch: _, successors }) = home else { return NOTHING.to_owned() };
     let successors: Vec<String> = successors.iter().map(|name| short(name)).collect();

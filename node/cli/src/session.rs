@@ -1,4 +1,4 @@
-//! The session: data that every call carries.
+//! The state shared by all requests of one command.
 
 use std::os::unix::fs::MetadataExt;
 use std::time::Duration;
@@ -13,10 +13,10 @@ use super::credentials;
 use super::endpoints::Endpoints;
 use super::{Format, Options};
 
-/// Most octets of an answer: the receipt of a failover of tens of thousands of adapters is larger than gRPC's usual 4 MiB.
-/// A larger one fails the call.
+/// Maximum response size in bytes; a larger response fails the request. The record of a failover of tens of thousands
+/// of adapters exceeds gRPC's default of 4 MiB.
 const MAX_ANSWER: usize = 64 << 20;
-/// Items asked for at once when a list is read: the most that the API gives.
+/// Page size for list requests: the API's maximum.
 pub const PAGE_SIZE: i32 = 1000;
 
 pub struct Session {
@@ -67,11 +67,11 @@ impl Session {
         Self { options, request_id, actor, endpoints }
     }
 
-    /// The same, which goes on with the other directors of the cluster where only one was named.
+    /// If only one endpoint was given, returns a session that can also fail over to the cluster's other directors.
     pub async fn with_all_directors(&self) -> Self {
         let request = v1::ListDirectorsRequest { page_size: PAGE_SIZE, stale_ok: true, ..Default::default() };
         let mut others = Vec::new();
-        // Root at the socket is nobody at other directors.
+        // Access to the local socket does not authenticate the user to other directors.
         let is_known_elsewhere = !self.endpoint().starts_with("unix:") || self.endpoints.credentials().is_some();
         if endpoints(&self.options.endpoint).len() == 1
             && is_known_elsewhere
@@ -91,13 +91,13 @@ impl Session {
         }
     }
 
-    /// None: the endpoint is called without a certificate.
+    /// Returns `None` if the current endpoint does not use TLS.
     pub fn credentials_in_use(&self) -> Option<&Credentials> {
         let found = self.endpoints.credentials();
         found.as_ref().filter(|_| uses_tls(self.endpoint(), found))?.as_deref().ok()
     }
 
-    /// Where the last answer came from.
+    /// The endpoint that responded last.
     pub fn endpoint(&self) -> &str {
         self.endpoints.current()
     }
@@ -106,19 +106,19 @@ impl Session {
         &self.endpoints
     }
 
-    /// Whether the newest call, if it failed on its way, may have changed something.
+    /// Whether the latest request may have changed the cluster despite a transport error.
     pub fn may_have_changed(&self) -> bool {
         self.endpoints.changing() && !self.options.dry_run
     }
 
-    /// A call with a deadline.
+    /// Builds a request with a deadline.
     pub fn ask<T>(&self, message: T) -> Request<T> {
         let mut request = self.ask_without_end(message);
         request.set_timeout(self.options.timeout);
         request
     }
 
-    /// A call that lasts until we go.
+    /// Builds a request without a deadline, for streams.
     pub fn ask_without_end<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
         if let Ok(actor) = self.actor.as_bytes().try_into() {
@@ -157,7 +157,7 @@ impl Session {
     }
 }
 
-/// What was given, or is in the environment, or else this machine.
+/// The endpoints from the command line, else from the environment, else the local director.
 fn endpoints(given: &[String]) -> Vec<String> {
     if !given.is_empty() {
         return given.to_vec();
@@ -167,7 +167,7 @@ fn endpoints(given: &[String]) -> Vec<String> {
     if named.is_empty() { vec![own_director()] } else { named }
 }
 
-/// A secure director has a socket. Who may not use it needs a certificate.
+/// A secure director has a Unix socket. Users without access to it need a certificate.
 fn own_director() -> String {
     match std::os::unix::net::UnixStream::connect(API_SOCKET) {
         Ok(_) => format!("unix://{API_SOCKET}"),
@@ -176,11 +176,11 @@ fn own_director() -> String {
     }
 }
 
-/// Who the audit trail names where nobody is named: `cli:anna@admin-1`.
+/// The default actor for the audit log: `cli:anna@admin-1`.
 fn actor() -> String {
     let user =
         ["SUDO_USER", "USER", "LOGNAME"].iter().find_map(|name| std::env::var(name).ok().filter(|it| !it.is_empty()));
-    // A service manager gives its programs none of these.
+    // A service manager may set none of these variables.
     let uid = || std::fs::metadata("/proc/self").map_or_else(|_| "somebody".to_owned(), |it| user_name(it.uid()));
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     format!("cli:{}@{}", user.unwrap_or_else(uid), host.trim())
@@ -226,7 +226,7 @@ macro_rules! submit {
     };
 }
 
-/// Sends a change with the command's id, or asks what it would do (`--dry-run`), and answers the response:
+/// Sends a write with the command's request ID and `--dry-run` setting, and evaluates to the response:
 /// `send!(session, pools.delete_pool(DeletePoolRequest { name, etag }))`.
 macro_rules! send {
     ($session:expr, $client:ident.$method:ident($Request:ident { $($field:ident $(: $value:expr)?),* })) => {{
@@ -240,7 +240,7 @@ macro_rules! send {
     }};
 }
 
-/// The same, and prints the resource as it is then, with what was done to it: `change!(session, pools.…, pool, "updated")`.
+/// Like `send!`, but prints the resulting resource and the outcome: `change!(session, pools.…, pool, "updated")`.
 macro_rules! change {
     ($session:expr, $client:ident.$method:ident($Request:ident { $($field:ident $(: $value:expr)?),* }), $one:ident, $done:expr) => {{
         let response = $crate::session::send!($session, $client.$method($Request { $($field $(: $value)?),* }));
@@ -248,7 +248,7 @@ macro_rules! change {
     }};
 }
 
-/// The same for an answer without a resource.
+/// Like `change!`, for a response without a resource.
 macro_rules! act {
     ($session:expr, $client:ident.$method:ident($Request:ident { $($field:ident $(: $value:expr)?),* }), $done:expr) => {{
         let response = $crate::session::send!($session, $client.$method($Request { $($field $(: $value)?),* }));
@@ -258,7 +258,7 @@ macro_rules! act {
 
 pub(super) use {act, change, list_all, send, submit};
 
-/// As this machine's own list has it; `uid-1000` where it is not in there.
+/// Looks the user up in `/etc/passwd`, falling back to a name like `uid-1000`.
 fn user_name(uid: u32) -> String {
     let users = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
     let name = users.lines().find_map(|line| {

@@ -1,4 +1,4 @@
-//! Values of options that have parts, as `eth0,lan=prod,mac-pool=macs,vlan=10,mtu=9000,qos=gold`.
+//! Parsers for compound option values, such as `eth0,lan=prod,mac-pool=macs,vlan=10,mtu=9000,qos=gold`.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use twinrail_proto::grpc::v1;
 use super::failure::Failure;
 use super::text::{full, full_or_nothing, short};
 
-/// The words of one adapter, disk or mask: its name, then `key=value`.
+/// The specification of an adapter, disk or mask: a name followed by `key=value` pairs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Words {
     pub name: String,
@@ -20,32 +20,30 @@ pub fn each<W, T>(given: &[W], convert: fn(&W) -> Result<T, String>) -> Result<V
     given.iter().map(convert).collect::<Result<_, _>>().map_err(Failure::Usage)
 }
 
-/// What a flag that may be repeated gave, by name: a name that is given twice would lose the first.
+/// Indexes the values of a repeated flag by name, and rejects duplicates.
 pub fn by_name<T>(flag: &str, given: impl IntoIterator<Item = (String, T)>) -> Result<BTreeMap<String, T>, Failure> {
     let mut all = BTreeMap::new();
     for (name, value) in given {
         if all.contains_key(&name) {
-            return Err(Failure::Usage(format!("{flag} names {} twice; name it once", short(&name))));
+            return Err(Failure::Usage(format!("{flag} specifies {} twice; remove the duplicate", short(&name))));
         }
         all.insert(name, value);
     }
     Ok(all)
 }
 
-/// Refuses a name that one flag gives and another takes away.
+/// Rejects a name that is both set and removed.
 pub fn not_both<T>(flag: &str, given: &BTreeMap<String, T>, removed: &[String]) -> Result<(), Failure> {
     match removed.iter().find(|name| given.contains_key(*name)) {
-        Some(name) => {
-            Err(Failure::Usage(format!("{} is given by --{flag} and taken away by --remove-{flag}", short(name))))
-        }
+        Some(name) => Err(Failure::Usage(format!("cannot pass {} to both --{flag} and --remove-{flag}", short(name)))),
         None => Ok(()),
     }
 }
 
-/// Takes away what `--remove-…` names; a name that is not there is a mistake.
+/// Removes the entries named by `--remove-…`. An unknown name is a usage error.
 pub fn take_away<T>(flag: &str, present: &mut BTreeMap<String, T>, removed: &[String]) -> Result<(), Failure> {
     match removed.iter().find(|name| present.remove(*name).is_none()) {
-        Some(name) => Err(Failure::Usage(format!("--remove-{flag} {}: there is nothing with that name", short(name)))),
+        Some(name) => Err(Failure::Usage(format!("--remove-{flag} {}: no such {flag}", short(name)))),
         None => Ok(()),
     }
 }
@@ -54,7 +52,7 @@ pub fn take_away<T>(flag: &str, present: &mut BTreeMap<String, T>, removed: &[St
 pub fn pair(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((key, value)) if !key.is_empty() && !value.is_empty() => Ok((key.to_owned(), value.to_owned())),
-        _ => Err("expected DIRECTOR=PORT, as d1=lan0".to_owned()),
+        _ => Err("expected DIRECTOR=PORT, such as d1=lan0".to_owned()),
     }
 }
 
@@ -81,11 +79,11 @@ pub fn range(text: &str) -> Result<(String, String), String> {
 }
 
 impl Words {
-    /// The words of an adapter.
+    /// Parses an adapter specification.
     pub fn parse(text: &str, keys: &[&str]) -> Result<Self, String> {
         let mut parts = text.split(',').map(str::trim);
         let name = parts.next().filter(|name| !name.is_empty() && !name.contains('='));
-        let name = name.ok_or_else(|| format!("starts with the adapter's name, then has {}=…", keys.join("=…, ")))?;
+        let name = name.ok_or_else(|| format!("expected the adapter's name, followed by {}=…", keys.join("=…, ")))?;
         Self::new(name, parts, keys)
     }
 
@@ -94,10 +92,10 @@ impl Words {
         for part in parts {
             let (key, value) = part.split_once('=').ok_or_else(|| format!("{part:?} is not KEY=VALUE"))?;
             if !keys.contains(&key) {
-                return Err(format!("{key:?} is not a key here; there are {}", keys.join(", ")));
+                return Err(format!("unknown key {key:?}; valid keys are {}", keys.join(", ")));
             }
             if values.insert(key.to_owned(), value.to_owned()).is_some() {
-                return Err(format!("{key} is there twice"));
+                return Err(format!("{key} is specified twice"));
             }
         }
         Ok(Self { name: name.to_owned(), values })
@@ -112,7 +110,7 @@ impl Words {
         self.get(key).map(parse).transpose()
     }
 
-    /// `trunk=10+20`, as the comma is taken.
+    /// Parses a list such as `trunk=10+20`. Commas already separate the keys.
     pub fn numbers(&self, key: &str) -> Result<Option<Vec<u32>>, String> {
         let parse = |text: &str| {
             let numbers = text.split('+').map(|it| it.parse().map_err(|_| format!("{key}: {it:?} is not a number")));
@@ -127,13 +125,13 @@ impl Words {
     }
 }
 
-/// One of native, access and trunk.
+/// The VLAN mode: access, trunk, or `None` if neither is given.
 pub fn vlan(access: Option<u32>, trunk: Option<Vec<u32>>) -> Result<Option<v1::Vlan>, String> {
     let mode = match (access, trunk) {
         (None, None) => return Ok(None),
         (Some(vlan), None) => v1::vlan::Mode::Access(vlan),
         (None, Some(vlans)) => v1::vlan::Mode::Trunk(v1::vlan::Trunk { vlans }),
-        (Some(_), Some(_)) => return Err("a vNIC has one VLAN (vlan) or several (trunk), not both".to_owned()),
+        (Some(_), Some(_)) => return Err("specify either vlan or trunk, not both".to_owned()),
     };
     Ok(Some(v1::Vlan { mode: Some(mode) }))
 }
@@ -143,7 +141,7 @@ pub fn mac_source(mac: Option<&str>, pool: Option<&str>) -> Result<Option<v1::vn
         (None, None) => Ok(None),
         (Some(mac), None) => Ok(Some(v1::vnic::MacSource::FixedMac(mac.to_owned()))),
         (None, Some(pool)) => Ok(Some(v1::vnic::MacSource::MacPool(full(ResourceKind::Pool, pool)))),
-        (Some(_), Some(_)) => Err("a MAC is drawn (mac-pool) or given (mac), not both".to_owned()),
+        (Some(_), Some(_)) => Err("specify either mac-pool or mac, not both".to_owned()),
     }
 }
 
@@ -159,7 +157,7 @@ pub fn wwn_source(
             let (wwpn, wwnn) = (wwpn.to_owned(), wwnn.to_owned());
             Ok(Some(v1::vhba::WwnSource::FixedWwns(v1::FixedWwns { wwpn, wwnn })))
         }
-        _ => Err("world-wide names are drawn (wwn-pool) or both given (wwpn and wwnn)".to_owned()),
+        _ => Err("specify either wwn-pool, or both wwpn and wwnn".to_owned()),
     }
 }
 
@@ -170,16 +168,16 @@ mod tests {
     #[test]
     fn a_name_is_given_once_and_not_taken_away_at_once() {
         let twice = by_name("--vnic", [("eth0".to_owned(), 1), ("eth0".to_owned(), 2)]);
-        assert!(matches!(twice, Err(Failure::Usage(said)) if said.contains("--vnic names eth0 twice")));
+        assert!(matches!(twice, Err(Failure::Usage(said)) if said.contains("--vnic specifies eth0 twice")));
         let once = by_name("--vnic", [("eth0".to_owned(), 1), ("eth1".to_owned(), 2)]).unwrap();
         assert_eq!(once.len(), 2);
         assert!(not_both("vnic", &once, &["eth2".to_owned()]).is_ok());
         let both = not_both("vnic", &once, &["eth1".to_owned()]);
-        assert!(matches!(both, Err(Failure::Usage(said)) if said.contains("--vnic and taken away by --remove-vnic")));
+        assert!(matches!(both, Err(Failure::Usage(said)) if said.contains("both --vnic and --remove-vnic")));
         let mut present = once;
         assert!(take_away("vnic", &mut present, &["eth1".to_owned()]).is_ok());
         let none = take_away("vnic", &mut present, &["eth9".to_owned()]);
-        assert!(matches!(none, Err(Failure::Usage(said)) if said.contains("eth9: there is nothing with that name")));
+        assert!(matches!(none, Err(Failure::Usage(said)) if said.contains("eth9: no such vnic")));
         assert_eq!(present.len(), 1);
     }
 

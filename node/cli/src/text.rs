@@ -1,4 +1,4 @@
-//! Text for people: short names (without their collection) and back, ages, durations.
+//! Formatting and parsing of names, sizes, times and durations.
 
 use std::io::Error;
 use std::io::ErrorKind::UnexpectedEof;
@@ -8,10 +8,10 @@ use prost_types::Timestamp;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
 
-/// What stands where there is nothing.
+/// Placeholder for an empty value.
 pub const NOTHING: &str = "-";
 
-/// `prod` of `lans/prod`; `web-1/eth0` of `profiles/web-1/vnics/eth0`.
+/// Shortens `lans/prod` to `prod`, and `profiles/web-1/vnics/eth0` to `web-1/eth0`.
 pub fn short(name: &str) -> String {
     match name.split('/').collect::<Vec<_>>()[..] {
         [_, profile, _, adapter] => format!("{profile}/{adapter}"),
@@ -24,14 +24,15 @@ pub fn short(name: &str) -> String {
 pub fn read_secret(file: &std::path::Path) -> std::io::Result<String> {
     let text = std::fs::read_to_string(file)?;
     let line = text.trim_start_matches('\u{feff}').lines().next().filter(|it| !it.is_empty());
-    line.map(str::to_owned).ok_or_else(|| Error::new(UnexpectedEof, "its first line is empty: it must have the secret"))
+    line.map(str::to_owned)
+        .ok_or_else(|| Error::new(UnexpectedEof, "the first line is empty; it must contain the secret"))
 }
 
 pub fn or_nothing(text: &str) -> String {
     if text.is_empty() { NOTHING.to_owned() } else { text.to_owned() }
 }
 
-/// `lans/prod` of `prod`; a full name stays.
+/// Expands `prod` to `lans/prod`. A full name is returned unchanged.
 pub fn full(kind: ResourceKind, name: &str) -> String {
     let collection = kind.collection();
     match name.strip_prefix(collection).is_some_and(|rest| rest.starts_with('/')) {
@@ -40,7 +41,7 @@ pub fn full(kind: ResourceKind, name: &str) -> String {
     }
 }
 
-/// The same where nothing may be named.
+/// Like [`full`], but returns an empty string for `None`.
 pub fn full_or_nothing(kind: ResourceKind, name: Option<&str>) -> String {
     name.map(|name| full(kind, name)).unwrap_or_default()
 }
@@ -75,7 +76,7 @@ pub fn time(time: Option<&Timestamp>) -> String {
 /// How long ago: `5s`, `3m`, `2h`, `9d`.
 pub fn age(time: Option<&Timestamp>, now: SystemTime) -> String {
     let Some(time) = time.and_then(system_time) else { return NOTHING.to_owned() };
-    // A clock that is a little ahead of ours makes what is new no older than now.
+    // The director's clock may be slightly ahead of ours.
     rough(now.duration_since(time).unwrap_or(Duration::ZERO))
 }
 
@@ -91,7 +92,7 @@ pub fn rough(duration: Duration) -> String {
 
 const UNITS: [(&str, u32); 5] = [("TiB", 40), ("GiB", 30), ("MiB", 20), ("KiB", 10), ("", 0)];
 
-/// In the largest unit that fits without a remainder, or with one digit after the point: `10 GiB`, `1.5 MiB`, `513`.
+/// Formats a size in the largest unit that fits, with at most one decimal: `10 GiB`, `1.5 MiB`, `513`.
 pub fn octets(octets: u64) -> String {
     let (unit, shift) = UNITS.into_iter().find(|(_, shift)| octets >> shift > 0).unwrap_or(("", 0));
     let whole = octets >> shift;
@@ -105,7 +106,7 @@ pub fn octets(octets: u64) -> String {
 
 /// `512`, `64KiB`, `10GiB`.
 pub fn parse_octets(text: &str) -> Result<u64, String> {
-    let wrong = || format!("{text:?} is not a size; write octets, or KiB, MiB, GiB or TiB, as 10GiB");
+    let wrong = || format!("{text:?} is not a size; use a whole number of bytes, KiB, MiB, GiB or TiB, such as 10GiB");
     let split = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let (number, unit) = text.split_at(split);
     let shift = UNITS.into_iter().find(|(name, _)| *name == unit.trim()).ok_or_else(wrong)?.1;
@@ -116,7 +117,7 @@ pub fn span(duration: Option<&prost_types::Duration>) -> Option<Duration> {
     duration.and_then(|it| Duration::try_from(*it).ok())
 }
 
-/// Milliseconds with a tenth below ten: what leases and round trips are read in.
+/// Formats a lease or round-trip time in milliseconds, with two decimals below 10 ms.
 pub fn millis(duration: Option<&prost_types::Duration>) -> String {
     match span(duration) {
         None => NOTHING.to_owned(),
@@ -125,7 +126,7 @@ pub fn millis(duration: Option<&prost_types::Duration>) -> String {
     }
 }
 
-/// The steps of a failover are told as milliseconds from its start: `+83 ms`.
+/// Formats the time of a failover step relative to the start: `+83 ms`.
 pub fn since(start: Option<&Timestamp>, step: Option<&Timestamp>) -> String {
     let (Some(start), Some(step)) = (start.and_then(system_time), step.and_then(system_time)) else {
         return NOTHING.to_owned();
@@ -182,11 +183,11 @@ mod tests {
         assert_eq!(full(ResourceKind::Lan, "lansx"), "lans/lansx");
     }
 
-    /// An empty secret would mean to the API that the former one stays.
+    /// The API would interpret an empty secret as "keep the current secret".
     #[test]
     fn an_empty_secret_is_refused() {
         let said = read_secret("/dev/null".as_ref()).unwrap_err().to_string();
-        assert_eq!(said, "its first line is empty: it must have the secret");
+        assert_eq!(said, "the first line is empty; it must contain the secret");
     }
 
     #[test]

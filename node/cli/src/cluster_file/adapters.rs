@@ -12,26 +12,26 @@ use super::calls::Call;
 use super::entries::{Profile, Template, Vhba, Vnic};
 
 pub trait Adapter: Clone + Default + PartialEq + Serialize + 'static {
-    /// What its fields begin with: `vnic.eth0`.
+    /// The key prefix in the file, such as `vnic` in `vnic.eth0`.
     const NOUN: &'static str;
     fn of_template(template: &Template) -> &BTreeMap<Name, Self>;
     fn of_profile(profile: &Profile) -> &Option<BTreeMap<Name, Self>>;
     fn of_profile_mut(profile: &mut Profile) -> &mut Option<BTreeMap<Name, Self>>;
-    /// The identity alone: all that is said of an adapter that an updating template rules.
+    /// Only the identity, which is all that the file has for an adapter managed by an updating template.
     fn identity(&self) -> Self;
-    /// Without its identity: one like it is drawn.
+    /// A copy without the identity, so that a new one is allocated.
     fn drawn(&self) -> Self;
     fn pool(&self) -> Option<&Name>;
     /// The fields that can name another resource.
     fn references(&self) -> [(&'static str, ResourceKind, &Option<Name>); 3];
     /// The addresses that no other adapter may have.
     fn addresses(&self) -> Vec<String>;
-    /// Without what `other` does not say of the identity and of where it is from.
+    /// A copy without the identity and pool fields that `other` omits.
     fn in_words_of(&self, other: &Self) -> Self;
-    /// Whether an adapter that is there keeps its identity when it becomes this one.
+    /// Whether updating `present` to this entry preserves its identity.
     fn keeps_identity_of(&self, present: &Self) -> bool;
     fn create(&self, profile: &Name, name: &Name) -> Result<Call, String>;
-    /// `kept`: the profile whose adapter has the identity already. Then it also stays said where that is from.
+    /// `kept` is the existing profile if the identity is unchanged. The identity's source is then preserved too.
     fn update(&self, profile: &Name, name: &Name, kept: Option<&v1::Profile>) -> Result<Call, String>;
 }
 
@@ -108,7 +108,7 @@ macro_rules! adapter {
 adapter!(Vnic, vnic in vnics: [mac] or mac_pool as mac_source; on lan: Lan; CreateVnic, UpdateVnic);
 adapter!(Vhba, vhba in vhbas: [wwpn, wwnn] or wwn_pool as wwn_source; on san: San; CreateVhba, UpdateVhba);
 
-/// The adapters of all profiles, each by where it stands.
+/// The adapters of all profiles, each with its location in the file.
 pub fn adapters_of<A: Adapter>(file: &ClusterFile) -> impl Iterator<Item = (String, &A)> {
     let of_profile = |(profile, it)| A::of_profile(it).iter().flatten().map(move |adapter| (profile, adapter));
     let place = |(profile, (name, adapter))| (format!("profile {profile}: {}.{name}", A::NOUN), adapter);

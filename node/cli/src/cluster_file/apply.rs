@@ -25,15 +25,15 @@ use crate::output::{print_json, say};
 use crate::session::Session;
 use crate::text::NOTHING;
 
-/// So many of the steps that are left are named when one fails.
+/// Maximum number of remaining steps to list after a failure.
 const NAMED: usize = 3;
 
 #[derive(Args, Debug)]
 pub struct Apply {
-    /// What `export` printed, or a file of your own in the same form; -: standard input.
+    /// TOML file in the format of `twinrail export`, or - for standard input.
     #[arg(short, long, value_name = "FILE")]
     file: PathBuf,
-    /// Come back when all profiles on servers are in force.
+    /// After making changes, wait until all deployed profiles are ready.
     #[arg(long)]
     wait: bool,
 }
@@ -41,7 +41,8 @@ pub struct Apply {
 impl Apply {
     pub async fn run(self, session: &Session) -> Result<(), Failure> {
         if session.has_own_request_id() {
-            let why = "--request-id is for one change, and a file has many: apply it again instead, that is safe";
+            let why = "`apply` does not support --request-id because it makes several changes; to retry safely, \
+                apply the file again";
             return Err(Failure::Usage(why.to_owned()));
         }
         let (source, octets) = read(&self.file)?;
@@ -72,7 +73,7 @@ fn as_plan(disruptions: &Disruptions) -> v1::Outcome {
     v1::Outcome { disruptions: disruptions.values().flatten().cloned().collect(), ..Default::default() }
 }
 
-/// Asks once for the whole file, and begins nothing if a step is blocked.
+/// Prompts once for the whole file, and fails before any change if a step is blocked.
 fn check_disruptions(session: &Session, disruptions: &Disruptions, source: &str) -> Result<(), Failure> {
     let plan = as_plan(disruptions);
     if is_refused(&plan) && !session.dry_run() {
@@ -86,7 +87,7 @@ fn check_disruptions(session: &Session, disruptions: &Disruptions, source: &str)
     if session.is_interactive() { session.confirm(&plan) } else { Ok(()) }
 }
 
-/// What messages call the file, and its octets.
+/// Returns the file's display name and contents.
 fn read(path: &Path) -> Result<(String, Vec<u8>), Failure> {
     let mut octets = Vec::new();
     let (source, result) = match path.to_str() {
@@ -100,11 +101,11 @@ fn read(path: &Path) -> Result<(String, Vec<u8>), Failure> {
 fn wrong(source: &str, problems: Vec<String>) -> Failure {
     Failure::Stopped(match problems.as_slice() {
         [only] => format!("{source}: {only}; nothing was changed"),
-        _ => format!("{source}: {} things are wrong; nothing was changed\n  {}", problems.len(), problems.join("\n  ")),
+        _ => format!("{source}: {} errors; nothing was changed\n  {}", problems.len(), problems.join("\n  ")),
     })
 }
 
-/// One `port` is the uplink of every director that may carry adapters and has none of its own in the file.
+/// Expands `port` into an uplink for every non-witness director that has no uplink in the file.
 fn give_ports(file: &mut ClusterFile, present: &Present) {
     let carries = |(_, it): &(&Name, &v1::Director)| it.role() != v1::DirectorRole::Witness;
     let carriers = || present.directors.iter().filter(carries).map(|(name, _)| name.clone());
@@ -135,8 +136,8 @@ fn steps(file: &ClusterFile, present: &Present, described: &ClusterFile) -> Resu
     }
 }
 
-/// Asks a director of each step whether it would be accepted. What depends on a resource that a step before it makes or changes cannot be told yet;
-/// everything that the file refers to was looked up before.
+/// Validates each step with a dry run. Errors are ignored for steps that depend on an earlier step; `check` has already
+/// verified their references.
 async fn try_all(
     session: &Session,
     steps: &[Step],
@@ -161,7 +162,7 @@ async fn try_all(
     Ok(if problems.is_empty() { Ok(disruptions) } else { Err(problems) })
 }
 
-/// Whether one of these resources matters to it. A pool may not have what another one has.
+/// Whether `resource` depends on a changed resource. Pools depend on each other because ranges must not overlap.
 fn waits(resource: &str, references: &BTreeMap<String, BTreeSet<String>>, changed: &BTreeSet<String>) -> bool {
     let beside = resource.starts_with("pool ") && changed.iter().any(|it| it.starts_with("pool "));
     let mut named = references.get(resource).into_iter().flatten();
@@ -178,7 +179,7 @@ async fn perform(session: &Session, steps: &[Step], report: &mut Report) -> Resu
     Ok(())
 }
 
-/// An error comes with how many of its calls were done.
+/// Executes a step. An error includes the number of completed calls.
 async fn take(session: &Session, step: &Step) -> Result<(), (usize, Failure)> {
     for (done, call) in step.calls.iter().enumerate() {
         session.warn(&call.clone().send(session, false).await.map_err(|why| (done, why.into()))?);
@@ -186,11 +187,11 @@ async fn take(session: &Session, step: &Step) -> Result<(), (usize, Failure)> {
     Ok(())
 }
 
-/// `left` begins with the step that failed, after so many of its calls.
+/// `left` starts with the failed step, of which `done` calls completed.
 fn stopped(done: usize, why: Failure, left: &[Step]) -> Failure {
     let state = match &why {
         _ if done > 0 => Some("partly done"),
-        Failure::Unreachable(none) if none.sent => Some("perhaps done"),
+        Failure::Unreachable(none) if none.sent => Some("outcome unknown"),
         _ => None,
     };
     let why = match why {
@@ -201,7 +202,7 @@ fn stopped(done: usize, why: Failure, left: &[Step]) -> Failure {
             format!("no director can be reached: {}", tried.join(", "))
         }
         Failure::Usage(why) | Failure::Stopped(why) | Failure::NotInForce(why) => why,
-        Failure::Declined => unreachable!("it asks nobody"),
+        Failure::Declined => unreachable!("steps do not prompt"),
     };
     let failed = &left[0].resource;
     let begun = state.map(|state| format!("\n{state}: {failed}")).unwrap_or_default();
@@ -213,9 +214,7 @@ fn stopped(done: usize, why: Failure, left: &[Step]) -> Failure {
         [] => String::new(),
         names => format!("\nnot done: {}{others}", names.join(", ")),
     };
-    Failure::Stopped(format!(
-        "{failed}: {why}{begun}{not_done}\nput it right and apply the file again: it goes on from there"
-    ))
+    Failure::Stopped(format!("{failed}: {why}{begun}{not_done}\nfix the problem and apply the file again to continue"))
 }
 
 /// A line for each field.
@@ -227,7 +226,7 @@ pub fn fields(differences: &[Difference]) -> String {
     differences.iter().map(text).collect()
 }
 
-/// What was done, a line for each resource as soon as it is; for programs all of it at the end.
+/// Prints a line per resource as it is applied, or one JSON array at the end.
 #[derive(Default)]
 struct Report {
     json: bool,
@@ -268,7 +267,7 @@ impl Report {
             _ if self.json => print_json(&self.items.into()),
             (true, 0) => say("\nnothing would change"),
             (true, _) => say("\ndry run: nothing was changed"),
-            (false, 0) if whole => say("\nnothing changed: everything is as the file says"),
+            (false, 0) if whole => say("\nnothing changed: the cluster already matches the file"),
             (false, _) => say(format_args!("\n{created} created, {updated} updated, {unchanged} unchanged")),
         }
     }

@@ -6,7 +6,7 @@ use twinrail_proto::grpc::v1;
 
 use crate::session::Session;
 
-/// Who is created is named by its own name, everything else by its resource name.
+/// Create calls take the new resource's short name. All other names are full resource names.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Call {
     CreateLan(String, v1::Lan),
@@ -28,7 +28,7 @@ pub enum Call {
 }
 
 impl Call {
-    /// What a request can have beside these fields keeps its default.
+    /// Sends the call. Request fields that are not set here keep their defaults.
     #[allow(clippy::needless_update)]
     pub async fn send(self, session: &Session, validate_only: bool) -> Result<v1::Outcome, Status> {
         let (request_id, force) = (uuid::Uuid::new_v4().to_string(), session.force());
@@ -38,7 +38,7 @@ impl Call {
                 session.$client().$method(session.ask(request)).await?.into_inner().outcome
             }};
         }
-        // What does not differ is not named: a field that this program does not know stays as it is.
+        // The mask lists only changed fields, which preserves fields that this client does not know.
         macro_rules! update {
             ($client:ident: $get:ident($Get:ident), $update:ident($Update:ident { $one:ident $(, $force:ident)? })) => {{
                 let request = v1::$Get { name: $one.name.clone(), ..Default::default() };

@@ -10,7 +10,7 @@ use super::entries::{Vhba, Vnic};
 use super::present::Present;
 use crate::failure::closest;
 
-/// `present` is described by `described`.
+/// Returns all problems. `described` is `present` in the file's representation.
 pub fn check(file: &ClusterFile, present: &Present, described: &ClusterFile) -> Vec<String> {
     let mut problems = Vec::new();
     for (place, kind, name) in references(file) {
@@ -18,10 +18,8 @@ pub fn check(file: &ClusterFile, present: &Present, described: &ClusterFile) -> 
         if !known.contains(&name.to_string()) {
             let meant = closest(name.as_str(), &known);
             let meant = meant.map(|meant| format!("; did you mean '{meant}'?")).unwrap_or_default();
-            problems.push(format!(
-                "{place}: there is no {} '{name}', neither in the file nor in the cluster{meant}",
-                kind.noun()
-            ));
+            problems
+                .push(format!("{place}: there is no {} '{name}' in the file or in the cluster{meant}", kind.noun()));
         }
     }
     problems.extend(twice::<Vnic>(file, described));
@@ -29,7 +27,7 @@ pub fn check(file: &ClusterFile, present: &Present, described: &ClusterFile) -> 
     problems
 }
 
-/// What each resource names, both as `pool macs`.
+/// Maps each resource to the resources that it references, all in the form `pool macs`.
 pub fn referred(files: &[&ClusterFile]) -> BTreeMap<String, BTreeSet<String>> {
     let mut all: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for (place, kind, name) in files.iter().flat_map(|it| references(it)) {
@@ -39,7 +37,7 @@ pub fn referred(files: &[&ClusterFile]) -> BTreeMap<String, BTreeSet<String>> {
     all
 }
 
-/// Where it stands, and what it names.
+/// A reference's location in the file, and its target's type and name.
 type Reference<'a> = (String, ResourceKind, &'a Name);
 
 fn references(file: &ClusterFile) -> Vec<Reference<'_>> {
@@ -69,7 +67,7 @@ fn of_adapter<'a, A: Adapter>(place: &str, name: &Name, it: &'a A) -> impl Itera
     named.into_iter().filter_map(move |(field, kind, name)| Some((format!("{place}.{field}"), kind, name.as_ref()?)))
 }
 
-/// The names of this kind that are there, or will be.
+/// The names of this resource type in the cluster or the file.
 fn known(kind: ResourceKind, file: &ClusterFile, present: &Present) -> Vec<String> {
     fn names<A, B>(file: &BTreeMap<Name, A>, present: &BTreeMap<Name, B>) -> Vec<String> {
         file.keys().chain(present.keys()).map(Name::to_string).collect()
@@ -84,7 +82,7 @@ fn known(kind: ResourceKind, file: &ClusterFile, present: &Present) -> Vec<Strin
     }
 }
 
-/// Addresses that two adapters would have: those of the cluster, with what the file says in their place.
+/// Finds addresses that two adapters would share after the file is applied.
 fn twice<A: Adapter>(file: &ClusterFile, described: &ClusterFile) -> Vec<String> {
     let (mut holders, mut problems) = (BTreeMap::new(), Vec::new());
     let given = adapters_of::<A>(file).filter(|(_, adapter)| !adapter.addresses().is_empty());
@@ -96,7 +94,7 @@ fn twice<A: Adapter>(file: &ClusterFile, described: &ClusterFile) -> Vec<String>
             let sharers = place.split_once(':').filter(|_| number == 1).map(|(profile, _)| profile.to_owned());
             let before = holders.insert(address.clone(), (place.clone(), sharers.clone()));
             if let Some((other, _)) = before.filter(|it| sharers.is_none() || it.1 != sharers) {
-                problems.push(format!("{place}: {other} has {address} too; every adapter needs its own"));
+                problems.push(format!("{place}: {address} is already used by {other}; addresses must be unique"));
             }
         }
     }

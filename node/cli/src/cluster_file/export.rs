@@ -15,7 +15,8 @@ use crate::session::Session;
 
 #[derive(Args, Debug)]
 pub struct Export {
-    /// For another cluster: leaves out pools, MACs and world-wide names. Adapters draw from the pools that it has under the same names.
+    /// Omit pools, MAC addresses and WWNs, to copy the configuration to another cluster. That cluster needs its own
+    /// pools with the same names.
     #[arg(long)]
     without_identities: bool,
 }
@@ -29,7 +30,7 @@ impl Export {
             let nowhere =
                 nowhere.chain(adapters_of::<Vhba>(&file).filter(|(_, it)| it.pool().is_none()).map(|it| it.0));
             nowhere.for_each(|place| {
-                eprintln!("note: {place} had an identity of no pool; name a pool for it in the file")
+                eprintln!("note: {place} has an address outside all pools; set a pool for it in the exported file")
             });
         }
         match session.format() {
@@ -40,20 +41,20 @@ impl Export {
     }
 }
 
-/// What of the description stands in the file. `identities`: each adapter has its own there, otherwise the pool that it is drawn from.
+/// Selects the fields to export. Each adapter has its identity if `identities` is set, and its pool otherwise.
 pub fn file_of(mut described: ClusterFile, identities: bool) -> ClusterFile {
     for profile in described.profile.values_mut() {
         let template = profile.template.as_ref().and_then(|name| described.template.get(name));
         let (vnic, vhba) =
             (adapters::<Vnic>(profile, template, identities), adapters::<Vhba>(profile, template, identities));
-        // None of them may also mean those of the template.
+        // Keep an explicit empty list, because an absent list means "use the template's adapters".
         let none_at_all =
             vnic.is_empty() && vhba.is_empty() && template.is_some_and(|it| it.mode == TemplateMode::Initial);
         profile.vnic = Some(vnic).filter(|it| !it.is_empty() || none_at_all);
         profile.vhba = Some(vhba).filter(|it| !it.is_empty());
     }
     if !identities {
-        // Two clusters that draw from the same ranges give each identity twice.
+        // Two clusters with the same ranges would allocate duplicate identities.
         described.pool.clear();
         described.san.values_mut().for_each(|san| san.mask.clear());
     }

@@ -9,9 +9,8 @@ use serde_json::Value;
 use super::ClusterFile;
 use crate::failure::closest;
 
-/// What every exported file begins with.
-const HEAD: &str =
-    "# The part of a Twinrail cluster that people write: `twinrail apply -f FILE` brings a cluster to it.\n";
+/// The first line of an exported file.
+const HEAD: &str = "# Twinrail cluster configuration. Apply it with `twinrail apply -f FILE`.\n";
 
 pub fn write(file: &ClusterFile) -> String {
     let mut text = HEAD.to_owned();
@@ -25,7 +24,7 @@ pub fn write(file: &ClusterFile) -> String {
 }
 
 pub fn json(entry: &impl Serialize) -> Value {
-    serde_json::to_value(entry).expect("names are text, and nothing else can fail")
+    serde_json::to_value(entry).expect("all map keys are strings")
 }
 
 /// The fields of an entry that are not left out, in their order.
@@ -34,7 +33,7 @@ pub fn fields(entry: &impl Serialize) -> serde_json::map::IntoIter {
 }
 
 fn object(value: Value) -> serde_json::map::IntoIter {
-    let Value::Object(fields) = value else { unreachable!("what has fields is an object") };
+    let Value::Object(fields) = value else { unreachable!("entries serialize to objects") };
     fields.into_iter()
 }
 
@@ -71,12 +70,12 @@ pub fn inline(value: &Value) -> String {
     }
 }
 
-/// `source` is what messages call the file.
+/// `source` is the file's name in error messages.
 pub fn parse(octets: &[u8], source: &str) -> Result<ClusterFile, String> {
     let text = decode(octets).map_err(|problem| format!("{source} {problem}"))?;
     if text.trim().is_empty() {
-        // What `export > FILE` leaves when it fails.
-        return Err(format!("{source} is empty; name a file that `twinrail export` has written"));
+        // A failed `export > FILE` leaves an empty file.
+        return Err(format!("{source} is empty; expected a file in the format of `twinrail export`"));
     }
     toml::from_str(&text).map_err(|error| {
         let meant = meant(error.message()).map(|meant| format!("did you mean `{meant}`?\n")).unwrap_or_default();
@@ -84,7 +83,7 @@ pub fn parse(octets: &[u8], source: &str) -> Result<ClusterFile, String> {
     })
 }
 
-/// The error quotes its line, unless somebody may have typed a secret into that.
+/// Formats a parse error, quoting the line unless it may contain a secret.
 fn without_secrets(error: &toml::de::Error, text: &str) -> String {
     let line = error.span().and_then(|it| text.get(..it.start)).map_or(0, |it| it.matches('\n').count());
     let quoted = text.lines().nth(line).unwrap_or_default().to_lowercase();
@@ -96,13 +95,13 @@ fn without_secrets(error: &toml::de::Error, text: &str) -> String {
     format!("line {}: {}\n", line + 1, without_values.join("…"))
 }
 
-/// Editors save UTF-8 with a byte-order mark or without, and some UTF-16, which has one always.
+/// Decodes UTF-8 with an optional byte order mark, or UTF-16 with a byte order mark.
 fn decode(octets: &[u8]) -> Result<String, String> {
     let wide = |octets: &[u8], read: fn([u8; 2]) -> u16| {
         let units = octets.chunks(2).map(|pair| <[u8; 2]>::try_from(pair).map_or(0xd800, read));
         char::decode_utf16(units)
             .collect::<Result<String, _>>()
-            .map_err(|_| "is damaged UTF-16; save it as UTF-8".to_owned())
+            .map_err(|_| "is not valid UTF-16; save it as UTF-8".to_owned())
     };
     match octets {
         [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes),
@@ -110,14 +109,14 @@ fn decode(octets: &[u8]) -> Result<String, String> {
         [0xef, 0xbb, 0xbf, rest @ ..] | rest => {
             let wrong = |error: std::str::Utf8Error| {
                 let line = rest[..error.valid_up_to()].split(|octet| *octet == b'\n').count();
-                format!("is not text in UTF-8: line {line} has other characters; save it as UTF-8")
+                format!("has invalid UTF-8 on line {line}; save it as UTF-8")
             };
             std::str::from_utf8(rest).map(str::to_owned).map_err(wrong)
         }
     }
 }
 
-/// "unknown field `mac-pool`, expected one of `mac`, `mac_pool`": the one that is most like it.
+/// Suggests the closest name for an error like "unknown field `mac-pool`, expected one of `mac`, `mac_pool`".
 fn meant(message: &str) -> Option<String> {
     let (_, names) = message.split_once("unknown ")?;
     let mut quoted = names.split('`').skip(1).step_by(2).map(str::to_owned);

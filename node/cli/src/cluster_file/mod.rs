@@ -1,4 +1,4 @@
-//! `export` and `apply`: the part of the replicated state that people write, as one file.
+//! `export` and `apply`: the user-defined resources as one TOML file.
 //!
 //! ```text
 //!   export:  present ──describe──▶ ClusterFile ──format──▶ text
@@ -6,7 +6,7 @@
 //!            present ──describe────────────┘
 //! ```
 //!
-//! * The same state gives the same text, octet by octet.
+//! * The same state gives the same text, byte for byte.
 //! * Applying a text twice changes nothing the second time.
 //! * A resource, adapter, uplink or disk that is not in the file stays. A section that is in the file is complete.
 

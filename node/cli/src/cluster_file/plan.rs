@@ -2,10 +2,10 @@
 //! resolves.
 //!
 //! ```text
-//!   LANs, SANs, pools, QoS policies, new templates ─▶ profiles that get given identities ─▶ changed templates ─▶ all other profiles
+//!   LANs, SANs, pools, QoS policies, new templates ─▶ profiles with fixed identities ─▶ changed templates ─▶ the rest
 //! ```
 //!
-//! So identities that are given are taken before any is drawn, except where only a changed template has the adapter.
+//! Fixed identities are thus reserved before any are allocated, unless a template change adds the adapter.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ use super::present::Present;
 use super::profiles::{self, Templates};
 use super::step::{Change, Step, differences};
 
-/// All steps, or all that is wrong. `secrets`: of CHAP users that the cluster does not know, by their SANs.
+/// Returns all steps or all problems. `secrets` has the secrets of new CHAP users, by SAN.
 pub fn plan(
     file: &ClusterFile,
     present: &Present,
@@ -43,7 +43,7 @@ pub fn plan(
     if planner.problems.is_empty() { Ok(planner.steps) } else { Err(planner.problems) }
 }
 
-/// The templates as they are afterwards.
+/// The templates as they will be after the file is applied.
 fn merged_templates(file: &ClusterFile, described: &ClusterFile) -> Templates {
     let mut templates = file.template.clone();
     for (name, before) in &described.template {
@@ -52,7 +52,7 @@ fn merged_templates(file: &ClusterFile, described: &ClusterFile) -> Templates {
     templates
 }
 
-/// What has a name of its own and does not stand in the file stays.
+/// Keeps the named entries that the file does not mention.
 fn keep<K: Clone + Ord, T: Clone>(wanted: &mut BTreeMap<K, T>, before: &BTreeMap<K, T>) {
     for (name, value) in before {
         wanted.entry(name.clone()).or_insert_with(|| value.clone());
@@ -108,7 +108,7 @@ struct Planner<'a> {
     problems: Vec<String>,
 }
 
-/// The call that makes a resource so, whether it is there or not.
+/// Builds a create or update call, depending on whether the resource exists.
 macro_rules! put {
     ($present:expr, $name:expr, $message:expr, $Create:ident, $Update:ident) => {{
         let mut message = $message;
@@ -152,7 +152,7 @@ impl Planner<'_> {
         }
     }
 
-    /// One resource with all that it has.
+    /// Plans the step for one resource.
     fn put<E: Section>(
         &mut self,
         name: &Name,

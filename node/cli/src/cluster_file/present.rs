@@ -1,4 +1,4 @@
-//! The cluster as it is, and as the file would describe it.
+//! Reads the cluster's current resources and converts them to the file's representation.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use super::entries::{Lan, Pool, Profile, Qos, San, Template, each, own};
 use super::{ClusterFile, Failure};
 use crate::session::{Session, list_all};
 
-/// The resources by their own names.
+/// The resources, by short name.
 #[derive(Debug, Default)]
 pub struct Present {
     pub directors: BTreeMap<Name, v1::Director>,
@@ -40,7 +40,7 @@ impl Present {
         })
     }
 
-    /// All that the file can say, of each adapter both its identity and the pool from whose ranges that is.
+    /// Converts all resources. Each adapter has both its identity and the pool that contains it.
     pub fn describe(&self) -> Result<ClusterFile, Failure> {
         let pool = all(&self.pools, Pool::describe)?;
         let profile = all(&self.profiles, |it| Profile::describe(it, &pool))?;

@@ -13,12 +13,13 @@ use super::step::{Change, Difference, Step, differences};
 
 pub type Templates = BTreeMap<Name, Template>;
 
-/// Whether an adapter gets an identity that the file gives.
+/// Whether the file assigns a new fixed identity to any of the profile's adapters.
 pub fn takes_identities(wanted: &Profile, before: Option<&Profile>) -> bool {
     given::<Vnic>(wanted, before).chain(given::<Vhba>(wanted, before)).next().is_some()
 }
 
-/// Whether only the changed template lets it have one: that has the last word on the adapter from then on, or until then.
+/// Whether the template must be updated before the profile, because its mode changes or it gains an adapter whose
+/// identity the file sets.
 pub fn waits_for(wanted: &Profile, before: Option<&Profile>, [old, new]: [&Template; 2]) -> bool {
     let gained = |ruled: fn(&Template, &Name) -> bool, name: &Name| ruled(new, name) && !ruled(old, name);
     let vnic = |it: &Name| gained(|template, name| template.vnic.contains_key(name), it);
@@ -27,7 +28,7 @@ pub fn waits_for(wanted: &Profile, before: Option<&Profile>, [old, new]: [&Templ
     old.mode != new.mode || new.mode == TemplateMode::Updating && gains()
 }
 
-/// The adapters that get one.
+/// The adapters to which the file assigns a new fixed identity.
 fn given<'a, A: Adapter>(wanted: &'a Profile, before: Option<&'a Profile>) -> impl Iterator<Item = &'a Name> {
     let present = before.and_then(|it| A::of_profile(it).as_ref());
     let has = move |name: &Name, adapter: &A| {
@@ -37,7 +38,7 @@ fn given<'a, A: Adapter>(wanted: &'a Profile, before: Option<&'a Profile>) -> im
     new.filter(move |(name, it)| !it.addresses().is_empty() && !has(name, it)).map(|(name, _)| name)
 }
 
-/// The profile's template if that has the last word on its adapters.
+/// The profile's template, if it is an updating template.
 fn updating<'t>(profile: &Profile, templates: &'t Templates) -> Option<&'t Template> {
     let template = profile.template.as_ref().and_then(|name| templates.get(name));
     template.filter(|it| it.mode == TemplateMode::Updating)
@@ -87,11 +88,11 @@ fn part_ruled<A: Adapter>(template: &Template, own: &mut Profile, ruled: &mut Pr
 }
 
 fn says_too_much<A: Adapter>(adapter: &Name, wanted: &A) -> Option<String> {
-    let problem = "is ruled by an updating template, which says everything but its identity; change the template";
+    let problem = "is managed by an updating template, so only its identity can be set here; change the template";
     (wanted.identity() != *wanted).then(|| format!("{}.{adapter} {problem}", A::NOUN))
 }
 
-/// `before`: as the file would say it, and as the API does.
+/// `before` is the existing profile, in the file's representation and as an API message.
 pub fn update(
     name: &Name,
     wanted: &Profile,
@@ -101,7 +102,8 @@ pub fn update(
     let mut problems = Vec::new();
     if wanted.template.is_some() && wanted.template != before.0.template {
         let made = before.0.template.as_ref().map_or("no template".to_owned(), |it| format!("template '{it}'"));
-        problems.push(format!("template: it was made from {made}, and that stays; make another profile"));
+        problems
+            .push(format!("template: cannot be changed (the profile was created with {made}); create a new profile"));
     }
     let template = updating(before.0, templates);
     let mut update = Update { name, wanted, before, template, calls: Vec::new(), differences: Vec::new(), problems };
@@ -117,7 +119,7 @@ struct Update<'a> {
     name: &'a Name,
     wanted: &'a Profile,
     before: (&'a Profile, &'a v1::Profile),
-    /// If it rules adapters.
+    /// The profile's updating template, if any.
     template: Option<&'a Template>,
     calls: Vec<Call>,
     differences: Vec<Difference>,
@@ -155,18 +157,18 @@ impl Update<'_> {
     }
 }
 
-/// An adapter that a template rules keeps the identity that it has.
+/// Rejects an identity change for an adapter managed by an updating template.
 fn gets_another<A: Adapter>(adapter: &Name, wanted: &A, before: Option<&A>) -> Option<String> {
     let has = match before {
         Some(before) if before.in_words_of(wanted).identity() == *wanted => return None,
         Some(before) => format!("has {}", before.addresses().join(" and ")),
         None if *wanted == A::default() => return None,
-        None => "is added by this very file".to_owned(),
+        None => "is being added by this file".to_owned(),
     };
     let (field, addresses) = (format!("{}.{adapter}", A::NOUN), wanted.addresses().join(" and "));
     let way_out = match before {
         Some(_) => "",
-        None => "; take it out of the file: an adapter that was deleted a short while ago gets back what it had",
+        None => "; remove the address from the file (a recently deleted adapter regains its previous address)",
     };
-    Some(format!("{field} {has}, and an updating template rules it: it cannot get {addresses}{way_out}"))
+    Some(format!("cannot assign {addresses} to {field}: it {has} and is managed by an updating template{way_out}"))
 }

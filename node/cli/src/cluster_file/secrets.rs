@@ -5,11 +5,11 @@ use std::path::PathBuf;
 use super::entries::{Chap, San, Secrets};
 use crate::text::read_secret;
 
-/// Takes the names of the files out of the SAN, so that it can be compared with what the cluster has.
+/// Reads the secrets and removes their paths from `san`, so that it can be compared with the cluster's SAN.
 pub fn take_secrets(san: &mut San, before: Option<&San>) -> Result<Secrets, String> {
     let mut secrets = Secrets::default();
     match (&san.chap_user, san.chap_secret_file.take()) {
-        (None, Some(_)) => return Err("chap_secret_file: name the user too, as chap_user".to_owned()),
+        (None, Some(_)) => return Err("chap_secret_file: chap_user must also be set".to_owned()),
         (None, None) => {}
         (Some(user), file) => {
             secrets.common = secret("chap_", user, file, before.and_then(|it| it.chap_user.as_ref()))?;
@@ -26,13 +26,11 @@ pub fn take_secrets(san: &mut San, before: Option<&San>) -> Result<Secrets, Stri
     Ok(secrets)
 }
 
-/// Empty if the cluster knows it. `at`: what its keys begin with.
+/// Returns an empty string if the cluster already has the secret. `at` is the key prefix for error messages.
 fn secret(at: &str, user: &String, file: Option<PathBuf>, known: Option<&String>) -> Result<String, String> {
     match file {
         _ if known == Some(user) => Ok(String::new()),
-        None => {
-            Err(format!("{at}user: the cluster does not know the secret of {user:?}; name its file as {at}secret_file"))
-        }
+        None => Err(format!("{at}user: the cluster does not know the secret of {user:?}; set {at}secret_file")),
         Some(file) => {
             read_secret(&file).map_err(|error| format!("{at}secret_file: cannot read {}: {error}", file.display()))
         }
@@ -62,6 +60,6 @@ mod tests {
             assert!(read(&anna, "").unwrap_err().contains("does not know the secret of \"anna\""));
             assert!(read(&bert, &anna).unwrap_err().contains("the secret of \"bert\""));
         }
-        assert!(read("chap_secret_file = FILE", "").unwrap_err().contains("name the user too"));
+        assert!(read("chap_secret_file = FILE", "").unwrap_err().contains("chap_user must also be set"));
     }
 }

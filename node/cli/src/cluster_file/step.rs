@@ -14,7 +14,7 @@ pub enum Change {
     Unchanged,
 }
 
-/// A field of what is there already, in the words of the file.
+/// A changed field of an existing resource, in the file's notation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Difference {
     pub field: String,

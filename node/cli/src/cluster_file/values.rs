@@ -1,4 +1,4 @@
-//! Single values of the file, written as the options of the command line take them.
+//! Scalar values of the file, in the same syntax as the command-line options.
 
 use std::fmt::{self, Display};
 use std::str::FromStr;
@@ -11,7 +11,7 @@ use twinrail_proto::grpc::convert::DEFAULT_QUARANTINE_SECONDS;
 use crate::spec::range;
 use crate::text::parse_octets;
 
-/// What is text in the file: read by `FromStr`, so that the file's line stands beside what was wrong with it.
+/// Deserializes string values with `FromStr`, so that errors include the line number.
 macro_rules! text_value {
     ($($name:ident $(<$parameter:ident>)?),*) => {$(
         impl$(<$parameter: FromStr<Err: Display>>)? TryFrom<String> for $name$(<$parameter>)? {
@@ -30,7 +30,7 @@ macro_rules! text_value {
 
 text_value!(Range<I>, Mask, Size, Quarantine);
 
-/// Both ends belong to it: `02:00:5e:00:00:00-02:00:5e:00:ff:ff`.
+/// An inclusive range: `02:00:5e:00:00:00-02:00:5e:00:ff:ff`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
 #[display("{_0}-{_1}")]
 #[serde(try_from = "String", into = "String")]
@@ -46,7 +46,7 @@ impl<I: FromStr<Err: Display>> FromStr for Range<I> {
     }
 }
 
-/// A WWPN that is shown a disk: `50:01:43:80:00:00:00:01,lun=0,disk=root`.
+/// Maps a disk to a WWPN and LUN: `50:01:43:80:00:00:00:01,lun=0,disk=root`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, derive_more::Display)]
 #[display("{wwpn},lun={lun},disk={disk}")]
 #[serde(try_from = "String", into = "String")]
@@ -66,7 +66,7 @@ impl FromStr for Mask {
     }
 }
 
-/// Octets, in the largest unit that leaves no remainder: `10GiB`.
+/// A size in bytes, written in the largest unit that divides it: `10GiB`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Size(pub u64);
@@ -87,7 +87,7 @@ impl Display for Size {
     }
 }
 
-/// Octets of a block; 0 stands for the usual ones, as in the API.
+/// A block size in bytes. As in the API, 0 means the default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "u32")]
 pub struct Block(pub u32);
@@ -104,7 +104,7 @@ impl Default for Block {
     }
 }
 
-/// How long a released identity rests: `10m`.
+/// Time before a released identity can be allocated again: `10m`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
 #[display("{}", humantime::format_duration(*_0))]
 #[serde(try_from = "String", into = "String")]
@@ -119,7 +119,9 @@ impl Default for Quarantine {
 impl FromStr for Quarantine {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
-        humantime::parse_duration(text).map(Self).map_err(|error| format!("{text:?} is not a time, as 10m: {error}"))
+        humantime::parse_duration(text)
+            .map(Self)
+            .map_err(|error| format!("{text:?} is not a duration such as 10m: {error}"))
     }
 }
 
@@ -140,7 +142,7 @@ pub mod fence {
         match String::deserialize(deserializer)?.as_str() {
             "lun-reset" => Ok(SanFence::LunReset),
             "login" => Ok(SanFence::Login),
-            other => Err(D::Error::custom(format!("{other:?} is not a fence; write \"lun-reset\" or \"login\""))),
+            other => Err(D::Error::custom(format!("{other:?} is not a fence method; use \"lun-reset\" or \"login\""))),
         }
     }
 }

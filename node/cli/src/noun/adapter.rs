@@ -13,72 +13,85 @@ use crate::failure::Failure;
 use crate::session::{Session, act, change, list_all, send, submit};
 use crate::text::{NOTHING, full, word};
 
-/// The verbs of both kinds; `C` is what an adapter is made of.
+/// The subcommands of `vnic` and `vhba`. `C` has the adapter's settings.
 #[derive(Subcommand, Debug)]
-pub enum AdapterCommand<C: Args> {
-    /// Lists those of one profile, or all.
+pub enum AdapterCommand<C: AdapterOptions> {
+    #[command(about = format!("List {}s", C::NOUN))]
     List {
-        /// Only those of this profile.
+        /// List only the adapters of this profile.
         #[arg(long)]
         profile: Option<String>,
     },
-    /// Shows one.
+    #[command(about = format!("Show a {}'s settings and status", C::NOUN))]
     Show {
+        /// Profile and adapter name.
         #[arg(value_name = "PROFILE/ADAPTER")]
         name: String,
     },
-    /// Adds one to a profile.
+    #[command(about = format!("Add a {} to a profile", C::NOUN))]
     Create(Edit<C>),
-    /// Changes what is named.
+    #[command(about = format!("Change the given settings of a {}", C::NOUN))]
     Update(Edit<C>),
-    /// Deletes one; its identity is quarantined. At a terminal it asks first if the profile is on a server.
+    #[command(about = format!("Delete a {} and quarantine its identity", C::NOUN))]
     Delete {
+        /// Profile and adapter name.
         #[arg(value_name = "PROFILE/ADAPTER")]
         name: String,
         #[command(flatten)]
         precondition: Precondition,
     },
-    /// Gives one another name: web-1/eth0 eth5. Its device on the server keeps the old one until the profile was undeployed and is deployed, or moves.
+    #[command(about = format!("Rename a {}", C::NOUN))]
     Rename {
+        /// Profile and current adapter name.
         #[arg(value_name = "PROFILE/ADAPTER")]
         name: String,
+        /// New adapter name, without the profile. The device on the server keeps its old name until the profile is
+        /// moved, or undeployed and deployed again.
         new_name: String,
         #[command(flatten)]
         precondition: Precondition,
     },
-    /// Moves one to another director.
+    #[command(about = format!("Move a {} to another director", C::NOUN))]
     Move {
+        /// Profile and adapter name.
         #[arg(value_name = "PROFILE/ADAPTER")]
         name: String,
-        /// The director that shall carry it.
+        /// Director that becomes the adapter's home.
         #[arg(long, value_name = "DIRECTOR")]
         to: String,
         #[command(flatten)]
         precondition: Precondition,
-        /// Come back when it is carried there.
+        /// Wait until the new home serves the adapter.
         #[arg(long)]
         wait: bool,
     },
 }
 
+/// The settings of a vNIC or vHBA as command-line options.
+pub trait AdapterOptions: Args {
+    /// The adapter type's name in help texts.
+    const NOUN: &str;
+}
+
 /// The arguments of `create` and `update`.
 #[derive(Args, Debug)]
 pub struct Edit<C: Args> {
+    /// Profile and adapter name.
     #[arg(value_name = "PROFILE/ADAPTER")]
     name: String,
     #[command(flatten)]
     content: C,
     #[command(flatten)]
     precondition: Precondition,
-    /// Come back when it is on the server and carried.
+    /// Wait until the adapter is ready on its server.
     #[arg(long)]
     wait: bool,
 }
 
-/// Directors change a profile too: its adapters get homes. An update that comes in between is made again so many times.
+/// Number of retries after an etag conflict. Directors also change a profile's etag, when they assign homes.
 const ATTEMPTS: u32 = 5;
 
-/// `web-1/eth0`, or the whole resource name, into the profile's resource name and the adapter's own name.
+/// Splits `web-1/eth0`, or a full resource name, into the profile's resource name and the adapter's name.
 pub fn split(name: &str, collection: &str) -> Result<(String, String), Failure> {
     match name.split('/').collect::<Vec<_>>()[..] {
         [profile, adapter] if !profile.is_empty() && !adapter.is_empty() => {
@@ -87,7 +100,9 @@ pub fn split(name: &str, collection: &str) -> Result<(String, String), Failure> 
         ["profiles", profile, found, adapter] if found == collection => {
             Ok((full(ResourceKind::Profile, profile), adapter.to_owned()))
         }
-        _ => Err(Failure::Usage(format!("{name:?} names no adapter; write PROFILE/ADAPTER, as web-1/eth0"))),
+        _ => {
+            Err(Failure::Usage(format!("invalid adapter name {name:?}; expected PROFILE/ADAPTER, such as web-1/eth0")))
+        }
     }
 }
 
@@ -99,13 +114,13 @@ macro_rules! adapter_command {
     ) => {
         pub(crate) async fn $run<C>(command: AdapterCommand<C>, session: &Session) -> Result<(), Failure>
         where
-            C: Args + Clone + Content<Message = v1::$Message>,
+            C: AdapterOptions + Clone + Content<Message = v1::$Message>,
         {
             let mut client = session.$many();
             let collection = stringify!($many);
             let resource =
                 |name: &str| split(name, collection).map(|(parent, own)| format!("{parent}/{collection}/{own}"));
-            // The adapter when its change is in force, or as far as that is; where it is on no server, as it was `made`.
+            // Follows the change and reads the adapter again. Returns `made` if the profile is not deployed.
             let followed = async |name: &str, made: Option<v1::$Message>, wait| {
                 let (parent, name) = (split(name, collection)?.0, resource(name)?);
                 if !follow(session, &parent, &name, wait).await? {
@@ -190,7 +205,7 @@ pub fn epoch(home: Option<&v1::Home>) -> String {
     home.map_or_else(|| NOTHING.to_owned(), |home| home.epoch.to_string())
 }
 
-/// `up`, `pending`, `failed: the name is taken`, `up as eth0` where it was renamed; nothing where the adapter is on no server.
+/// Formats the device state: `up`, `pending`, `failed: REASON`, `up as eth0` after a rename, or `-` if not deployed.
 pub fn device(device: Option<&v1::Device>) -> String {
     let Some(known) = device.filter(|it| it.state() != v1::DeviceState::Unspecified) else { return NOTHING.to_owned() };
     let state = word(known.state().as_str_name(), "DEVICE_STATE_");

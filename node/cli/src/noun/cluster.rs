@@ -1,4 +1,4 @@
-//! `cluster`: the cluster as a whole.
+//! `cluster`: status, timing, audit log, and the arguments of backup and recovery.
 
 use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
@@ -16,90 +16,107 @@ use crate::output::{Readable, table};
 use crate::session::{Session, act, list_all, send};
 use crate::text::{NOTHING, carrier, millis, or_nothing, rough, short, span, time, word, yes};
 
-/// Ports that do not work are named in a row up to this number; `director show` has them all.
+/// Maximum number of failed uplinks in a table row. `director show` lists them all.
 const MOST_NAMED: usize = 5;
-/// A director's disk that is fuller, in per cent, is told.
+/// Disk usage, in percent, at which `cluster show` warns.
 const NEARLY_FULL: u32 = 90;
 
 #[derive(Subcommand, Debug)]
 pub enum ClusterCommand {
-    /// Shows who leads, who lives and who carries what, as the asked director sees it.
+    /// Show the cluster's leader, directors and health.
+    ///
+    /// The output is the view of the director that responds. Conditions that need attention appear in capitals.
     Show {
-        /// Also show a digest of the state, to compare directors.
+        /// Also show a hash of the replicated state, for comparing directors.
         #[arg(long)]
         state_hash: bool,
     },
-    /// Changes how fast the cluster notices and forgives. Everybody follows at once; traffic goes on.
+    /// Change the failure-detection and lease timeouts.
+    ///
+    /// All machines adopt the new values without interrupting traffic. Omitted settings are unchanged.
     Update(Timing),
-    /// Spreads the adapters evenly over the directors again.
+    /// Redistribute adapters evenly across the active directors.
     Rebalance,
-    /// Lists what was changed, by whom and when, newest first.
+    /// Show the audit log, newest entry first.
     Audit {
-        /// At most this many, up to 1000.
+        /// Maximum number of entries, 1 to 1000.
         #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(i32).range(1..=1000))]
         limit: i32,
-        /// Only resources whose names start so: profiles/web-
-        #[arg(long, value_name = "PREFIX", default_value = "")]
+        /// Show only resources whose full name has this prefix, such as profiles/web-.
+        #[arg(long, value_name = "PREFIX", default_value = "", hide_default_value = true)]
         resource: String,
     },
-    /// Makes a cluster of the one store that is left, where most directors have lost theirs. On that director, while it is stopped.
+    /// Recover from quorum loss using this director's data.
+    ///
+    /// Use this when a majority of directors have lost their stores. Stop the surviving director and run the command on
+    /// its machine. Read docs/how-to/recovery.md first.
     Recover {
-        /// The director's configuration.
+        /// Configuration file of the local director.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
-        /// Do not ask.
+        /// Skip the confirmation prompt.
         #[arg(long)]
         yes: bool,
     },
-    /// Writes the whole state, with the secrets of the SANs, into a file. On a director that runs.
+    /// Back up the cluster state to a file.
+    ///
+    /// Run this on the machine of a running director. The backup contains the SANs' CHAP secrets. In a secure cluster
+    /// the command also writes the certificate authority (CA) to a second file, encrypted with a passphrase.
     Backup {
+        /// Backup file to write, or - for standard output.
         file: PathBuf,
-        /// The director's configuration.
+        /// Configuration file of the local director.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
         #[command(flatten)]
         ca: CaFile,
     },
-    /// Makes a cluster of a backup, where all directors have lost their stores. On one of them, while it is stopped.
+    /// Restore the cluster from a backup.
+    ///
+    /// Use this when all directors have lost their stores. Run the command on one director's machine while that
+    /// director is stopped. Read docs/how-to/recovery.md first.
     Restore {
+        /// Backup file to read, or - for standard input.
         file: PathBuf,
-        /// The director's configuration.
+        /// Configuration file of the local director.
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
         #[command(flatten)]
         ca: CaFile,
-        /// Do not ask.
+        /// Skip the confirmation prompt.
         #[arg(long)]
         yes: bool,
     },
-    /// Lists the paths between the asked director and other machines.
+    /// List the rail paths from the responding director to other machines.
     Paths {
-        /// Only those to this machine: s1, servers/s1, directors/d2
-        #[arg(long, default_value = "")]
+        /// List only paths to this machine, such as s1, servers/s1 or directors/d2.
+        #[arg(long, default_value = "", hide_default_value = true)]
         peer: String,
     },
 }
 
-/// What is not given stays.
+/// The options of `cluster update`.
 #[derive(Args, Debug)]
 #[group(required = true, multiple = true)]
 pub struct Timing {
-    /// A hello goes out on every path this often: 10ms
+    /// Interval between hellos (heartbeats) on each path, 1ms to 1s.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     hello_interval: Option<Duration>,
-    /// A path is down after so many hellos that did not come.
+    /// Number of missed hellos after which a path is down, 2 to 100.
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(2..=100))]
     missed_hellos: Option<u32>,
-    /// A director is lost when both its paths have been down for so long: 80ms
+    /// Time without contact on both rails after which a director is considered lost. Must be at least --hello-interval
+    /// times --missed-hellos.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     director_lost_after: Option<Duration>,
-    /// A director that is cut off from the others stops after this; so long a profile waits that leaves it: 1500ms
+    /// Time for which a director keeps serving adapters without contact with a quorum. A profile move may have to wait
+    /// this long for an unreachable director. Must be between ten times --director-lost-after and 60s.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     lease: Option<Duration>,
 }
 
 impl Timing {
-    /// The cluster with what was given, and the mask of it.
+    /// Builds the update message and its field mask.
     fn read(self) -> Result<(v1::Cluster, FieldMask), Failure> {
         let Self { hello_interval, missed_hellos, director_lost_after, lease } = self;
         let given = [
@@ -110,7 +127,7 @@ impl Timing {
         ];
         let paths = given.into_iter().filter(|(_, given)| *given).map(|(path, _)| path.to_owned()).collect();
         let time = |it: Option<Duration>| it.map(prost_types::Duration::try_from).transpose();
-        let too_long = |_| Failure::Usage("a time is too long".to_owned());
+        let too_long = |_| Failure::Usage("a duration is out of range; the maximum is 60s".to_owned());
         let timing = v1::Timing {
             hello_interval: time(hello_interval).map_err(too_long)?,
             missed_hellos: missed_hellos.unwrap_or_default(),
@@ -139,8 +156,7 @@ impl ClusterCommand {
                 let response = send!(session, cluster.rebalance(RebalanceRequest {}));
                 let moved = moved(&before, &homes(session).await?);
                 moved.iter().for_each(|line| eprintln!("{line}"));
-                let done =
-                    if moved.is_empty() && !session.dry_run() { "homes were even already" } else { "rebalanced" };
+                let done = if moved.is_empty() && !session.dry_run() { "already balanced" } else { "rebalanced" };
                 session.print_done(&response, response.outcome.as_ref(), done);
             }
             Self::Audit { limit, resource } => {
@@ -153,7 +169,7 @@ impl ClusterCommand {
                 session.print_list(&client.list_audit_entries(session.ask(request)).await?.into_inner().entries);
             }
             Self::Backup { .. } | Self::Restore { .. } | Self::Recover { .. } => {
-                unreachable!("a director's own machine does it")
+                unreachable!("the binary handles backup and recovery itself")
             }
             Self::Paths { peer } => {
                 // A name alone may be a server's or a director's.
@@ -179,7 +195,7 @@ fn rail(path: &v1::Path) -> String {
     word(path.rail().as_str_name(), "RAIL_").to_uppercase()
 }
 
-/// Those that work in one word, since there may be many; the others by name.
+/// Returns `up` if all uplinks work, and otherwise lists the failed ones.
 fn uplinks(director: &v1::DirectorStatus) -> String {
     let uplinks = || director.uplinks.iter().chain(&director.san_uplinks);
     let troubled = uplinks().filter(|it| it.state() != v1::UplinkState::Up);
@@ -194,7 +210,7 @@ fn uplinks(director: &v1::DirectorStatus) -> String {
     }
 }
 
-/// One that does not work is in capitals: it is what one looks for.
+/// Failure states are in capitals so that they stand out.
 pub fn uplink_state(uplink: &v1::Uplink) -> String {
     match uplink.state() {
         v1::UplinkState::Unspecified => "unknown".to_owned(),
@@ -207,7 +223,7 @@ fn network_of(uplink: &v1::Uplink) -> String {
     short(if uplink.lan.is_empty() { &uplink.san } else { &uplink.lan })
 }
 
-/// A director's ports, one a line; None: it has no ports.
+/// One row per uplink, or `None` if the director has no uplinks.
 pub fn uplink_table(director: &v1::DirectorStatus) -> Option<Table> {
     let uplinks = director.uplinks.iter().chain(&director.san_uplinks);
     let rows: Vec<Vec<String>> = uplinks.map(|it| vec![network_of(it), it.port.clone(), uplink_state(it)]).collect();
@@ -216,9 +232,9 @@ pub fn uplink_table(director: &v1::DirectorStatus) -> Option<Table> {
 
 fn losses(tolerated: u32, led: bool, own: &str) -> String {
     match tolerated {
-        0 if led => "NONE: a majority is just there".to_owned(),
+        0 if led => "NONE: one more director failure would lose the quorum".to_owned(),
         0 => {
-            format!("NONE: {own} reaches no majority, and can change nothing; ask another director how the cluster is")
+            format!("NONE: {own} cannot reach a quorum and cannot make changes; check the status on another director")
         }
         1 => "1 director".to_owned(),
         more => format!("{more} directors"),
@@ -232,7 +248,7 @@ fn timing(it: &v1::Timing) -> String {
     format!("hello every {hello}, {} missed; director lost after {lost}; lease {lease}", it.missed_hellos)
 }
 
-/// One that does not count is in capitals: whoever believes in it stops the cluster with the next director.
+/// A vote that does not count is in capitals: an operator who relies on it could stop one director too many.
 fn votes(director: &v1::DirectorStatus) -> String {
     match director.vote() {
         v1::Vote::Refused => "REFUSED".to_owned(),
@@ -242,7 +258,7 @@ fn votes(director: &v1::DirectorStatus) -> String {
     }
 }
 
-/// One line for each carrier, with the directors that have it.
+/// One line per datapath, with the directors that use it.
 fn carriers(directors: &[v1::DirectorStatus]) -> impl Iterator<Item = String> {
     let mut carriers: std::collections::BTreeMap<String, Vec<String>> = Default::default();
     for director in directors {
@@ -251,17 +267,17 @@ fn carriers(directors: &[v1::DirectorStatus]) -> impl Iterator<Item = String> {
     carriers.into_iter().map(|(carrier, directors)| format!("{}: {carrier}", directors.join(", ")))
 }
 
-/// One line for each kind, with the directors that are so. Capitals where nobody has said that it is wanted.
+/// One line per security mode, with its directors. Insecure modes are in capitals unless explicitly configured.
 fn security(directors: &[v1::DirectorStatus]) -> impl Iterator<Item = (&'static str, String)> {
     let kinds = [
         (v1::Security::Secure, "security", "secure"),
-        (v1::Security::OpenOnPurpose, "security", "open on purpose"),
+        (v1::Security::OpenOnPurpose, "security", "disabled (`insecure = true`)"),
         (
             v1::Security::AcceptsOpen,
             "INSECURE",
-            "`accept_open` still lets everybody in; take it out when all machines have joined",
+            "`accept_open` still allows unauthenticated access; remove it when all machines have joined",
         ),
-        (v1::Security::Open, "INSECURE", "open to everybody who reaches a port; see node/docs/security.md"),
+        (v1::Security::Open, "INSECURE", "authentication is not configured; see docs/how-to/security.md"),
     ];
     kinds.into_iter().filter_map(|(kind, label, words)| {
         let names: Vec<String> =
@@ -296,7 +312,7 @@ impl Readable for v1::Cluster {
     fn facts(&self, _now: SystemTime) -> Vec<(&'static str, String)> {
         let last = match self.adapters_without_successor {
             0 => String::new(),
-            last => format!(", {last} that only their home can carry"),
+            last => format!(", {last} without a failover target"),
         };
         let adapters = format!("{} bound, {} without a home{last}", self.bound_adapters, self.adapters_without_home);
         let mut facts = vec![
@@ -308,7 +324,7 @@ impl Readable for v1::Cluster {
             ("timing", self.timing.as_ref().map_or_else(|| NOTHING.to_owned(), timing)),
             ("seen from", short(&self.answered_by)),
         ];
-        // A director that belongs to none knows nothing of the others.
+        // A director that is not a cluster member knows nothing about the quorum.
         let lost = match self.waits_for.as_str() {
             "" => ("may be lost", losses(self.losses_tolerated, !self.leader.is_empty(), &short(&self.answered_by))),
             waits_for => ("WAITS", format!("{} belongs to no cluster: {waits_for}", short(&self.answered_by))),
@@ -332,8 +348,7 @@ impl Readable for v1::Cluster {
         }));
         let still = self.directors.iter().filter(|it| it.stands_still && it.vote_problem.is_empty());
         facts.extend(still.map(|it| {
-            let why =
-                "is heard, but has no lease: do TCP connections pass between it and the leader, in both directions?";
+            let why = "sends hellos but has no lease; check TCP connectivity to and from the leader";
             ("LEASE", format!("{} {why}", short(&it.director)))
         }));
         let own = self.directors.iter().find(|it| it.director == self.answered_by);
@@ -341,7 +356,10 @@ impl Readable for v1::Cluster {
             let director = short(&self.answered_by);
             facts.push((
                 "LEASE",
-                format!("{director} has no lease and carries nothing; if that lasts, no majority answers it"),
+                format!(
+                    "{director} has no lease and serves no adapters; if this persists, check its \
+                    connections to the other directors"
+                ),
             ));
         }
         if !self.state_hash.is_empty() {

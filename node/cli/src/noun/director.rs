@@ -1,4 +1,4 @@
-//! `director`: the gateways. (`twinrail director --config …` runs one; these are its client verbs.)
+//! The client subcommands of `director`.
 
 use std::time::SystemTime;
 
@@ -20,23 +20,32 @@ use crate::{Format, Precondition};
 pub enum DirectorCommand {
     #[command(flatten)]
     Standard(Verb<v1::Director>),
-    /// Moves everything away from one, the leadership too, and gives it nothing until resume. Waits until it is empty.
+    /// Move all adapters and the leadership off a director for maintenance.
+    ///
+    /// The command waits until the director is empty. The director receives no adapters until you resume it.
     Drain {
+        /// Name of the director.
         name: String,
-        /// Come back as soon as the wish is recorded.
+        /// Return as soon as the request is committed.
         #[arg(long)]
         no_wait: bool,
         #[command(flatten)]
         precondition: Precondition,
     },
-    /// Ends a drain.
+    /// Return a drained director to service.
+    ///
+    /// Adapters do not move back automatically; use `twinrail cluster rebalance`.
     Resume {
+        /// Name of the director.
         name: String,
         #[command(flatten)]
         precondition: Precondition,
     },
-    /// Makes another director the leader; without a name the cluster chooses.
-    TransferLeadership { name: Option<String> },
+    /// Transfer the Raft leadership to another director.
+    TransferLeadership {
+        /// Name of the new leader [default: chosen by the cluster]
+        name: Option<String>,
+    },
 }
 
 impl Noun for v1::Director {
@@ -44,12 +53,18 @@ impl Noun for v1::Director {
     type Update = Change<DirectorContent>;
     const CREATE: Spelling = Spelling { verb: "add", done: "added" };
     const DELETE: Spelling = Spelling { verb: "remove", done: "removed" };
-    const ABOUT_CREATE: &str =
-        "Makes a new director known, before it is started with `join = true`. It votes when it has caught up";
-    const ABOUT_RENAME: &str = "Gives one that carries nothing another name. Its process starts anew by itself";
-    const ABOUT_DELETE: &str = "Removes one that carries nothing from the cluster";
+    const NOUN: &str = "director";
+    const ABOUT_LIST: &str = "List directors";
+    const ABOUT_CREATE: &str = "Add a director to the cluster\n\n\
+        Run this before you start the new director with `join = true`. It becomes a voter once it has caught up with \
+        the leader.";
+    const ABOUT_UPDATE: &str = "Change a director's role or addresses";
+    const ABOUT_RENAME: &str = "Rename a director\n\n\
+        Drain the director first. Its process restarts automatically.";
+    const ABOUT_DELETE: &str = "Remove a director from the cluster\n\n\
+        Drain the director first.";
 
-    /// The state of its LAN ports is not part of the replicated director; programs find it in `cluster show`.
+    /// Uplink states are not part of the director resource. In JSON, they are available from `cluster show`.
     async fn after_show(&self, session: &Session) -> Result<(), Failure> {
         if session.format() == Format::Table {
             let request = session.ask(v1::GetClusterRequest::default());
@@ -65,7 +80,7 @@ impl Noun for v1::Director {
 
 #[derive(Args, Debug)]
 pub struct NewDirector {
-    /// Its number, as in its configuration; never given again.
+    /// Numeric ID, as in the director's configuration file. IDs cannot be reused.
     #[arg(long)]
     id: u64,
     #[command(flatten)]
@@ -82,27 +97,27 @@ impl Create<v1::Director> for NewDirector {
 
 #[derive(Args, Debug)]
 pub struct DirectorContent {
-    /// What it is for [default of a new director: active]
+    /// Role of the director [default for a new director: active]
     #[arg(long)]
     role: Option<Role>,
-    /// Its address on rail A.
+    /// IP address on rail A.
     #[arg(long, value_name = "IP")]
     rail_a: Option<String>,
-    /// Its address on rail B.
+    /// IP address on rail B.
     #[arg(long, value_name = "IP")]
     rail_b: Option<String>,
-    /// Where clients reach its API.
+    /// Address at which clients reach the director's API.
     #[arg(long, value_name = "HOST:PORT")]
     api: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Role {
-    /// Carries adapters.
+    /// Serves adapters.
     Active,
-    /// Takes adapters only on failover.
+    /// Serves adapters only after a failover.
     Spare,
-    /// Votes, carries nothing.
+    /// Votes but serves no adapters.
     Witness,
 }
 

@@ -1,10 +1,7 @@
-//! `director drain`: waits until the director is empty, because the API responds as soon as the request is recorded.
+//! Waits for a drain to finish, because the API responds as soon as the request is committed.
 //!
-//! ```text
-//!   what it carries ──▶ drain ──▶ look until it carries nothing and does not lead ──▶ what went where
-//!                                     │ the time is over
-//!                                     └──▶ what is still there, and whether somebody could take it
-//! ```
+//! The client polls until the director has no adapters and is not the leader, then reports the moves. On timeout it
+//! lists the remaining adapters and whether another director could serve them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -16,14 +13,14 @@ use crate::failure::Failure;
 use crate::session::{Session, list_all};
 use crate::text::short;
 
-/// Between two looks: a drain takes some tens of milliseconds, and who looks often slows it down.
+/// Polling interval. A drain takes tens of milliseconds, and frequent polling slows it down.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
 const ALL_PROFILES: &str = "profiles/-";
 
-/// The home of every adapter that has one; both by resource name.
+/// Maps adapters to their homes, both by resource name.
 pub type Homes = BTreeMap<String, String>;
 
-/// How it was before the drain.
+/// The state before the drain.
 pub struct Before {
     pub homes: Homes,
     led: bool,
@@ -48,17 +45,17 @@ pub(crate) async fn homes(session: &Session) -> Result<Homes, Failure> {
     Ok(homes.filter(|(_, home)| !home.is_empty()).collect())
 }
 
-/// Waits until the drained director is empty, no longer than a call may take, and tells each step as it is seen.
+/// Waits until the director is empty or the timeout expires, and reports progress.
 pub(crate) async fn until_empty(session: &Session, director: &str, before: Before) -> Result<(), Failure> {
     let end = Instant::now() + session.timeout();
     let Before { homes: mut had, mut led } = before;
     had.retain(|_, home| home == director);
     loop {
         let (count, leader) = look(session, director).await?;
-        // While nobody leads it may be elected again.
+        // While there is no leader, this director may be elected again.
         let leads = leader.is_empty() || leader == director;
         if led && !leads {
-            eprintln!("{} leads", short(&leader));
+            eprintln!("{} is now the leader", short(&leader));
             led = false;
         }
         let over = Instant::now() >= end;
@@ -77,7 +74,7 @@ pub(crate) async fn until_empty(session: &Session, director: &str, before: Befor
     }
 }
 
-/// How many adapters it has, and who leads.
+/// Returns the director's adapter count and the current leader.
 async fn look(session: &Session, director: &str) -> Result<(u32, String), Failure> {
     let request = session.ask(v1::GetClusterRequest { with_state_hash: false });
     let cluster = session.cluster().get_cluster(request).await?.into_inner();
@@ -92,19 +89,19 @@ pub fn moved(before: &Homes, now: &Homes) -> Vec<String> {
     moved.map(|(name, had, home)| format!("{}: {} > {}", short(name), short(had), short(home))).collect()
 }
 
-/// A server's kernel goes on without its agent, by the home that it had then. That may be long before the drain.
+/// Warns about servers whose agent is down: their kernel datapath keeps using the last home that the agent knew.
 fn without_agent(director: &str, vnics: &[v1::Vnic]) -> Option<String> {
     let is_unheard = |it: &v1::Device| it.state() == v1::DeviceState::Pending && it.carrier.is_none();
     let unheard = vnics.iter().filter(|it| it.device.as_ref().is_some_and(is_unheard));
     let names: Vec<String> = unheard.map(|it| short(&it.name)).collect();
     let (names, director) = ((!names.is_empty()).then(|| names.join(", "))?, short(director));
     Some(format!(
-        "warning: no agent is heard for {names}. A server that runs without its agent keeps the director that it had: start the \
-         agent before you stop {director}"
+        "warning: no agent is connected for {names}. A server cannot follow a drain without its agent; start \
+         the agent before you stop {director}"
     ))
 }
 
-/// Which of these another director could take now, by the leader's own plan.
+/// Finds the adapters in `left` that another director could serve now, using a dry run.
 async fn could_go(session: &Session, director: &str, left: &BTreeSet<String>) -> Result<BTreeSet<String>, Failure> {
     if left.is_empty() {
         return Ok(BTreeSet::new());
@@ -119,13 +116,13 @@ fn would_move(effects: &[v1::Effect]) -> impl Iterator<Item = &str> {
     effects.iter().filter(|it| it.field == "home").map(|it| it.resource.as_str())
 }
 
-/// What a dry run does not tell by its effects: what would stay.
+/// Lists the adapters that a drain would not move, which a dry run's effects omit.
 pub fn would_stay(director: &str, homes: &Homes, effects: &[v1::Effect]) -> Option<String> {
     let moves: BTreeSet<&str> = would_move(effects).collect();
     let stays = homes.iter().filter(|(name, home)| *home == director && !moves.contains(name.as_str()));
     let stays: Vec<String> = stays.map(|(name, _)| short(name)).collect();
     (!stays.is_empty())
-        .then(|| format!("would stay on {}: {}: no other director can carry it now", short(director), stays.join(", ")))
+        .then(|| format!("would stay on {}: {}: no other director is available", short(director), stays.join(", ")))
 }
 
 fn not_empty(
@@ -139,18 +136,18 @@ fn not_empty(
     let stuck = names(&mut left.difference(could_go));
     let late = names(&mut left.intersection(could_go));
     let mut lines = vec![format!(
-        "the change is committed, but after {} {} is not empty",
+        "the change is committed, but after {} director {} is not fully drained",
         humantime::format_duration(time),
         short(director)
     )];
     if !stuck.is_empty() {
-        lines.push(format!("  no other director can carry {stuck}"));
+        lines.push(format!("  no other director can serve {stuck}"));
     }
     if !late.is_empty() {
         lines.push(format!("  not moved yet: {late}"));
     }
     if leads {
-        lines.push("  it still leads: no other director has taken the leadership".to_owned());
+        lines.push("  it is still the leader: no other director has taken over".to_owned());
     }
     lines.join("\n")
 }
@@ -184,7 +181,7 @@ mod tests {
             |name: &str, field: &str| v1::Effect { resource: vnic(name), field: field.into(), ..Default::default() };
         let effects = [effect("eth0", "home"), effect("eth1", "successors")];
         let said = would_stay(D1, &homes, &effects).unwrap();
-        assert_eq!(said, "would stay on d1: web-1/eth1: no other director can carry it now");
+        assert_eq!(said, "would stay on d1: web-1/eth1: no other director is available");
         assert_eq!(would_stay(D1, &homes, &[effect("eth0", "home"), effect("eth1", "home")]), None);
     }
 

@@ -1,4 +1,4 @@
-//! `event watch`: changes as they happen, also across lost connections.
+//! `event watch`: streams changes and resumes after a lost connection.
 
 use std::time::Duration;
 
@@ -15,19 +15,21 @@ use crate::output::say;
 use crate::session::Session;
 use crate::text::word;
 
-/// Between a lost connection and the next try.
+/// Delay before reconnecting.
 const RECONNECT_AFTER: Duration = Duration::from_millis(500);
-/// Of a director that goes on without hearing of changes.
+/// Reported when a director is running but no longer receives changes.
 const CUT_OFF: &str = "the director is cut off from the others";
 
 #[derive(Subcommand, Debug)]
 pub enum EventCommand {
-    /// Prints changes until interrupted. When the connection is lost, goes on with the next director, without a gap.
+    /// Print changes as they happen, until interrupted.
+    ///
+    /// If the connection is lost, the command resumes on another director without missing events.
     Watch {
-        /// Start after this revision instead of now.
+        /// Start after this revision [default: the current revision]
         #[arg(long, value_name = "REVISION")]
         since: Option<u64>,
-        /// Only resources whose names start so, as profiles/ or lans/prod; may be repeated.
+        /// Show only resources whose full name has this prefix, such as profiles/ or lans/prod (repeatable).
         #[arg(long, value_name = "PREFIX")]
         resource: Vec<String>,
     },
@@ -39,9 +41,9 @@ impl EventCommand {
         session.endpoints().ping();
         let session = &session.with_all_directors().await;
         let mut after = since;
-        // When the last stream broke; all endpoints are tried again for as long as a call may take.
+        // When the last stream broke. Reconnection is attempted until the timeout expires.
         let mut broken = None;
-        // That directors are cut off: while all are, each is left for the next one without a word.
+        // Whether `CUT_OFF` has been reported, so that it is not repeated while all directors are cut off.
         let mut told = false;
         loop {
             let request = v1::WatchRequest { after_revision: after, resource_prefixes: resource.clone() };
@@ -51,7 +53,7 @@ impl EventCommand {
                     broken = Some(Instant::now());
                     session.endpoints().leave();
                     if can_resume(&lost) && !(lost.message() == CUT_OFF && std::mem::replace(&mut told, true)) {
-                        eprintln!("the connection is lost ({}); going on where it broke", lost.message());
+                        eprintln!("connection lost ({}); resuming from the last revision", lost.message());
                     }
                     lost
                 }
@@ -65,7 +67,7 @@ impl EventCommand {
     }
 }
 
-/// Prints what comes until the stream breaks, and keeps in `after` how far it came.
+/// Prints events until the stream breaks, and records the last revision in `after`.
 async fn follow(
     session: &Session,
     mut stream: Streaming<v1::WatchResponse>,
@@ -95,7 +97,7 @@ async fn follow(
     }
 }
 
-/// Not when the events are gone, nor when the request itself is refused.
+/// A watch cannot resume if its events were compacted or the request is invalid.
 fn can_resume(status: &Status) -> bool {
     matches!(
         status.code(),
@@ -105,7 +107,7 @@ fn can_resume(status: &Status) -> bool {
 
 fn print(format: Format, response: &v1::WatchResponse) {
     match (format, &response.content) {
-        // One message a line, progress and all: programs resume from any of them.
+        // One message per line, including progress messages: a program can resume from any of them.
         (Format::Json, _) => say(to_json(response)),
         (Format::Table, Some(Content::Changes(changes))) => {
             changes.events.iter().for_each(|event| say(line(event)));

@@ -1,4 +1,4 @@
-//! `failover`: receipts of what happened when homes changed.
+//! `failover`: the records of past changes of home.
 
 use std::time::SystemTime;
 
@@ -15,14 +15,17 @@ use crate::text::{full, or_nothing, short, since, time};
 
 #[derive(Subcommand, Debug)]
 pub enum FailoverCommand {
-    /// Lists the newest.
+    /// List recent failovers.
     List {
-        /// At most this many, up to 1000.
+        /// Maximum number of failovers, 1 to 1000.
         #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(i32).range(1..=1000))]
         limit: i32,
     },
-    /// Shows one, with what each adapter's move took.
-    Show { name: String },
+    /// Show a failover's cause and the timing of each adapter's move.
+    Show {
+        /// Name of the failover, from `twinrail failover list`.
+        name: String,
+    },
 }
 
 impl FailoverCommand {
@@ -55,12 +58,12 @@ fn cause(failover: &v1::Failover) -> String {
         Some(Cause::Drain(name)) => format!("drain of {}", short(name)),
         Some(Cause::Rebalance(_)) => "rebalance".to_owned(),
         Some(Cause::Operator(_)) => "operator".to_owned(),
-        Some(Cause::Homeless(_)) => "homeless adapters".to_owned(),
+        Some(Cause::Homeless(_)) => "adapters without a home".to_owned(),
         None => or_nothing(""),
     }
 }
 
-/// When the last adapter was carried, and when announced: what people felt.
+/// The latest of these times. The slowest adapter determines the length of the outage.
 fn last<'a>(times: impl Iterator<Item = Option<&'a prost_types::Timestamp>>) -> Option<&'a prost_types::Timestamp> {
     times.flatten().max_by_key(|it| (it.seconds, it.nanos))
 }

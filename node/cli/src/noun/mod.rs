@@ -44,7 +44,7 @@ use prost_types::Timestamp;
 
 use super::text::{age, or_nothing, time};
 
-/// The last facts of every `show`.
+/// The timestamps and etag that end the output of `show`.
 fn stamp_facts(
     create_time: Option<&Timestamp>,
     update_time: Option<&Timestamp>,

@@ -20,10 +20,26 @@ use crate::session::Session;
 use crate::spec::{by_name, not_both, pair, take_away};
 use crate::text::{age, full, short, uplinks_text};
 
-impl<N: Network> Noun for N {
-    type Create = NewNetwork<N>;
-    type Update = NetworkChange<N>;
-    const ABOUT_UPDATE: &str = "Changes what is named; the rest stays";
+impl Noun for v1::Lan {
+    type Create = NewNetwork<Self>;
+    type Update = NetworkChange<Self>;
+    const NOUN: &str = "LAN";
+    const ABOUT_LIST: &str = "List LANs";
+    const ABOUT_CREATE: &str = "Create a LAN";
+    const ABOUT_UPDATE: &str = "Add, change or remove a LAN's uplinks";
+    const ABOUT_RENAME: &str = "Rename a LAN and update all references to it";
+    const ABOUT_DELETE: &str = "Delete an unused LAN";
+}
+
+impl Noun for v1::San {
+    type Create = NewNetwork<Self>;
+    type Update = NetworkChange<Self>;
+    const NOUN: &str = "SAN";
+    const ABOUT_LIST: &str = "List SANs";
+    const ABOUT_CREATE: &str = "Create a SAN backed by an iSCSI array or by files";
+    const ABOUT_UPDATE: &str = "Change the given uplinks and settings of a SAN";
+    const ABOUT_RENAME: &str = "Rename a SAN and update all references to it";
+    const ABOUT_DELETE: &str = "Delete an unused SAN";
 }
 
 #[derive(Args, Debug)]
@@ -38,14 +54,14 @@ pub struct NewNetwork<N: Network> {
 pub struct NetworkChange<N: Network> {
     #[command(flatten)]
     uplinks: Uplinks,
-    /// Takes away a director's uplink; may be repeated.
+    /// Remove this director's uplink (repeatable).
     #[arg(long, value_name = "DIRECTOR")]
     remove_uplink: Vec<String>,
     #[command(flatten)]
     settings: N::Settings,
     #[command(flatten)]
     precondition: Precondition,
-    /// Come back when it is in force for all profiles on servers.
+    /// Wait until all affected deployed profiles are ready.
     #[arg(long)]
     wait: bool,
 }
@@ -62,25 +78,26 @@ impl Content for LanSettings {
     }
 }
 
-/// By which port each director reaches it.
+/// The options that set the directors' uplinks.
 #[derive(Args, Debug)]
 pub struct Uplinks {
-    /// The same port on every director that may carry adapters.
+    /// Uplink for every director except witnesses. For a LAN, a network interface such as eno1. For a SAN, an iSCSI
+    /// target as `iscsi://HOST:PORT/TARGET` or a directory of disk files as `file:/PATH`.
     #[arg(long)]
     port: Option<String>,
-    /// The port of one director; may be repeated.
+    /// Uplink for one director, overriding --port (repeatable).
     #[arg(long, value_name = "DIRECTOR=PORT", value_parser = pair)]
     uplink: Vec<(String, String)>,
 }
 
 impl Uplinks {
-    /// Those of single directors.
+    /// The uplinks given by `--uplink`.
     fn own(&self) -> Result<BTreeMap<String, String>, Failure> {
         let given = self.uplink.iter().map(|(name, port)| (full(ResourceKind::Director, name), port.clone()));
         by_name("--uplink", given)
     }
 
-    /// Adds to what there is; a single director's port rules over the one for all.
+    /// Merges the options into `uplinks`. `--uplink` overrides `--port`.
     async fn add_to(self, session: &Session, uplinks: &mut BTreeMap<String, String>) -> Result<(), Failure> {
         let own = self.own()?;
         if let Some(port) = self.port {
@@ -93,9 +110,9 @@ impl Uplinks {
     }
 }
 
-/// What is reached by a port of each director.
+/// A LAN or SAN: a resource with an uplink per director.
 pub trait Network: Resource + Debug {
-    /// The options for what it has beside its uplinks.
+    /// The options other than uplinks.
     type Settings: Args + Debug + Content<Message = Self>;
     fn ports(&self) -> BTreeMap<String, String>;
     fn set_ports(&mut self, ports: BTreeMap<String, String>);

@@ -17,19 +17,24 @@ use crate::text::{NOTHING, age, rough, short, span};
 impl Noun for v1::Pool {
     type Create = PoolContent;
     type Update = Change<PoolContent>;
-    const ABOUT_CREATE: &str = "Creates one of ranges of MACs or of world-wide names";
-    const ABOUT_UPDATE: &str = "Changes what is named; ranges given replace all its ranges";
+    const NOUN: &str = "pool";
+    const ABOUT_LIST: &str = "List pools";
+    const ABOUT_CREATE: &str = "Create a pool of MAC addresses or WWNs";
+    const ABOUT_UPDATE: &str = "Change a pool's ranges or quarantine time\n\n\
+        The given ranges replace all existing ranges. A range with an address in use cannot be removed.";
+    const ABOUT_RENAME: &str = "Rename a pool and update all references to it";
+    const ABOUT_DELETE: &str = "Delete an unused pool";
 }
 
 #[derive(Args, Debug)]
 pub struct PoolContent {
-    /// Both ends belong to it; may be repeated.
+    /// Inclusive range of MAC addresses (repeatable).
     #[arg(long, value_name = "FIRST-LAST", value_parser = range, conflicts_with = "wwn_range")]
     mac_range: Vec<(String, String)>,
-    /// Both ends belong to it; may be repeated.
+    /// Inclusive range of WWNs (repeatable).
     #[arg(long, value_name = "FIRST-LAST", value_parser = range)]
     wwn_range: Vec<(String, String)>,
-    /// How long a released identity rests [default of a new pool: 10m]
+    /// Time before a released address can be allocated again [default for a new pool: 10m]
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     quarantine: Option<Duration>,
 }
@@ -55,7 +60,7 @@ impl Content for PoolContent {
     }
 }
 
-/// What it holds, and its ranges.
+/// The pool's address type and ranges.
 fn ranges(pool: &v1::Pool) -> (&'static str, Vec<(&str, &str)>) {
     match &pool.ranges {
         None => (NOTHING, Vec::new()),

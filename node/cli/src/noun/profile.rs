@@ -1,4 +1,4 @@
-//! `profile`: sets of adapters that move as one.
+//! `profile`: sets of adapters that are deployed and moved together.
 
 use std::time::SystemTime;
 
@@ -20,61 +20,82 @@ use crate::text::{age, full, full_or_nothing, short};
 
 #[derive(Subcommand, Debug)]
 pub enum ProfileCommand {
-    /// Lists all, or those of one server.
+    /// List profiles.
     List {
-        /// Only those bound to this server.
+        /// List only the profiles deployed on this server.
         #[arg(long)]
         server: Option<String>,
     },
-    /// Shows one with its adapters.
-    Show { name: String },
-    /// Creates one; its adapters get their identities.
-    Create {
+    /// Show a profile and its adapters.
+    Show {
+        /// Name of the profile.
         name: String,
-        /// What it is made from.
+    },
+    /// Create a profile and allocate its MAC addresses and WWNs.
+    Create {
+        /// Name of the new profile.
+        name: String,
+        /// Template to create the profile from.
         #[arg(long)]
         template: Option<String>,
         #[command(flatten)]
         adapters: Adapters,
     },
-    /// Gives one another name. Identities and traffic stay as they are.
+    /// Rename a profile.
+    ///
+    /// Its MAC addresses, WWNs and traffic are not affected.
     Rename {
+        /// Current name of the profile.
         name: String,
+        /// New name.
         new_name: String,
         #[command(flatten)]
         precondition: Precondition,
     },
-    /// Deletes one that is on no server; its identities are quarantined.
+    /// Delete an undeployed profile and quarantine its MAC addresses and WWNs.
     Delete {
+        /// Name of the profile.
         name: String,
         #[command(flatten)]
         precondition: Precondition,
     },
-    /// Puts one on a server, and waits until its adapters are carried.
+    /// Deploy a profile on a server and wait until its adapters are ready.
     Deploy {
+        /// Name of the profile.
         name: String,
-        /// The server that shall use it.
+        /// Server to deploy the profile on. It must not be a spare.
         #[arg(long)]
         server: String,
         #[command(flatten)]
         how: Binding,
     },
-    /// Takes one off its server, and waits until that has let go.
+    /// Remove a profile from its server and wait until the server has released it.
+    ///
+    /// The profile keeps its MAC addresses and WWNs. While one of its disks is in use, the undeployment stays pending
+    /// unless you pass --force.
     Undeploy {
+        /// Name of the profile.
         name: String,
         #[command(flatten)]
         how: Binding,
     },
-    /// Cancel a move or undeployment that is pending. The profile stays where it is.
+    /// Cancel a pending move or undeployment.
+    ///
+    /// The profile stays on its current server.
     Cancel {
+        /// Name of the profile.
         name: String,
         #[command(flatten)]
         precondition: Precondition,
     },
-    /// Moves one to another server, identities and all, and waits until it is there.
+    /// Move a profile to another server and wait until its adapters are ready.
+    ///
+    /// The profile keeps its MAC addresses and WWNs. While one of its disks is in use or the target server cannot run
+    /// it, the move stays pending unless you pass --force.
     Move {
+        /// Name of the profile.
         name: String,
-        /// The server that shall use it; a spare may be named too.
+        /// Server to move the profile to. It may be a spare.
         #[arg(long)]
         server: String,
         #[command(flatten)]
@@ -84,9 +105,16 @@ pub enum ProfileCommand {
 
 #[derive(Args, Debug)]
 pub struct Adapters {
-    #[arg(long, help = VnicWords::HELP_IN_PROFILE)]
+    /// Add a vNIC, as NAME,lan=LAN,mac-pool=POOL (repeatable).
+    ///
+    /// The vNIC is in addition to those of the template. For a fixed address, replace mac-pool with mac=MAC. Optional
+    /// keys: vlan=ID or trunk=ID+ID, mtu=BYTES, qos=POLICY, allow-macs=MAC+MAC or allow-macs=any.
+    #[arg(long)]
     vnic: Vec<VnicWords>,
-    /// One beside those of the template: NAME,san=…,wwn-pool=… (or wwpn=…,wwnn=…) and if wanted qos=….
+    /// Add a vHBA, as NAME,san=SAN,wwn-pool=POOL (repeatable).
+    ///
+    /// The vHBA is in addition to those of the template. For fixed WWNs, replace wwn-pool with wwpn=WWN,wwnn=WWN.
+    /// Optional keys: luns=LUN+LUN, boot-lun=LUN, qos=POLICY.
     #[arg(long)]
     vhba: Vec<VhbaWords>,
 }
@@ -95,7 +123,7 @@ pub struct Adapters {
 pub struct Binding {
     #[command(flatten)]
     precondition: Precondition,
-    /// Come back as soon as the wish is recorded.
+    /// Return as soon as the request is committed.
     #[arg(long)]
     no_wait: bool,
 }
@@ -188,7 +216,7 @@ async fn move_to(session: &Session, name: &str, server: &str, how: Binding) -> R
     Ok(())
 }
 
-/// Waits for a move or undeployment and updates its response. False: it is still pending.
+/// Waits for a move or undeployment and updates its response. Returns false if it is still pending.
 async fn follow_release(
     session: &Session,
     no_wait: bool,

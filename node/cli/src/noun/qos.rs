@@ -1,4 +1,4 @@
-//! `qos`: classes of service.
+//! `qos`: quality-of-service policies.
 
 use std::time::SystemTime;
 
@@ -14,18 +14,23 @@ use crate::text::{age, or_none, short};
 impl Noun for v1::QosPolicy {
     type Create = QosContent;
     type Update = Change<QosContent>;
-    const ABOUT_UPDATE: &str = "Changes what is named, for every adapter that refers to it";
+    const NOUN: &str = "QoS policy";
+    const ABOUT_LIST: &str = "List QoS policies";
+    const ABOUT_CREATE: &str = "Create a QoS policy";
+    const ABOUT_UPDATE: &str = "Change a QoS policy for all adapters that use it";
+    const ABOUT_RENAME: &str = "Rename a QoS policy and update all references to it";
+    const ABOUT_DELETE: &str = "Delete an unused QoS policy";
 }
 
 #[derive(Args, Debug)]
 pub struct QosContent {
-    /// Guaranteed, in Mbit/s; 0: nothing.
+    /// Guaranteed bandwidth in Mbit/s, or 0 for no guarantee.
     #[arg(long)]
     min_mbps: Option<u32>,
-    /// Allowed, in Mbit/s; 0: no limit.
+    /// Bandwidth limit in Mbit/s, or 0 for no limit.
     #[arg(long)]
     max_mbps: Option<u32>,
-    /// How much may go at once beyond the limit, in KiB.
+    /// Burst size allowed above the limit in KiB, or 0 for the default.
     #[arg(long)]
     burst_kib: Option<u32>,
     /// IEEE 802.1Q priority code point, 0 to 7.

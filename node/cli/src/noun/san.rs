@@ -22,18 +22,22 @@ use crate::text::{NOTHING, age, octets, or_nothing, parse_octets, short, uplinks
 pub enum SanCommand {
     #[command(flatten)]
     Standard(Verb<v1::San>),
-    /// Lists the targets that a portal of an iSCSI array shows, as `--port` and `--uplink` take them. The director asks, by its own network.
+    /// Discover the targets of an iSCSI array.
+    ///
+    /// The director contacts the portal over its own network. Use the listed ports as values for --port or --uplink.
     Discover {
-        /// 192.0.2.7, or 192.0.2.7:3260.
+        /// Address of the iSCSI portal, such as 192.0.2.7 or 192.0.2.7:3260.
         portal: String,
-        /// The iSCSI name to ask under: arrays show each initiator its own targets. A vHBA's is naa.5001438000000001, or begins with the
-        /// SAN's --initiator-prefix.
+        /// iSCSI initiator name to use for discovery.
+        ///
+        /// An array may show different targets to each initiator. A vHBA's initiator name is naa.WWPN, such as
+        /// naa.5001438000000001, or PREFIX:WWPN if its SAN has an --initiator-prefix.
         #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
         initiator: String,
-        /// Where the array wants a proof for this, too: the CHAP user.
+        /// CHAP user name, if the array requires authentication for discovery.
         #[arg(long, value_name = "USER", requires = "chap_secret_file")]
         chap_user: Option<String>,
-        /// The file that holds the CHAP secret: its first line.
+        /// File whose first line is the CHAP secret.
         #[arg(long, value_name = "FILE", requires = "chap_user")]
         chap_secret_file: Option<PathBuf>,
     },
@@ -50,7 +54,9 @@ impl SanCommand {
                 let answer = session.sans().list_targets(session.ask(request)).await?.into_inner();
                 session.print_list(&answer.targets);
                 if answer.targets.is_empty() {
-                    eprintln!("the array shows this initiator no target: name one that it admits by --initiator");
+                    eprintln!(
+                        "the array reports no targets for this initiator; pass an authorized name with --initiator"
+                    );
                 }
                 Ok(())
             }
@@ -66,42 +72,46 @@ impl Readable for Target {
     }
 }
 
-/// On creation all of it; on an update what changes.
+/// The SAN options of `create` and `update`.
 #[derive(Args, Debug, Default)]
 pub struct SanSettings {
-    /// What makes the commands of a former home dead: LUN RESET (right for any array), or the login (only for an array that
-    /// answers it when they are).
+    /// Method for aborting the previous home's outstanding commands on failover [default for a new SAN: lun-reset]
     #[arg(long, value_enum)]
     fence: Option<Fence>,
-    /// iSCSI: how the names begin under which vHBAs log in. iqn.2026-11.net.example gives iqn.2026-11.net.example:5001438000000001, an empty
-    /// one naa.5001438000000001.
+    /// iSCSI: prefix of the vHBAs' initiator names.
+    ///
+    /// The prefix iqn.2026-11.net.example gives names like iqn.2026-11.net.example:5001438000000001. An empty prefix
+    /// gives names like naa.5001438000000001.
     #[arg(long, value_name = "NAME")]
     initiator_prefix: Option<String>,
     #[command(flatten)]
     chap: Box<ChapSettings>,
-    /// iSCSI: CRC32C over headers.
+    /// iSCSI: protect headers with a CRC32C digest.
     #[arg(long, value_name = "BOOL")]
     header_digest: Option<bool>,
-    /// iSCSI: CRC32C over data.
+    /// iSCSI: protect data with a CRC32C digest.
     #[arg(long, value_name = "BOOL")]
     data_digest: Option<bool>,
-    /// Of a SAN of files: a disk, as root,size=10GiB or root,size=10GiB,block=4096; may be repeated.
+    /// File-backed SAN: define a disk, such as root,size=10GiB or root,size=10GiB,block=4096 (repeatable).
     #[arg(long, value_name = "NAME,size=SIZE", value_parser = disk)]
     disk: Vec<(String, v1::SanDisk)>,
-    /// Of a SAN of files: takes away a disk; its file stays.
+    /// File-backed SAN: remove a disk but keep its file (repeatable).
     #[arg(long, value_name = "NAME")]
     remove_disk: Vec<String>,
-    /// Of a SAN of files: shows a disk to a WWPN, as 50:01:43:80:00:00:00:01,lun=0,disk=root; may be repeated.
+    /// File-backed SAN: map a disk to a WWPN, such as 50:01:43:80:00:00:00:01,lun=0,disk=root (repeatable).
     #[arg(long, value_name = "WWPN,lun=LUN,disk=NAME", value_parser = mask)]
     mask: Vec<v1::LunMask>,
-    /// Of a SAN of files: hides a LUN from a WWPN, as 50:01:43:80:00:00:00:01,lun=0.
+    /// File-backed SAN: unmap a LUN from a WWPN, such as 50:01:43:80:00:00:00:01,lun=0 (repeatable).
     #[arg(long, value_name = "WWPN,lun=LUN", value_parser = hidden)]
     remove_mask: Vec<(String, u32)>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Fence {
+    /// Reset each LUN. Use this unless you know how the array handles logins.
     LunReset,
+    /// Rely on the new login. This loses data unless the array ends all commands of the old session before it accepts
+    /// the login.
     Login,
 }
 
@@ -122,7 +132,7 @@ impl Content for SanSettings {
         let hidden = |it: &v1::LunMask, wwpn: &str, lun: u32| it.lun == lun && same_wwn(&it.wwpn, wwpn);
         for (wwpn, lun) in &self.remove_mask {
             if !san.masks.iter().any(|it| hidden(it, wwpn, *lun)) {
-                return Err(Failure::Usage(format!("--remove-mask {wwpn},lun={lun}: nothing is shown there")));
+                return Err(Failure::Usage(format!("--remove-mask {wwpn},lun={lun}: no such LUN mapping")));
             }
         }
         san.masks.retain(|it| !self.remove_mask.iter().any(|(wwpn, lun)| hidden(it, wwpn, *lun)));
@@ -136,7 +146,7 @@ impl Content for SanSettings {
     }
 }
 
-/// The same one, however it is written.
+/// Compares two WWNs regardless of notation.
 fn same_wwn(one: &str, other: &str) -> bool {
     match (one.parse::<Wwn>(), other.parse::<Wwn>()) {
         (Ok(one), Ok(other)) => one == other,
@@ -144,21 +154,21 @@ fn same_wwn(one: &str, other: &str) -> bool {
     }
 }
 
-/// `NAME,key=value,…`. Unlike in the words of an adapter, blanks count and the name may be anything.
+/// Parses `NAME,key=value,…`. Unlike [`Words::parse`], it neither trims spaces nor checks the name.
 fn words(text: &str, keys: &[&str]) -> Result<Words, String> {
     let mut parts = text.split(',');
     Words::new(parts.next().unwrap_or_default(), parts, keys)
 }
 
-/// For clap.
+/// Parses `--disk`.
 fn disk(text: &str) -> Result<(String, v1::SanDisk), String> {
     let words = words(text, &["size", "block"])?;
-    let octets = parse_octets(words.get("size").ok_or("size= is missing, as size=10GiB")?)?;
+    let octets = parse_octets(words.get("size").ok_or("size= is missing; for example, size=10GiB")?)?;
     let block_length = words.number("block")?.unwrap_or(0);
     Ok((words.name, v1::SanDisk { octets, block_length }))
 }
 
-/// For clap.
+/// Parses `--mask`.
 pub fn mask(text: &str) -> Result<v1::LunMask, String> {
     let words = words(text, &["lun", "disk"])?;
     let lun = words.number("lun")?.ok_or("lun= is missing")?;
@@ -166,7 +176,7 @@ pub fn mask(text: &str) -> Result<v1::LunMask, String> {
     Ok(v1::LunMask { wwpn: words.name, lun, disk })
 }
 
-/// For clap.
+/// Parses `--remove-mask`.
 fn hidden(text: &str) -> Result<(String, u32), String> {
     let words = words(text, &["lun"])?;
     let lun = words.number("lun")?.ok_or("lun= is missing")?;
@@ -180,7 +190,7 @@ fn fence(san: &v1::San) -> &'static str {
     }
 }
 
-/// As what vHBAs log in.
+/// The pattern of the vHBAs' initiator names.
 fn initiators(san: &v1::San) -> String {
     if san.initiator_prefix.is_empty() { "naa.WWPN".to_owned() } else { format!("{}:WWPN", san.initiator_prefix) }
 }

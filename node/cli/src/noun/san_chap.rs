@@ -12,28 +12,29 @@ use crate::text::read_secret;
 
 #[derive(Args, Debug, Default)]
 pub struct ChapSettings {
-    /// iSCSI: directors log in by CHAP as this user.
+    /// iSCSI: CHAP user name with which directors log in to the array.
     #[arg(long, value_name = "USER", requires = "chap_secret_file")]
     chap_user: Option<String>,
-    /// The file that holds the CHAP secret: its first line.
+    /// iSCSI: file whose first line is the secret for --chap-user.
     #[arg(long, value_name = "FILE", requires = "chap_user")]
     chap_secret_file: Option<PathBuf>,
-    /// iSCSI: directors log in without CHAP, for all vHBAs.
+    /// iSCSI: remove all CHAP credentials, including mutual and per-vHBA credentials.
     #[arg(long, conflicts_with_all = ["chap_user", "target_chap_user", "vhba_chap"])]
     no_chap: bool,
-    /// iSCSI: the array must prove that it is this user (mutual CHAP).
+    /// iSCSI: user name with which the array must authenticate itself (mutual CHAP).
     #[arg(long, value_name = "USER", requires = "target_chap_secret_file")]
     target_chap_user: Option<String>,
-    /// The file that holds the array's secret: its first line.
+    /// iSCSI: file whose first line is the secret for --target-chap-user.
     #[arg(long, value_name = "FILE", requires = "target_chap_user")]
     target_chap_secret_file: Option<PathBuf>,
-    /// iSCSI: the array need not prove who it is.
+    /// iSCSI: disable mutual CHAP.
     #[arg(long, conflicts_with = "target_chap_user")]
     no_target_chap: bool,
-    /// iSCSI: a vHBA's own CHAP user, as 50:01:43:80:00:00:00:01,user=db,secret-file=db.secret; may be repeated.
+    /// iSCSI: CHAP credentials for one vHBA, such as 50:01:43:80:00:00:00:01,user=db,secret-file=db.secret
+    /// (repeatable).
     #[arg(long, value_name = "WWPN,user=USER,secret-file=FILE")]
     vhba_chap: Vec<String>,
-    /// iSCSI: that vHBA logs in as the SAN's user again.
+    /// iSCSI: remove a vHBA's own CHAP credentials, so that it uses the SAN's (repeatable).
     #[arg(long, value_name = "WWPN")]
     remove_vhba_chap: Vec<Wwn>,
 }
@@ -55,7 +56,9 @@ impl ChapSettings {
         }
         for wwpn in self.remove_vhba_chap {
             if san.vhba_chap.remove(&wwpn.to_string()).is_none() {
-                return Err(Failure::Usage(format!("--remove-vhba-chap {wwpn}: it has no CHAP user of its own")));
+                return Err(Failure::Usage(format!(
+                    "--remove-vhba-chap {wwpn}: this vHBA has no CHAP user of its own"
+                )));
             }
         }
         for (wwpn, user, file) in each(&self.vhba_chap, |it| vhba_chap(it))? {
@@ -74,7 +77,7 @@ pub fn read_chap(option: &str, user: String, file: &Path) -> Result<v1::Chap, Fa
     Ok(v1::Chap { user, secret })
 }
 
-/// No message repeats the text: somebody may have typed the secret into it.
+/// Errors do not quote the input, because the user may have typed the secret into it.
 fn vhba_chap(text: &str) -> Result<(Wwn, String, PathBuf), String> {
     let read = || {
         let mut parts = text.split(',');

@@ -1,4 +1,4 @@
-//! `server`: machines that use adapters. (`twinrail server --config …` runs the agent; these are its client verbs.)
+//! The client subcommands of `server`.
 
 use std::time::{Duration, SystemTime};
 
@@ -17,7 +17,7 @@ use crate::output::{Readable, table};
 use crate::session::{PAGE_SIZE, Session, change, send, submit};
 use crate::text::{NOTHING, age, full, or_nothing, short, word, yes};
 
-/// An agent that lives needs less to attach anew.
+/// Time allowed for a running agent to reconnect after a rename.
 const ATTACHES_WITHIN: Duration = Duration::from_secs(2);
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
@@ -26,9 +26,14 @@ pub type ServerCommand = Verb<v1::Server>;
 impl Noun for v1::Server {
     type Create = ServerContent;
     type Update = ServerChange;
-    const ABOUT_CREATE: &str = "Makes one known before its agent attaches";
-    const ABOUT_RENAME: &str = "Gives one another name. Its machine may keep the old one in its configuration";
-    const ABOUT_DELETE: &str = "Forgets one to which no profile is bound";
+    const NOUN: &str = "server";
+    const ABOUT_LIST: &str = "List servers";
+    const ABOUT_CREATE: &str = "Register a server before its agent first connects";
+    const ABOUT_UPDATE: &str = "Change a server's settings, or prepare to replace its machine";
+    const ABOUT_RENAME: &str = "Rename a server\n\n\
+        The agent's configuration file may keep the old name.";
+    const ABOUT_DELETE: &str = "Delete a server that has no profiles\n\n\
+        Afterwards, stop its agent and run `twinrail server leave` on the machine.";
 
     async fn after_rename(session: &Session, new_name: &str) -> Result<(), Failure> {
         if !session.dry_run() {
@@ -42,10 +47,13 @@ impl Noun for v1::Server {
         let has_joined = runs && !verbs::present::<Self>(session, &name).await?.key.is_empty();
         let response = send!(session, servers.delete_server(DeleteServerRequest { name, etag }));
         if has_joined {
-            eprintln!("its agent runs, and is refused from now on: stop it, and run `twinrail server leave` there");
+            eprintln!(
+                "the agent is still running and will be rejected; stop it and run `twinrail server leave` on the server"
+            );
         } else if runs {
             eprintln!(
-                "its agent runs, and makes it known again when it attaches next: stop it, and run `twinrail server leave` there"
+                "the agent is still running and will register the server again when it reconnects; stop it and \
+                 run `twinrail server leave` on the server"
             );
         }
         session.print_done(&response, response.outcome.as_ref(), "deleted");
@@ -57,7 +65,8 @@ impl Noun for v1::Server {
 pub struct ServerChange {
     #[command(flatten)]
     content: ServerContent,
-    /// Lets another machine attach under this name. The one that has it is refused from then on, and its key is revoked.
+    /// Allow a replacement machine to use this server's name. The current machine is rejected from then on, and its key
+    /// is revoked.
     #[arg(long)]
     forget_machine: bool,
     #[command(flatten)]
@@ -66,10 +75,10 @@ pub struct ServerChange {
 
 #[derive(Args, Debug, Default, PartialEq)]
 pub struct ServerContent {
-    /// A hot spare stands in for another server and gets no profile by deploy.
+    /// Mark the server as a hot spare. Profiles can be moved to a spare, but not deployed on it.
     #[arg(long, num_args = 0..=1, default_missing_value = "true")]
     spare: Option<bool>,
-    /// Most adapters that may be bound to it [default of a new server: 256]
+    /// Maximum number of adapters on the server [default for a new server: 256]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     max_adapters: Option<u32>,
 }
@@ -95,7 +104,7 @@ impl Update for ServerChange {
             return Ok(());
         }
         if content != ServerContent::default() {
-            // A change of its own, with an id of its own: the one that was given is that of the whole command.
+            // This is a separate write, so it needs its own request ID.
             let request_id = format!("{}/content", session.request_id());
             let response = update(session, name, content, etag, request_id).await?;
             etag = response.server.filter(|_| !session.dry_run()).map(|it| it.etag).unwrap_or_default();
@@ -111,7 +120,7 @@ impl Update for ServerChange {
     }
 }
 
-/// An empty `etag` stands for the one that is read.
+/// If `etag` is empty, uses the etag of the server as read.
 async fn update(
     session: &Session,
     name: &str,
@@ -131,7 +140,7 @@ async fn update(
     submit!(session, servers.update_server(request))
 }
 
-/// A server that was renamed, once its machine is heard under the new name, or does not come.
+/// Waits briefly for a renamed server's agent to reconnect, and returns the server.
 async fn attached_again(session: &Session, name: &str) -> Result<v1::Server, Failure> {
     let end = Instant::now() + ATTACHES_WITHIN;
     loop {
@@ -144,7 +153,7 @@ async fn attached_again(session: &Session, name: &str) -> Result<v1::Server, Fai
     }
 }
 
-/// Whether the asked director has a path to it that is up.
+/// Whether the responding director has a working path to the server.
 async fn answers(session: &Session, name: &str) -> Result<bool, Failure> {
     let request = v1::ListPathsRequest { peer: name.to_owned(), page_size: PAGE_SIZE, ..Default::default() };
     let paths = session.cluster().list_paths(session.ask(request)).await?.into_inner().paths;

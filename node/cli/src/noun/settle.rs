@@ -1,5 +1,5 @@
-//! The wait for a profile to arrive: every adapter has a home, and the server has its device. The API responds earlier,
-//! as soon as the request is recorded.
+//! Waits until a profile is ready: every adapter has a home and a device on the server. The API responds earlier, as
+//! soon as the request is committed.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,19 +12,19 @@ use crate::failure::Failure;
 use crate::session::{Session, list_all};
 use crate::text::{NOTHING, short};
 
-/// Between two looks: a move takes some tens of milliseconds.
+/// Polling interval. A move takes tens of milliseconds.
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
-/// Between two looks at a pending release: each one makes its server inspect the disks.
+/// Polling interval for a pending release. Each poll makes the server inspect its disks.
 const LOOK_AT_PENDING: Duration = Duration::from_millis(500);
 
-/// A change of an adapter is in force within this, if nothing stands in its way.
+/// Time within which a change to an adapter normally takes effect.
 const MOMENT: Duration = Duration::from_secs(1);
 
-/// Profiles that wait after a change of what they refer to are named up to this number.
+/// Maximum number of unready profiles to report individually.
 const MOST_TOLD: usize = 10;
 
-/// Where a profile shall be.
+/// The desired location of a profile.
 #[derive(Debug)]
 pub enum Goal {
     /// On this server, with a home for every adapter and a device that is up.
@@ -78,18 +78,18 @@ pub fn pending_text<'a>(profile: &v1::Profile, blockers: impl Iterator<Item = &'
 #[derive(Debug, PartialEq, Eq)]
 enum Progress {
     There,
-    /// Not yet, and this is what is missing.
+    /// Not ready yet, with the reason.
     Missing(String),
-    /// Somebody else wants it elsewhere meanwhile.
+    /// Another command has changed the profile's destination.
     Overtaken(String),
 }
 
-/// Waits until the profile is where it shall be, no longer than a call may take.
+/// Waits until the profile reaches the goal or the timeout expires.
 pub(crate) async fn settle(session: &Session, name: &str, goal: &Goal) -> Result<v1::Profile, Failure> {
     settle_adapter(session, name, None, goal).await
 }
 
-/// A profile, with this adapter alone if one is named.
+/// Reads a profile. If `adapter` is given, omits the other adapters.
 async fn look(session: &Session, profile: &str, adapter: Option<&str>) -> Result<v1::Profile, Failure> {
     let mut profile = get(session, profile, false).await?;
     if let Some(adapter) = adapter {
@@ -123,7 +123,7 @@ async fn settle_adapter(
         let profile = look(session, name, adapter).await?;
         match progress(&profile, goal) {
             Progress::There if sure => return Ok(profile),
-            // Of a LAN that was made a moment ago directors have yet to see that its port is missing.
+            // Check twice: directors may not yet have noticed that a new LAN's port is missing.
             Progress::There => {
                 sure = true;
                 sleep(3 * LOOK_AGAIN).await;
@@ -148,14 +148,14 @@ async fn settle_adapter(
     }
 }
 
-/// After a change of one adapter: with `wait` it comes back when that is in force. Without, it says on standard error what stands in the
-/// way, if that lasts longer than such a change takes. False: the profile is on no server, or nothing is known of it.
+/// Follows a change to one adapter. With `wait`, returns when the adapter is ready. Otherwise warns if it is not ready
+/// after [`MOMENT`]. Returns false if the profile is not deployed or its state is unknown.
 pub(crate) async fn follow(session: &Session, profile: &str, adapter: &str, wait: bool) -> Result<bool, Failure> {
     if session.dry_run() {
         return Ok(false);
     }
     if !wait {
-        // The change is made, whatever becomes of these questions.
+        // The change is committed, so a failed status query is not an error.
         return Ok(matches!(timeout(2 * MOMENT, say_what_waits(session, profile, adapter)).await, Ok(Ok(true))));
     }
     match goal(&look(session, profile, Some(adapter)).await?) {
@@ -164,15 +164,15 @@ pub(crate) async fn follow(session: &Session, profile: &str, adapter: &str, wait
     }
 }
 
-/// Where the profile goes, or is; None: to no server.
+/// The profile's destination or current server, if it has one.
 fn goal(profile: &v1::Profile) -> Option<Goal> {
     let binding = profile.binding.as_ref()?;
     let server = if binding.state() == v1::BindingState::Releasing { &binding.target } else { &binding.server };
     (!server.is_empty()).then(|| Goal::On(server.clone()))
 }
 
-/// After a change of what profiles refer to: with `wait` it comes back when all that it concerns are in force. Without, it says on standard error
-/// which are not, if that lasts longer than such a change takes.
+/// Follows a change to a resource that profiles use. With `wait`, returns when all affected profiles are ready.
+/// Otherwise warns about those that are not ready after [`MOMENT`].
 pub(crate) async fn follow_all(
     session: &Session,
     wait: bool,
@@ -182,9 +182,9 @@ pub(crate) async fn follow_all(
         return Ok(());
     }
     if !wait {
-        // The change is made, whatever becomes of these questions.
+        // The change is committed, so a failed status query is not an error.
         if let Ok(Ok(told)) = timeout(3 * MOMENT, who_waits(session, MOMENT, concerns)).await {
-            told.iter().for_each(|it| eprintln!("not in force yet: {it}"));
+            told.iter().for_each(|it| eprintln!("not ready yet: {it}"));
         }
         return Ok(());
     }
@@ -196,7 +196,7 @@ pub(crate) async fn follow_all(
     Err(Failure::NotInForce(format!("the change is committed, but after {waited} {}", told.join("\n  "))))
 }
 
-/// Looks until nobody waits, no longer than that. Answers for what people wait then.
+/// Polls until all affected profiles are ready or `within` has passed. Returns the remaining problems.
 async fn who_waits(
     session: &Session,
     within: Duration,
@@ -218,21 +218,24 @@ async fn who_waits(
             return Ok(Vec::new());
         }
         profiles.retain(|it| waits(it).is_some());
-        // Directors notice a port that is gone a little later.
+        // Directors take a moment to notice a missing port.
         if start.elapsed() < if profiles.is_empty() { MOMENT / 2 } else { within } {
             sleep(MOMENT / 4).await;
             continue;
         }
         let mut told = Vec::new();
         for profile in profiles.iter().take(MOST_TOLD) {
-            // Only one that is asked for by itself says why.
+            // Only GetProfile includes the reason.
             told.extend(match get(session, &profile.name, false).await {
                 Err(Failure::Refused(status)) if status.code() == Code::NotFound => None,
                 profile => waits(&profile?),
             });
         }
         if profiles.len() > MOST_TOLD {
-            told.push(format!("{} profiles more: see `twinrail profile list`", profiles.len() - MOST_TOLD));
+            told.push(format!(
+                "{} more profiles are not ready; see `twinrail profile list`",
+                profiles.len() - MOST_TOLD
+            ));
         }
         return Ok(told);
     }
@@ -247,7 +250,7 @@ async fn say_what_waits(session: &Session, name: &str, adapter: &str) -> Result<
             // The server may not have noticed the change yet.
             Some(Progress::There) if Instant::now() + MOMENT < end + 3 * LOOK_AGAIN => sleep(LOOK_AGAIN).await,
             Some(Progress::Missing(what)) => {
-                eprintln!("not in force yet (`--wait` waits for it): {what}");
+                eprintln!("not ready yet (use --wait to wait for it): {what}");
                 return Ok(true);
             }
             known => return Ok(known.is_some()),
@@ -260,10 +263,10 @@ fn progress(profile: &v1::Profile, goal: &Goal) -> Progress {
     match (&profile.binding, goal) {
         (None, Goal::Nowhere) => Progress::There,
         (Some(it), Goal::Nowhere) if releasing(it) && it.target.is_empty() => {
-            Progress::Missing(format!("server {} has not let go yet", short(&it.server)))
+            Progress::Missing(format!("server {} has not released the profile yet", short(&it.server)))
         }
         (Some(it), Goal::On(server)) if releasing(it) && it.target == *server => {
-            Progress::Missing(format!("server {} has not let go yet", short(&it.server)))
+            Progress::Missing(format!("server {} has not released the profile yet", short(&it.server)))
         }
         (Some(it), Goal::On(server)) if !releasing(it) && it.server == *server => {
             devices(profile, &short(server)).or_else(|| homes(profile)).map_or(Progress::There, Progress::Missing)
@@ -276,35 +279,35 @@ fn progress(profile: &v1::Profile, goal: &Goal) -> Progress {
     }
 }
 
-/// What has no home yet, if something has none and the director that was asked does not say why.
+/// Reports the first adapter without a home. Used when the director gives no more specific reason.
 fn homes(profile: &v1::Profile) -> Option<String> {
     let vnics = profile.vnics.values().map(|it| (&it.name, &it.home));
     let vhbas = profile.vhbas.values().map(|it| (&it.name, &it.home));
     let homeless = |home: &Option<v1::Home>| home.as_ref().is_none_or(|home| home.director.is_empty());
     let (name, _) = vnics.chain(vhbas).find(|(_, home)| homeless(home))?;
-    Some(format!("no director carries {} yet", short(name)))
+    Some(format!("no director serves {} yet", short(name)))
 }
 
-/// What the server lacks, all of it. Nobody speaks of an adapter whose device is absent.
+/// Reports all devices that are not ready. Adapters without a device status are skipped.
 fn devices(profile: &v1::Profile, server: &str) -> Option<String> {
     let vnics = profile.vnics.values().map(|it| (&it.name, &it.device));
     let vhbas = profile.vhbas.values().map(|it| (&it.name, &it.device));
     let told = vnics.chain(vhbas).filter_map(|(name, device)| Some((name, device.as_ref()?)));
     let mut missing = Vec::new();
-    // What several wait for is told once.
+    // Group the adapters by reason.
     let mut waiting: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for (name, v1::Device { problem, .. }, state) in told.map(|(name, device)| (short(name), device, device.state())) {
         match state {
             v1::DeviceState::Unspecified | v1::DeviceState::Up | v1::DeviceState::Down => {}
-            v1::DeviceState::Failed => missing.push(format!("server {server}'s agent cannot make {name}: {problem}")),
+            v1::DeviceState::Failed => missing.push(format!("server {server}'s agent cannot create {name}: {problem}")),
             v1::DeviceState::Pending if problem.is_empty() => {
-                missing.push(format!("server {server}'s agent has not made {name}"));
+                missing.push(format!("server {server}'s agent has not created {name}"));
             }
             v1::DeviceState::Pending => waiting.entry(problem).or_default().push(name),
         }
     }
     missing.extend(waiting.into_iter().map(|(problem, names)| {
-        let verb = if names.len() == 1 { "waits" } else { "wait" };
+        let verb = if names.len() == 1 { "is waiting" } else { "are waiting" };
         format!("{} {verb}: {problem}", names.join(", "))
     }));
     (!missing.is_empty()).then(|| missing.join("\n  "))
@@ -346,9 +349,9 @@ mod tests {
         assert_eq!(at(Some(("servers/s2", Active, "")), "directors/d1", &to_s2), Progress::There);
         assert_eq!(at(None, "", &Goal::Nowhere), Progress::There);
         for (binding, goal, part) in [
-            (Some(("servers/s2", Active, "")), &to_s2, "no director carries web-1/eth0"),
-            (Some(("servers/s1", Releasing, "servers/s2")), &to_s2, "s1 has not let go"),
-            (Some(("servers/s1", Releasing, "")), &Goal::Nowhere, "s1 has not let go"),
+            (Some(("servers/s2", Active, "")), &to_s2, "no director serves web-1/eth0"),
+            (Some(("servers/s1", Releasing, "servers/s2")), &to_s2, "s1 has not released the profile"),
+            (Some(("servers/s1", Releasing, "")), &Goal::Nowhere, "s1 has not released the profile"),
         ] {
             let Progress::Missing(what) = at(binding, "", goal) else { panic!("{part}") };
             assert!(what.contains(part), "{what}");
@@ -361,13 +364,13 @@ mod tests {
         let to_s2 = Goal::On("servers/s2".into());
         let mut profile = profile(Some(("servers/s2", v1::BindingState::Active, "")), "directors/d1");
         for (state, problem, missing) in [
-            (Pending, "", "server s2's agent has not made web-1/eth0"),
+            (Pending, "", "server s2's agent has not created web-1/eth0"),
             (
                 Pending,
                 "the agent of s2 is not attached to d1",
-                "web-1/eth0 waits: the agent of s2 is not attached to d1",
+                "web-1/eth0 is waiting: the agent of s2 is not attached to d1",
             ),
-            (Failed, "the name is taken", "server s2's agent cannot make web-1/eth0: the name is taken"),
+            (Failed, "the name is taken", "server s2's agent cannot create web-1/eth0: the name is taken"),
         ] {
             profile.vnics.get_mut("eth0").unwrap().device = device(state, problem);
             assert_eq!(progress(&profile, &to_s2), Progress::Missing(missing.to_owned()));
@@ -385,8 +388,8 @@ mod tests {
         let name = "profiles/web-1/vnics/eth2".to_owned();
         let eth2 = v1::Vnic { name, device: device(Failed, "no such luck"), ..eth0.clone() };
         profile.vnics = [("eth0".into(), eth0), ("eth1".into(), eth1), ("eth2".into(), eth2)].into();
-        let missing =
-            "server s2's agent cannot make web-1/eth2: no such luck\n  web-1/eth0, web-1/eth1 wait: not attached";
+        let missing = "server s2's agent cannot create web-1/eth2: no such luck\n  web-1/eth0, web-1/eth1 are \
+            waiting: not attached";
         assert_eq!(devices(&profile, "s2").as_deref(), Some(missing));
     }
 

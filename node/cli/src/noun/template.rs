@@ -22,14 +22,19 @@ use crate::text::{age, short, word};
 impl Noun for v1::Template {
     type Create = NewTemplate;
     type Update = TemplateChange;
-    const ABOUT_UPDATE: &str = "Adds or replaces the adapters that are named. Try with --dry-run first: profiles of an updating template change";
-    const ABOUT_RENAME: &str = "Gives one another name. Profiles that were made from it follow";
-    const ABOUT_DELETE: &str = "Deletes one that no profile refers to";
+    const NOUN: &str = "template";
+    const ABOUT_LIST: &str = "List templates";
+    const ABOUT_CREATE: &str = "Create a template";
+    const ABOUT_UPDATE: &str = "Change a template's adapters or mode\n\n\
+        Each --vnic or --vhba adds an adapter, or replaces all settings of the adapter with that name. Changes to an \
+        updating template apply to all its profiles, so preview them with --dry-run.";
+    const ABOUT_RENAME: &str = "Rename a template and update all references to it";
+    const ABOUT_DELETE: &str = "Delete a template that no profile uses";
 }
 
 #[derive(Args, Debug)]
 pub struct NewTemplate {
-    /// Whether later changes reach the profiles made from it.
+    /// Whether changes to the template apply to existing profiles.
     #[arg(long, value_enum, default_value_t = Mode::Initial)]
     mode: Mode,
     #[command(flatten)]
@@ -38,37 +43,42 @@ pub struct NewTemplate {
 
 #[derive(Args, Debug)]
 pub struct TemplateChange {
-    /// Whether later changes reach the profiles made from it.
+    /// Whether changes to the template apply to existing profiles.
     #[arg(long, value_enum)]
     mode: Option<Mode>,
     #[command(flatten)]
     adapters: Adapters,
-    /// Takes a vNIC away; may be repeated.
+    /// Remove a vNIC (repeatable).
     #[arg(long, value_name = "NAME")]
     remove_vnic: Vec<String>,
-    /// Takes a vHBA away; may be repeated.
+    /// Remove a vHBA (repeatable).
     #[arg(long, value_name = "NAME")]
     remove_vhba: Vec<String>,
     #[command(flatten)]
     precondition: Precondition,
-    /// Come back when it is in force for all profiles on servers.
+    /// Wait until all affected deployed profiles are ready.
     #[arg(long)]
     wait: bool,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 pub enum Mode {
-    /// Copied once, when a profile is made.
+    /// The template is copied once, when a profile is created.
     Initial,
-    /// Changes reach the profiles made from it.
+    /// Changes apply to all profiles created from the template.
     Updating,
 }
 
 #[derive(Args, Debug)]
 pub struct Adapters {
-    #[arg(long, help = VnicWords::HELP_IN_TEMPLATE)]
+    /// Define a vNIC, as NAME,lan=LAN,mac-pool=POOL (repeatable).
+    ///
+    /// Optional keys: vlan=ID or trunk=ID+ID, mtu=BYTES, qos=POLICY, allow-macs=MAC+MAC or allow-macs=any.
+    #[arg(long)]
     vnic: Vec<VnicWords>,
-    /// NAME,san=…,wwn-pool=… and if wanted qos=…; may be repeated.
+    /// Define a vHBA, as NAME,san=SAN,wwn-pool=POOL (repeatable).
+    ///
+    /// Optional keys: luns=LUN+LUN, boot-lun=LUN, qos=POLICY.
     #[arg(long)]
     vhba: Vec<VhbaWords>,
 }

@@ -1,4 +1,4 @@
-//! `token`: what a machine joins with.
+//! `token`: join tokens for servers and directors.
 
 use clap::{ArgGroup, Subcommand};
 use prost::Name;
@@ -12,13 +12,15 @@ use crate::text::{short, time};
 
 #[derive(Subcommand, Debug)]
 pub enum TokenCommand {
-    /// Prints a token. It works once, within an hour, and cannot be shown again.
+    /// Create and print a join token.
+    ///
+    /// The token can be used once, expires after an hour, and cannot be shown again.
     #[command(group(ArgGroup::new("machine").required(true)))]
     Create {
-        /// For `twinrail server join` on the machine that becomes this server.
+        /// Create a token for `twinrail server join` on this server.
         #[arg(long, value_name = "NAME", group = "machine")]
         server: Option<String>,
-        /// For `twinrail director join` on this director, which gets the CA's key with it.
+        /// Create a token for `twinrail director join` on this director. It grants access to the CA's private key.
         #[arg(long, value_name = "NAME", group = "machine")]
         director: Option<String>,
     },
@@ -46,7 +48,7 @@ impl TokenCommand {
     }
 }
 
-/// Standard output has the token alone, for a pipe.
+/// Prints only the token to standard output, so that it can be piped.
 fn print(
     session: &Session,
     response: &impl Name,
@@ -57,8 +59,11 @@ fn print(
     match token.filter(|_| session.format() == Format::Table) {
         Some(token) => {
             say(&token.secret);
-            eprintln!("give it to `twinrail {next}` on that machine before {}", time(token.expire_time.as_ref()));
+            eprintln!(
+                "pass this token to `twinrail {next}` on the joining machine; it expires at {}",
+                time(token.expire_time.as_ref())
+            );
         }
-        None => session.print_done(response, outcome, "made"),
+        None => session.print_done(response, outcome, "created"),
     }
 }

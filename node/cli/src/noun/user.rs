@@ -1,4 +1,4 @@
-//! `user`: who may call the API of a secure cluster, and with which certificate.
+//! `user`: the API users of a secure cluster and their certificates.
 
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -20,43 +20,53 @@ use crate::text::{age, full, or_nothing, short, time, word, yes};
 pub enum UserCommand {
     #[command(flatten)]
     Standard(Verb<v1::User>),
-    /// Writes a new key, its certificate and the CA's certificate chain for a user. The user's former key stops working.
+    /// Issue a new key and certificate for a user.
+    ///
+    /// The command also writes the CA's certificate chain. The user's previous key is revoked.
     Certificate {
+        /// Name of the user.
         name: String,
-        /// The folder for ca.crt, client.crt and client.key [default: ~/.config/twinrail]
-        #[arg(long, value_name = "FOLDER")]
+        /// Directory for ca.crt, client.crt and client.key [default: ~/.config/twinrail]
+        #[arg(long, value_name = "DIR")]
         dir: Option<PathBuf>,
     },
-    /// Renews your own certificate, also one that has ended. Every other command does that too when it is due.
+    /// Renew your own certificate, even if it has expired.
+    ///
+    /// Other client commands renew it automatically when renewal is due.
     Renew,
 }
 
 impl Noun for v1::User {
     type Create = UserContent;
     type Update = Change<UserContent>;
-    const ABOUT_CREATE: &str = "Creates one, who needs `twinrail user certificate` next";
-    const ABOUT_UPDATE: &str = "Replaces the roles of one, at once";
-    const ABOUT_RENAME: &str = "Gives one another name. Its certificate goes on working";
-    const ABOUT_DELETE: &str = "Deletes one. Its certificate stops working at once";
+    const NOUN: &str = "user";
+    const ABOUT_LIST: &str = "List users";
+    const ABOUT_CREATE: &str = "Create a user\n\n\
+        Afterwards, issue the user's credentials with `twinrail user certificate`.";
+    const ABOUT_UPDATE: &str = "Replace a user's roles, with immediate effect";
+    const ABOUT_RENAME: &str = "Rename a user\n\n\
+        The user's certificate remains valid.";
+    const ABOUT_DELETE: &str = "Delete a user and revoke their certificate immediately";
 }
 
 #[derive(Args, Debug)]
 pub struct UserContent {
-    /// What the user may do; repeat it or separate by commas. Every role may read everything.
+    /// Roles of the user (repeatable or comma-separated). Every role can read all resources.
     #[arg(long, required = true, value_enum, ignore_case = true, value_delimiter = ',')]
     role: Vec<Role>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Role {
+    /// Has read-only access.
     Viewer,
-    /// Servers and their tokens, profiles, templates, vNICs, vHBAs.
+    /// Manages servers, server tokens, profiles, templates, vNICs and vHBAs.
     ServerAdmin,
-    /// LANs, vNICs, pools, QoS policies.
+    /// Manages LANs, vNICs, pools and QoS policies.
     NetworkAdmin,
-    /// SANs, vHBAs, pools, QoS policies.
+    /// Manages SANs, vHBAs, pools and QoS policies.
     StorageAdmin,
-    /// Everything.
+    /// Has full access.
     ClusterAdmin,
 }
 
@@ -81,16 +91,24 @@ impl UserCommand {
         match self {
             Self::Standard(verb) => verb.run(session).await,
             Self::Certificate { name, dir } => {
-                let folder = dir.or_else(usual_folder).ok_or(Failure::Usage("name a folder by --dir".to_owned()))?;
+                let folder = dir
+                    .or_else(usual_folder)
+                    .ok_or(Failure::Usage("cannot find your home directory; pass --dir".to_owned()))?;
                 certify(session, &name, &folder).await
             }
             Self::Renew => {
                 let missing = || {
-                    Failure::Usage("that needs a user's certificate (--credentials) and an https endpoint".to_owned())
+                    Failure::Usage(
+                        "renewal needs a user's certificate (--credentials) and an https endpoint".to_owned(),
+                    )
                 };
                 let credentials = session.credentials_in_use().ok_or_else(missing)?;
                 let renewed = renew(session, credentials).await?;
-                let done = if session.dry_run() { "dry run: a new certificate would end" } else { "renewed; it ends" };
+                let done = if session.dry_run() {
+                    "dry run: a new certificate would expire"
+                } else {
+                    "renewed; the certificate expires"
+                };
                 session.print_done(&renewed, None, &format!("{done} at {}", time(renewed.expire_time.as_ref())));
                 Ok(())
             }
@@ -105,9 +123,12 @@ fn stopped(error: SecurityError) -> Failure {
 async fn certify(session: &Session, name: &str, folder: &Path) -> Result<(), Failure> {
     let name = full(ResourceKind::User, name);
     let present = Credentials::read(folder).ok().map(|it| it.certificate().principal);
-    let other = present.filter(|it| it.name.as_str() != short(&name)).map(|it| format!("the files of {it}"));
+    let other = present.filter(|it| it.name.as_str() != short(&name)).map(|it| format!("the credentials of {it}"));
     if let Some(other) = other.or_else(|| folder.join(files::CA_KEY).exists().then(|| "the CA's key".to_owned())) {
-        return Err(Failure::Usage(format!("{} has {other}: name another folder by --dir", folder.display())));
+        return Err(Failure::Usage(format!(
+            "{} already contains {other}; choose another directory with --dir",
+            folder.display()
+        )));
     }
     if !session.dry_run() {
         files::check_writable(folder).map_err(stopped)?;
@@ -119,7 +140,7 @@ async fn certify(session: &Session, name: &str, folder: &Path) -> Result<(), Fai
         Credentials::create(folder, &issued.ca_certificate, key, &issued.certificate).map_err(stopped)?;
     }
     let done = format!(
-        "{} has {}, {} and {}; issued",
+        "{} now contains {}, {} and {}; certificate issued",
         folder.display(),
         files::CA_CERTIFICATE,
         files::CERTIFICATE,
@@ -132,7 +153,7 @@ async fn certify(session: &Session, name: &str, folder: &Path) -> Result<(), Fai
 async fn renew(session: &Session, credentials: &Credentials) -> Result<v1::Certificate, Failure> {
     let renewed = session.users().get_own_certificate(session.ask(v1::GetOwnCertificateRequest {})).await?.into_inner();
     credentials.renew(&renewed.certificate).map_err(stopped)?;
-    // The open connection has the former one.
+    // The open connection still uses the old certificate.
     session.endpoints().disconnect();
     if !session.dry_run() {
         credentials.save().map_err(stopped)?;
@@ -140,7 +161,7 @@ async fn renew(session: &Session, credentials: &Credentials) -> Result<v1::Certi
     Ok(renewed)
 }
 
-/// Before any command. Where it fails, the command says what is wrong.
+/// Runs before every command. Errors are ignored here, because the command itself reports an unusable certificate.
 pub async fn renew_if_due(session: &Session) {
     let is_due = |it: &&Credentials| {
         let certificate = it.certificate();

@@ -1,4 +1,5 @@
-//! The verbs that most nouns have: list, show, create, update, rename, delete. A noun gives its options and its help texts by
+//! The verbs that most nouns have: list, show, create, update, rename, delete. A noun gives its options and its help
+//! texts by
 //! implementing [`Noun`].
 #![expect(async_fn_in_trait, reason = "no other crate implements or calls these traits")]
 
@@ -18,31 +19,39 @@ use crate::text::full;
 
 #[derive(Subcommand, Debug)]
 pub enum Verb<N: Noun> {
-    /// Lists all.
+    #[command(about = N::ABOUT_LIST)]
     List,
-    /// Shows one.
-    Show { name: String },
-    #[command(name = N::CREATE.verb, about = N::ABOUT_CREATE)]
+    #[command(about = format!("Show the details of a {}", N::NOUN))]
+    Show {
+        #[arg(help = format!("Name of the {}", N::NOUN))]
+        name: String,
+    },
+    #[command(name = N::CREATE.verb, about = summary(N::ABOUT_CREATE), long_about = N::ABOUT_CREATE)]
     Create {
+        #[arg(help = format!("Name of the new {}", N::NOUN))]
         name: String,
         #[command(flatten)]
         options: N::Create,
     },
-    #[command(about = N::ABOUT_UPDATE)]
+    #[command(about = summary(N::ABOUT_UPDATE), long_about = N::ABOUT_UPDATE)]
     Update {
+        #[arg(help = format!("Name of the {}", N::NOUN))]
         name: String,
         #[command(flatten)]
         options: N::Update,
     },
-    #[command(about = N::ABOUT_RENAME)]
+    #[command(about = summary(N::ABOUT_RENAME), long_about = N::ABOUT_RENAME)]
     Rename {
+        #[arg(help = format!("Current name of the {}", N::NOUN))]
         name: String,
+        /// New name.
         new_name: String,
         #[command(flatten)]
         precondition: Precondition,
     },
-    #[command(name = N::DELETE.verb, about = N::ABOUT_DELETE)]
+    #[command(name = N::DELETE.verb, about = summary(N::ABOUT_DELETE), long_about = N::ABOUT_DELETE)]
     Delete {
+        #[arg(help = format!("Name of the {}", N::NOUN))]
         name: String,
         #[command(flatten)]
         precondition: Precondition,
@@ -74,22 +83,28 @@ impl<N: Noun> Verb<N> {
     }
 }
 
+fn summary(about: &'static str) -> &'static str {
+    about.lines().next().unwrap_or_default()
+}
+
 /// The name of a verb, and the word that reports its success.
 pub struct Spelling {
     pub verb: &'static str,
     pub done: &'static str,
 }
 
-/// What the verbs of one noun differ in.
+/// The options, help texts and hooks of one resource type. The short help shows the first line of each `ABOUT_` text.
 pub trait Noun: Resource {
     type Create: Args + Debug + Create<Self>;
     type Update: Args + Debug + Update;
     const CREATE: Spelling = Spelling { verb: "create", done: "created" };
     const DELETE: Spelling = Spelling { verb: "delete", done: "deleted" };
-    const ABOUT_CREATE: &str = "Creates one";
-    const ABOUT_UPDATE: &str = "Changes what is named";
-    const ABOUT_RENAME: &str = "Gives one another name. What refers to it follows";
-    const ABOUT_DELETE: &str = "Deletes one that nothing refers to";
+    const NOUN: &str;
+    const ABOUT_LIST: &str;
+    const ABOUT_CREATE: &str;
+    const ABOUT_UPDATE: &str;
+    const ABOUT_RENAME: &str;
+    const ABOUT_DELETE: &str;
 
     async fn after_show(&self, _session: &Session) -> Result<(), Failure> {
         Ok(())
@@ -146,7 +161,7 @@ impl<C: Args + Content<Message: Resource>> Update for Change<C> {
     }
 }
 
-/// A kind of resource, with its calls. Those that change something print what came of it.
+/// A resource type and its API methods. The write methods print their outcome.
 pub trait Resource: Readable + Clone + Default {
     const KIND: ResourceKind;
     fn etag(&mut self) -> &mut String;
@@ -227,12 +242,12 @@ resources! {
         update_user UpdateUserRequest, rename_user RenameUserRequest, delete_user DeleteUserRequest;
 }
 
-/// The resource as a quorum has it.
+/// Reads the resource with a quorum.
 pub async fn present<R: Resource>(session: &Session, name: &str) -> Result<R, Failure> {
     R::get(session, full(R::KIND, name), false).await
 }
 
-/// Makes one of these the other, and touches no other field.
+/// Updates only the fields in which `wanted` differs from `present`.
 pub async fn update<R: Resource>(
     session: &Session,
     present: &R,

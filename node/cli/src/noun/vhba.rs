@@ -1,4 +1,4 @@
-//! The verbs that only `vhba` has, and the settings of a vHBA as options, as words and on display.
+//! `vhba`: its own subcommands, its options, the `--vhba` syntax and its display.
 
 use std::str::FromStr;
 use std::time::{Duration, SystemTime};
@@ -9,7 +9,7 @@ use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::convert::vhba_like;
 use twinrail_proto::grpc::v1;
 
-use super::adapter::{AdapterCommand, device, epoch, run_vhba, split};
+use super::adapter::{AdapterCommand, AdapterOptions, device, epoch, run_vhba, split};
 use super::verbs::Content;
 use crate::failure::Failure;
 use crate::output::{Readable, home, table};
@@ -21,8 +21,9 @@ use crate::text::{NOTHING, full, full_or_nothing, numbers, octets, or_nothing, r
 pub enum VhbaCommand {
     #[command(flatten)]
     Adapter(AdapterCommand<VhbaContent>),
-    /// Has the home ask the SAN for its LUNs anew.
+    /// Rescan the SAN for changes to a vHBA's LUNs.
     Rescan {
+        /// Profile and adapter name.
         #[arg(value_name = "PROFILE/ADAPTER")]
         name: String,
     },
@@ -45,33 +46,37 @@ impl VhbaCommand {
 
 #[derive(Args, Clone, Debug)]
 pub struct VhbaContent {
-    /// The SAN that it is on.
+    /// SAN to connect the vHBA to.
     #[arg(long)]
     san: Option<String>,
-    /// Draw its world-wide names from this pool.
+    /// Allocate the WWPN and WWNN from this pool.
     #[arg(long, conflicts_with_all = ["wwpn", "wwnn"])]
     wwn_pool: Option<String>,
-    /// Give it this port name.
+    /// Use this fixed World Wide Port Name.
     #[arg(long, requires = "wwnn")]
     wwpn: Option<String>,
-    /// Give it this node name; vHBAs of one profile may share one.
+    /// Use this fixed World Wide Node Name. The vHBAs of a profile may share a WWNN.
     #[arg(long, requires = "wwpn")]
     wwnn: Option<String>,
-    /// The QoS policy; an empty one takes it away.
+    /// QoS policy, or an empty string to remove the policy.
     #[arg(long)]
     qos: Option<String>,
-    /// The LUNs that the server gets, of those that the SAN shows: 0,1,7.
+    /// Expose only these LUNs to the server, such as 0,1,7.
     #[arg(long, value_name = "LUN,…", value_delimiter = ',', conflicts_with = "all_luns")]
     luns: Option<Vec<u32>>,
-    /// The server gets all LUNs that the SAN shows [default of a new one]
+    /// Expose all LUNs that the SAN presents (the default for a new vHBA).
     #[arg(long)]
     all_luns: bool,
-    /// A note for whoever boots the server: the LUN to boot from. Twinrail itself boots nothing.
+    /// Record the LUN to boot from. This is informational: Twinrail does not boot servers.
     #[arg(long, value_name = "LUN", conflicts_with = "no_boot_lun")]
     boot_lun: Option<u32>,
-    /// Take the boot LUN away.
+    /// Clear the boot LUN.
     #[arg(long)]
     no_boot_lun: bool,
+}
+
+impl AdapterOptions for VhbaContent {
+    const NOUN: &str = "vHBA";
 }
 
 impl Content for VhbaContent {
@@ -128,7 +133,7 @@ impl VhbaWords {
     pub fn template(&self) -> Result<(String, v1::VhbaTemplate), String> {
         let Self(words) = self;
         if words.get("wwpn").or(words.get("wwnn")).is_some() {
-            return Err(format!("{}: a template gives no world-wide names of its own; name a wwn-pool", words.name));
+            return Err(format!("{}: a template cannot have fixed WWNs; use wwn-pool", words.name));
         }
         Ok((words.name.clone(), self.settings()?))
     }
@@ -197,7 +202,7 @@ impl Readable for v1::Vhba {
         }
         let large: Vec<_> = self.luns.iter().filter_map(nbd_client_row).collect();
         if !large.is_empty() {
-            parts.push(("the kernel's NBD client must be told the block size", table(&["LUN", "COMMAND"], large)));
+            parts.push(("nbd-client needs an explicit block size for these LUNs", table(&["LUN", "COMMAND"], large)));
         }
         parts
     }
@@ -218,7 +223,7 @@ fn lun_row(it: &v1::VhbaLun) -> Vec<String> {
     ]
 }
 
-/// It assumes blocks of 512 octets, whatever an export says.
+/// The kernel's NBD client assumes 512-byte blocks regardless of what the export advertises.
 fn nbd_client_row(it: &v1::VhbaLun) -> Option<Vec<String>> {
     let command = format!("nbd-client -unix {} /dev/nbd0 -block-size {}", it.export, it.block_length);
     (it.block_length > 512 && !it.export.is_empty()).then(|| vec![it.lun.to_string(), command])

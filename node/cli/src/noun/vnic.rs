@@ -1,4 +1,4 @@
-//! The settings of a vNIC as options (`--mtu 9000`), as words (`--vnic eth0,mtu=9000`) and on display.
+//! `vnic`: its options (`--mtu 9000`), the `--vnic eth0,mtu=9000` syntax and its display.
 
 use std::str::FromStr;
 use std::time::SystemTime;
@@ -8,7 +8,7 @@ use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::convert::vnic_like;
 use twinrail_proto::grpc::v1;
 
-use super::adapter::{AdapterCommand, device, epoch};
+use super::adapter::{AdapterCommand, AdapterOptions, device, epoch};
 use super::verbs::Content;
 use crate::failure::Failure;
 use crate::output::{Readable, home};
@@ -19,33 +19,37 @@ pub type VnicCommand = AdapterCommand<VnicContent>;
 
 #[derive(Args, Clone, Debug)]
 pub struct VnicContent {
-    /// The LAN that it is on.
+    /// LAN to connect the vNIC to.
     #[arg(long)]
     lan: Option<String>,
-    /// Draw its MAC from this pool.
+    /// Allocate the MAC address from this pool.
     #[arg(long, conflicts_with = "mac")]
     mac_pool: Option<String>,
-    /// Give it this MAC.
+    /// Use this fixed MAC address.
     #[arg(long)]
     mac: Option<String>,
-    /// Untagged at the server, with this VLAN on the LAN.
+    /// Access mode: frames are untagged on the server and tagged with this VLAN ID on the LAN.
     #[arg(long, conflicts_with_all = ["trunk", "native"])]
     vlan: Option<u32>,
-    /// Tagged at both, with one of these VLANs: 10,20.
+    /// Trunk mode: allow tagged frames with these VLAN IDs, such as 10,20.
     #[arg(long, value_delimiter = ',', conflicts_with = "native")]
     trunk: Option<Vec<u32>>,
-    /// Untagged at both.
+    /// Native mode: frames are untagged on both the server and the LAN (the default for a new vNIC).
     #[arg(long)]
     native: bool,
-    /// In octets, 1280 to 9000 [default of a new one: 1500]
+    /// MTU in bytes, 1280 to 9000 [default for a new vNIC: 1500]
     #[arg(long, value_parser = mtu)]
     mtu: Option<u32>,
-    /// The QoS policy; an empty one takes it away.
+    /// QoS policy, or an empty string to remove the policy.
     #[arg(long)]
     qos: Option<String>,
-    /// Source addresses that it may use beside its own, in place of those that it had; `any`, or `none`. May be repeated.
+    /// Additional source MAC addresses to allow, or `any` or `none` (repeatable). Replaces the current list.
     #[arg(long, visible_alias = "allow-macs", value_name = "MAC", value_delimiter = ',')]
     allow_mac: Option<Vec<String>>,
+}
+
+impl AdapterOptions for VnicContent {
+    const NOUN: &str = "vNIC";
 }
 
 impl Content for VnicContent {
@@ -88,7 +92,7 @@ fn allowed_macs(text: &str) -> Vec<String> {
 /// Parses an MTU for clap. 0 is refused: omit the option to get the default.
 fn mtu(text: &str) -> Result<u32, String> {
     match text.parse() {
-        Ok(0) => Err("an MTU of 0; 1280 to 9000 octets are allowed, and without one a new vNIC gets 1500".to_owned()),
+        Ok(0) => Err("an MTU of 0 is invalid; use 1280 to 9000 bytes (the default is 1500)".to_owned()),
         Ok(octets) => Ok(octets),
         Err(_) => Err(format!("mtu={text} is not a number")),
     }
@@ -111,9 +115,6 @@ impl FromStr for VnicWords {
 }
 
 impl VnicWords {
-    pub const HELP_IN_TEMPLATE: &str = "NAME,lan=…,mac-pool=… and if wanted vlan=… or trunk=1+2, mtu=…, qos=…, allow-macs=MAC+MAC or any; may be repeated";
-    pub const HELP_IN_PROFILE: &str = "One beside those of the template: NAME,lan=…,mac-pool=… (or mac=…) and if wanted vlan=… or trunk=1+2, mtu=…, qos=…, allow-macs=MAC+MAC or any";
-
     fn settings(&self) -> Result<v1::VnicTemplate, String> {
         let Self(words) = self;
         Ok(v1::VnicTemplate {
@@ -129,7 +130,7 @@ impl VnicWords {
     pub fn template(&self) -> Result<(String, v1::VnicTemplate), String> {
         let Self(words) = self;
         if words.get("mac").is_some() {
-            return Err(format!("{}: a template gives no MAC of its own; name a mac-pool", words.name));
+            return Err(format!("{}: a template cannot have a fixed MAC address; use mac-pool", words.name));
         }
         Ok((words.name.clone(), self.settings()?))
     }
@@ -150,7 +151,7 @@ pub fn vlan_text(vlan: Option<&v1::Vlan>) -> String {
     }
 }
 
-/// A director that answers always says it.
+/// Directors always set the MTU in responses.
 pub fn mtu_text(mtu: Option<u32>) -> String {
     mtu.map_or_else(|| NOTHING.to_owned(), |octets| octets.to_string())
 }
@@ -215,13 +216,16 @@ fn drop_facts(device: &v1::Device) -> impl Iterator<Item = (&'static str, String
 fn carrier_facts(it: &v1::Carrier) -> Vec<(&'static str, String)> {
     let mut facts = vec![("carrier", carrier(it))];
     if !it.successor.is_empty() {
-        facts.push(("SWITCHED", format!("to {}: its server does not hear the home", short(&it.successor))));
+        facts.push((
+            "SWITCHED",
+            format!("to {}: the server receives no traffic from the vNIC's home", short(&it.successor)),
+        ));
     }
     if it.fragmented_frames > 0 {
         let (frames, mtu) = (it.fragmented_frames, it.rail_mtu_needed);
         facts.push((
             "FRAGMENTED",
-            format!("{frames} frames since the agent started; the count grows on rails with an MTU below {mtu}"),
+            format!("{frames} frames since the agent started; to avoid this, raise the rail MTU to {mtu}"),
         ));
     }
     facts
@@ -258,7 +262,7 @@ mod tests {
             ("lan=prod", "adapter's name"),
             ("eth0,lan", "KEY=VALUE"),
             ("eth0,vlna=10", "\"vlna\""),
-            ("eth0,lan=a,lan=b", "lan is there twice"),
+            ("eth0,lan=a,lan=b", "lan is specified twice"),
             ("eth0,mtu=big", "mtu=big"),
             ("eth0,mtu=0", "an MTU of 0"),
             ("eth0,trunk=10+x", "\"x\""),

@@ -13,7 +13,7 @@ use crate::cluster_file::values::Range;
 use crate::failure::Failure;
 use crate::spec::{mac_source, vlan, wwn_source};
 
-/// Of a template, or of a profile. One that an updating template rules has nothing but its identity.
+/// A vNIC of a template or profile. If an updating template manages it, the profile's entry has only the identity.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Vnic {
@@ -51,7 +51,7 @@ impl Vnic {
 
     pub fn template(&self) -> Result<v1::VnicTemplate, String> {
         if self.mac.is_some() {
-            return Err("a template gives no MAC of its own; name a mac_pool".to_owned());
+            return Err("a template cannot have a fixed MAC address; use mac_pool".to_owned());
         }
         self.settings()
     }
@@ -84,7 +84,7 @@ impl Vnic {
     }
 }
 
-/// As [`Vnic`].
+/// A vHBA of a template or profile; see [`Vnic`].
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Vhba {
@@ -117,7 +117,7 @@ impl Vhba {
 
     pub fn template(&self) -> Result<v1::VhbaTemplate, String> {
         if self.wwpn.or(self.wwnn).is_some() {
-            return Err("a template gives no world-wide names of its own; name a wwn_pool".to_owned());
+            return Err("a template cannot have fixed WWNs; use wwn_pool".to_owned());
         }
         Ok(self.settings())
     }
@@ -149,13 +149,12 @@ fn text(value: Option<impl Display>) -> Option<String> {
     value.map(|value| value.to_string())
 }
 
-/// The command line has `mac-pool`.
+/// Converts option names in a message to file keys: `mac-pool` becomes `mac_pool`.
 fn in_words_of_the_file(problem: String) -> String {
     problem.replace("-pool", "_pool")
 }
 
-/// Ranges never overlap, and a pool keeps those from which it has given something: an identity is of one pool at most, whether it was
-/// drawn or given.
+/// The pool that contains an identity, whether allocated or fixed. Ranges never overlap, so there is at most one.
 fn pool_of<I: Ord>(identity: I, pools: &BTreeMap<Name, Pool>, ranges: fn(&Pool) -> &Vec<Range<I>>) -> Option<Name> {
     let holds = |pool: &Pool| ranges(pool).iter().any(|Range(first, last)| *first <= identity && identity <= *last);
     pools.iter().find(|(_, pool)| holds(pool)).map(|(name, _)| name.clone())

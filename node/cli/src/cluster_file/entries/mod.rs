@@ -45,10 +45,10 @@ fn read<T: FromStr<Err: Display>>(text: &str) -> Result<T, Failure> {
 }
 
 fn strange(error: impl Display) -> Failure {
-    Failure::Stopped(format!("the director's answer is not understood: {error}; use the program of its version"))
+    Failure::Stopped(format!("cannot parse the director's response: {error}; use a client of the same version"))
 }
 
-/// `prod` of `lans/prod`.
+/// Parses the short name of a reference: `prod` for `lans/prod`.
 pub fn own(reference: &str) -> Result<Name, Failure> {
     read(&short(reference))
 }
@@ -57,7 +57,7 @@ fn own_or_none(reference: &str) -> Result<Option<Name>, Failure> {
     Some(reference).filter(|it| !it.is_empty()).map(own).transpose()
 }
 
-/// Describes each item of a list or a map, or fails with the first that is not understood.
+/// Converts each item of a list or map, stopping at the first error.
 pub fn each<I: IntoIterator, E, All: FromIterator<E>>(
     items: I,
     describe: impl Fn(I::Item) -> Result<E, Failure>,

@@ -16,7 +16,7 @@ use crate::failure::Failure;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Lan {
-    /// Of every director that may carry adapters and has no uplink of its own here.
+    /// The default uplink for non-witness directors that are not listed in `uplink`.
     #[serde(skip_serializing_if = "is_default")]
     pub port: Option<String>,
     #[serde(skip_serializing_if = "is_default")]
@@ -40,7 +40,7 @@ impl Lan {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct San {
-    /// As of a LAN.
+    /// The default uplink, as for a LAN.
     #[serde(skip_serializing_if = "is_default", deserialize_with = "port")]
     pub port: Option<SanPort>,
     #[serde(skip_serializing_if = "is_default", deserialize_with = "uplinks")]
@@ -51,7 +51,7 @@ pub struct San {
     pub initiator_prefix: String,
     #[serde(skip_serializing_if = "is_default")]
     pub chap_user: Option<String>,
-    /// Read where the cluster does not know the user's secret. No cluster gives it away, so it is never exported.
+    /// Read only if the CHAP user is new. The API never returns secrets, so this is never exported.
     #[serde(skip_serializing_if = "is_default")]
     pub chap_secret_file: Option<PathBuf>,
     #[serde(skip_serializing_if = "is_default")]

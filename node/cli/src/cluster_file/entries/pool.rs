@@ -27,8 +27,8 @@ impl Pool {
         let macs = mac_range.iter().map(|it| v1::MacRange { first: it.0.to_string(), last: it.1.to_string() });
         let wwns = wwn_range.iter().map(|it| v1::WwnRange { first: it.0.to_string(), last: it.1.to_string() });
         let ranges = match (mac_range.is_empty(), wwn_range.is_empty()) {
-            (true, true) => return Err("needs a range: mac_range or wwn_range".to_owned()),
-            (false, false) => return Err("holds MACs (mac_range) or WWNs (wwn_range), not both".to_owned()),
+            (true, true) => return Err("a pool needs a range; set mac_range or wwn_range".to_owned()),
+            (false, false) => return Err("specify either mac_range or wwn_range, not both".to_owned()),
             (false, true) => Ranges::Mac(v1::MacRanges { ranges: macs.collect() }),
             (true, false) => Ranges::Wwn(v1::WwnRanges { ranges: wwns.collect() }),
         };

@@ -52,7 +52,7 @@ impl Template {
     }
 }
 
-/// The adapters that stand there are all that a new profile gets; where nothing is said of them (None), it gets those of its template.
+/// A new profile gets the adapters listed here, or those of its template if both lists are `None`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Profile {

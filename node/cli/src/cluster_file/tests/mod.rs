@@ -17,7 +17,7 @@ use super::plan::plan;
 use super::step::{Change, Step};
 use fake::Fake;
 
-/// One of everything, and every field of it.
+/// A file that uses every resource type and field.
 const WHOLE: &str = include_str!("whole.toml");
 
 fn read(text: &str) -> ClusterFile {
@@ -56,7 +56,7 @@ fn a_new_cluster_becomes_what_the_file_says_and_stays_so() {
     insta::assert_snapshot!(exported(&fake, false));
 }
 
-/// Editors and shells save text in other ways than we do.
+/// Editors and shells differ in encodings and line endings.
 #[test]
 fn files_of_all_editors_are_read() {
     let file = read(WHOLE);
@@ -108,7 +108,7 @@ fn what_cannot_be_done_is_told_all_at_once() {
     insta::assert_snapshot!(problems.join("\n"));
 }
 
-/// What has a name of its own stays unless a command takes it away; everything else is as the file says.
+/// Named entries that the file omits are kept. All other fields follow the file.
 #[test]
 fn a_change_names_its_fields_and_nothing_is_taken_away() {
     let mut fake = Fake::new(&["d1", "d2"]);
@@ -123,7 +123,7 @@ fn a_change_names_its_fields_and_nothing_is_taken_away() {
     assert_eq!(fake.present.profiles.len(), before);
 }
 
-/// A profile that is deleted by slip comes back from the file as it was, whatever its template would draw for it.
+/// An accidentally deleted profile is recreated with its original identities.
 #[test]
 fn a_lost_profile_comes_back_beside_its_template() {
     let (file, mut fake) = (read(WHOLE), Fake::new(&["d1", "d2"]));
@@ -135,7 +135,7 @@ fn a_lost_profile_comes_back_beside_its_template() {
     assert_eq!(exported(&fake, true), WHOLE);
 }
 
-/// Of those that are free it has the lowest, and another profile of the same file draws one.
+/// The adapter's address is the lowest free one, so another profile in the file would otherwise be allocated it.
 #[test]
 fn a_lost_adapter_gets_its_identity_before_any_is_drawn() {
     let lost = "[lan.prod]\n[pool.macs]\nmac_range = [\"02:54:57:00:00:00-02:54:57:00:00:0f\"]\n\
@@ -150,7 +150,7 @@ fn a_lost_adapter_gets_its_identity_before_any_is_drawn() {
     assert_eq!(changes(&planned(&file, &fake)), []);
 }
 
-/// Only then there is something to give it to.
+/// The adapter must exist before it can be given an identity.
 #[test]
 fn a_template_gets_its_adapter_before_a_new_profile_gives_it_an_identity() {
     let before = "[lan.prod]\n[pool.macs]\nmac_range = [\"02:54:57:00:00:00-02:54:57:00:00:0f\"]\n\

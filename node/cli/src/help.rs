@@ -1,0 +1,98 @@
+//! The examples in the long help. They are kept in one table because many subcommands share a generic definition.
+//! A unit test of the binary parses every example.
+
+use clap::Command;
+
+const SHORT_FOOTER: &str = "Use --help for examples and for client options such as --endpoint, --dry-run and --output.";
+
+const LONG_FOOTER: &str = "\
+Exit status:
+  0  Success
+  1  The request failed or was rejected
+  2  The command line is invalid
+  3  The change is committed but has not taken effect, or the server is not ready in time
+
+Examples:
+  twinrail cluster show
+  twinrail profile create web-1 --vnic eth0,lan=prod,mac-pool=macs
+  twinrail profile deploy web-1 --server s1
+  twinrail profile list --endpoint https://d1.example,https://d2.example --output json";
+
+/// A subcommand and its arguments. Keep printed lines within 100 columns, where clap wraps them.
+const EXAMPLES: &[(&str, &str)] = &[
+    ("director", "--config /etc/twinrail/director.toml"),
+    ("director add", "d4 --id 4 --rail-a 10.71.1.4 --rail-b 10.72.1.4 --api 10.71.1.4:7400"),
+    ("director update", "d3 --role spare"),
+    ("director drain", "d1 --dry-run"),
+    ("director drain", "d1 --timeout 1m"),
+    ("director join", "--config /etc/twinrail/director.toml --token-file d2.token"),
+    ("server", "--config /etc/twinrail/server.toml"),
+    ("server create", "s3 --spare"),
+    ("server update", "s3 --spare false"),
+    ("server update", "s1 --forget-machine"),
+    ("server join", "--token-file s1.token"),
+    ("server join", "--token-file s1.token --no-start"),
+    ("server wait", "--timeout 2m"),
+    ("server wait", "--profile db-1 --timeout 2m"),
+    ("lan create", "prod --port eno1"),
+    ("lan create", "backup --uplink d1=eno2 --uplink d2=eno3"),
+    ("lan update", "prod --uplink d4=eno1 --wait"),
+    ("lan update", "prod --remove-uplink d3"),
+    ("san create", "array --port iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array"),
+    ("san create", "files --port file:/var/lib/twinrail/san --disk root,size=10GiB"),
+    ("san update", "array --chap-user twinrail --chap-secret-file array.secret"),
+    ("san update", "files --mask 50:01:43:80:00:00:00:01,lun=0,disk=root"),
+    ("san discover", "192.0.2.7 --initiator naa.5001438000000001"),
+    ("pool create", "macs --mac-range 02:54:57:00:00:00-02:54:57:00:ff:ff"),
+    ("pool create", "wwns --wwn-range 50:01:43:80:00:00:00:00-50:01:43:80:00:00:ff:ff"),
+    ("pool update", "macs --quarantine 1h"),
+    ("qos create", "gold --min-mbps 1000 --max-mbps 5000"),
+    ("qos update", "gold --max-mbps 0"),
+    ("template create", "web --vnic eth0,lan=prod,mac-pool=macs,vlan=10"),
+    ("template create", "db --mode updating --vhba hba0,san=array,wwn-pool=wwns"),
+    ("template update", "db --vnic eth0,lan=prod,mac-pool=macs,mtu=9000 --dry-run"),
+    ("profile create", "web-1 --template web"),
+    ("profile create", "db-1 --vnic eth0,lan=prod,mac-pool=macs \\\n    --vhba hba0,san=array,wwn-pool=wwns"),
+    ("profile deploy", "web-1 --server s1"),
+    ("profile undeploy", "web-1"),
+    ("profile move", "web-1 --server s2 --dry-run"),
+    ("profile move", "web-1 --server s2"),
+    ("vnic create", "web-1/eth1 --lan prod --mac-pool macs --vlan 20 --wait"),
+    ("vnic update", "web-1/eth0 --mtu 9000"),
+    ("vnic update", "web-1/eth1 --trunk 10,20 --allow-mac any"),
+    ("vnic rename", "web-1/eth0 eth5"),
+    ("vnic move", "web-1/eth0 --to d2 --wait"),
+    ("vhba create", "db-1/hba1 --san array --wwn-pool wwns --wait"),
+    ("vhba update", "db-1/hba0 --luns 0,1,7"),
+    ("vhba move", "db-1/hba0 --to d2 --wait"),
+    ("user create", "anna --role network-admin,storage-admin"),
+    ("user update", "anna --role viewer"),
+    ("user certificate", "anna --dir anna-credentials"),
+    ("token create", "--server s1"),
+    ("token create", "--director d2"),
+    ("cluster update", "--director-lost-after 200ms --lease 3s"),
+    ("cluster audit", "--resource profiles/web- --limit 100"),
+    ("cluster backup", "twinrail.backup --config /etc/twinrail/director.toml \\\n    --passphrase-file pass.txt"),
+    ("cluster restore", "twinrail.backup --config /etc/twinrail/director.toml \\\n    --passphrase-file pass.txt"),
+    ("cluster recover", "--config /etc/twinrail/director.toml --dry-run"),
+    ("event watch", "--resource profiles/"),
+    ("event watch", "--since 42 --output json"),
+    ("export", "> cluster.toml"),
+    ("export", "--without-identities > staging.toml"),
+    ("apply", "-f cluster.toml --dry-run"),
+    ("apply", "-f cluster.toml --wait"),
+    ("completion", "bash > /etc/bash_completion.d/twinrail"),
+];
+
+/// Adds the examples and the list of exit statuses to the program's command tree.
+pub fn with_examples(program: Command) -> Command {
+    program.after_help(SHORT_FOOTER).after_long_help(LONG_FOOTER).mut_subcommands(|it| add_examples(it, ""))
+}
+
+fn add_examples(command: Command, prefix: &str) -> Command {
+    let path = format!("{prefix}{}", command.get_name());
+    let command = command.mut_subcommands(|it| add_examples(it, &format!("{path} ")));
+    let examples = EXAMPLES.iter().filter(|(name, _)| *name == path);
+    let lines: Vec<String> = examples.map(|(_, arguments)| format!("  twinrail {path} {arguments}")).collect();
+    if lines.is_empty() { command } else { command.after_long_help(format!("Examples:\n{}", lines.join("\n"))) }
+}
