@@ -53,8 +53,8 @@ pub struct Arena {
 impl Memory {
     /// Panics when the machine has no memory left, as every allocation does. Only buffers that are used are in memory.
     pub fn new(buffers: usize) -> Self {
-        let free = Pages::allocate(buffers, SLOT_LENGTH).expect("memory for the buffers of a machine");
-        let pages = free[0].pages().expect("a buffer of some pages");
+        let free = Pages::allocate(buffers, SLOT_LENGTH).expect("cannot allocate the frame buffers");
+        let pages = free[0].pages().expect("an allocated buffer belongs to a mapping");
         Self { pages: Arc::clone(pages), free }
     }
 
@@ -130,7 +130,7 @@ impl Arena {
 
     /// Copies a stretch of one buffer to another one.
     pub fn copy(&mut self, from: Piece, to: Slot, at: usize) {
-        assert_ne!(from.slot, to, "a copy within one buffer");
+        assert_ne!(from.slot, to, "source and destination must be different buffers");
         let target = usize::from(to.0);
         let mut buffer = std::mem::take(&mut self.slots[target]);
         buffer[at..at + from.len()].copy_from_slice(self.piece(from));
@@ -165,7 +165,7 @@ impl Arena {
 
 impl Piece {
     pub fn new(slot: Slot, range: Range<usize>) -> Self {
-        assert!(range.start <= range.end && range.end <= SLOT_LENGTH, "a piece outside its buffer");
+        assert!(range.start <= range.end && range.end <= SLOT_LENGTH, "the range exceeds its buffer");
         Self { slot, start: range.start as u32, end: range.end as u32 }
     }
 

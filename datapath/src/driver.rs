@@ -79,7 +79,7 @@ impl<T: Send + Sync + 'static> Threads<T> {
     pub fn set_tempo(&self, tempo: Tempo) {
         self.tempo.set(tempo);
         if let Err(error) = self.timers.iter().try_for_each(|timer| timer.set(tempo.hello_interval)) {
-            tracing::error!(%error, "the interval of hellos cannot be changed");
+            tracing::error!(%error, "cannot change the hello interval");
         }
     }
 }
@@ -89,7 +89,7 @@ impl<T: Send + Sync + 'static> Drop for Threads<T> {
         self.exchange.stop();
         for handle in self.handles.drain(..) {
             if handle.join().is_err() {
-                tracing::error!("a datapath thread had panicked");
+                tracing::error!("a datapath thread panicked");
             }
         }
     }

@@ -13,15 +13,15 @@ pub enum StartError {
     OpenRail { address: IpAddr, port: u16, source: io::Error },
     #[error("cannot open the rail at {address} over RDMA verbs")]
     OpenVerbs { address: IpAddr, source: io::Error },
-    #[error("cannot set up the waiting of a datapath thread")]
+    #[error("cannot set up event polling for a datapath thread")]
     Wait { source: io::Error },
     #[error("cannot start a datapath thread")]
     Thread { source: io::Error },
     #[error("cannot map the flight recorder {path:?}")]
     Recorder { path: PathBuf, source: io::Error },
-    #[error("{path:?} is not a flight recorder of this version")]
+    #[error("{path:?} is not a flight recorder file that this version can read; move it or choose another path")]
     ForeignRecorder { path: PathBuf },
-    #[error("`carrier` is \"kernel\", but the kernel cannot carry: {0}")]
+    #[error("`carrier` is \"kernel\", but the kernel datapath is unavailable: {0}")]
     Kernel(#[from] KernelError),
 }
 
@@ -30,7 +30,7 @@ pub enum StartError {
 pub enum KernelError {
     #[error("`carrier` is \"user\"")]
     Configured,
-    #[error("`protect` is \"frames\", and the kernel refuses ESP with AES-GCM: {0}")]
+    #[error("`protect` is \"frames\", but the kernel rejected ESP with AES-GCM: {0}")]
     Protected(io::Error),
     #[error("a rail uses RDMA")]
     Verbs,
@@ -42,11 +42,11 @@ pub enum KernelError {
     Claimed(Role),
     #[error("cannot set up the VXLAN device {name}: {source}")]
     Tunnel { name: &'static str, source: io::Error },
-    #[error("the kernel refuses the programs, which need Linux 6.1, CAP_BPF, CAP_PERFMON and CAP_NET_ADMIN: {0}")]
+    #[error("cannot set up the eBPF programs (they need Linux 6.1, CAP_BPF, CAP_PERFMON and CAP_NET_ADMIN): {0}")]
     Refused(String),
-    #[error("the programs lack {0:?}")]
+    #[error("the eBPF object does not contain {0:?}")]
     Missing(&'static str),
-    #[error("the kernel's table {0:?} is full")]
+    #[error("the eBPF map {0:?} is full")]
     Full(&'static str),
     #[error("cannot remove a device: {0}")]
     Remove(io::Error),
@@ -55,7 +55,7 @@ pub enum KernelError {
 impl KernelError {
     /// With the deepest cause alone: the verifier's log has thousands of lines.
     pub(crate) fn refused(error: impl std::error::Error) -> Self {
-        tracing::debug!(%error, "the kernel refuses");
+        tracing::debug!(%error, "the kernel rejected an eBPF operation");
         let causes = std::iter::successors(error.source(), |it| it.source());
         Self::Refused(causes.last().map_or_else(|| error.to_string(), ToString::to_string))
     }
@@ -74,13 +74,13 @@ pub enum EdgeError {
     OpenPort { device: String, source: io::Error },
     #[error("the device name {name:?} has {length} characters; the kernel allows 15")]
     LongName { name: String, length: usize },
-    #[error("a device named {name:?} exists already and is not ours; remove that one, or rename it")]
+    #[error("a device named {name:?} already exists and does not belong to this vNIC; remove or rename that device")]
     NameTaken { name: String },
-    #[error("cannot make the device {name:?}")]
+    #[error("cannot create the device {name:?}")]
     MakeDevice { name: String, source: io::Error },
-    #[error("cannot set address, MTU and queue of the device {name:?}")]
+    #[error("cannot set the MAC address, MTU and queue length of the device {name:?}")]
     Configure { name: String, source: io::Error },
-    #[error("cannot wait for frames of {what:?}")]
+    #[error("cannot poll {what:?} for frames")]
     Watch { what: String, source: io::Error },
 }
 
@@ -91,17 +91,17 @@ pub enum Problem {
     Port { lan: Name, source: EdgeError },
     #[error("adapter {adapter}: {source}")]
     Device { adapter: AdapterId, source: EdgeError },
-    #[error("{first} and {second} have the same address {address} on rail {rail}; the first keeps it")]
+    #[error("{first} and {second} have the same address {address} on rail {rail}; only the first can use it")]
     SameAddress { first: Name, second: Name, rail: Rail, address: IpAddr },
-    #[error("adapter {adapter} is on LAN {lan}, which is not in the table")]
+    #[error("adapter {adapter} is on LAN {lan}, which is not in the forwarding table")]
     UnknownLan { adapter: AdapterId, lan: Name },
-    #[error("adapter {adapter} belongs to {machine}, which is not in the table")]
+    #[error("adapter {adapter} belongs to {machine}, which is not in the forwarding table")]
     UnknownPeer { adapter: AdapterId, machine: Name },
-    #[error("adapters {first} and {second} have the same MAC on one VLAN; the first gets the frames")]
+    #[error("adapters {first} and {second} have the same MAC on the same VLAN; only the first receives frames")]
     SameMac { first: AdapterId, second: AdapterId },
-    #[error("adapter {adapter} is in the table twice; the first entry counts")]
+    #[error("adapter {adapter} is in the forwarding table twice; the second entry is ignored")]
     SameAdapter { adapter: AdapterId },
-    #[error("the datapath threads did not take the table over within {0:?}")]
+    #[error("the datapath threads did not apply the forwarding table within {0:?}")]
     NotAdopted(std::time::Duration),
 }
 

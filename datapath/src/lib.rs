@@ -18,7 +18,7 @@
 //! Disks have their own crate, `twinrail-storage`, which takes time, priorities and RDMA rails from this one.
 
 #[cfg(target_endian = "big")]
-compile_error!("offload headers travel as the kernel writes them, and the rails want them little-endian");
+compile_error!("only little-endian targets are supported: offload headers are sent in native byte order");
 
 mod announcement;
 pub mod arena;

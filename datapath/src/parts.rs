@@ -81,12 +81,12 @@ fn start_kernel(
     match KernelCarrier::start(role, config, recorder.is_some()) {
         Ok(carrier) => {
             recorder.zip(carrier.flights).inspect(|(recorder, map)| recorder.watch_kernel_flights(*map));
-            tracing::info!("the kernel carries frames");
+            tracing::info!("using the kernel (eBPF) datapath");
             Ok(Ok(Arc::new(carrier)))
         }
         Err(error) if config.carrier == CarrierChoice::Kernel => Err(error.into()),
         Err(reason) => {
-            tracing::info!(%reason, "frames are carried in user space");
+            tracing::info!(%reason, "using the user-space datapath");
             Ok(Err(reason.to_string()))
         }
     }
@@ -108,7 +108,7 @@ impl Shared {
             header: Header { kind: Kind::Hello, cluster: ClusterTag::of(&config.cluster), incarnation },
             clock,
             recorder: None,
-            kernel: Err("it is simulated".into()),
+            kernel: Err("the machine is simulated".into()),
             learned: Arc::default(),
             events: Arc::new(events),
             tally: Arc::default(),

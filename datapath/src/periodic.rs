@@ -31,7 +31,7 @@ impl Drop for Periodic {
     fn drop(&mut self) {
         _ = self.stop.send(());
         if self.thread.take().is_some_and(|it| it.join().is_err()) {
-            tracing::error!("a maintenance thread had panicked");
+            tracing::error!("a maintenance thread panicked");
         }
     }
 }

@@ -29,7 +29,7 @@ impl Priority {
             return;
         }
         if let Err(error) = set_nice(self.niceness()) {
-            tracing::info!(%error, ?self, "a thread runs at ordinary priority");
+            tracing::info!(%error, ?self, "cannot raise a thread's priority; this needs CAP_SYS_NICE");
         }
     }
 }

@@ -119,7 +119,9 @@ impl Recorder {
         let is_free = |it: &&AtomicU64| kernel_flights(it.load(Ordering::Relaxed) as u32).is_none();
         match self.file.words()[MAPS].iter().find(is_free) {
             Some(word) => word.store(map.into(), Ordering::Relaxed),
-            None => tracing::warn!("the flight recorder has no room for the frames that the kernel carries"),
+            None => {
+                tracing::warn!("the flight recorder has no free slot; frames in the kernel datapath are not recorded")
+            }
         }
     }
 

@@ -13,7 +13,6 @@ const BELL: u64 = 0;
 const WATCHED: u64 = 1;
 
 /// The thread's side. It waits level-triggered: what is still readable ends the next wait at once.
-#[derive(Debug)]
 pub struct Waiter {
     all: Epoll,
     bell_alone: Epoll,

@@ -93,7 +93,7 @@ fn main() -> Result<(), Failure> {
                 (ServerConfig { rails, choose, recorder }, Box::new(TapDevices::new(OpenTaps::new(), |_| {})));
             Machine::Server(Box::new(ServerDatapath::start(config, devices, Box::new(note_event))?))
         }
-        other => return Err(format!("no machine is a {other:?}").into()),
+        other => return Err(format!("unknown role {other:?}; expected director or server").into()),
     };
     let mut table = Table::default();
     for line in std::io::stdin().lock().lines() {
@@ -198,7 +198,7 @@ fn paths(machine: &Machine) -> String {
 }
 
 fn carried(machine: &Machine) -> Result<String, Failure> {
-    let Machine::Server(datapath) = machine else { return Err("only a server says that".into()) };
+    let Machine::Server(datapath) = machine else { return Err("this command is only available on a server".into()) };
     let show = |(id, it): (AdapterId, Carried)| {
         let by = it.successor.map(|it| format!(" by {it}")).unwrap_or_default();
         format!("{id}: {:?}{by}", it.carrier)
@@ -240,6 +240,6 @@ fn peer(name: &str, rails: &str) -> Result<Peer, Failure> {
 }
 
 fn rail_addresses(text: &str) -> Result<RailAddresses, Failure> {
-    let (a, b) = text.split_once(',').ok_or("two addresses: A,B")?;
+    let (a, b) = text.split_once(',').ok_or("expected two addresses: A,B")?;
     Ok(RailAddresses { a: a.parse()?, b: b.parse()? })
 }

@@ -65,7 +65,7 @@ impl Drop for Beacons {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         if self.thread.take().is_some_and(|it| it.join().is_err()) {
-            tracing::error!("the thread of the beacons had panicked");
+            tracing::error!("the beacon thread panicked");
         }
     }
 }

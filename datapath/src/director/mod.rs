@@ -195,7 +195,7 @@ impl Drop for DirectorDatapath {
             recorder.keep_kernel_flights(None);
         }
         if let Err(error) = kernel.remove() {
-            tracing::warn!(%error, "the kernel's programs stay; they carry nothing after the lease");
+            tracing::warn!(%error, "cannot remove the eBPF programs; they stop forwarding when the lease expires");
         }
     }
 }

@@ -60,7 +60,7 @@ impl Pairs {
     /// are replaced; a later call tries the others again.
     pub fn take_over(&self) -> bool {
         let is_done = |attached: io::Result<()>| {
-            attached.inspect_err(|error| tracing::error!(%error, "cannot attach the kernel's programs")).is_ok()
+            attached.inspect_err(|error| tracing::error!(%error, "cannot attach the eBPF programs")).is_ok()
         };
         // The tunnel comes first: the former program would refuse the answers of another director.
         let (tunnel, mut adopted) = (is_done(self.carrier.attach_to_tunnel()), lock(&self.adopted));

@@ -54,8 +54,8 @@ impl Attached {
             return;
         }
         match self.attach(name, device, priority) {
-            Ok(()) => tracing::warn!(device, name, "a program was removed from a device, and has been attached again"),
-            Err(error) => tracing::error!(%error, device, name, "cannot attach a program again"),
+            Ok(()) => tracing::warn!(device, name, "reattached an eBPF program that had been removed from its device"),
+            Err(error) => tracing::error!(%error, device, name, "cannot reattach an eBPF program"),
         }
     }
 

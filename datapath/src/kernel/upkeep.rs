@@ -47,7 +47,7 @@ impl Upkeep {
         match interface_name(self.tunnel).and_then(|name| interface_flags(&name)) {
             Ok(flags) if flags.up => return Ok(()),
             Ok(_) => {}
-            Err(error) if error.raw_os_error() == Some(6 /* ENXIO */) => {
+            Err(error) if error.raw_os_error() == Some(19 /* ENODEV */) => {
                 // The programs contain the device's index, so the new device gets the same one.
                 create_tunnel(self.name, self.tunnel, TUNNEL_PORT, LARGEST_MTU)?;
                 silence(self.name);

@@ -57,7 +57,7 @@ impl Reassembly {
             open.length = start + fragment.data.len();
         }
         if open.pieces == u64::MAX >> (64 - fragment.count) {
-            assert!(open.length <= MAX_MESSAGE, "the parser lets no larger message through");
+            assert!(open.length <= MAX_MESSAGE, "the parser rejects larger messages");
             open.key = None;
             return Some((at, open.length));
         }
@@ -80,7 +80,7 @@ impl Reassembly {
         }
         // A free one, else the oldest.
         let oldest = |(_, it): &(usize, &OpenMessage)| (it.key.is_some(), it.since);
-        let (at, _) = self.open.iter().enumerate().min_by_key(oldest).expect("there are always some");
+        let (at, _) = self.open.iter().enumerate().min_by_key(oldest).expect("there is at least one reassembly slot");
         let open = &mut self.open[at];
         self.given_up += u64::from(open.key.is_some());
         (open.key, open.since, open.pieces) = (Some(key), now, 0);

@@ -102,7 +102,10 @@ fn resolve_quickly(address: IpAddr) {
         None => Ok(()),
     });
     if let Err(error) = done {
-        tracing::warn!(%address, %error, "cannot make the kernel ask for neighbours on this rail more often: a restored rail may take a second longer");
+        tracing::warn!(
+            %address, %error,
+            "cannot lower the ARP/NDP retry interval; this rail may take a second longer to recover from an outage"
+        );
     }
 }
 
@@ -240,7 +243,7 @@ impl Lane {
         }
         let before = *report;
         if send_all(&mut batch, &self.socket, report) == Some(EIO) && self.segments {
-            tracing::info!(%to, "the kernel cannot segment UDP on this rail: sending single datagrams");
+            tracing::info!(%to, "UDP segmentation offload is unavailable on this rail; sending single datagrams");
             (self.segments, *report) = (false, before);
             return 0;
         }

@@ -29,9 +29,11 @@ pub(super) fn carried(table: &Forwarding, adapter: &Adapter, machine: &Carrier, 
     let carrier = match (machine, home) {
         _ if way.is_some_and(WayWord::is_tunnelled) => Carrier::Kernel,
         (Carrier::UserSpace(reason), _) => Carrier::UserSpace(format!("on its server: {reason}")),
-        _ if !adapter.has_label => Carrier::UserSpace("an older vNIC of its server has its label in the tunnel".into()),
+        _ if !adapter.has_label => {
+            Carrier::UserSpace("an older vNIC on the same server has the same tunnel label".into())
+        }
         (Carrier::Kernel, Some(home)) => Carrier::UserSpace(why_not(home)),
-        (Carrier::Kernel, None) => Carrier::UserSpace("it has no home".into()),
+        (Carrier::Kernel, None) => Carrier::UserSpace("the vNIC has no home".into()),
     };
     let ip_and_udp = if home.is_some_and(|it| it.addresses.on(Rail::A).is_ipv6()) { 48 } else { 28 };
     let longest = u32::from(adapter.spec.mtu.get()) + (ETHERNET_HEADER_LENGTH + TAG_LENGTH) as u32;
@@ -47,11 +49,11 @@ fn why_not(home: &PeerEntry) -> String {
     let director = &home.machine;
     match home.paths.iter().filter(|it| it.is_up()).map(|it| it.tunnel()).max() {
         None => format!("its server has no path to {director}"),
-        Some(TunnelState::Absent) => format!("{director} carries in user space"),
-        Some(TunnelState::OtherMtu) => format!("the rails of its server and of {director} have different MTUs"),
+        Some(TunnelState::Absent) => format!("{director} uses the user-space datapath"),
+        Some(TunnelState::OtherMtu) => format!("its server and {director} have different rail MTUs"),
         Some(TunnelState::Deaf | TunnelState::Hears) => format!(
-            "no beacons pass between its server and {director} yet; is UDP port {TUNNEL_PORT} open both ways? With \
-             `protect`: is ESP, and do both have that setting?"
+            "its server and {director} have not exchanged beacons yet; check that UDP port {TUNNEL_PORT} is open in \
+             both directions and, if `protect` is set, that both machines set it and ESP is allowed"
         ),
     }
 }

@@ -184,7 +184,7 @@ impl FromDevices {
                 // A device that was made anew is waited for already.
                 && error.kind() != std::io::ErrorKind::AlreadyExists
             {
-                tracing::error!(%error, adapter = adapter.id.0, "cannot wait for a device");
+                tracing::error!(%error, adapter = adapter.id.0, "cannot poll a vNIC's device");
             }
         }
     }
@@ -195,7 +195,7 @@ impl FromDevices {
             && let Some(wait) = &self.wait
             && let Err(error) = wait.remove(&fd)
         {
-            tracing::warn!(%error, adapter = adapter.id.0, "cannot stop waiting for a device that is gone");
+            tracing::warn!(%error, adapter = adapter.id.0, "cannot stop polling a removed device");
         }
         (self.events)(Event::DeviceFailed { adapter: adapter.id });
     }

@@ -39,6 +39,6 @@ fn finish(burial: Option<JoinHandle<()>>) {
     if let Some(burial) = burial
         && burial.join().is_err()
     {
-        tracing::error!("removing a device panicked");
+        tracing::error!("the device removal thread panicked");
     }
 }

@@ -27,7 +27,7 @@ impl Batching {
         if std::mem::replace(&mut self.is_on, is_wanted) != is_wanted
             && let Err(error) = set_batching(is_wanted)
         {
-            tracing::debug!(%error, "a thread keeps its scheduling policy");
+            tracing::debug!(%error, "cannot change a thread's scheduling policy");
         }
         if is_wanted {
             std::thread::yield_now();

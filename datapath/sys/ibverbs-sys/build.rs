@@ -24,7 +24,9 @@ fn main() {
         .size_t_is_usize(true);
     let builder = SETS.into_iter().fold(builder, |builder, name| builder.bitfield_enum(name));
     let builder = MODULES.into_iter().fold(builder, |builder, name| builder.constified_enum_module(name));
-    let bindings = builder.generate().expect("bindings of infiniband/verbs.h (Debian: libibverbs-dev, libclang-dev)");
-    let folder = PathBuf::from(std::env::var_os("OUT_DIR").expect("cargo says where to write"));
-    bindings.write_to_file(folder.join("bindings.rs")).expect("the bindings can be written");
+    let bindings = builder
+        .generate()
+        .expect("cannot generate bindings for infiniband/verbs.h; install libibverbs-dev and libclang-dev (Debian)");
+    let folder = PathBuf::from(std::env::var_os("OUT_DIR").expect("cargo sets OUT_DIR"));
+    bindings.write_to_file(folder.join("bindings.rs")).expect("cannot write the bindings");
 }

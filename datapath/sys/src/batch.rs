@@ -7,8 +7,8 @@ use std::ptr::null_mut;
 
 use libc::{c_int, cmsghdr, iovec, mmsghdr, sockaddr_storage, socklen_t, tpacket_auxdata};
 
+use crate::check;
 use crate::socket::{from_kernel, to_kernel};
-use crate::{check, check_length};
 
 /// Most messages of one call: larger batches gain nothing measurable and hold up the others.
 pub const BATCH: usize = 64;
@@ -289,6 +289,6 @@ pub(crate) fn receive_error(socket: &impl AsFd, controls: &mut [u8]) -> io::Resu
     // SAFETY: the header points to a name and to controls that outlive the call, with their true lengths, and to no data.
     let result =
         unsafe { libc::recvmsg(socket.as_fd().as_raw_fd(), &raw mut header, libc::MSG_ERRQUEUE | libc::MSG_DONTWAIT) };
-    check_length(result)?;
+    check(result as c_int)?;
     Ok((from_kernel(&name), header.msg_controllen))
 }

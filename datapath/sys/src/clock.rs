@@ -1,14 +1,15 @@
-/// Nanoseconds since the machine started, without those that the wall clock was set by, and with those that it slept: a lease that ended
-/// meanwhile has ended. The same in all processes. Read through the vDSO, so it costs tens of nanoseconds.
+/// Nanoseconds since boot, including time in suspend, so that leases expire during a suspend. The value is the same in
+/// all processes and ignores changes of the wall clock. A read takes tens of nanoseconds (vDSO).
 pub fn monotonic_ns() -> u64 {
     read(libc::CLOCK_BOOTTIME)
 }
 
-/// The same without the time that the machine slept: for patience with others, who could not be heard then.
+/// Nanoseconds since boot, excluding time in suspend. Used for peer timeouts: a suspended machine receives nothing.
 pub fn awake_ns() -> u64 {
     read(libc::CLOCK_MONOTONIC)
 }
 
+/// Calls libc because the full-stack simulator replaces `clock_gettime` with `LD_PRELOAD`, which `rustix` bypasses.
 fn read(clock: libc::clockid_t) -> u64 {
     let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: `time` is a valid timespec for the kernel to write to; both clocks exist since Linux 2.6.39.
@@ -23,7 +24,7 @@ mod tests {
 
     use super::*;
 
-    /// In a namespace whose machine has slept for so long.
+    /// Seconds of suspend that the time namespace simulates.
     const SLEPT: u64 = 1_000_000;
     const IN_THERE: &str = "TWINRAIL_SLEPT_BEFORE";
 

@@ -1,9 +1,9 @@
 use std::io;
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
-use crate::check;
+use rustix::event::{EventfdFlags, eventfd};
 
-/// Wakes a thread that waits for it in an [`crate::Epoll`]. Any number of wake-ups before it looks count as one.
+/// Wakes a thread that waits for it in an [`crate::Epoll`]. Pending wake-ups are coalesced.
 #[derive(Debug)]
 pub struct EventFd {
     fd: OwnedFd,
@@ -11,24 +11,17 @@ pub struct EventFd {
 
 impl EventFd {
     pub fn new() -> io::Result<Self> {
-        // SAFETY: no pointers are passed.
-        let fd = check(unsafe { libc::eventfd(0, libc::EFD_CLOEXEC | libc::EFD_NONBLOCK) })?;
-        // SAFETY: the descriptor was just made and has no other owner.
-        Ok(Self { fd: unsafe { OwnedFd::from_raw_fd(fd) } })
+        Ok(Self { fd: eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)? })
     }
 
-    /// Cannot fail in a way that matters: the counter is full only when wake-ups are pending already.
+    /// The write fails only if the counter is full, in which case a wake-up is already pending.
     pub fn wake(&self) {
-        let one = 1u64.to_ne_bytes();
-        // SAFETY: `one` is eight readable octets, as an eventfd wants them.
-        unsafe { libc::write(self.fd.as_raw_fd(), one.as_ptr().cast(), one.len()) };
+        let _ = rustix::io::write(&self.fd, &1u64.to_ne_bytes());
     }
 
-    /// Takes back the wake-ups so far.
+    /// Discards pending wake-ups.
     pub fn clear(&self) {
-        let mut count = [0u8; 8];
-        // SAFETY: `count` is eight writable octets, as an eventfd wants them.
-        unsafe { libc::read(self.fd.as_raw_fd(), count.as_mut_ptr().cast(), count.len()) };
+        let _ = rustix::io::read(&self.fd, &mut [0u8; 8]);
     }
 }
 

@@ -5,31 +5,21 @@ use std::net::IpAddr;
 use std::os::fd::AsRawFd;
 use std::ptr::null_mut;
 
+use rustix::net::netdevice::{index_to_name, name_to_index};
+
 use crate::{check, socket};
 
-/// The kernel's number of a device.
+/// Fails with `ENODEV` if there is no such device.
 pub fn interface_index(device: &str) -> io::Result<c_int> {
-    let name = CString::new(device)?;
-    // SAFETY: `name` is a string that ends with a zero octet.
-    match unsafe { libc::if_nametoindex(name.as_ptr()) } {
-        0 => Err(io::Error::last_os_error()),
-        index => Ok(index as c_int),
-    }
+    Ok(name_to_index(socket::open_for_ioctl()?, device)? as c_int)
 }
 
-/// The device of this number.
+/// Fails with `ENODEV` if there is no such device.
 pub fn interface_name(index: c_int) -> io::Result<String> {
-    let mut name = [0; libc::IF_NAMESIZE];
-    // SAFETY: `name` has the room that the function asks for, and it writes a string that ends with a zero octet.
-    let found = unsafe { libc::if_indextoname(index as libc::c_uint, name.as_mut_ptr()) };
-    if found.is_null() {
-        return Err(io::Error::last_os_error());
-    }
-    // SAFETY: the call succeeded, so it points to the string in `name`.
-    Ok(unsafe { CStr::from_ptr(found) }.to_string_lossy().into_owned())
+    Ok(index_to_name(socket::open_for_ioctl()?, index as u32)?)
 }
 
-/// The numbers and names of all devices of this network namespace.
+/// The indexes and names of all devices of this network namespace.
 pub fn interfaces() -> io::Result<Vec<(c_int, String)>> {
     // SAFETY: no pointers are passed.
     let list = unsafe { libc::if_nameindex() };
@@ -46,7 +36,7 @@ pub fn interfaces() -> io::Result<Vec<(c_int, String)>> {
     Ok(all)
 }
 
-/// Whether the device is set up, and whether what it is plugged into is up too.
+/// Whether the device is administratively up, and whether it has a link.
 pub fn interface_flags(device: &str) -> io::Result<InterfaceFlags> {
     let request = ask_device(&CString::new(device)?, libc::SIOCGIFFLAGS)?;
     // SAFETY: the call succeeded, so the kernel wrote the flags there.
@@ -54,7 +44,6 @@ pub fn interface_flags(device: &str) -> io::Result<InterfaceFlags> {
     Ok(InterfaceFlags { up: flags & libc::IFF_UP != 0, running: flags & libc::IFF_RUNNING != 0 })
 }
 
-/// What [`interface_flags`] says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct InterfaceFlags {
     pub up: bool,
@@ -111,17 +100,17 @@ fn address_of(entry: &libc::ifaddrs) -> Option<IpAddr> {
     }
 }
 
-/// Unlike a search by address, it waits for no lock of the kernel.
+/// Unlike a search by address, this does not wait for a kernel lock.
 pub fn mtu_of_device(device: &str) -> io::Result<u32> {
     let request = ask_device(&CString::new(device)?, libc::SIOCGIFMTU)?;
     // SAFETY: the call succeeded, so the kernel wrote the MTU there.
     Ok(unsafe { request.ifr_ifru.ifru_mtu } as u32)
 }
 
-/// Asks for one thing of a device by a SIOCGIF… call: the answer is in the request that comes back.
+/// Runs a SIOCGIF… ioctl on a device and returns the `ifreq` that the kernel filled in.
 fn ask_device(name: &CStr, what: libc::Ioctl) -> io::Result<libc::ifreq> {
     let mut request = request_for(name.to_bytes()).ok_or(io::ErrorKind::NotFound)?;
-    let fd = socket::open(libc::AF_INET, libc::SOCK_DGRAM, 0)?;
+    let fd = socket::open_for_ioctl()?;
     // SAFETY: the calls that this is used with read and write an ifreq, and `request` is one.
     check(unsafe { libc::ioctl(fd.as_raw_fd(), what, &raw mut request) })?;
     Ok(request)
@@ -148,8 +137,8 @@ mod tests {
         assert_eq!(mtu_of_address("203.0.113.77".parse().unwrap()).unwrap(), None);
         assert_eq!(device_of_address("127.0.0.1".parse().unwrap()).unwrap().as_deref(), Some("lo"));
         assert_eq!(interface_name(interface_index("lo").unwrap()).unwrap(), "lo");
-        assert!(interface_name(0).is_err());
-        assert!(interface_index("no-such-device").is_err());
+        assert_eq!(interface_name(0).unwrap_err().raw_os_error(), Some(libc::ENODEV));
+        assert_eq!(interface_index("no-such-device").unwrap_err().raw_os_error(), Some(libc::ENODEV));
     }
 
     #[test]

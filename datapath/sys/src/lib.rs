@@ -1,23 +1,18 @@
-//! The only crate with `unsafe`: one wrapper for each kernel object that the datapath uses. No policy in here.
+//! Safe wrappers for the kernel objects that the datapath uses. This is the only crate with `unsafe`; it has no policy.
 //!
-//! ```text
-//!   clock    nanoseconds since the start             epoll    wait for many descriptors
-//!   event    eventfd: wake a waiting thread         timer    timerfd: wake at an interval
-//!   tap      a TAP device with offload headers      link     its address, MTU, queue and limits, by rtnetlink
-//!   packet   AF_PACKET on a LAN port                udp      the socket of a rail
-//!   batch    sendmmsg and recvmmsg                  thread   the priority of a thread
-//!   mapped   a file or an eBPF map in shared memory hole     fallocate: give a file's storage back
-//!   tcp      begin and tune a TCP connection        poll     wait for a few descriptors, both ways
-//!   pages    memory in buffers that never move      verbs    RDMA (only with the feature `verbs`)
-//!   route    by which device packets leave          classifier  an eBPF program on a device's ingress
-//!   virtual_link  veth pairs and VXLAN devices      offloads  what a device leaves undone
-//!   netlink  requests and their attributes          xfrm     keys and policies of ESP
-//!   address  the IP addresses of devices            link_events  notifications about devices
-//!   notrack  an exemption from connection tracking  socket   options, and the priority of control traffic
-//! ```
+//! | area | modules |
+//! |---|---|
+//! | time and scheduling | `clock`, `timer`, `event`, `epoll`, `poll`, `thread` |
+//! | sockets | `socket`, `udp`, `tcp`, `packet`, `batch` (sendmmsg and recvmmsg) |
+//! | network devices | `tap`, `interface`, `offloads` |
+//! | netlink | `netlink`, `link`, `link_events`, `virtual_link`, `address`, `route`, `classifier`, `xfrm`, `notrack` |
+//! | memory and files | `pages`, `mapped`, `hole` |
+//! | RDMA | `verbs` (only with the feature `verbs`) |
 //!
-//! Guarantees: every wrapper owns its descriptor and closes it. Every public function is safe with any arguments.
-//! Errors are the kernel's own (`std::io::Error`); the caller adds the context.
+//! System calls go through `rustix`. `libc` is used for what `rustix` lacks, and for the clocks.
+//!
+//! Every wrapper owns and closes its descriptor. Every public function is safe with any arguments. Errors are plain
+//! `std::io::Error` values; the caller adds the context.
 
 mod address;
 mod batch;
@@ -75,12 +70,13 @@ pub use timer::TimerFd;
 pub use udp::{Refusal, UdpSocket};
 pub use virtual_link::{LinkFacts, create_pair, create_tunnel, link_facts, remove_link, set_link_alias, set_link_up};
 
-/// Turns the result of a C function into the error it stands for.
+/// Converts a negative result of a C function into the current `errno`.
 fn check(result: libc::c_int) -> std::io::Result<libc::c_int> {
     if result < 0 { Err(std::io::Error::last_os_error()) } else { Ok(result) }
 }
 
-/// The same for functions that return a length.
-fn check_length(result: isize) -> std::io::Result<usize> {
-    usize::try_from(result).map_err(|_| std::io::Error::last_os_error())
+/// Clamps a timeout to the range of `epoll_wait` and `poll`.
+fn timespec_from_millis(millis: u128) -> rustix::time::Timespec {
+    let millis = millis.min(i32::MAX as u128) as i64;
+    rustix::time::Timespec { tv_sec: millis / 1000, tv_nsec: millis % 1000 * 1_000_000 }
 }

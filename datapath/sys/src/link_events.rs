@@ -1,11 +1,12 @@
 //! The kernel's notifications about network devices, as `ip monitor link` shows them.
 
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
+
+use rustix::net::netlink::SocketAddrNetlink;
 
 use crate::link::LINK;
-use crate::netlink::{HEADER, find_attribute, receive};
-use crate::{check, socket};
+use crate::netlink::{HEADER, find_attribute, open, receive};
 
 /// `linux/if_link.h`: the values of IFLA_EVENT for BONDING_FAILOVER and NOTIFY_PEERS.
 const MOVED: [u32; 2] = [3, 4];
@@ -22,12 +23,8 @@ pub struct LinkEvent {
 
 impl LinkEvents {
     pub fn subscribe() -> io::Result<Self> {
-        let fd = socket::open(libc::AF_NETLINK, libc::SOCK_RAW, libc::NETLINK_ROUTE)?;
-        // SAFETY: all-zero bytes are a valid sockaddr_nl.
-        let mut address: libc::sockaddr_nl = unsafe { std::mem::zeroed() };
-        (address.nl_family, address.nl_groups) = (libc::AF_NETLINK as u16, libc::RTMGRP_LINK as u32);
-        // SAFETY: `address` is readable for the given length and outlives the call.
-        check(unsafe { libc::bind(fd.as_raw_fd(), (&raw const address).cast(), size_of_val(&address) as u32) })?;
+        let fd = open(libc::NETLINK_ROUTE)?;
+        rustix::net::bind(&fd, &SocketAddrNetlink::new(0, libc::RTMGRP_LINK as u32))?;
         Ok(Self(fd))
     }
 

@@ -1,9 +1,11 @@
 use std::fs::OpenOptions;
 use std::io;
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd};
+use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
 use std::ptr::{NonNull, null_mut};
 use std::sync::atomic::AtomicU64;
+
+use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
 
 /// A file or an eBPF array in shared memory, seen as 64-bit words. What was stored stays there when the process is killed; only a
 /// crash of the machine loses what the kernel had not written yet.
@@ -19,7 +21,7 @@ unsafe impl Send for MappedWords {}
 unsafe impl Sync for MappedWords {}
 
 impl MappedWords {
-    /// Opens the file, or makes it; afterwards it has at least `words` words, new ones zero.
+    /// Opens or creates the file, and extends it with zeros to at least `words` words.
     pub fn open(path: &Path, words: usize) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
         let length = (words * size_of::<u64>()) as u64;
@@ -29,17 +31,13 @@ impl MappedWords {
         Self::of(file.as_fd(), words)
     }
 
-    /// Maps so many words of what has at least as many. The kernel refuses more than an eBPF array has.
+    /// Maps the first `words` words of `file`, which must be at least that long. The kernel checks this for eBPF arrays.
     pub fn of(file: BorrowedFd<'_>, words: usize) -> io::Result<Self> {
-        assert!(words > 0, "a mapping of nothing");
+        assert!(words > 0, "a mapping must not be empty");
         let length = words * size_of::<u64>();
         // SAFETY: a new mapping, placed by the kernel, of something that is at least this long; the result is checked.
-        let pointer = unsafe {
-            libc::mmap(null_mut(), length, libc::PROT_READ | libc::PROT_WRITE, libc::MAP_SHARED, file.as_raw_fd(), 0)
-        };
-        if pointer == libc::MAP_FAILED {
-            return Err(io::Error::last_os_error());
-        }
+        let pointer =
+            unsafe { mmap(null_mut(), length, ProtFlags::READ | ProtFlags::WRITE, MapFlags::SHARED, file, 0) }?;
         let words_pointer = NonNull::new(pointer.cast()).expect("the kernel never maps address zero unasked");
         Ok(Self { words: words_pointer, count: words })
     }
@@ -53,6 +51,6 @@ impl MappedWords {
 impl Drop for MappedWords {
     fn drop(&mut self) {
         // SAFETY: the mapping was made with this address and length, and no reference to it outlives `self`.
-        unsafe { libc::munmap(self.words.as_ptr().cast(), self.count * size_of::<u64>()) };
+        let _ = unsafe { munmap(self.words.as_ptr().cast(), self.count * size_of::<u64>()) };
     }
 }

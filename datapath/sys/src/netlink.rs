@@ -1,11 +1,12 @@
 //! Requests to the kernel by netlink, and the attributes in them.
 
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
+use std::os::fd::OwnedFd;
 
 use libc::{NETLINK_ROUTE, NLM_F_ACK, NLM_F_DUMP, NLM_F_REQUEST, NLMSG_DONE, NLMSG_ERROR, c_int};
+use rustix::net::{AddressFamily, Protocol, RawProtocol, RecvFlags, SendFlags, SocketType};
 
-use crate::{check_length, socket};
+use crate::socket;
 
 /// `struct nlmsghdr`.
 pub(crate) const HEADER: usize = size_of::<libc::nlmsghdr>();
@@ -37,22 +38,24 @@ pub(crate) fn dump(protocol: c_int, kind: u16, request: &[u8], mut each: impl Fn
     }
 }
 
+pub(crate) fn open(protocol: c_int) -> io::Result<OwnedFd> {
+    socket::open(AddressFamily::NETLINK, SocketType::RAW, RawProtocol::new(protocol as u32).map(Protocol::from_raw))
+}
+
 pub(crate) fn send(protocol: c_int, message: &[u8]) -> io::Result<OwnedFd> {
-    let fd = socket::open(libc::AF_NETLINK, libc::SOCK_RAW, protocol)?;
-    // SAFETY: `message` is readable for its whole length.
-    check_length(unsafe { libc::send(fd.as_raw_fd(), message.as_ptr().cast(), message.len(), 0) })?;
+    let fd = open(protocol)?;
+    rustix::net::send(&fd, message, SendFlags::empty())?;
     Ok(fd)
 }
 
 /// Never waits: the kernel has answered when send returns, and has the next part of a dump ready when recv returns.
 pub(crate) fn receive(fd: &OwnedFd) -> io::Result<Vec<u8>> {
     let mut answer = [0u8; LONGEST_ANSWER];
-    // SAFETY: `answer` is writable for its whole length.
-    let length = check_length(unsafe { libc::recv(fd.as_raw_fd(), answer.as_mut_ptr().cast(), answer.len(), 0) })?;
+    let (length, _) = rustix::net::recv(fd, &mut answer, RecvFlags::empty())?;
     Ok(answer[..length].to_vec())
 }
 
-/// Writes the header of a message that is whole but for that.
+/// Fills in the header of an otherwise complete message.
 pub(crate) fn finish(message: &mut [u8], kind: u16, flags: c_int) {
     let length = message.len() as u32;
     message[0..4].copy_from_slice(&length.to_ne_bytes());
@@ -92,7 +95,7 @@ pub(crate) fn change_in(protocol: c_int, mut message: Vec<u8>, kind: u16, flags:
 /// An acknowledgement is an error message with the error 0.
 pub(crate) fn acknowledged(answer: &[u8]) -> io::Result<()> {
     let Some(number) = answer.get(HEADER..HEADER + 4) else {
-        return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "netlink gave no full answer"));
+        return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "truncated netlink reply"));
     };
     match i32::from_ne_bytes([number[0], number[1], number[2], number[3]]) {
         0 => Ok(()),

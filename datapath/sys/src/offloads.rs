@@ -39,7 +39,7 @@ pub fn switch_offloads_off(device: &str, unwanted: impl Fn(&str) -> bool) -> io:
 fn ask(device: &str, words: &mut [u32]) -> io::Result<()> {
     let mut request = request_for(device.as_bytes()).ok_or(io::ErrorKind::NotFound)?;
     request.ifr_ifru.ifru_data = words.as_mut_ptr().cast();
-    let fd = socket::open(libc::AF_INET, libc::SOCK_DGRAM, 0)?;
+    let fd = socket::open_for_ioctl()?;
     // SAFETY: the call reads an ifreq, whose data are `words`. The one caller gives each command the room that it needs.
     check(unsafe { libc::ioctl(fd.as_raw_fd(), libc::SIOCETHTOOL, &raw mut request) }).map(drop)
 }

@@ -3,10 +3,12 @@ use std::io;
 use std::mem::{size_of, zeroed};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 
-use crate::{check, check_length, interface_index, socket};
+use rustix::net::{AddressFamily, SendFlags, SocketType};
+
+use crate::{check, interface_index, socket};
 
 /// Buffers of an uplink's socket; see the rail's.
-const BUFFER: c_int = 16 << 20;
+const BUFFER: usize = 16 << 20;
 
 /// packet(7): an interface number of 0 matches any.
 const ALL_DEVICES: c_int = 0;
@@ -50,8 +52,7 @@ impl PacketSocket {
 
     /// Sends an offload header and a frame.
     pub fn send(&self, frame: &[u8]) -> io::Result<usize> {
-        // SAFETY: `frame` is readable for its whole length.
-        check_length(unsafe { libc::send(self.fd.as_raw_fd(), frame.as_ptr().cast(), frame.len(), 0) })
+        Ok(rustix::net::send(&self.fd, frame, SendFlags::empty())?)
     }
 
     fn open_with(fd: OwnedFd, index: c_int) -> io::Result<Self> {
@@ -77,7 +78,7 @@ impl PacketSocket {
 
 /// No protocol yet: nothing is received before the socket is bound to its device.
 fn unbound() -> io::Result<OwnedFd> {
-    let fd = socket::open(libc::AF_PACKET, libc::SOCK_RAW, 0)?;
+    let fd = socket::open(AddressFamily::PACKET, SocketType::RAW, None)?;
     for option in [libc::PACKET_VNET_HDR, libc::PACKET_AUXDATA, libc::PACKET_IGNORE_OUTGOING] {
         socket::set_option(&fd, libc::SOL_PACKET, option, 1 as c_int)?;
     }

@@ -4,8 +4,10 @@ use std::ops::{Deref, DerefMut};
 use std::ptr::{NonNull, null_mut};
 use std::sync::Arc;
 
-/// Memory cut into buffers of one size, which never move: what hardware can be given the addresses of. Only pages that
-/// were touched, or are registered with hardware, are in memory.
+use rustix::mm::{MapFlags, ProtFlags, mmap_anonymous, munmap};
+
+/// Memory divided into equal buffers with fixed addresses, suitable for DMA. A page becomes resident when it is touched
+/// or registered with hardware.
 #[derive(Debug)]
 pub struct Pages {
     start: NonNull<u8>,
@@ -36,16 +38,13 @@ unsafe impl Send for Memory {}
 unsafe impl Sync for Memory {}
 
 impl Pages {
-    /// So many buffers, all zeros. `size` must be a multiple of the page size (4096), so that no two buffers share a page.
+    /// Allocates zeroed buffers. `size` must be a multiple of the page size (4096), so that no two buffers share a page.
     pub fn allocate(buffers: usize, size: usize) -> io::Result<Vec<Buffer>> {
         assert!(buffers > 0 && size > 0 && size.is_multiple_of(4096), "buffers are made of whole pages");
         let length = buffers.checked_mul(size).ok_or(io::ErrorKind::OutOfMemory)?;
-        let (access, kind) = (libc::PROT_READ | libc::PROT_WRITE, libc::MAP_PRIVATE | libc::MAP_ANONYMOUS);
+        let access = ProtFlags::READ | ProtFlags::WRITE;
         // SAFETY: a new mapping, placed by the kernel; the result is checked.
-        let pointer = unsafe { libc::mmap(null_mut(), length, access, kind, -1, 0) };
-        if pointer == libc::MAP_FAILED {
-            return Err(io::Error::last_os_error());
-        }
+        let pointer = unsafe { mmap_anonymous(null_mut(), length, access, MapFlags::PRIVATE) }?;
         let start = NonNull::new(pointer.cast::<u8>()).expect("the kernel never maps address zero unasked");
         let pages = Arc::new(Self { start, length });
         let buffer = |at: usize| {
@@ -72,7 +71,7 @@ impl Drop for Pages {
     fn drop(&mut self) {
         // SAFETY: the mapping was made with this address and length; every buffer holds a reference to `self`, so that none
         // is left.
-        unsafe { libc::munmap(self.start.as_ptr().cast(), self.length) };
+        let _ = unsafe { munmap(self.start.as_ptr().cast(), self.length) };
     }
 }
 
@@ -113,7 +112,7 @@ impl DerefMut for Buffer {
 
 impl fmt::Debug for Buffer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Buffer({} octets)", self.len())
+        write!(f, "Buffer({} bytes)", self.len())
     }
 }
 

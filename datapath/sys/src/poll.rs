@@ -1,10 +1,13 @@
 use std::io;
-use std::os::fd::{AsFd, AsRawFd};
+use std::os::fd::AsFd;
 use std::time::Duration;
 
-use crate::check;
+use rustix::event::{PollFd, PollFlags, poll};
+use rustix::io::Errno;
 
-/// What to wait for at a descriptor. An error or a hang-up is always waited for.
+use crate::timespec_from_millis;
+
+/// The events to wait for. Errors and hang-ups are always reported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Interest {
     pub read: bool,
@@ -30,27 +33,23 @@ impl Ready {
     }
 }
 
-/// Waits until one of a few descriptors is ready or the time is over; None: for ever. A signal ends the wait with nothing
-/// ready. Times are rounded up to milliseconds.
+/// Waits for a ready descriptor, a signal or the timeout, which is rounded up to milliseconds.
 pub fn wait_ready<const N: usize>(
     watched: [(&dyn AsFd, Interest); N],
     timeout: Option<Duration>,
 ) -> io::Result<[Ready; N]> {
     let mut polled = watched.map(|(fd, interest)| {
-        let flag = |wanted: bool, flag: libc::c_short| if wanted { flag } else { 0 };
-        let events = flag(interest.read, libc::POLLIN) | flag(interest.write, libc::POLLOUT);
-        libc::pollfd { fd: fd.as_fd().as_raw_fd(), events, revents: 0 }
+        let flag = |wanted, flag| if wanted { flag } else { PollFlags::empty() };
+        PollFd::from_borrowed_fd(fd.as_fd(), flag(interest.read, PollFlags::IN) | flag(interest.write, PollFlags::OUT))
     });
-    let timeout = timeout.map_or(-1, |it| it.as_micros().div_ceil(1000).min(i32::MAX as u128) as i32);
-    // SAFETY: `polled` has N elements for the kernel to write to, and the descriptors are borrowed for the call.
-    match check(unsafe { libc::poll(polled.as_mut_ptr(), N as libc::nfds_t, timeout) }) {
-        Ok(_) => {}
-        Err(error) if error.kind() == io::ErrorKind::Interrupted => return Ok([Ready::default(); N]),
-        Err(error) => return Err(error),
+    let timeout = timeout.map(|it| timespec_from_millis(it.as_micros().div_ceil(1000)));
+    match poll(&mut polled, timeout.as_ref()) {
+        Ok(_) => Ok(polled.map(|it| Ready {
+            readable: it.revents().contains(PollFlags::IN),
+            writable: it.revents().contains(PollFlags::OUT),
+            closed: it.revents().intersects(PollFlags::HUP | PollFlags::ERR | PollFlags::NVAL),
+        })),
+        Err(Errno::INTR) => Ok([Ready::default(); N]),
+        Err(error) => Err(error.into()),
     }
-    Ok(polled.map(|it| Ready {
-        readable: it.revents & libc::POLLIN != 0,
-        writable: it.revents & libc::POLLOUT != 0,
-        closed: it.revents & (libc::POLLHUP | libc::POLLERR | libc::POLLNVAL) != 0,
-    }))
 }

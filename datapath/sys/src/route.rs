@@ -37,7 +37,7 @@ fn outgoing_device(answer: &[u8]) -> io::Result<i32> {
     }
     let device = find_attribute(answer.get(HEADER + ROUTE..).unwrap_or_default(), RTA_OIF);
     let device = device.and_then(|it| it.first_chunk().copied()).map(i32::from_ne_bytes);
-    device.ok_or_else(|| io::Error::new(io::ErrorKind::UnexpectedEof, "rtnetlink named no device"))
+    device.ok_or_else(|| io::Error::new(io::ErrorKind::UnexpectedEof, "the route has no output device"))
 }
 
 #[cfg(test)]

@@ -3,14 +3,15 @@
 use std::io;
 use std::mem::{size_of, zeroed};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::os::fd::{AsFd, AsRawFd, FromRawFd, OwnedFd};
+use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 
 use libc::{c_int, sockaddr_in, sockaddr_in6, sockaddr_storage, socklen_t};
+use rustix::net::{AddressFamily, Protocol, SocketFlags, SocketType, socket_with, sockopt};
 
 use crate::check;
 
 /// The DSCP of network control traffic (RFC 4594, 3.2), shifted into the TOS byte.
-const CS6: c_int = 48 << 2;
+const CS6: u8 = 48 << 2;
 /// TC_PRIO_INTERACTIVE: the first band of `pfifo_fast` and `prio`, and the highest priority that needs no capability.
 pub(crate) const CONTROL_PRIORITY: c_int = 6;
 /// TCP segments of this size fit IPv6's minimum MTU of 1280.
@@ -19,8 +20,7 @@ const SMALLEST_MSS: c_int = 1220;
 /// Gives the packets of an IP socket priority over data, in this machine's queues and in switches that trust DSCP.
 pub fn mark_control(socket: &impl AsFd) -> io::Result<()> {
     // IP_TOS resets the priority, so it comes first. Only an IPv6 socket accepts IPV6_TCLASS.
-    set_option(socket, libc::SOL_IPV6, libc::IPV6_TCLASS, CS6)
-        .or_else(|_| set_option(socket, libc::SOL_IP, libc::IP_TOS, CS6))?;
+    sockopt::set_ipv6_tclass(socket, CS6.into()).or_else(|_| sockopt::set_ip_tos(socket, CS6))?;
     set_option(socket, libc::SOL_SOCKET, libc::SO_PRIORITY, CONTROL_PRIORITY)
 }
 
@@ -30,34 +30,26 @@ pub fn mark_control_stream(socket: &impl AsFd) -> io::Result<()> {
     mark_control(socket)
 }
 
-pub(crate) fn open(domain: c_int, kind: c_int, protocol: c_int) -> io::Result<OwnedFd> {
-    // SAFETY: no pointers are passed.
-    let fd = check(unsafe { libc::socket(domain, kind | libc::SOCK_CLOEXEC | libc::SOCK_NONBLOCK, protocol) })?;
-    // SAFETY: the descriptor was just made and has no other owner.
-    Ok(unsafe { OwnedFd::from_raw_fd(fd) })
+pub(crate) fn open(family: AddressFamily, kind: SocketType, protocol: Option<Protocol>) -> io::Result<OwnedFd> {
+    Ok(socket_with(family, kind, SocketFlags::CLOEXEC | SocketFlags::NONBLOCK, protocol)?)
 }
 
-pub(crate) fn bind(fd: &OwnedFd, address: SocketAddr) -> io::Result<()> {
-    let (name, length) = to_kernel(address);
-    // SAFETY: `name` holds an address of `length` octets and outlives the call.
-    check(unsafe { libc::bind(fd.as_raw_fd(), (&raw const name).cast(), length) }).map(drop)
+pub(crate) fn open_for_ioctl() -> io::Result<OwnedFd> {
+    open(AddressFamily::INET, SocketType::DGRAM, None)
 }
 
-/// Sets an option whose value is plain data.
+/// Sets an option that `rustix` has no function for.
 pub(crate) fn set_option<T: Copy>(fd: &impl AsFd, level: c_int, name: c_int, value: T) -> io::Result<()> {
     let length = size_of::<T>() as socklen_t;
     // SAFETY: `value` is `length` readable octets and outlives the call; the kernel checks level, name and length.
     check(unsafe { libc::setsockopt(fd.as_fd().as_raw_fd(), level, name, (&raw const value).cast(), length) }).map(drop)
 }
 
-/// Buffers of `octets`: beyond the system's limit when permitted, else as large as that allows.
-pub(crate) fn set_buffers(fd: &OwnedFd, octets: c_int) -> io::Result<()> {
-    for (forced, plain) in [(libc::SO_RCVBUFFORCE, libc::SO_RCVBUF), (libc::SO_SNDBUFFORCE, libc::SO_SNDBUF)] {
-        if set_option(fd, libc::SOL_SOCKET, forced, octets).is_err() {
-            set_option(fd, libc::SOL_SOCKET, plain, octets)?;
-        }
-    }
-    Ok(())
+/// Sets both buffer sizes. Without CAP_NET_ADMIN, the kernel caps them at the system's limits.
+pub(crate) fn set_buffers(fd: &OwnedFd, bytes: usize) -> rustix::io::Result<()> {
+    sockopt::set_socket_recv_buffer_size_force(fd, bytes)
+        .or_else(|_| sockopt::set_socket_recv_buffer_size(fd, bytes))?;
+    sockopt::set_socket_send_buffer_size_force(fd, bytes).or_else(|_| sockopt::set_socket_send_buffer_size(fd, bytes))
 }
 
 /// Any address, in the kernel's form, and its length.

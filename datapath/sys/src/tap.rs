@@ -30,7 +30,7 @@ impl Tap {
             .custom_flags(libc::O_NONBLOCK | libc::O_CLOEXEC)
             .open("/dev/net/tun")?;
         let Some(mut request) = request_for(name.as_bytes()).filter(|_| !name.is_empty()) else {
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, "a device name has 1 to 15 octets"));
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, "a device name must have 1 to 15 bytes"));
         };
         let flags = libc::IFF_TAP | libc::IFF_NO_PI | libc::IFF_VNET_HDR | libc::IFF_TUN_EXCL;
         request.ifr_ifru.ifru_flags = flags as i16;

@@ -1,59 +1,48 @@
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
-use std::os::fd::{AsFd, AsRawFd, OwnedFd};
+use std::time::Duration;
 
-use libc::c_int;
+use rustix::io::Errno;
+use rustix::net::{AddressFamily, SocketType, bind, connect, listen, sockopt};
 
-use crate::{check, socket};
+use crate::socket;
 
-/// A peer that acknowledges nothing for so many ms is gone.
-const USER_TIMEOUT_MS: c_int = 3000;
+/// The connection fails when sent data stays unacknowledged for this time.
+const USER_TIMEOUT_MS: u32 = 3000;
 
-/// Begins a TCP connection, from this address of the machine if it matters, and does not wait for it: the stream is
-/// non-blocking, and when it becomes writable the first read or write says whether the connection came about.
+/// Starts a non-blocking connect, optionally from a given local address. Once the stream is writable, the first read or
+/// write reports whether the connection succeeded.
 pub fn begin_connection(from: Option<IpAddr>, to: SocketAddr) -> io::Result<TcpStream> {
-    let domain = if to.is_ipv6() { libc::AF_INET6 } else { libc::AF_INET };
-    let fd = socket::open(domain, libc::SOCK_STREAM, 0)?;
+    let family = if to.is_ipv6() { AddressFamily::INET6 } else { AddressFamily::INET };
+    let fd = socket::open(family, SocketType::STREAM, None)?;
     if let Some(from) = from {
-        socket::bind(&fd, SocketAddr::new(from, 0))?;
+        bind(&fd, &SocketAddr::new(from, 0))?;
     }
-    let (name, length) = socket::to_kernel(to);
-    // SAFETY: `name` holds an address of `length` octets and outlives the call.
-    match check(unsafe { libc::connect(fd.as_raw_fd(), (&raw const name).cast(), length) }) {
-        Ok(_) => {}
-        Err(error) if error.raw_os_error() == Some(libc::EINPROGRESS) => {}
-        Err(error) => return Err(error),
+    match connect(&fd, &to) {
+        Ok(()) | Err(Errno::INPROGRESS) => Ok(fd.into()),
+        Err(error) => Err(error.into()),
     }
-    Ok(fd.into())
 }
 
-/// When it is closed, whatever the reason, the kernel throws away what was not sent yet, and does not go on sending.
+/// Makes the kernel discard unsent data when the stream is closed for any reason.
 pub fn discard_on_close(stream: &TcpStream) -> io::Result<()> {
-    let at_once = libc::linger { l_onoff: 1, l_linger: 0 };
-    socket::set_option(&stream.as_fd().try_clone_to_owned()?, libc::SOL_SOCKET, libc::SO_LINGER, at_once)
+    Ok(sockopt::set_socket_linger(stream, Some(Duration::ZERO))?)
 }
 
-/// So many connections may wait to be accepted, as far as `net.core.somaxconn` allows.
-pub fn set_backlog(listener: &TcpListener, connections: c_int) -> io::Result<()> {
-    // SAFETY: no pointers are passed. A socket that listens already takes the new number.
-    check(unsafe { libc::listen(listener.as_raw_fd(), connections) }).map(drop)
+/// Changes the length of the accept queue, up to `net.core.somaxconn`.
+pub fn set_backlog(listener: &TcpListener, connections: i32) -> io::Result<()> {
+    Ok(listen(listener, connections)?)
 }
 
-/// Small messages go at once, and a peer that is gone is noticed within seconds, whether it owes an answer or not.
+/// Sends small messages without delay, and detects a dead peer within seconds, even on an idle connection.
 pub fn tune_tcp(stream: &TcpStream) -> io::Result<()> {
     stream.set_nonblocking(true)?;
     stream.set_nodelay(true)?;
-    let fd: OwnedFd = stream.as_fd().try_clone_to_owned()?;
-    socket::set_option(&fd, libc::SOL_SOCKET, libc::SO_KEEPALIVE, 1 as c_int)?;
-    for (option, value) in [
-        (libc::TCP_KEEPIDLE, 1),
-        (libc::TCP_KEEPINTVL, 1),
-        (libc::TCP_KEEPCNT, 3),
-        (libc::TCP_USER_TIMEOUT, USER_TIMEOUT_MS),
-    ] {
-        socket::set_option(&fd, libc::IPPROTO_TCP, option, value as c_int)?;
-    }
-    Ok(())
+    sockopt::set_socket_keepalive(stream, true)?;
+    sockopt::set_tcp_keepidle(stream, Duration::from_secs(1))?;
+    sockopt::set_tcp_keepintvl(stream, Duration::from_secs(1))?;
+    sockopt::set_tcp_keepcnt(stream, 3)?;
+    Ok(sockopt::set_tcp_user_timeout(stream, USER_TIMEOUT_MS)?)
 }
 
 #[cfg(test)]
@@ -69,7 +58,7 @@ mod tests {
         epoll.add(&stream, 0).unwrap();
         epoll.watch_writable(&stream, 0, true).unwrap();
         let mut events = Events::with_room_for(1);
-        epoll.wait(&mut events, Some(std::time::Duration::from_secs(5))).unwrap();
+        epoll.wait(&mut events, Some(Duration::from_secs(5))).unwrap();
         assert_eq!(events.iter().count(), 1);
         stream.read(&mut [0]).unwrap_err()
     }

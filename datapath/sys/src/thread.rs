@@ -4,8 +4,8 @@ use crate::check;
 
 /// Sets the niceness of the calling thread alone. Values below 0 need CAP_SYS_NICE.
 pub fn set_nice(nice: i32) -> io::Result<()> {
-    // SAFETY: no pointers are passed. On Linux, 0 means the calling thread, not the process.
-    check(unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, nice) }).map(drop)
+    // On Linux, `None` selects the calling thread, not the process.
+    Ok(rustix::process::setpriority_process(None, nice)?)
 }
 
 /// Lets the calling thread run before all ordinary ones (SCHED_FIFO, at its lowest priority). It needs CAP_SYS_NICE.
@@ -15,8 +15,8 @@ pub fn set_realtime() -> io::Result<()> {
     check(unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &raw const lowest) }).map(drop)
 }
 
-/// Whether the calling thread lets others go on when it wakes up (SCHED_BATCH). It keeps its niceness, and any other
-/// policy that an operator has given it.
+/// Switches SCHED_BATCH on or off for the calling thread; a batch thread does not preempt others when it wakes up.
+/// The niceness, and any other policy that an operator has set, are left unchanged.
 pub fn set_batching(batching: bool) -> io::Result<()> {
     let (from, to) =
         if batching { (libc::SCHED_OTHER, libc::SCHED_BATCH) } else { (libc::SCHED_BATCH, libc::SCHED_OTHER) };

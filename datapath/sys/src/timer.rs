@@ -1,10 +1,12 @@
 use std::io;
-use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::time::Duration;
 
-use crate::check;
+use rustix::time::{
+    Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create, timerfd_settime,
+};
 
-/// Becomes readable again and again, at an interval of the monotonic clock.
+/// A periodic timer on the monotonic clock. It becomes readable when it expires.
 #[derive(Debug)]
 pub struct TimerFd {
     fd: OwnedFd,
@@ -12,32 +14,23 @@ pub struct TimerFd {
 
 impl TimerFd {
     pub fn every(interval: Duration) -> io::Result<Self> {
-        // SAFETY: no pointers are passed.
-        let fd = check(unsafe { libc::timerfd_create(libc::CLOCK_MONOTONIC, libc::TFD_CLOEXEC | libc::TFD_NONBLOCK) })?;
-        // SAFETY: the descriptor was just made and has no other owner.
-        let timer = Self { fd: unsafe { OwnedFd::from_raw_fd(fd) } };
+        let fd = timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::CLOEXEC | TimerfdFlags::NONBLOCK)?;
+        let timer = Self { fd };
         timer.set(interval)?;
         Ok(timer)
     }
 
-    /// Another interval, from now on.
+    /// Restarts the timer with a new interval.
     pub fn set(&self, interval: Duration) -> io::Result<()> {
-        let period = libc::timespec {
-            tv_sec: interval.as_secs() as libc::time_t,
-            tv_nsec: libc::c_long::from(interval.subsec_nanos()),
-        };
-        let setting = libc::itimerspec { it_interval: period, it_value: period };
-        // SAFETY: `setting` outlives the call; the old setting is not asked for.
-        check(unsafe { libc::timerfd_settime(self.fd.as_raw_fd(), 0, &raw const setting, std::ptr::null_mut()) })?;
+        let period = Timespec { tv_sec: interval.as_secs() as i64, tv_nsec: interval.subsec_nanos().into() };
+        timerfd_settime(&self.fd, TimerfdTimerFlags::empty(), &Itimerspec { it_interval: period, it_value: period })?;
         Ok(())
     }
 
-    /// How many intervals have passed since this was last asked.
+    /// The number of expirations since the last call.
     pub fn expirations(&self) -> u64 {
         let mut count = [0u8; 8];
-        // SAFETY: `count` is eight writable octets, as a timerfd wants them.
-        let read = unsafe { libc::read(self.fd.as_raw_fd(), count.as_mut_ptr().cast(), count.len()) };
-        if read == 8 { u64::from_ne_bytes(count) } else { 0 }
+        rustix::io::read(&self.fd, &mut count).map_or(0, |_| u64::from_ne_bytes(count))
     }
 }
 

@@ -3,12 +3,14 @@ use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use libc::c_int;
+use rustix::net::sockopt::{self, Ipv4PathMtuDiscovery, Ipv6PathMtuDiscovery};
+use rustix::net::{AddressFamily, SocketType, bind};
 
 use crate::{batch, socket};
 
 /// Buffers of a rail's socket: about 250 super-frames, or 10 ms at 13 Gb/s, which a thread may be kept from running.
 /// When they are full the kernel drops, and counts.
-const BUFFER: c_int = 16 << 20;
+const BUFFER: usize = 16 << 20;
 
 /// The socket of one rail: not connected, non-blocking, with segmentation offload both ways. Datagrams are never
 /// fragmented by IP: one that is too large is refused when it is sent.
@@ -17,12 +19,12 @@ pub struct UdpSocket {
     fd: OwnedFd,
 }
 
-/// A datagram of ours came to nothing.
+/// An undeliverable datagram, as reported by the socket's error queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Refusal {
     /// Where it was sent to.
     pub to: SocketAddr,
-    /// Nobody has that port open there: the process is gone.
+    /// The destination port is closed, so the peer's process has exited.
     pub port_closed: bool,
 }
 
@@ -30,40 +32,36 @@ impl UdpSocket {
     /// Bound to the address, which need not be there yet: the cable may be plugged in later.
     pub fn bind(address: SocketAddr) -> io::Result<Self> {
         let new = Self::open(address, true)?;
-        socket::bind(&new.fd, address)?;
+        bind(&new.fd, &address)?;
         Ok(new)
     }
 
     /// Also returns a send-only socket on the same port for control traffic, with its own buffer and priority.
     pub fn bind_with_control(address: SocketAddr) -> io::Result<(Self, Self)> {
         let (data, control) = (Self::open(address, true)?, Self::open(address, false)?);
-        let share_port = |on: c_int| {
-            [&data, &control]
-                .into_iter()
-                .try_for_each(|it| socket::set_option(it, libc::SOL_SOCKET, libc::SO_REUSEADDR, on))
-        };
+        let share_port = |on| [&data, &control].into_iter().try_for_each(|it| sockopt::set_socket_reuseaddr(it, on));
         socket::mark_control(&control)?;
-        socket::bind(&control.fd, address)?;
+        bind(&control.fd, &address)?;
         // The socket that is bound last receives all datagrams and ICMP errors; SO_REUSEPORT would spread the errors.
         // The port is shared only for this call, so no other program can bind it later.
-        share_port(1)?;
-        socket::bind(&data.fd, address)?;
-        share_port(0)?;
+        share_port(true)?;
+        bind(&data.fd, &address)?;
+        share_port(false)?;
         Ok((data, control))
     }
 
     fn open(address: SocketAddr, reads_errors: bool) -> io::Result<Self> {
         let v4 = address.is_ipv4();
-        let domain = if v4 { libc::AF_INET } else { libc::AF_INET6 };
-        let fd = socket::open(domain, libc::SOCK_DGRAM, 0)?;
+        let fd = socket::open(if v4 { AddressFamily::INET } else { AddressFamily::INET6 }, SocketType::DGRAM, None)?;
         // IP_FREEBIND is also read for IPv6 sockets.
-        socket::set_option(&fd, libc::SOL_IP, libc::IP_FREEBIND, 1 as c_int)?;
-        let (level, discover, errors) = match v4 {
-            true => (libc::SOL_IP, libc::IP_MTU_DISCOVER, libc::IP_RECVERR),
-            false => (libc::SOL_IPV6, libc::IPV6_MTU_DISCOVER, libc::IPV6_RECVERR),
-        };
-        socket::set_option(&fd, level, discover, libc::IP_PMTUDISC_DO)?;
-        socket::set_option(&fd, level, errors, c_int::from(reads_errors))?;
+        sockopt::set_ip_freebind(&fd, true)?;
+        if v4 {
+            sockopt::set_ip_mtu_discover(&fd, Ipv4PathMtuDiscovery::DO)?;
+            socket::set_option(&fd, libc::SOL_IP, libc::IP_RECVERR, c_int::from(reads_errors))?;
+        } else {
+            sockopt::set_ipv6_mtu_discover(&fd, Ipv6PathMtuDiscovery::DO)?;
+            socket::set_option(&fd, libc::SOL_IPV6, libc::IPV6_RECVERR, c_int::from(reads_errors))?;
+        }
         socket::set_option(&fd, libc::SOL_UDP, libc::UDP_GRO, 1 as c_int)?;
         socket::set_buffers(&fd, BUFFER)?;
         Ok(Self { fd })
@@ -74,7 +72,7 @@ impl UdpSocket {
         Ok(Self { fd: self.fd.try_clone()? })
     }
 
-    /// The next datagram that came to nothing; None: there is no more. Errors that name no address are passed over.
+    /// Takes the next entry from the error queue, skipping entries without an address.
     pub fn next_refusal(&self) -> io::Result<Option<Refusal>> {
         loop {
             let mut controls = [0u8; 256];

@@ -90,7 +90,7 @@ impl Drop for Esp {
         let Some((stop, thread)) = self.0.take() else { return };
         drop(stop);
         if thread.join().is_err() {
-            tracing::error!("the thread of ESP had panicked");
+            tracing::error!("the ESP thread panicked");
         }
     }
 }
@@ -112,7 +112,7 @@ impl Keeper {
 
     fn look(&mut self, audit: bool) {
         if audit && let Err(error) = self.audit() {
-            tracing::warn!(%error, "the kernel's keys and policies of ESP cannot be checked");
+            tracing::warn!(%error, "cannot check the kernel's ESP keys and policies");
         }
         let paths = self.keyring.paths();
         // A machine whose key is revoked loses those that were derived from it, also if another one has its address now.
@@ -132,7 +132,7 @@ impl Keeper {
             let installed = self.installed.entry(peer).or_default();
             let mut steps = plan(&agreement, installed, audit && !is_new).into_iter();
             if let Err(error) = steps.try_for_each(|step| take(step, path, &agreement, installed)) {
-                tracing::warn!(%peer, %error, "the kernel refuses a key of ESP");
+                tracing::warn!(%peer, %error, "the kernel rejected an ESP key");
             }
         }
     }

@@ -107,7 +107,7 @@ impl Drop for ConnectorThread {
             it.thread().unpark();
             it.join().is_err()
         }) {
-            tracing::error!("the connecting thread of a rail had panicked");
+            tracing::error!("the connection thread of an RDMA rail panicked");
         }
     }
 }
@@ -209,7 +209,7 @@ impl Connector {
         if matches!(self.peers.get(&peer), Some(Stage::Waiting)) {
             match self.make(peer, None) {
                 Ok(ours) => drop(self.peers.insert(peer, Stage::Asked(ours))),
-                Err(error) => return tracing::warn!(%peer, %error, "cannot make a queue pair"),
+                Err(error) => return tracing::warn!(%peer, %error, "cannot create a queue pair"),
             }
         }
         self.want(peer);
@@ -296,7 +296,7 @@ impl Connector {
             }
         };
         if offer.window > ours.offer.window {
-            return Err(self.abandon(from, &ours, &io::Error::other("the peer's window is larger than ours")));
+            return Err(self.abandon(from, &ours, &io::Error::other("the peer's window exceeds the local window")));
         }
         let ours = Ours { path: Arc::new(self.path(from, &ours.path.queue_pairs, offer.window, true)), ..ours };
         if let Err(error) = self.connect(&ours, &offer) {
@@ -318,7 +318,7 @@ impl Connector {
     /// Makes this end of a path. `theirs`: the peer's window, where it is known; ours is not larger.
     fn make(&mut self, peer: IpAddr, theirs: Option<u16>) -> io::Result<Ours> {
         if self.paths_left == 0 {
-            return Err(io::Error::other("there are as many paths as the completion queues have room for"));
+            return Err(io::Error::other("the completion queues have no room for another path"));
         }
         let window = theirs.map_or(WINDOW, |it| it.min(WINDOW));
         let LinkState { lid, mtu } = self.local.link()?;
@@ -367,7 +367,7 @@ impl Connector {
                 self.exchange.break_path(&ours.path, Some(Cause::RailBroken));
             }
         }
-        tracing::info!(%peer, window = ours.path.window, "an RDMA path is connected");
+        tracing::info!(%peer, window = ours.path.window, "RDMA path connected");
         self.peers.insert(peer, Stage::Connected(ours));
     }
 
@@ -379,7 +379,7 @@ impl Connector {
         };
         self.break_off(path);
         if current {
-            tracing::info!(peer = %path.peer, cause = cause.name(), "an RDMA path is closed");
+            tracing::info!(peer = %path.peer, cause = cause.name(), "RDMA path closed");
             self.peers.insert(path.peer, Stage::Waiting);
             self.paths_left += 1;
             self.count(cause, None);
@@ -393,7 +393,7 @@ impl Connector {
         for queue_pair in &path.queue_pairs {
             self.numbers.remove(&queue_pair.number());
             if let Err(error) = queue_pair.break_off() {
-                tracing::warn!(peer = %path.peer, %error, "a queue pair cannot be broken off");
+                tracing::warn!(peer = %path.peer, %error, "cannot move a queue pair to the error state");
                 done = false;
             }
         }
@@ -486,7 +486,7 @@ impl Connector {
         for _ in 0..3 {
             match batch.send(&self.socket, 0) {
                 Ok(_) => return,
-                Err(error) => tracing::debug!(%to, %error, "a connection message does not go"),
+                Err(error) => tracing::debug!(%to, %error, "cannot send an RDMA connection message"),
             }
         }
     }

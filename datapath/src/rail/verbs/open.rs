@@ -149,7 +149,7 @@ impl Opener {
         let mtu = VerbsConfig::MTUS[usize::from(local.link()?.mtu.clamp(1, 5)) - 1];
         let limits = local.context.limits()?;
         if limits.shared_receives == 0 {
-            return Err(io::Error::other("its RDMA device has no shared receive queues"));
+            return Err(io::Error::other("the RDMA device does not support shared receive queues"));
         }
         let count = u32::from(self.config.receives.max(VerbsConfig::FEWEST_RECEIVES)).min(limits.shared_receives);
         let room = (count * SEND_COMPLETIONS).min(limits.completions);
@@ -184,7 +184,7 @@ impl Opener {
             failed_offers: BTreeMap::new(),
         };
         self.install(&connector, region);
-        tracing::info!(address = %self.address, mtu, receives = count, "a rail over RDMA verbs is open");
+        tracing::info!(address = %self.address, mtu, receives = count, "opened an RDMA rail");
         Ok(connector)
     }
 
@@ -238,7 +238,8 @@ impl Opener {
 /// What an operator can do about memory that cannot be registered.
 fn locked(pages: &Pages, error: &io::Error) -> io::Error {
     let text = format!(
-        "cannot register {} MiB of buffers: {error} (is the limit of locked memory, memlock, too low? Each rail counts them)",
+        "cannot register {} MiB of buffers: {error}; check the locked-memory limit (memlock), which must allow this \
+         amount for each rail",
         pages.octets() >> 20
     );
     io::Error::new(error.kind(), text)

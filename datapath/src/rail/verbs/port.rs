@@ -67,7 +67,9 @@ impl LocalPort {
         let mtu = config.mtu.and_then(VerbsConfig::mtu_code);
         if mtu > Some(port.most_mtu) {
             let largest = VerbsConfig::MTUS[usize::from(port.most_mtu.clamp(1, 5)) - 1];
-            return Err(io::Error::other(format!("port {number} takes packets of at most {largest} octets")));
+            return Err(io::Error::other(format!(
+                "port {number} supports an MTU of at most {largest} bytes; lower the rail's `mtu`"
+            )));
         }
         // On InfiniBand a GID is used only where it is asked for: LIDs cost less in every packet.
         let routed = port.link_layer == LinkLayer::Ethernet || config.gid_index.is_some();
@@ -126,7 +128,7 @@ fn choose(wanted: &Wanted) -> io::Result<(Arc<Context>, Option<GidEntry>, u8)> {
     let names = device_names().map_err(|error| {
         io::Error::new(
             error.kind(),
-            format!("the kernel of this machine has no RDMA (ib_uverbs, /dev/infiniband): {error}"),
+            format!("RDMA is unavailable: {error}; check that ib_uverbs is loaded and /dev/infiniband exists"),
         )
     })?;
     if names.is_empty() {
@@ -147,12 +149,12 @@ fn choose(wanted: &Wanted) -> io::Result<(Arc<Context>, Option<GidEntry>, u8)> {
     let known = names.join(", ");
     Err(io::Error::other(match (&config.device, config.gid_index) {
         (Some(device), _) if !names.contains(device) => {
-            format!("there is no RDMA device {device:?}; there are: {known}")
+            format!("there is no RDMA device {device:?}; available devices: {known}")
         }
         (Some(device), Some(index)) => format!("the RDMA device {device:?} has no GID at index {index}"),
-        (Some(device), None) => format!("no GID of the RDMA device {device:?} can be used"),
+        (Some(device), None) => format!("the RDMA device {device:?} has no usable GID"),
         (None, _) => {
-            format!("no RDMA device has a GID of {address} or of its net device (there are: {known}): name one")
+            format!("no RDMA device has a GID for {address} or its interface; set `device` to one of: {known}")
         }
     }))
 }

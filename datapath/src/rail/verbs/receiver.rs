@@ -138,7 +138,7 @@ impl VerbsReceiver {
     /// Gives a buffer to the hardware again.
     fn post(&mut self, buffer: Buffer) {
         if let Err((_, error)) = self.receives.post(&self.region, buffer) {
-            tracing::error!(%error, "a receive buffer of an RDMA rail is lost");
+            tracing::error!(%error, "cannot repost an RDMA receive buffer; the rail continues without it");
         }
     }
 }

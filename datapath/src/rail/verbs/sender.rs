@@ -224,7 +224,7 @@ impl VerbsSender {
         report.sent += taken as u64;
         report.refused += (tried - taken) as u64;
         if let Err(error) = result {
-            tracing::debug!(peer = %lane.path.peer, %error, "a queue pair takes no more");
+            tracing::debug!(peer = %lane.path.peer, %error, "cannot post to a queue pair");
             for Underway { slot, cell, .. } in lane.underway.drain(lane.underway.len() - (tried - taken)..) {
                 self.idle.extend(slot);
                 self.heads.free.extend(cell);

@@ -139,7 +139,7 @@ impl Discovery {
             return asking.again(now + pause);
         }
         let sense = response.sense.map_or_else(String::new, |sense| format!(", {sense}"));
-        self.list = List::Failed(format!("the SAN does not answer REPORT LUNS: {}{sense}", response.status));
+        self.list = List::Failed(format!("REPORT LUNS failed on the SAN: {}{sense}", response.status));
     }
 
     /// SPC-4, 6.33: the length of the list, four reserved octets, LUNs of eight.
@@ -152,7 +152,11 @@ impl Discovery {
             }
         }
         if listed / 8 > limits::LUNS || luns.len() > limits::LUNS {
-            tracing::warn!(listed = listed / 8, most = limits::LUNS, "the SAN shows more LUNs than a vHBA has");
+            tracing::warn!(
+                listed = listed / 8,
+                most = limits::LUNS,
+                "the SAN reports more LUNs than a vHBA supports; the rest are ignored"
+            );
         }
         for (number, luns) in luns.into_iter().take(limits::LUNS) {
             match luns[..] {
@@ -187,7 +191,7 @@ fn report_luns() -> Command {
 fn clash(number: u16, luns: &[Lun]) -> String {
     let forms: Vec<String> = luns.iter().map(|it| hex(&it.octets())).collect();
     format!(
-        "the SAN shows several units as LUN {number} ({}); give each a number of its own at the array, then rescan",
+        "the SAN reports several units as LUN {number} ({}); give each a unique number on the array, then rescan",
         forms.join(", ")
     )
 }

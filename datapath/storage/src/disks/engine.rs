@@ -165,7 +165,7 @@ impl<T> Engine<T> {
             Effect::Completed { number, response } => self.completed(number, &response, now),
             Effect::Notice(Notice::LunsChanged) => self.rescan(),
             Effect::OtherArray => self.doubt(now),
-            Effect::Notice(Notice::ArraySlow(ms)) => tracing::warn!(ms, "the SAN takes its time"),
+            Effect::Notice(Notice::ArraySlow(ms)) => tracing::warn!(ms, "the SAN is responding slowly"),
             Effect::Notice(Notice::HomeLeaving) | Effect::Managed { .. } => {}
             Effect::Refused(refused) => {
                 let refusal = refused.cause.name();
@@ -176,7 +176,7 @@ impl<T> Engine<T> {
                 }
             }
             Effect::Connect { .. } | Effect::Send { .. } | Effect::Close { .. } => {
-                unreachable!("connections are not this one's affair")
+                unreachable!("the transport handles connection effects")
             }
         }
     }
@@ -421,7 +421,7 @@ impl<T> Engine<T> {
         self.generations += 1;
         if let Some(former) = self.disks.get(&lun) {
             let (was, is) = (describe(&former.unit), describe(&unit));
-            tracing::warn!(lun, was, is, "another unit has this LUN now: its export is replaced");
+            tracing::warn!(lun, was, is, "the LUN now refers to a different logical unit; replacing its export");
         }
         self.disks.remove(&lun);
         self.disks.entry(lun).or_insert(Disk::new(self.generations, unit, self.patience))
@@ -434,7 +434,7 @@ fn is_served(mask: &BTreeSet<u16>, lun: u16) -> bool {
 
 fn describe(unit: &Unit) -> String {
     let facts = &unit.facts;
-    format!("{} blocks of {} octets, {:?}, {}", facts.blocks, facts.block_length, unit.identity, unit.product)
+    format!("{} blocks of {} bytes, {:?}, {}", facts.blocks, facts.block_length, unit.identity, unit.product)
 }
 
 /// The array may have given numbers to other volumes.

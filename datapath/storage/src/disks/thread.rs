@@ -72,7 +72,7 @@ impl Thread {
         let _ending = Ending(Arc::clone(&self.shared));
         Priority::Carrying.take();
         if let Err(error) = self.serve() {
-            tracing::error!(%error, "a vHBA's thread cannot wait for its sockets any more: its disks fail");
+            tracing::error!(%error, "cannot poll a vHBA's sockets; I/O to its disks will fail");
         }
     }
 

@@ -78,11 +78,11 @@ fn is_unwell(response: &Response) -> bool {
 /// Why there is no disk.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum InquiryError {
-    #[error("the unit does not answer {0}")]
+    #[error("the logical unit failed {0}")]
     NotAnswered(&'static str),
-    #[error("the unit is not a disk, but a device of type {0:#04x}")]
+    #[error("the logical unit is not a disk (device type {0:#04x})")]
     NoDisk(u8),
-    #[error("the array says that the unit is not connected to this portal now")]
+    #[error("the array reports that the logical unit is not connected to this portal")]
     NotConnected,
     #[error(transparent)]
     Probe(#[from] ProbeError),
@@ -113,7 +113,7 @@ impl Inquiry {
                 Some(learned) => Ok(learned),
                 None => self.take_standard(&response.data_in),
             },
-            Question::Identification => match self.verdict(response, "INQUIRY of its designators") {
+            Question::Identification => match self.verdict(response, "INQUIRY of the device identification") {
                 Ok(Some(learned)) => Ok(learned),
                 Ok(None) => {
                     self.identity = identity(&response.data_in);
@@ -123,7 +123,7 @@ impl Inquiry {
                 Err(_) if !is_unwell(response) => self.go_on(Question::Serial),
                 Err(error) => Err(error),
             },
-            Question::Serial => match self.verdict(response, "INQUIRY of its serial number") {
+            Question::Serial => match self.verdict(response, "INQUIRY of the serial number") {
                 Ok(Some(learned)) => Ok(learned),
                 Ok(None) => {
                     self.serial = serial(&response.data_in);

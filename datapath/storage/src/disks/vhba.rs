@@ -126,7 +126,7 @@ impl Drop for Vhba {
     fn drop(&mut self) {
         self.abandon();
         if self.thread.take().is_some_and(|it| it.join().is_err()) {
-            tracing::error!("a vHBA's thread had panicked");
+            tracing::error!("a vHBA thread panicked");
         }
     }
 }

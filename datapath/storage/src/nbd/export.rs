@@ -32,14 +32,14 @@ pub struct Export {
 /// An export that cannot be offered.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ExportError {
-    #[error("the name or description of export {0:?} has more than {max} octets", max = limits::STRING)]
+    #[error("the name or description of export {0:?} is longer than {max} bytes", max = limits::STRING)]
     LongText(String),
-    #[error("export {name:?}: blocks of {block} octets, and {preferred} preferred; NBD wants powers of two, \
+    #[error("export {name:?} has block size {block} and preferred size {preferred}; NBD requires powers of two, \
              1 ≤ block ≤ 65536, preferred ≥ 512 and ≥ block, and at most {max}", max = limits::PAYLOAD)]
     Blocks { name: String, block: u32, preferred: u32 },
-    #[error("export {name:?} has {size} octets, which is not a multiple of its blocks of {block}")]
+    #[error("the size of export {name:?}, {size} bytes, is not a multiple of its block size {block}")]
     Size { name: String, size: u64, block: u32 },
-    #[error("export {0:?} cannot have fast zeroes without zeroes")]
+    #[error("export {0:?} cannot support FAST_ZERO without WRITE_ZEROES")]
     FastZero(String),
     #[error("two exports are named {0:?}")]
     SameName(String),

@@ -182,7 +182,7 @@ pub enum SessionEnd {
     #[error("the target closed the session")]
     Closed,
     /// The target broke the protocol, so that nothing after it can be trusted.
-    #[error("the target broke the protocol: {0}")]
+    #[error("the target violated the protocol: {0}")]
     Protocol(String),
 }
 
@@ -199,7 +199,7 @@ pub enum NotTaken {
     #[error("the session is not open")]
     NotOpen,
     /// As many are in flight as the session takes; try again after a report.
-    #[error("the session holds as many commands as it takes")]
+    #[error("the session's command queue is full")]
     Full,
 }
 

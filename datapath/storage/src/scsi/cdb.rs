@@ -11,11 +11,11 @@ pub struct Cdb {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CdbError {
-    #[error("a CDB of {0} octets; we carry those of 6, 10, 12 and 16")]
+    #[error("unsupported CDB length of {0} bytes; expected 6, 10, 12 or 16")]
     Length(usize),
-    #[error("{opcode} in a CDB of {length} octets")]
+    #[error("{opcode} is not valid in a CDB of {length} bytes")]
     Mismatch { opcode: Opcode, length: usize },
-    #[error("{0} has a CDB of variable length, which we do not carry")]
+    #[error("{0} has a variable-length CDB, which is not supported")]
     Variable(Opcode),
 }
 

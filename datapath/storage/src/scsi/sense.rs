@@ -42,9 +42,9 @@ pub enum SenseKey {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SenseError {
-    #[error("sense data cut short, after {0} octets")]
+    #[error("the sense data is truncated after {0} bytes")]
     CutShort(usize),
-    #[error("{0:#04x} is not a response code of sense data")]
+    #[error("invalid response code {0:#04x} in sense data")]
     ResponseCode(u8),
 }
 

@@ -4,7 +4,7 @@ use std::ptr::{NonNull, null_mut};
 use std::sync::Arc;
 
 use super::context::Context;
-use super::{check_number, check_object, set_nonblocking};
+use super::{check_number, check_object};
 
 /// Where the ends of work are reported, with a channel to sleep on.
 ///
@@ -37,23 +37,23 @@ pub struct Completion {
 /// Why a work request came to nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WorkError {
-    #[error("the queue pair had broken before")]
+    #[error("work request flushed: the queue pair is in the error state")]
     Flushed,
-    #[error("the peer does not answer")]
+    #[error("retry count exceeded: the peer is not responding")]
     RetryExceeded,
-    #[error("the peer posts no receives")]
+    #[error("RNR retry count exceeded: the peer has no receive buffers")]
     ReceiverNotReady,
-    #[error("a message larger than its buffer")]
+    #[error("local length error: the message is larger than its buffer")]
     Length,
-    #[error("the queue pair could not carry it out")]
+    #[error("local queue pair operation error")]
     Operation,
-    #[error("memory that is not registered here")]
+    #[error("local protection error: the memory is not registered")]
     Protection,
-    #[error("memory that the peer does not let us reach")]
+    #[error("remote access error: the peer denied access to its memory")]
     RemoteAccess,
-    #[error("the peer cannot take the request")]
+    #[error("the peer rejected the request as invalid")]
     RemoteInvalid,
-    #[error("the peer failed")]
+    #[error("remote operation error")]
     RemoteFailed,
     #[error("verbs status {0}")]
     Other(u32),
@@ -72,7 +72,7 @@ impl CompletionQueue {
             unsafe { ffi::ibv_destroy_comp_channel(channel.as_ptr()) };
         })?;
         let queue = Self { raw, channel, context: Arc::clone(context) };
-        set_nonblocking(queue.channel_fd())?;
+        rustix::io::ioctl_fionbio(&queue, true)?;
         Ok(Arc::new(queue))
     }
 
@@ -88,7 +88,7 @@ impl CompletionQueue {
         let count = unsafe { poll(self.raw.as_ptr(), into.entries.len() as i32, into.entries.as_mut_ptr()) };
         match usize::try_from(count) {
             Ok(count) => into.count = count,
-            Err(_) => return Err(io::Error::other("the completion queue is broken")),
+            Err(_) => return Err(io::Error::other("cannot poll the completion queue")),
         }
         Ok(into.count)
     }

@@ -5,7 +5,7 @@ use std::ptr::NonNull;
 use std::sync::Arc;
 
 use super::event::AsyncEvent;
-use super::{check_number, check_object, set_nonblocking};
+use super::{check_number, check_object};
 
 /// The RDMA devices of this machine. None, with no error: its kernel has RDMA, but no device.
 pub fn device_names() -> io::Result<Vec<String>> {
@@ -86,7 +86,7 @@ impl Context {
             opened
         };
         let context = Self { raw: opened.ok_or(io::ErrorKind::NotFound)??, name: device.into() };
-        set_nonblocking(context.async_fd())?;
+        rustix::io::ioctl_fionbio(&context, true)?;
         Ok(Arc::new(context))
     }
 

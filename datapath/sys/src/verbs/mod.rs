@@ -60,11 +60,3 @@ fn check_object<T>(object: *mut T) -> std::io::Result<std::ptr::NonNull<T>> {
 fn is_destroyed(result: std::os::raw::c_int) -> bool {
     result == 0 || result == libc::EIO
 }
-
-/// Makes reads of the descriptor come back at once.
-fn set_nonblocking(fd: std::os::raw::c_int) -> std::io::Result<()> {
-    // SAFETY: no pointers are passed.
-    let flags = crate::check(unsafe { libc::fcntl(fd, libc::F_GETFL) })?;
-    // SAFETY: as above.
-    crate::check(unsafe { libc::fcntl(fd, libc::F_SETFL, flags | libc::O_NONBLOCK) }).map(drop)
-}

@@ -43,8 +43,11 @@ impl Region {
 
     /// A stretch of a buffer of this region. Panics when the buffer is of other memory, or the range not in it.
     pub fn segment(&self, buffer: &Buffer, range: Range<usize>) -> Segment {
-        assert!(buffer.pages().is_some_and(|it| Arc::ptr_eq(it, &self.pages)), "a buffer of other memory");
-        assert!(range.start <= range.end && range.end <= buffer.len(), "a stretch outside its buffer");
+        assert!(
+            buffer.pages().is_some_and(|it| Arc::ptr_eq(it, &self.pages)),
+            "the buffer is not in this memory region"
+        );
+        assert!(range.start <= range.end && range.end <= buffer.len(), "the range exceeds its buffer");
         let addr = buffer.start().as_ptr() as u64 + range.start as u64;
         Segment { raw: ffi::ibv_sge { addr, length: range.len() as u32, lkey: self.key } }
     }

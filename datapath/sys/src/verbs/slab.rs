@@ -19,7 +19,7 @@ static NEXT: AtomicU64 = AtomicU64::new(0);
 impl Slab {
     /// Panics when there are as many as can be told apart (65,536): look before.
     pub fn put(&mut self, buffer: Buffer) -> u64 {
-        assert!(self.has_room(), "more buffers are posted than can be told apart");
+        assert!(self.has_room(), "too many posted buffers");
         let index = self.free.pop().unwrap_or_else(|| {
             self.entries.push(None);
             (self.entries.len() - 1) as u16

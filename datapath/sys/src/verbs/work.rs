@@ -74,7 +74,7 @@ impl<'a> WorkBatch<'a> {
     }
 
     fn add(&mut self, token: u64, first: usize, opcode: u32, immediate: Option<u32>, reported: bool) {
-        assert!(token & OWNED == 0, "a token that looks like an id of the wrappers");
+        assert!(token & OWNED == 0, "the token is in the range reserved for buffer IDs");
         let mut request = ffi::ibv_send_wr::default();
         (request.wr_id, request.opcode) = (token, opcode);
         request.num_sge = (self.list.segments.len() - first) as i32;

@@ -97,12 +97,9 @@ pub enum Effect {
 /// Why a command or a function was not taken. Nothing became of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotTaken {
-    #[error(
-        "the command has more data than the {} octets that a rail carries",
-        twinrail_proto::rail::command::MAX_DATA
-    )]
+    #[error("the command exceeds the maximum transfer size of {} bytes", twinrail_proto::rail::command::MAX_DATA)]
     TooLong,
-    #[error("the vHBA holds as many commands as it takes")]
+    #[error("the vHBA's command queue is full")]
     Full,
 }
 

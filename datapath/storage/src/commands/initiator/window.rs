@@ -76,7 +76,7 @@ impl Window {
     pub fn release(&mut self, first: CommandNumber, last: CommandNumber) -> bool {
         let before = self.sent.len();
         for (_, Sent { cost, answered }) in self.sent.extract_if(first..=last, |_, _| true) {
-            debug_assert!(answered, "what has no answer is held");
+            debug_assert!(answered, "an unanswered command stays in the window");
             self.octets -= cost;
             self.answered -= 1;
             self.answered_octets -= cost;

@@ -42,7 +42,7 @@ impl Fetches {
     /// The next parcel of the stream.
     pub fn push(&mut self, parcel: Parcel, place: Option<Place>) -> io::Result<()> {
         if self.waiting.len() >= MOST_WAITING {
-            return Err(io::Error::other("the peer sends more than it has credits for"));
+            return Err(io::Error::other("the peer exceeded its flow-control credits"));
         }
         let place = place.filter(|_| parcel.head.data_length() > 0);
         self.waiting.push_back((parcel, place.map_or(Data::There, Data::At)));

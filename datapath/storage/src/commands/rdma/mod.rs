@@ -47,7 +47,7 @@ pub use ports::DataPorts;
 use super::Parcel;
 
 /// What follows from a message of the peer's.
-#[cfg_attr(not(feature = "verbs"), expect(dead_code, reason = "without RDMA there is no transfer that hears anything"))]
+#[cfg_attr(not(feature = "verbs"), expect(dead_code, reason = "no transfer exists without RDMA support"))]
 pub(super) enum Heard {
     Nothing,
     /// The peer is to be told this.

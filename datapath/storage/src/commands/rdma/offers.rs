@@ -30,7 +30,7 @@ impl Offers {
     pub fn lend(&mut self, data: &[u8]) -> io::Result<Place> {
         let size = size_for(data.len());
         if self.octets + size > MOST_LENT {
-            return Err(io::Error::other("the peer reads nothing"));
+            return Err(io::Error::other("too much data is waiting for the peer to read it"));
         }
         let mut buffer = match self.free.take(size) {
             Some(buffer) => buffer,
@@ -47,7 +47,8 @@ impl Offers {
     pub fn take_back(&mut self, places: u32) -> io::Result<()> {
         for _ in 0..places {
             let buffer = self.lent.pop_front();
-            let buffer = buffer.ok_or_else(|| io::Error::other("the peer says that it read what was never lent"))?;
+            let buffer =
+                buffer.ok_or_else(|| io::Error::other("the peer acknowledged a buffer that was not offered"))?;
             let size = buffer.room();
             self.octets -= size;
             self.free.put(size, buffer);

@@ -74,7 +74,7 @@ impl Transfer {
             return None;
         }
         let place = self.offers.lend(&parcel.data);
-        place.inspect_err(|error| tracing::warn!(%error, "command data go by TCP and not by RDMA")).ok()
+        place.inspect_err(|error| tracing::warn!(%error, "cannot send command data by RDMA; using TCP")).ok()
     }
 
     /// A parcel of the stream. Those that are not the connection's own come back by [`turn`](Self::turn).
@@ -85,7 +85,9 @@ impl Transfer {
                 return Ok(if self.asks { Heard::Open } else { Heard::Say(self.meeting()) });
             }
             (Body::Meeting(_), true) | (_, false) => {
-                return Err(io::Error::other("the peer does not begin as a rail over verbs does"));
+                return Err(io::Error::other(
+                    "the peer's RDMA handshake is missing or repeated; check that both machines use RDMA on this rail",
+                ));
             }
             (Body::Place(place), true) => self.place = Some(place),
             (Body::Fetched(Fetched { places }), true) => self.offers.take_back(places)?,

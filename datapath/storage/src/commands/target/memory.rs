@@ -19,7 +19,10 @@ impl Target {
     /// The agent's share of the director's memory is another from now on. Panics below [`Credits::LEAST`].
     pub fn set_credits(&mut self, credits: Credits) {
         let least = Credits::LEAST;
-        assert!(credits.commands >= least.commands && credits.octets >= least.octets, "too little for one command");
+        assert!(
+            credits.commands >= least.commands && credits.octets >= least.octets,
+            "the memory limit is too low for one command"
+        );
         self.config.credits = credits;
         self.granted.commands = self.granted.commands.max(credits.commands);
         self.granted.octets = self.granted.octets.max(credits.octets);

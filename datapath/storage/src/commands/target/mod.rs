@@ -369,7 +369,7 @@ impl Target {
         let taken = match self.crowded && self.executions.are_unfinished() {
             true => Err(Response::with_status(Status::TaskSetFull)),
             false => convert::from_wire(command, data).map_err(|error| {
-                tracing::warn!(adapter = %self.config.adapter, %error, "a command that no device server knows");
+                tracing::warn!(adapter = %self.config.adapter, %error, "rejected an invalid SCSI command");
                 Response::check_condition(Sense::illegal_request(SenseCode::INVALID_OPCODE))
             }),
         };

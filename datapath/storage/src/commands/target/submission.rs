@@ -38,7 +38,7 @@ impl Target {
         let mut place = 0;
         while let Some(&number) = self.queue.get(place) {
             let Some(State::Waiting(command)) = self.executions.state(number) else {
-                unreachable!("what is in the queue waits")
+                unreachable!("a queued command is in the waiting state")
             };
             match self.admission.verdict(command.lun, &command.cdb) {
                 Verdict::Wait => match self.admission.waits_until(command.lun, now) {
@@ -66,7 +66,7 @@ impl Target {
     fn submit(&mut self, number: CommandNumber, now: Nanos) -> bool {
         let tag = self.tag();
         let Some(State::Waiting(command)) = self.executions.replace(number, State::Running(tag)) else {
-            unreachable!("what is in the queue waits")
+            unreachable!("a queued command is in the waiting state")
         };
         let (lun, octets) = (command.lun, command.data_out.len() as u64);
         let due = now.saturating_add(overdue::within(command.cdb.opcode()));

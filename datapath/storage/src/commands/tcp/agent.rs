@@ -126,7 +126,7 @@ impl TcpInitiator {
                     self.wires.insert(link, wire);
                 }
                 Err(error) => {
-                    tracing::info!(%director, %rail, %error, "a vHBA's home cannot be reached");
+                    tracing::info!(%director, %rail, %error, "cannot connect to a vHBA's home director");
                     self.initiator.closed(link, now);
                 }
             },

@@ -176,7 +176,7 @@ impl TcpTargets {
         self.deadlines.set(adapter, None);
         self.held -= target.held().1;
         if let Some(Err(error)) = target.fd().map(|fd| self.epoll.remove(&fd)) {
-            tracing::warn!(%adapter, %error, "a session that was not waited for");
+            tracing::warn!(%adapter, %error, "cannot stop polling a SAN session");
         }
         target.stop(cause);
         for effect in target.effects() {
@@ -245,7 +245,10 @@ impl TcpTargets {
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(()),
                 Err(error) if error.kind() == io::ErrorKind::ConnectionAborted => {}
                 Err(error) => {
-                    tracing::error!(%rail, %error, connections = self.connections.len(), "cannot take a vHBA's connection");
+                    tracing::error!(
+                        %rail, %error, connections = self.connections.len(),
+                        "cannot accept a vHBA connection"
+                    );
                     self.resting[rail.index()] = Some(now + ACCEPT_AGAIN_AFTER);
                     return self.epoll.remove(&self.listeners[rail.index()]);
                 }
@@ -278,7 +281,7 @@ impl TcpTargets {
             Ok(wire) => {
                 self.connections.insert(link, Connection { wire, peer: peer.clone(), from, adapter: None });
             }
-            Err(error) => tracing::warn!(%from, %error, "a connection that cannot be used"),
+            Err(error) => tracing::warn!(%from, %error, "cannot set up a vHBA connection"),
         }
     }
 
@@ -286,7 +289,10 @@ impl TcpTargets {
         let (count, next) = &mut self.turned_away;
         *count += 1;
         if now >= *next {
-            tracing::warn!(%from, count, connections = self.connections.len(), "connections that are not taken");
+            tracing::warn!(
+                %from, count, connections = self.connections.len(),
+                "rejected vHBA connections: unknown source address or too many connections"
+            );
             self.turned_away = (0, now + TELL_AGAIN_AFTER);
         }
     }
@@ -341,7 +347,7 @@ impl TcpTargets {
     /// Closes a connection, with what can be written at once: to a peer that reads nothing there is nothing to say.
     fn close(&mut self, link: LinkId) {
         if let Some(Err(error)) = self.connections.remove(&link).map(|mut it| it.wire.flush(&self.epoll)) {
-            tracing::debug!(link = link.0, %error, "the last word of a connection was not heard");
+            tracing::debug!(link = link.0, %error, "cannot flush a connection before closing it");
         }
     }
 

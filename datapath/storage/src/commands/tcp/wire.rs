@@ -32,21 +32,21 @@ pub struct Wire {
 /// Why a connection ended.
 #[derive(Debug, thiserror::Error)]
 pub enum WireError {
-    #[error("the connection is lost: {0}")]
+    #[error("connection lost: {0}")]
     Lost(#[from] io::Error),
-    #[error("the peer has closed the connection")]
+    #[error("the peer closed the connection")]
     Closed,
-    #[error("the connection has ended within a message")]
+    #[error("the connection closed in the middle of a message")]
     CutShort,
-    #[error("the peer broke the protocol: {0}")]
+    #[error("the peer violated the protocol: {0}")]
     Message(#[from] CommandError),
-    #[error("command data cannot be moved by RDMA: {0}")]
+    #[error("cannot transfer command data by RDMA: {0}")]
     Data(io::Error),
-    #[error("the peer takes this rail for one over verbs")]
+    #[error("the peer uses RDMA on this rail, but this machine does not")]
     OtherRail,
-    #[error("the peer has no key for the rails")]
+    #[error("authentication failed: the peer has no rail key")]
     Unsealed,
-    #[error("the peer has another key for the rails")]
+    #[error("authentication failed: the peer has a different rail key")]
     Forged,
 }
 

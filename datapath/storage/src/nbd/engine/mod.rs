@@ -34,18 +34,18 @@ pub struct Tag(u64);
 /// Why a connection is over.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum End {
-    #[error("the client has left")]
+    #[error("the client disconnected")]
     Left,
     #[error("the server is shutting down")]
     Shutdown,
     #[error("the client set flags that it was not offered: {0:#x}")]
     Flags(u32),
-    #[error("the client sent {0:#018x} where an option begins")]
+    #[error("the client sent an invalid option magic number: {0:#018x}")]
     OptionMagic(u64),
-    #[error("the client sent {0:#010x} where a request begins")]
+    #[error("the client sent an invalid request magic number: {0:#010x}")]
     RequestMagic(u32),
     /// EXPORT_NAME has no way to be refused.
-    #[error("the client chose an export that is not there: {0:?}")]
+    #[error("the client requested an unknown export: {0:?}")]
     NoExport(String),
     #[error("the client sent more than {} options", limits::OPTIONS)]
     Options,

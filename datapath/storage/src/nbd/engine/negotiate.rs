@@ -51,8 +51,8 @@ impl Engine {
 
     pub(super) fn option_is_too_big(&mut self, option: u32) {
         match option {
-            option::EXPORT_NAME => self.over(End::NoExport("(a name that is too long)".into())),
-            _ if self.count_option() => self.refuse_option(option, answer::TOO_BIG, "more data than any option needs"),
+            option::EXPORT_NAME => self.over(End::NoExport("(name too long)".into())),
+            _ if self.count_option() => self.refuse_option(option, answer::TOO_BIG, "the option data is too long"),
             _ => {}
         }
     }
@@ -75,12 +75,16 @@ impl Engine {
                 self.answer_option(option, answer::ACK, &[]);
             }
             option::LIST | option::STRUCTURED_REPLY => {
-                self.refuse_option(option, answer::INVALID, "this option has no data");
+                self.refuse_option(option, answer::INVALID, "this option takes no data");
             }
             option::STARTTLS => {
-                self.refuse_option(option, answer::POLICY, "no TLS here: who may open the socket's file may use it");
+                self.refuse_option(
+                    option,
+                    answer::POLICY,
+                    "TLS is not supported; the socket's permissions control access",
+                );
             }
-            _ => self.refuse_option(option, answer::UNSUPPORTED, "an option that is not known here"),
+            _ => self.refuse_option(option, answer::UNSUPPORTED, "unsupported option"),
         }
     }
 
@@ -120,12 +124,12 @@ impl Engine {
     /// INFO and GO: the same answers, but GO goes on to the transmission.
     fn inform(&mut self, option: u32, data: Bytes) {
         let Some(wish) = Wish::parse(data) else {
-            self.refuse_option(option, answer::INVALID, "the lengths in this option do not fit together");
+            self.refuse_option(option, answer::INVALID, "the option has inconsistent lengths");
             return;
         };
         let exports = std::sync::Arc::clone(&self.exports);
         let Some((index, export)) = exports.find(&wish.name) else {
-            self.refuse_option(option, answer::UNKNOWN, "there is no export of this name");
+            self.refuse_option(option, answer::UNKNOWN, "no such export");
             return;
         };
         self.describe(option, export, &wish.information);

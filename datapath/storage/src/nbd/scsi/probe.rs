@@ -51,13 +51,13 @@ pub enum Probed {
 /// Why a unit cannot be exported.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProbeError {
-    #[error("the unit does not answer {question}: {answer}")]
+    #[error("the logical unit failed {question}: {answer}")]
     NotAnswered { question: &'static str, answer: String },
-    #[error("the unit's answer to {0} is cut short")]
+    #[error("the logical unit's response to {0} is truncated")]
     CutShort(&'static str),
-    #[error("the unit has blocks of {0} octets; NBD wants a power of two from 512 to 65536")]
+    #[error("the logical unit has a block size of {0} bytes; NBD requires a power of two from 512 to 65536")]
     BlockLength(u32),
-    #[error("the unit has {0} blocks of {1} octets, which is more than NBD can name")]
+    #[error("the logical unit has {0} blocks of {1} bytes, which is more than NBD can address")]
     Size(u64, u32),
 }
 

@@ -65,7 +65,7 @@ pub struct Translator<T> {
 
 impl<T> Translator<T> {
     pub fn new(facts: UnitFacts, patience: Patience) -> Self {
-        assert!(patience.depth > 0, "a unit that is given nothing does nothing");
+        assert!(patience.depth > 0, "the queue depth must be at least 1");
         Self {
             facts,
             patience,
@@ -85,7 +85,7 @@ impl<T> Translator<T> {
 
     /// The unit has said of itself something else since. Its blocks must be as long as before: requests were cut by that.
     pub fn set_facts(&mut self, facts: UnitFacts) {
-        assert_eq!(facts.block_length, self.facts.block_length, "another disk");
+        assert_eq!(facts.block_length, self.facts.block_length, "the block size must not change");
         self.facts = facts;
     }
 

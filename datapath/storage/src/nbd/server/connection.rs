@@ -108,8 +108,8 @@ impl Connection {
     fn run(self: Arc<Self>, devices: &[Arc<dyn BlockDevice>]) {
         let mut room = vec![0; READ];
         match self.serve(devices, &mut room) {
-            Ok(end) => tracing::debug!(%end, "nbd: a client is gone"),
-            Err(error) => tracing::debug!(%error, "nbd: a client is gone"),
+            Ok(end) => tracing::debug!(%end, "nbd: connection closed"),
+            Err(error) => tracing::debug!(%error, "nbd: connection failed"),
         }
         // Tickets may keep the socket open for long: the client is not to wait for them.
         let _ = self.stream.shutdown(std::net::Shutdown::Both);

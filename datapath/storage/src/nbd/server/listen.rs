@@ -17,13 +17,13 @@ pub struct Owner {
 /// Why there is no socket.
 #[derive(Debug, thiserror::Error)]
 pub enum SocketError {
-    #[error("{0:?} is not the path of a socket: it has no folder or no name")]
+    #[error("invalid socket path {0:?}: it needs a directory and a file name")]
     Path(PathBuf),
-    #[error("another process serves {0:?}")]
+    #[error("another process is listening on {0:?}")]
     Served(PathBuf),
-    #[error("{0:?} is there already, and is not a socket")]
+    #[error("{0:?} already exists and is not a socket")]
     NoSocket(PathBuf),
-    #[error("the folder of {0:?} is locked by another process")]
+    #[error("the directory of {0:?} is locked by another process")]
     Locked(PathBuf),
     #[error("cannot {operation} {path:?}")]
     Io { operation: &'static str, path: PathBuf, source: io::Error },
@@ -65,7 +65,9 @@ impl Listener {
     fn make(first: &Path, path: &Path, mode: u32, owner: Option<Owner>) -> Result<Self, SocketError> {
         let fail = |operation| move |source| SocketError::Io { operation, path: path.into(), source };
         match std::fs::remove_file(first) {
-            Err(error) if error.kind() != ErrorKind::NotFound => return Err(fail("clear the way for")(error)),
+            Err(error) if error.kind() != ErrorKind::NotFound => {
+                return Err(fail("remove the stale temporary socket for")(error));
+            }
             _ => {}
         }
         let socket = UnixListener::bind(first).map_err(fail("listen on"))?;
@@ -74,8 +76,8 @@ impl Listener {
             std::os::unix::fs::chown(first, user, group).map_err(fail("set the owner of"))?;
         }
         std::fs::set_permissions(first, Permissions::from_mode(mode)).map_err(fail("set the permissions of"))?;
-        let metadata = std::fs::symlink_metadata(first).map_err(fail("look at"))?;
-        std::fs::rename(first, path).map_err(fail("name"))?;
+        let metadata = std::fs::symlink_metadata(first).map_err(fail("stat"))?;
+        std::fs::rename(first, path).map_err(fail("rename the temporary socket to"))?;
         Ok(Self { socket, path: path.into(), file: (metadata.dev(), metadata.ino()) })
     }
 
@@ -107,7 +109,7 @@ impl Drop for Listener {
 }
 
 fn lock(folder: &Path, path: &Path) -> Result<File, SocketError> {
-    let fail = |source| SocketError::Io { operation: "lock the folder of", path: path.into(), source };
+    let fail = |source| SocketError::Io { operation: "lock the directory of", path: path.into(), source };
     let file = File::open(folder).map_err(fail)?;
     let deadline = Instant::now() + LOCK;
     loop {
@@ -126,7 +128,7 @@ fn lock(folder: &Path, path: &Path) -> Result<File, SocketError> {
 fn check_free(path: &Path) -> Result<(), SocketError> {
     match std::fs::symlink_metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-        Err(source) => return Err(SocketError::Io { operation: "look at", path: path.into(), source }),
+        Err(source) => return Err(SocketError::Io { operation: "stat", path: path.into(), source }),
         Ok(metadata) if !metadata.file_type().is_socket() => return Err(SocketError::NoSocket(path.into())),
         Ok(_) => {}
     }

@@ -46,9 +46,9 @@ pub enum ServerError {
     Export(#[from] ExportError),
     #[error(transparent)]
     Socket(#[from] SocketError),
-    #[error("cannot make what wakes the threads of {path:?}")]
+    #[error("cannot create an eventfd for the NBD server at {path:?}")]
     Event { path: PathBuf, source: io::Error },
-    #[error("cannot start the thread of {path:?}")]
+    #[error("cannot start a thread for the NBD server at {path:?}")]
     Thread { path: PathBuf, source: io::Error },
 }
 
@@ -130,7 +130,7 @@ impl Shared {
                 Ok([_, stop]) if stop.any() => return,
                 Ok(_) => self.welcome(listener),
                 Err(error) => {
-                    tracing::error!(%error, "nbd: cannot wait for clients any more");
+                    tracing::error!(%error, "nbd: cannot poll the socket; no longer accepting clients");
                     return;
                 }
             }
@@ -144,7 +144,7 @@ impl Shared {
             Ok(None) => return,
             Err(error) => {
                 // Out of descriptors, mostly: not again at once.
-                tracing::warn!(%error, "nbd: cannot let a client in");
+                tracing::warn!(%error, "nbd: cannot accept a connection");
                 std::thread::sleep(std::time::Duration::from_millis(100));
                 return;
             }
@@ -153,7 +153,12 @@ impl Shared {
         let connected = connected(&clients);
         if connected >= self.most || clients.len() >= 2 * self.most {
             let left_with_requests = clients.len().saturating_sub(connected);
-            tracing::warn!(most = self.most, connected, left_with_requests, "nbd: one client too many");
+            tracing::warn!(
+                most = self.most,
+                connected,
+                left_with_requests,
+                "nbd: rejected a connection: too many clients"
+            );
             return;
         }
         let exports = Arc::clone(&lock(&self.exports));

@@ -79,7 +79,7 @@ impl San for ChaosSan {
     /// A login is not a fence here, whatever the inner SAN promises.
     fn character(&self) -> Character {
         let inner = self.inner.character();
-        let description = format!("{}; spoilt for tests", inner.description);
+        let description = format!("{}; with fault injection", inner.description);
         Character { login_fences: false, description, ..inner }
     }
 

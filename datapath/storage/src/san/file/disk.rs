@@ -35,10 +35,10 @@ impl Geometry {
     pub fn of(config: &DiskConfig) -> Result<Self, FileSanError> {
         let DiskConfig { name, octets, block_length, .. } = config;
         let reason = match (*octets, *block_length) {
-            (_, length) if length != 512 && length != 4096 => "blocks have 512 or 4096 octets",
-            (0, _) => "it would be empty",
-            (octets, length) if octets % u64::from(length) != 0 => "that is not a whole number of blocks",
-            (octets, _) if octets > i64::MAX as u64 => "no file is that large",
+            (_, length) if length != 512 && length != 4096 => "the block size must be 512 or 4096 bytes",
+            (0, _) => "the size must not be zero",
+            (octets, length) if octets % u64::from(length) != 0 => "the size must be a multiple of the block size",
+            (octets, _) if octets > i64::MAX as u64 => "the size exceeds the maximum file size",
             (octets, length) => return Ok(Self { block_length: length, blocks: octets / u64::from(length) }),
         };
         Err(FileSanError::Geometry { name: name.clone(), octets: *octets, block_length: *block_length, reason })
@@ -62,13 +62,13 @@ impl Disk {
             Err(TryLockError::WouldBlock) => return Err(FileSanError::InUse(path.clone())),
             Err(TryLockError::Error(source)) => return Err(failure("lock")(source)),
         }
-        let found = file.metadata().map_err(failure("look at"))?.len();
+        let found = file.metadata().map_err(failure("stat"))?.len();
         if found > config.octets {
             return Err(FileSanError::Larger { path: path.clone(), found, wanted: config.octets });
         }
         if found < config.octets {
             file.set_len(config.octets).and_then(|()| file.sync_all()).map_err(failure("set the size of"))?;
-            sync_folder_of(path).map_err(failure("make durable the folder of"))?;
+            sync_folder_of(path).map_err(failure("sync the directory of"))?;
         }
         Ok(Self { file, geometry, unsynced: false, failed: false })
     }

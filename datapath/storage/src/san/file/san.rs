@@ -87,13 +87,13 @@ impl San for FileSan {
         Character {
             shared_between_machines: false,
             login_fences: true,
-            description: format!("{disks} disks in files of this machine; not shared between machines or processes"),
+            description: format!("{disks} disks backed by local files; not shared between machines or processes"),
         }
     }
 
     fn log_in(&self, identity: Identity, _since: Nanos, _now: Nanos) -> Result<Box<dyn Session>, SessionEnd> {
         if !self.shared.masks.load().contains_key(&identity.wwpn) {
-            return Err(SessionEnd::Denied(format!("nothing is shown to {}", identity.wwpn)));
+            return Err(SessionEnd::Denied(format!("no LUNs are mapped to {}", identity.wwpn)));
         }
         let nexus = Nexus::new(identity).map_err(|error| SessionEnd::Unavailable(error.to_string()))?;
         let nexus = Arc::new(nexus);

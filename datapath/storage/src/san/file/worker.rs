@@ -40,7 +40,7 @@ impl Drop for Worker {
     fn drop(&mut self) {
         self.queue.push(Job::Stop);
         if self.thread.take().is_some_and(|thread| thread.join().is_err()) {
-            tracing::error!("a disk's thread had panicked");
+            tracing::error!("a disk's I/O thread panicked");
         }
     }
 }
@@ -104,7 +104,7 @@ impl Server {
         }
         let result = self.unit.sync();
         if let Err(error) = &result {
-            tracing::error!(%error, "a disk could not be made durable; it takes no commands any more");
+            tracing::error!(%error, "cannot sync a disk's backing file; the disk rejects further commands");
         }
         for Unsynced { nexus, tag, response } in self.unsynced.drain(..) {
             let failure = Sense::new(SenseKey::MediumError, SenseCode::WRITE_ERROR);

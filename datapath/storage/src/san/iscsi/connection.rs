@@ -150,8 +150,8 @@ impl Connection {
 
     fn follow(&mut self, to: TargetAddress, now: Nanos) {
         let why = match (self.redirected, to.socket_address()) {
-            (true, _) => "a second redirect is not followed",
-            (_, None) => "host names are not looked up",
+            (true, _) => "only one redirect is allowed",
+            (_, None) => "host names are not supported; configure the target to redirect to an IP address",
             (false, Some(portal)) => {
                 self.endpoint.portal = portal;
                 self.redirected = true;
@@ -238,7 +238,7 @@ impl Connection {
     }
 
     fn lost(&mut self, error: &io::Error) {
-        let operation = if self.connected { "reach the target any more" } else { "connect to the portal" };
+        let operation = if self.connected { "communicate with the target" } else { "connect to the portal" };
         self.engine.end(Failure::Connection { operation, reason: error.to_string() });
     }
 
@@ -315,7 +315,7 @@ mod tests {
         assert_eq!(events(&mut connection, Duration::from_millis(200)), [], "it goes on at the other portal");
         let second = redirect(&listeners[1], &addresses[0].to_string());
         let [Event::Ended(failure)] = &events(&mut connection, Duration::from_secs(10))[..] else { panic!("no end") };
-        let expected = format!("the target is at {} now: a second redirect is not followed", addresses[0]);
+        let expected = format!("cannot follow the target's redirect to {}: only one redirect is allowed", addresses[0]);
         assert_eq!(failure.to_string(), expected);
         drop((first, second));
     }
@@ -327,7 +327,7 @@ mod tests {
         assert_eq!(events(&mut connection, Duration::from_millis(20)), []);
         let stream = redirect(&listener, "array.example:3260");
         let [Event::Ended(failure)] = &events(&mut connection, Duration::from_secs(10))[..] else { panic!("no end") };
-        assert!(failure.to_string().ends_with("host names are not looked up"), "{failure}");
+        assert!(failure.to_string().ends_with("redirect to an IP address"), "{failure}");
         drop(stream);
     }
 }

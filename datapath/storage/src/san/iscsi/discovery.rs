@@ -17,13 +17,13 @@ pub struct FoundTarget {
 
 #[derive(Debug, thiserror::Error)]
 pub enum DiscoveryError {
-    #[error("cannot wait for the portal {portal}")]
+    #[error("cannot poll the connection to portal {portal}")]
     Wait { portal: SocketAddr, source: std::io::Error },
-    #[error("discovery at {portal}: {failure}")]
+    #[error("discovery at {portal} failed: {failure}")]
     Session { portal: SocketAddr, failure: Failure },
-    #[error("discovery at {portal}: its list of targets: {source}")]
+    #[error("discovery at {portal} returned an invalid target list: {source}")]
     List { portal: SocketAddr, source: TextError },
-    #[error("discovery at {portal}: not done within {within:?}")]
+    #[error("discovery at {portal} timed out after {within:?}")]
     Late { portal: SocketAddr, within: Duration },
 }
 

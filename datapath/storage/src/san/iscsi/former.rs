@@ -94,7 +94,10 @@ impl FormerLogins {
                 Some(Outcome::CutShort) if !login.is_last_try && former.until > Some(now) => self.again.push(former),
                 Some(Outcome::CutShort | Outcome::NotReached) => {
                     let portal = former.portal;
-                    tracing::warn!(%portal, "not reached: a former session there cannot be ended, and is waited for");
+                    tracing::warn!(
+                        %portal,
+                        "cannot reach the portal to end a previous session; waiting for that session to time out"
+                    );
                     self.until = self.until.max(former.until.unwrap_or(now));
                 }
             }

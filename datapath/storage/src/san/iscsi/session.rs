@@ -139,7 +139,7 @@ impl San for IscsiSan {
 }
 
 pub(super) fn cannot_wait(error: &std::io::Error) -> SessionEnd {
-    SessionEnd::Connection { operation: "wait for the target", reason: error.to_string() }
+    SessionEnd::Connection { operation: "poll the connection to the target", reason: error.to_string() }
 }
 
 impl IscsiSession {
@@ -220,7 +220,7 @@ fn report(event: Event, into: &mut Vec<Report>) {
         Event::LunsChanged => into.push(Report::LunsChanged),
         Event::Ended(failure) => into.push(Report::Ended(failure.into())),
         Event::Text(_) | Event::Redirected(_) => {
-            unreachable!("nobody asked for text, and the connection follows redirects itself")
+            unreachable!("sessions send no text requests, and the connection handles redirects")
         }
     }
 }

@@ -93,7 +93,7 @@ impl WatchedSession {
     fn leave(&mut self, silent: &[SocketAddr], now: Nanos) -> SessionEnd {
         self.state = State::Left;
         silent.iter().for_each(|it| self.place.portals.fail(*it, now));
-        SessionEnd::Unavailable(format!("the portal {} is silent, and another one answers", self.place.portal))
+        SessionEnd::Unavailable(format!("the portal {} is not responding, but another portal is", self.place.portal))
     }
 
     fn has_left(&self) -> bool {

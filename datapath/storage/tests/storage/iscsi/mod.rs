@@ -124,7 +124,7 @@ fn chap_in_both_directions() {
         ready(&mut client, lun(1));
         client.log_out();
         let why = refused(chap("a-secret-of-16-o", Some("what-it-is-not---")));
-        assert_eq!(why, "the target does not know its CHAP secret");
+        assert_eq!(why, "mutual CHAP failed: the target's response does not match the configured secret");
     });
 }
 
@@ -212,7 +212,7 @@ fn writes_that_a_reset_has_ended_get_no_more_data() {
             let ended = reset_while_writing(&mut client, 1 << 20);
             client.until("an end, or the others", |it| it.end.is_some() || it.completed.len() == 32 - ended);
             if let Some(end) = client.end {
-                let expected = "R2T for a command that a task management function has ended";
+                let expected = "R2T for a command that was aborted by task management";
                 assert_eq!(end, SessionEnd::Protocol(expected.into()));
             }
         }

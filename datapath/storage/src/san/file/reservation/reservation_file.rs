@@ -94,11 +94,11 @@ fn parse(octets: &[u8]) -> Result<Reservations, &'static str> {
     }
     let mut lines = content.lines();
     if lines.next() != Some(TITLE) {
-        return Err("it is of another version");
+        return Err("its format version is not supported");
     }
     let mut reservations = Reservations { kept: true, ..Reservations::default() };
     for line in lines {
-        take_line(&mut reservations, line).ok_or("it has a line that makes no sense")?;
+        take_line(&mut reservations, line).ok_or("it contains an invalid line")?;
     }
     Ok(reservations)
 }

@@ -163,13 +163,13 @@ impl LogicalUnit {
     }
 
     pub(super) fn read_failure(&self, lba: u64, error: io::Error) -> Refusal {
-        tracing::error!(%error, disk = self.name, lba, "could not read");
+        tracing::error!(%error, disk = self.name, lba, "cannot read from a disk's backing file");
         Sense::new(SenseKey::MediumError, SenseCode::UNRECOVERED_READ_ERROR).with_information(lba).into()
     }
 
     /// A full file system is what SBC-3, 4.7.3.6, calls a failed allocation; anything else is the medium's.
     pub(super) fn write_failure(&self, error: io::Error) -> Refusal {
-        tracing::error!(%error, disk = self.name, "could not write");
+        tracing::error!(%error, disk = self.name, "cannot write to a disk's backing file");
         match error.kind() {
             io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
                 Sense::new(SenseKey::DataProtect, SenseCode::SPACE_ALLOCATION_FAILED).into()

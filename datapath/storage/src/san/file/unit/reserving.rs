@@ -61,7 +61,7 @@ impl LogicalUnit {
         let mut next = self.reservations.clone();
         let Change { attentions, aborted } = next.change(by, action, keys)?;
         if let Err(error) = self.keeper.store(&next) {
-            tracing::error!(%error, disk = self.name, "could not keep the reservations");
+            tracing::error!(%error, disk = self.name, "cannot save the persistent reservations");
             return Err(Sense::new(SenseKey::HardwareError, SenseCode::INTERNAL_TARGET_FAILURE).into());
         }
         self.reservations = next;

@@ -19,10 +19,10 @@ pub enum Failure {
     Closed,
     #[error("could not {operation}: {reason}")]
     Connection { operation: &'static str, reason: String },
-    #[error("the target is at {to} now: {why}")]
+    #[error("cannot follow the target's redirect to {to}: {why}")]
     Moved { to: TargetAddress, why: &'static str },
     /// An Asynchronous Message: 1 and 4 want it to end, 2 and 3 say that it has (RFC 7143, 11.9.1).
-    #[error("the target wants the session to end (asynchronous event {0})")]
+    #[error("the target asked to end the session (asynchronous event {0})")]
     SentAway(u8),
 }
 
@@ -31,35 +31,35 @@ pub enum Failure {
 pub enum Violation {
     #[error("{0}")]
     Pdu(#[from] PduError),
-    #[error("{0} does not belong here")]
+    #[error("unexpected {0}")]
     Unexpected(&'static str),
     #[error("{pdu}: StatSN is {said}, not {expected}")]
     StatSn { pdu: &'static str, said: Serial, expected: Serial },
-    #[error("ExpCmdSN is {said}, and the next CmdSN is {next}: it acknowledges what was never sent")]
+    #[error("ExpCmdSN {said} acknowledges a command that was not sent (the next CmdSN is {next})")]
     ExpCmdSn { said: Serial, next: Serial },
-    #[error("{pdu}: the task tag {tag:#010x} names no task of its kind")]
+    #[error("{pdu}: the task tag {tag:#010x} matches no task of this type")]
     Tag { pdu: &'static str, tag: u32 },
     #[error("{pdu}: {field} is {said}, not {expected}")]
     Order { pdu: &'static str, field: &'static str, said: u32, expected: u32 },
-    #[error("{pdu}: {length} octets at {offset}, of a buffer of {buffer}")]
+    #[error("{pdu}: {length} bytes at offset {offset} are out of range for a buffer of {buffer} bytes")]
     Range { pdu: &'static str, offset: u32, length: u32, buffer: u32 },
-    #[error("R2T: {length} octets, and bursts have 1 to {limit}")]
+    #[error("R2T requests {length} bytes; the burst length must be 1 to {limit}")]
     Burst { length: u32, limit: u32 },
-    #[error("R2T for a command that a task management function has ended")]
+    #[error("R2T for a command that was aborted by task management")]
     LateR2t,
-    #[error("{received} of {expected} octets came in, and the residual does not say so")]
+    #[error("received {received} of {expected} bytes, which does not match the residual count")]
     Residual { received: u32, expected: u32 },
     #[error("{0:#04x} is not a SCSI status")]
     Status(u8),
-    #[error("SCSI Response: SenseLength is {said}, and the data segment has {has} octets after it")]
+    #[error("SCSI Response: SenseLength is {said}, but only {has} bytes follow")]
     SenseLength { said: u16, has: usize },
-    #[error("the target failed a command (response {0:#04x}), so that nobody knows what became of it")]
+    #[error("the target failed a command (response {0:#04x}); its outcome is unknown")]
     TargetFailure(u8),
     #[error("the target rejected the opcode {opcode:#04x}: {}", rejection(*.reason))]
     Rejected { reason: u8, opcode: u8 },
     #[error("Logout Response: {0}")]
     Logout(u8),
-    #[error("the text has more than {0} octets")]
+    #[error("the text is longer than {0} bytes")]
     TextLength(usize),
 }
 
@@ -77,7 +77,7 @@ fn rejection(reason: u8) -> &'static str {
         0x0a => "out of resources",
         0x0b => "negotiation reset",
         0x0c => "waiting for logout",
-        _ => "for a reason that is in no standard",
+        _ => "unknown reason code",
     }
 }
 

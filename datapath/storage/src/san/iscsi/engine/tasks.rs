@@ -100,7 +100,7 @@ impl Tasks {
     ///
     /// When it is full.
     pub fn insert(&mut self, task: Task) -> u32 {
-        let at = self.free.pop().expect("whoever starts a task looks for room first");
+        let at = self.free.pop().expect("the caller checks for a free slot before it starts a task");
         let slot = &mut self.slots[at];
         slot.generation = (slot.generation + 1) % GENERATIONS;
         slot.task = Some(task);

@@ -95,7 +95,7 @@ pub(super) fn parse_binary(key: &str, value: &str) -> Result<Vec<u8>, TextError>
         _ => None,
     };
     let fits = |it: &Vec<u8>| (1..=LONGEST).contains(&it.len());
-    octets.filter(fits).ok_or_else(|| bad(key, value, "a binary value of 1 to 1024 octets"))
+    octets.filter(fits).ok_or_else(|| bad(key, value, "a binary value of 1 to 1024 bytes"))
 }
 
 fn parse_hex(digits: &str) -> Option<Vec<u8>> {

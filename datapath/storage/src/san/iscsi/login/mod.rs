@@ -83,35 +83,35 @@ pub enum Step {
 pub enum LoginError {
     #[error("the target refused the login: {0}")]
     Refused(LoginStatus),
-    #[error("the target's login text: {0}")]
+    #[error("invalid login parameters from the target: {0}")]
     Text(#[from] TextError),
     #[error("the target answered in stage {said:?}, not in {expected:?}")]
     Stage { said: Stage, expected: Stage },
-    #[error("the target went on to a stage without being asked to")]
+    #[error("the target made a login stage transition that was not requested")]
     Transit,
     #[error("the target chose the AuthMethod {0:?}, which was not offered")]
     Method(String),
-    #[error("the target chose no AuthMethod, and this initiator has a target's proof to check")]
+    #[error("the target chose no AuthMethod, but mutual CHAP is configured; enable it on the target")]
     NoMethod,
-    #[error("the target chose the CHAP algorithm {0:?}; this initiator knows 5 (MD5) and 7 (SHA-256)")]
+    #[error("the target chose the CHAP algorithm {0:?}; only 5 (MD5) and 7 (SHA-256) are supported")]
     Algorithm(String),
-    #[error("the target's login text lacks {0}")]
+    #[error("the target's login response is missing {0}")]
     Missing(&'static str),
-    #[error("the target sent this initiator's challenge back to it")]
+    #[error("mutual CHAP failed: the target reflected the initiator's challenge")]
     Reflected,
-    #[error("the target called itself {0:?}, which is not the name of its CHAP settings")]
+    #[error("mutual CHAP failed: the target's CHAP name {0:?} does not match the configured name")]
     TargetName(String),
-    #[error("the target does not know its CHAP secret")]
+    #[error("mutual CHAP failed: the target's response does not match the configured secret")]
     TargetSecret,
-    #[error("the target speaks version {0} of iSCSI; this initiator speaks 0")]
+    #[error("the target uses iSCSI version {0}; only version 0 is supported")]
     Version(u8),
-    #[error("the target named no session")]
+    #[error("the target returned no session handle (TSIH)")]
     NoSession,
-    #[error("the target did not end the login within {MOST_RESPONSES} responses")]
+    #[error("the target did not complete the login within {MOST_RESPONSES} responses")]
     TooLong,
-    #[error("one answer of the target has more than {LONGEST_TEXT} octets of text")]
+    #[error("a login response from the target has more than {LONGEST_TEXT} bytes of text")]
     TooMuchText,
-    #[error("the login is over already")]
+    #[error("the login has already ended")]
     Over,
 }
 
@@ -273,7 +273,7 @@ impl Login {
     }
 
     fn on_challenge(&mut self, text: &Text, transit: bool) -> Result<Step, LoginError> {
-        let Some(chap) = &self.settings.chap else { unreachable!("CHAP was offered with settings only") };
+        let Some(chap) = &self.settings.chap else { unreachable!("CHAP is offered only if it is configured") };
         if transit {
             return Err(LoginError::Transit);
         }
@@ -281,8 +281,8 @@ impl Login {
         let chosen = Algorithm::chosen(number, self.settings.offer.md5_only);
         self.algorithm = chosen.ok_or_else(|| LoginError::Algorithm(number.into()))?;
         let identifier = text.number("CHAP_I")?.ok_or(LoginError::Missing("CHAP_I"))?;
-        let identifier =
-            u8::try_from(identifier).map_err(|_| text::bad("CHAP_I", &identifier.to_string(), "an octet"))?;
+        let identifier = u8::try_from(identifier)
+            .map_err(|_| text::bad("CHAP_I", &identifier.to_string(), "a number from 0 to 255"))?;
         let challenge = text.get("CHAP_C").ok_or(LoginError::Missing("CHAP_C"))?;
         let challenge = chap::parse_binary("CHAP_C", challenge)?;
         let mut answer = Text::default();
@@ -309,7 +309,9 @@ impl Login {
 
     fn check_target(&self, text: &Text) -> Result<(), LoginError> {
         let expected = self.settings.chap.as_ref().and_then(|it| it.target.as_ref());
-        let Some(expected) = expected else { unreachable!("a proof is owed to settings only") };
+        let Some(expected) = expected else {
+            unreachable!("the target is challenged only if mutual CHAP is configured")
+        };
         let name = text.get("CHAP_N").ok_or(LoginError::Missing("CHAP_N"))?;
         let response = text.get("CHAP_R").ok_or(LoginError::Missing("CHAP_R"))?;
         if name != expected.name {

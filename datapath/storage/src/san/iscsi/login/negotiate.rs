@@ -176,7 +176,7 @@ impl Negotiation {
                 return Err(TextError::Twice(key.into()));
             }
             match value {
-                "Reject" => return Err(bad(key, value, "an answer that allows a session")),
+                "Reject" => return Err(bad(key, value, "an acceptable value")),
                 "NotUnderstood" | "Irrelevant" => {}
                 _ if self.judge(text, key, value)? => {}
                 _ => answers.add(key, "NotUnderstood"),
@@ -229,14 +229,14 @@ impl Negotiation {
 
 fn within(text: &Text, key: &str, least: u32, most: u32) -> Result<u32, TextError> {
     let number = text.number(key)?.filter(|it| (least..=most).contains(it));
-    number.ok_or_else(|| bad(key, text.get(key).unwrap_or_default(), "a number within what was offered"))
+    number.ok_or_else(|| bad(key, text.get(key).unwrap_or_default(), "a number in the offered range"))
 }
 
 /// A key for which one side's `decisive` decides; else the answer stands.
 fn either(text: &Text, key: &str, offered: bool, decisive: bool) -> Result<bool, TextError> {
     let answer = text.yes(key)?.unwrap_or(decisive);
     if offered == decisive && answer != decisive {
-        return Err(bad(key, text.get(key).unwrap_or_default(), "an answer to what was offered"));
+        return Err(bad(key, text.get(key).unwrap_or_default(), "a valid response to the offered value"));
     }
     Ok(answer)
 }

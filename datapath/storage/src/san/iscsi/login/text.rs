@@ -12,7 +12,7 @@ pub enum TextError {
     NotUtf8,
     #[error("{0:?} is not KEY=VALUE")]
     NoPair(String),
-    #[error("the key {0:?} comes twice")]
+    #[error("duplicate key {0:?}")]
     Twice(String),
     #[error("more than {MOST_KEYS} keys")]
     TooMany,

@@ -42,15 +42,15 @@ pub enum Stage {
 /// What of a PDU cannot be so.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PduError {
-    #[error("this side may not send the opcode {0:#04x}")]
+    #[error("the opcode {0:#04x} is not valid in this direction")]
     Opcode(u8),
     #[error("{pdu}: {field} is {value:#x}; {must}")]
     Field { pdu: &'static str, field: &'static str, value: u32, must: &'static str },
-    #[error("DataSegmentLength is {length}; at most {limit} was agreed")]
+    #[error("DataSegmentLength is {length}; the negotiated maximum is {limit}")]
     DataSegmentLength { length: u32, limit: u32 },
-    #[error("the header digest is {said:#010x}, counted {counted:#010x}")]
+    #[error("header digest mismatch: received {said:#010x}, computed {counted:#010x}")]
     HeaderDigest { said: u32, counted: u32 },
-    #[error("the data digest is {said:#010x}, counted {counted:#010x}")]
+    #[error("data digest mismatch: received {said:#010x}, computed {counted:#010x}")]
     DataDigest { said: u32, counted: u32 },
 }
 
