@@ -1,4 +1,5 @@
-//! The workspace rules that no compiler checks: allowed dependencies, allowed places for `unsafe`, and file length.
+//! The workspace rules that no compiler checks: allowed dependencies, allowed places for `unsafe`, file length, and
+//! links in the documentation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -7,7 +8,9 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 
-/// Longer files are two things in one.
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+
+/// A longer source file should be split.
 const LONGEST_FILE: usize = 500;
 
 /// The workspace crates that each crate may import. An unlisted crate may import no workspace crate.
@@ -206,9 +209,14 @@ fn unsafe_stands_only_in_datapath_sys_and_with_its_proof() -> Result<()> {
 
 #[test]
 fn no_file_is_two_things_and_nothing_is_left_for_later() -> Result<()> {
-    for (path, text) in all_sources()? {
+    for (path, text) in all_sources()?.into_iter().chain(files(Path::new(ROOT), &["md", "py", "go"])?) {
         let lines = text.lines().count();
-        ensure!(lines <= LONGEST_FILE, "{} has {lines} lines, more than {LONGEST_FILE}", path.display());
+        let is_generated = text.starts_with("<!-- Generated");
+        ensure!(
+            lines <= LONGEST_FILE || is_generated,
+            "{} has {lines} lines, more than {LONGEST_FILE}",
+            path.display()
+        );
         // Spelt in halves, so that this file may be scanned too.
         for mark in [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("unimple", "mented!"), concat!("to", "do!(")] {
             ensure!(!text.contains(mark), "{} says {mark}", path.display());
@@ -217,7 +225,73 @@ fn no_file_is_two_things_and_nothing_is_left_for_later() -> Result<()> {
     Ok(())
 }
 
-/// Who would read one of them would have to read all.
+#[test]
+fn relative_links_in_markdown_files_resolve() -> Result<()> {
+    let mut links = Vec::new();
+    for (path, text) in files(Path::new(ROOT), &["md"])? {
+        let prose: String = outside_code_blocks(&text).split('`').step_by(2).collect();
+        let targets = prose.split("](").skip(1).filter_map(|it| it.split([')', ' ']).next());
+        for target in targets.filter(|it| !it.contains(':')) {
+            let (file, anchor) = target.split_once('#').unwrap_or((target, ""));
+            let file = if file.is_empty() { path.clone() } else { path.with_file_name(file) };
+            links.push(Link { from: path.clone(), file, anchor: anchor.to_owned() });
+        }
+    }
+    check_links(&links)
+}
+
+/// Messages and comments name a page by its path from the root of the repository.
+#[test]
+fn pages_named_in_source_files_exist() -> Result<()> {
+    let kinds = ["", "rs", "proto", "toml", "yml", "json", "service", "rules", "c", "h", "sh", "py", "go"];
+    let mut links = Vec::new();
+    for (path, text) in files(Path::new(ROOT), &kinds)? {
+        let lines = text.lines().filter(|it| it.contains(".md"));
+        for word in lines.flat_map(|it| it.split(|c: char| !c.is_alphanumeric() && !"/.-_#".contains(c))) {
+            let word = word.trim_matches(['.', '/']);
+            let (file, anchor) = word.split_once('#').unwrap_or((word, ""));
+            if file.ends_with(".md") && ["docs/", "README", "CHANGELOG"].iter().any(|it| file.contains(it)) {
+                links.push(Link { from: path.clone(), file: Path::new(ROOT).join(file), anchor: anchor.to_owned() });
+            }
+        }
+    }
+    check_links(&links)
+}
+
+struct Link {
+    from: PathBuf,
+    file: PathBuf,
+    /// Empty for a link to the whole file.
+    anchor: String,
+}
+
+fn check_links(links: &[Link]) -> Result<()> {
+    ensure!(!links.is_empty(), "the scan found no links");
+    let (mut pages, mut broken) = (BTreeMap::new(), String::new());
+    for Link { from, file, anchor } in links {
+        let anchors = pages.entry(file).or_insert_with(|| anchors(&std::fs::read_to_string(file).unwrap_or_default()));
+        if !(file.exists() && (anchor.is_empty() || anchors.contains(anchor))) {
+            broken +=
+                &format!("\n{}: {} {anchor}", from.strip_prefix(ROOT)?.display(), file.strip_prefix(ROOT)?.display());
+        }
+    }
+    ensure!(broken.is_empty(), "broken links:{broken}");
+    Ok(())
+}
+
+/// The anchors that GitHub derives from a page's headings.
+fn anchors(text: &str) -> BTreeSet<String> {
+    let prose = outside_code_blocks(text);
+    let headings = prose.lines().filter(|it| it.starts_with('#')).map(|it| it.trim_start_matches('#').trim());
+    let is_dropped = |c: char| !c.is_alphanumeric() && !"-_".contains(c);
+    headings.map(|it| it.to_lowercase().replace(' ', "-").replace(is_dropped, "")).collect()
+}
+
+fn outside_code_blocks(text: &str) -> String {
+    text.split("```").step_by(2).collect()
+}
+
+/// A module in an import cycle cannot be understood without reading the whole cycle.
 #[test]
 fn modules_import_each_other_in_one_direction() -> Result<()> {
     for package in metadata()?.packages.iter().filter(|it| WITHOUT_CIRCLES.contains(&it.name.as_str())) {
@@ -305,19 +379,26 @@ fn all_sources() -> Result<Vec<(PathBuf, String)>> {
     Ok(all)
 }
 
-/// Every Rust file below a folder, with its text; empty if the folder does not exist.
 fn sources(folder: &Path) -> Result<Vec<(PathBuf, String)>> {
+    files(folder, &["rs"])
+}
+
+/// The files below a directory that have one of these extensions, with their text. Skips hidden files and build output.
+fn files(folder: &Path, extensions: &[&str]) -> Result<Vec<(PathBuf, String)>> {
     let mut found = Vec::new();
     let mut folders = vec![folder.to_owned()];
     while let Some(folder) = folders.pop().filter(|it| it.is_dir()) {
         for entry in std::fs::read_dir(&folder).with_context(|| format!("could not list {}", folder.display()))? {
             let path = entry?.path();
+            let is_build_output = path.ends_with("target") && folder.join("Cargo.toml").exists();
+            if is_build_output || path.file_name().is_some_and(|it| it.to_string_lossy().starts_with('.')) {
+                continue;
+            }
             if path.is_dir() {
                 folders.push(path);
-            } else if path.extension().is_some_and(|it| it == "rs") {
-                let text =
-                    std::fs::read_to_string(&path).with_context(|| format!("could not read {}", path.display()))?;
-                found.push((path, text));
+            } else if extensions.iter().any(|it| path.extension().unwrap_or_default() == *it) {
+                let bytes = std::fs::read(&path).with_context(|| format!("could not read {}", path.display()))?;
+                found.push((path, String::from_utf8_lossy(&bytes).into_owned()));
             }
         }
     }

@@ -20,6 +20,7 @@ mod kernel_bugs;
 mod kernel_carrier;
 mod lab_itself;
 mod lio;
+mod manual;
 mod membership;
 mod monitoring;
 mod nemesis;

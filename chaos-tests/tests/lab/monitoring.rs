@@ -1,4 +1,8 @@
 //! The alerts in node/monitoring pass their tests, and they and the dashboard use only metrics that a director exports.
+//! The metrics reference is generated here, from what the directors export.
+
+#[path = "../../../node/tests/node/reference/page.rs"]
+mod page;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -7,7 +11,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::scenario::{DEVICES, network_lines, wait_until};
+use twinrail_chaos_tests::lab::scenario::{DEVICES, eventually, network_lines, wait_until};
 use twinrail_chaos_tests::lab::{Layout, shell};
 use twinrail_chaos_tests::nemesis::clients::spoof::Spoofer;
 use twinrail_datapath::Cause;
@@ -16,6 +20,9 @@ use twinrail_proto::domain::MacAddress;
 use crate::harness::with_disk;
 
 const TOLD_WITHIN: Duration = Duration::from_secs(15);
+const INTRODUCTION: &str = "# Metrics\n\n\
+    Each director serves these metrics at `http://HOST:7401/metrics`. A metric with labels is absent while it has no series.\n\
+    [Monitoring](../how-to/monitoring.md) describes the alerts and the dashboard.\n\n";
 
 fn path(file: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../node/monitoring").join(file)
@@ -48,7 +55,7 @@ fn the_dashboard_asks_what_prometheus_understands() -> Result<()> {
 }
 
 #[test]
-fn every_metric_that_they_name_is_exported() -> Result<()> {
+fn every_metric_that_they_name_is_exported_and_the_reference_is_current() -> Result<()> {
     let named: BTreeSet<String> =
         [metrics(&read("alerts.yml")?), metrics(&read("dashboard.json")?)].concat().into_iter().collect();
     ensure!(named.len() > 10, "these are not all: {named:?}");
@@ -74,8 +81,32 @@ fn every_metric_that_they_name_is_exported() -> Result<()> {
         let spoofer = Spoofer::start(lab, "s1", DEVICES[0], own, foreign)?;
         let counts = |line: &str| line.contains(",cause=\"wrong_mac\"}") && !line.ends_with(" 0");
         wait_until(TOLD_WITHIN, "an adapter counts a wrong MAC", || Ok(told()?.lines().any(counts)))?;
-        spoofer.finish().map(drop)
+        spoofer.finish()?;
+        check_reference(told)
     })
+}
+
+/// A scrape omits metrics that have no series, so the source code determines how many metrics to wait for.
+fn check_reference(scrape: impl Fn() -> Result<String>) -> Result<()> {
+    let source = read("../src/director/metrics.rs")?;
+    let defined: usize = [".gauge(", ".gauges(", ".counters("].iter().map(|it| source.matches(it).count()).sum();
+    let defined = defined - source.matches(".counters()").count();
+    let rows = eventually(TOLD_WITHIN, &format!("a series for each of the {defined} metrics"), || {
+        let text = scrape()?;
+        let rows: BTreeSet<_> = text.split("# HELP ").filter_map(reference_row).collect();
+        Ok((rows.len() == defined).then_some(rows))
+    })?;
+    let table = page::table(["metric", "type", "labels", "description"], rows);
+    page::check("metrics.md", &format!("{INTRODUCTION}{table}"))
+}
+
+/// Parses a metric's help line, its type line and its first sample.
+fn reference_row(family: &str) -> Option<[String; 4]> {
+    let mut lines = family.lines();
+    let (help, kind) = (lines.next()?.split_once(' ')?.1, lines.next()?.rsplit_once(' ')?.1);
+    let (name, rest) = lines.next()?.split_once(['{', ' '])?;
+    let labels: Vec<_> = rest.split("\",").filter_map(|it| Some(format!("`{}`", it.split_once('=')?.0))).collect();
+    Some([format!("`{name}`"), kind.to_owned(), labels.join(", "), help.to_owned()])
 }
 
 /// The datapath knows its causes of drops.

@@ -3,4 +3,5 @@
 mod cli;
 mod config;
 mod join;
+mod reference;
 mod store;

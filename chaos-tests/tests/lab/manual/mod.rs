@@ -1,0 +1,101 @@
+//! Runs the commands in the manual. A shell block that begins with `# On d1, d2` runs on those machines of the lab.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+use twinrail_chaos_tests::lab::array::Array;
+use twinrail_chaos_tests::lab::security::socket;
+use twinrail_chaos_tests::lab::storage::TARGET;
+use twinrail_chaos_tests::lab::{Lab, Layout, setting, shell};
+use twinrail_proto::domain::DirectorRole;
+
+use crate::harness::in_lab;
+
+const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+/// Ends a block that waits forever, such as a loop that polls for a director that did not start.
+const BLOCK_TIMEOUT: &str = "180s";
+
+/// `machine.sh` replaces apt-get, cargo, systemd and scp.
+#[test]
+fn getting_started_leads_to_a_secure_cluster_a_vnic_and_a_mounted_disk() -> Result<()> {
+    let page = read_page("getting-started.md")?;
+    let initiator = page.split('`').find(|it| it.starts_with("naa.")).context("the page names no initiator")?;
+    in_lab(Layout { san: true, ..Layout::with_servers(1) }, |lab| {
+        let mut array = Array::start(lab, None)?;
+        array.add_target(TARGET, &[(1, 16 << 20)])?;
+        array.admit_initiator(TARGET, initiator)?;
+        for block in shell_blocks(&page)? {
+            // `machine.sh` sets `N` for each director, as the reader does.
+            let script = include_str!("machine.sh").to_owned() + &block.replace("\nN=1 ", "\n");
+            for machine in machines(block).with_context(|| format!("this block names no machine:\n{block}"))? {
+                run(lab, Some(machine), &script)?;
+            }
+        }
+        let metrics = lab.metrics("d1")?;
+        let insecure: Vec<_> = metrics.lines().filter(|it| it.starts_with("twinrail_insecure")).collect();
+        ensure!(!insecure.is_empty() && insecure.iter().all(|it| it.ends_with(" 0.0")), "not secure: {insecure:?}");
+        let disk = std::fs::read(array.medium(TARGET, 1))?;
+        ensure!(disk.chunks(512).any(|it| it.starts_with(b"Hello from s1")), "the file did not reach the array");
+        Ok(())
+    })
+}
+
+#[test]
+fn the_grpcurl_and_python_examples_work() -> Result<()> {
+    // Debian has no type stubs for grpcio, and the generated service code has no annotations.
+    let lint = "mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports=silent create_profile.py";
+    let expected = ["rpc CreateProfile", "\"directors/d1\"", "created profiles/web-1"];
+    check_api_clients(|section| !section.starts_with("Go\n"), lint, &expected)
+}
+
+#[test]
+#[ignore = "downloads and compiles gRPC for Go: `make test-long` runs it"]
+fn the_go_example_works() -> Result<()> {
+    let lint = "go vet .; gofmt list_directors.go | diff list_directors.go -";
+    check_api_clients(|section| section.starts_with("Go\n"), lint, &["directors/d1\n"])
+}
+
+/// Runs the page's introduction and the selected sections against one director.
+fn check_api_clients(is_selected: fn(&str) -> bool, lint: &str, expected: &[&str]) -> Result<()> {
+    let page = read_page("how-to/api-clients.md")?;
+    let text: String = page.split("\n## ").filter(|it| it.starts_with("# ") || is_selected(it)).collect();
+    in_lab(Layout { secure: true, ..Layout::of(&[("d1", DirectorRole::Active)], 0) }, |lab| {
+        lab.start_directors()?;
+        let text = text.replace("/run/twinrail/api.sock", &socket(lab.run_dir(), "d1").to_string_lossy());
+        let mut output = String::new();
+        for block in shell_blocks(&text)? {
+            let script = format!("twinrail() {{ \"$BINARY\" \"$@\"; }}\n{block}");
+            output += &run(lab, machines(block).and_then(|mut it| it.next()), &script)?;
+        }
+        ensure!(expected.iter().all(|it| output.contains(it)), "expected {expected:?} in:\n{output}");
+        run(lab, None, &format!("exec >&2; {lint}")).map(drop)
+    })
+}
+
+fn read_page(name: &str) -> Result<String> {
+    std::fs::read_to_string(format!("{SOURCE}/docs/{name}")).with_context(|| format!("cannot read {name}"))
+}
+
+/// A block in another language is an error, so that no block goes untested.
+fn shell_blocks(text: &str) -> Result<Vec<&str>> {
+    let blocks = text.split("```").skip(1).step_by(2);
+    blocks.map(|it| it.strip_prefix("sh\n").with_context(|| format!("not a shell block:\n{it}"))).collect()
+}
+
+fn machines(block: &str) -> Option<impl Iterator<Item = &str>> {
+    Some(block.lines().next()?.strip_prefix("# On ")?.split(", "))
+}
+
+/// Runs a script in the lab's directory. Without a machine it runs on the host, where Go can download modules.
+fn run(lab: &Lab, machine: Option<&str>, script: &str) -> Result<String> {
+    let mut command = match machine {
+        Some(name) => lab.namespace(name)?.command(Path::new("timeout"), &[BLOCK_TIMEOUT, "bash"]),
+        None => Command::new("bash"),
+    };
+    // Only Debian's Python sees Debian's Python packages.
+    let path = format!("{SOURCE}/target/tools:/usr/bin:{}:/usr/local/go/bin", std::env::var("PATH")?);
+    command.args(["-euo", "pipefail", "-c", script]).current_dir(lab.run_dir()).env("PATH", path);
+    command.env("MACHINE", machine.unwrap_or_default()).env("SRC", SOURCE).env("BINARY", lab.programs.twinrail()?);
+    shell::run(command.env("TIMING", setting::timing().to_string())).inspect(|output| print!("{output}"))
+}
