@@ -48,7 +48,7 @@ fn a_cluster_is_restored_from_a_backup() -> Result<()> {
         let restored = cli.json(&restore.0)?;
         ensure!(restored["revision"] == saved["revision"], "{restored} is not {saved}");
         ensure!(restored["quarantinedIdentities"]["macs"].as_u64() > Some(0), "{restored}");
-        cli.must_fail(&restore.0, "there is a cluster's state")?;
+        cli.must_fail(&restore.0, "already contains cluster state")?;
         lab.start("d3")?;
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| cluster.leader() == "d3")?;
         for name in names.iter().filter(|name| *name != "d3") {
@@ -83,7 +83,7 @@ fn a_director_that_was_replaced_after_the_backup_is_replaced_once_more() -> Resu
         lab.namespace("d1")?
             .script(&format!("cat {file} | {program} cluster restore - --yes --ca-file {file}.ca --config {config}"))?;
         names.iter().try_for_each(|name| lab.start(name))?;
-        says(lab, "d1", "here is director 4")?;
+        says(lab, "d1", "but this is director 4")?;
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| cluster.is_alive("d1") && cluster.is_alive("d3"))?;
         lab.kill("d2")?;
         replace(lab, &cli, "d2", 5)?;

@@ -105,7 +105,7 @@ fn a_server_whose_addresses_were_changed_is_known_again() -> Result<()> {
         };
         // The operator tries the new addresses, goes back, and tries again: that is still one machine.
         restart_at(lab, &moved)?;
-        says(lab, "s1", "gets its name when nobody has answered")?;
+        says(lab, "s1", "can attach once the old addresses have been silent")?;
         restart_at(lab, &former)?;
         lab.wait_for_device("s1", "eth0")?;
         std::thread::sleep(LOOKS_LIKE_TWO);

@@ -80,7 +80,7 @@ fn a_director_that_starts_on_a_full_disk_has_its_state_when_there_is_room() -> R
         for _ in 0..3 {
             scenario.lab.start(VICTIM)?;
             let error = last_error(&mut scenario.lab)?;
-            ensure!(error.contains("is full") && error.contains("octets more must be free"), "another error: {error}");
+            ensure!(error.contains("is full") && error.contains("more bytes and restart"), "another error: {error}");
         }
         std::fs::remove_file(filler)?;
         scenario.lab.start(VICTIM)?;

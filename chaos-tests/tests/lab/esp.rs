@@ -60,7 +60,7 @@ fn on_ipv6_rails_it_carries_through_a_failover_and_user_space_does_for_a_server_
         carries(lab, "kernel")?;
         lab.stop("s1")?;
         lab.start_with("s1", |it| _ = it["rails"].as_table_mut().map(|rails| rails.remove("protect")))?;
-        carries(lab, "do both have that setting?")?;
+        carries(lab, "that both machines set it")?;
         ensure!(associations(lab, "s1")?.is_empty(), "the keys of the former agent are left");
         Ok(())
     })

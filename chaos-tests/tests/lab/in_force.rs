@@ -19,7 +19,7 @@ fn a_profile_is_deployed_when_its_server_has_the_devices() -> Result<()> {
         lab.namespace("s2")?.script("ip link add taken type bridge")?;
         cli.run("profile create odd --vnic taken,lan=prod,mac-pool=macs --vnic eth5,lan=prod,mac-pool=macs")?;
         let said = not_in_force(&cli, "profile deploy odd --server s2 --timeout 4s")?;
-        ensure!(said.contains("server s2's agent cannot make odd/taken: "), "{said}");
+        ensure!(said.contains("server s2's agent cannot create odd/taken: "), "{said}");
         ensure!(!said.contains("eth5"), "eth5 is there: {said}");
         let devices = cli.json("vnic list --profile odd")?;
         let state = |vnic: usize| devices[vnic]["device"]["state"].as_str().unwrap_or_default().to_owned();
@@ -41,7 +41,7 @@ fn a_profile_is_deployed_when_its_server_has_the_devices() -> Result<()> {
 
 #[test]
 fn an_adapter_whose_lan_has_no_port_is_named_by_every_command() -> Result<()> {
-    const REASONS: [&str; 2] = ["has the port nowhere0, which is missing", "`twinrail lan update ghost --uplink "];
+    const REASONS: [&str; 2] = ["cannot use its port nowhere0 (missing)", "`twinrail lan update ghost --uplink "];
     with_cards(Layout::with_servers(1), &[], |lab, _| {
         let cli = lab.any_cli()?;
         let names = |said: &str, adapter: &str| -> Result<()> {
@@ -50,7 +50,7 @@ fn an_adapter_whose_lan_has_no_port_is_named_by_every_command() -> Result<()> {
         };
         cli.run("lan create ghost --port nowhere0")?;
         cli.run("profile create odd --vnic eth5,lan=ghost,mac-pool=macs")?;
-        names(&not_in_force(&cli, "profile deploy odd --server s1 --timeout 4s")?, "odd/eth5 waits: ")?;
+        names(&not_in_force(&cli, "profile deploy odd --server s1 --timeout 4s")?, "odd/eth5 is waiting: ")?;
         names(&cli.run("profile show odd")?, "eth5")?;
         let device = &cli.json("vnic show odd/eth5")?["device"];
         ensure!(device["state"] == "DEVICE_STATE_PENDING", "{device}");
@@ -102,8 +102,8 @@ fn a_director_is_drained_when_it_is_empty() -> Result<()> {
             let name = format!("{}/{}", vnic.profile(), vnic.device());
             ensure!(said.contains(&name), "{name} is not named: {said}");
         }
-        ensure!(said.contains("no other director can carry"), "{said}");
-        ensure!(said.contains("still leads"), "{said}");
+        ensure!(said.contains("no other director can serve"), "{said}");
+        ensure!(said.contains("still the leader"), "{said}");
         Ok(())
     })
 }

@@ -58,7 +58,7 @@ fn a_server_switches_ahead_of_the_commit() -> Result<()> {
             scenario.lab.return_director(&home)?;
         }
         ensure!(gaps.iter().any(|&gap| gap <= 400), "gaps of {gaps:?} ms");
-        ensure!(scenario.lab.log("s1")?.contains("switched ahead of a commit"), "the agent does not tell of it");
+        ensure!(scenario.lab.log("s1")?.contains("switched to its successor before the failover"), "the agent does not tell of it");
         flowed_on(&format!("{home} lost and back"), &scenario.windows(at)?)?;
         scenario.check_traffic()
     })
@@ -93,7 +93,7 @@ fn a_drain_names_the_vnics_of_a_dead_agent_and_goes_on_carrying_them() -> Result
         cli.wait_until("vnic show web-1/eth0", DONE_WITHIN, |it| it["device"]["state"] == "DEVICE_STATE_PENDING")?;
         cli.run(&format!("vnic move web-1/eth0 --to {}", lab.layout.another_director(&home)?))?;
         let said = cli.remarks(&format!("director drain {home}"))?;
-        ensure!(said.contains("no agent is heard for web-1/eth0"), "{said}");
+        ensure!(said.contains("no agent is connected for web-1/eth0"), "{said}");
         // Longer than a home waits for a server's word.
         std::thread::sleep(Duration::from_millis(300));
         let address = cards[0].address.to_string();
@@ -134,7 +134,7 @@ fn machines_that_carry_in_user_space_mix_with_others_and_say_why() -> Result<()>
         let is_user_space = |it: &Value| it["directors"][2]["carrier"]["kind"] == "CARRIER_KIND_USER_SPACE";
         cli.wait_until("cluster show", DONE_WITHIN, is_user_space)?;
         ensure!(cli.run("cluster show")?.contains("d1, d2: kernel"), "`cluster show` does not name the carriers");
-        for (home, words) in [("d3", "user space (director d3 carries in user space)"), ("d1", "kernel")] {
+        for (home, words) in [("d3", "user space (director d3 uses the user-space datapath)"), ("d1", "kernel")] {
             for vnic in ["web-1/eth0", "web-2/eth0"] {
                 if cli.vnic(&vnic[..5], "eth0")?.home() != home {
                     cli.run_past_refusal(&format!("vnic move {vnic} --to {home}"), "d3", DONE_WITHIN)?;

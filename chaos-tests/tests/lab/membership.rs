@@ -120,10 +120,10 @@ fn a_director_that_is_added_and_not_started_stands_in_nobodys_way() -> Result<()
 /// d2 was removed and not stopped: it ends by itself. It comes back empty under its old id, and its place is given to
 /// director 9: it must not answer for that one.
 fn a_removed_one_does_not_stand_in_for_another(lab: &mut Lab, cli: &Cli) -> Result<()> {
-    says(lab, "d2", "Where it was removed: stop it for good")?;
+    says(lab, "d2", "If this director was removed, stop it permanently")?;
     lose_store(lab, "d2")?;
     lab.start_with("d2", |file| drop(file.insert("join".to_owned(), true.into())))?;
     add_director(lab, cli, "d2", 9)?;
-    says(lab, "d1", "you look for director 9, and here is director 2")?;
+    says(lab, "d1", "the request is for director 9, but this is director 2")?;
     cli.run("director remove d2").map(drop)
 }

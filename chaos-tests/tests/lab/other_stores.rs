@@ -40,7 +40,7 @@ fn a_director_that_was_set_back_is_caught_up_and_may_lead() -> Result<()> {
         lab.start(&victim)?;
         cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(&victim))?;
         same_state(&cli, &lab.cli(&victim)?)?;
-        says(lab, &victim, "older than what the others have seen of it")?;
+        says(lab, &victim, "lacks entries that it had acknowledged")?;
         cli.run(&format!("director transfer-leadership {victim}"))?;
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| cluster.leader() == victim)?;
         everything_is_there(&lab.cli(&victim)?, &written)?;
@@ -61,7 +61,7 @@ fn a_director_whose_memory_was_set_back_starts_anew() -> Result<()> {
         let (own, director) = (lab.rail_address(peer, Rail::A)?, lab.rail_address(&victim, Rail::A)?);
         lab.kill(peer)?;
         lab.namespace(peer)?.run(|| remember_more(own, director))?;
-        says(lab, &victim, "was set back to a snapshot with its memory")?;
+        says(lab, &victim, "was rolled back to a memory snapshot")?;
         lab.start(peer)?;
         cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(&victim) && cluster.is_alive(peer))?;
         same_state(&cli, &lab.cli(&victim)?)?;
@@ -97,7 +97,7 @@ fn a_leader_that_was_cut_off_is_not_taken_for_an_older_copy() -> Result<()> {
         }
         for name in scenario.lab.layout.director_names() {
             ensure!(
-                !scenario.lab.log(&name)?.contains("has parted from this one"),
+                !scenario.lab.log(&name)?.contains("has diverged from this director's log"),
                 "{name} took a leader for an older copy"
             );
         }
@@ -148,7 +148,7 @@ fn a_leader_whose_successor_does_not_take_over_leads_on() -> Result<()> {
         let (cli, successor) = bystander(&scenario.lab)?;
         let leader = cli.leader()?;
         scenario.lab.pause(&successor)?;
-        cli.must_fail(&format!("director transfer-leadership {successor}"), "did not take the leadership")?;
+        cli.must_fail(&format!("director transfer-leadership {successor}"), "did not become the leader")?;
         write_pools(&cli, "before")?;
         let leads = cli.leader()?;
         ensure!(leads == leader, "{leads} leads, not {leader}");

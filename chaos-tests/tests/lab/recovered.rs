@@ -90,7 +90,7 @@ fn where_both_have_changes_the_living_cluster_stays_and_an_operator_chooses() ->
 
         let lab = &mut scenario.lab;
         lab.start("d1")?;
-        says(lab, "d1", "It has changes that the other one lacks")?;
+        says(lab, "d1", "The changes on one side must be discarded")?;
         // Nor does it win when all power is lost, and it is the first one that is back.
         NAMES.iter().try_for_each(|name| lab.kill(name))?;
         lab.start("d1")?;
@@ -242,7 +242,7 @@ fn a_copy_from_when_one_voted_alone_takes_nothing_back() -> Result<()> {
         // More than the others have made since the copy.
         (0..40).try_for_each(|number| alone.run(&format!("lan create alone-{number} --port lan0")).map(drop))?;
         go_on(lab, ["d2", "d3"])?;
-        says(lab, "d1", "It has changes that the other one lacks")?;
+        says(lab, "d1", "The changes on one side must be discarded")?;
         for name in ["d2", "d3"] {
             lab.cli(name)?.run("lan show together")?;
         }
@@ -322,7 +322,7 @@ fn two_set_back((late, others): (usize, usize), choose: impl FnOnce(&mut Lab, &C
         let cli = go_on(lab, ["d1", "d2"])?;
         (0..others).try_for_each(|number| cli.run(&format!("lan create other-{number} --port lan0")).map(drop))?;
         lab.start("d3")?;
-        says(lab, "d3", "lack changes that are in this one")?;
+        says(lab, "d3", "lack changes that this store has")?;
         cli.wait_until("cluster show", ELECTS_WITHIN, |cluster| {
             cluster["directors"].as_array().is_some_and(|it| it.iter().any(|it| it["vote"] == "VOTE_REFUSED"))
         })?;

@@ -87,7 +87,7 @@ fn a_renamed_server_is_the_same_machine_whatever_its_configuration_calls_it() ->
         std::fs::remove_dir_all(lab.run_dir().join("s2/security"))?;
         lab.start_with("s2", |file| file["name"] = "s1".into())?;
         lab.wait_for_device("s1", "eth0")?;
-        says(lab, "s2", "server 'web' has the name 's1' in its configuration still")?;
+        says(lab, "s2", "server 'web' still has the name 's1' in its configuration")?;
         let servers = cli.json("server list")?;
         ensure!(servers.as_array().is_some_and(|it| it.len() == 1), "{servers}");
 
@@ -166,7 +166,7 @@ fn a_director_carries_again_under_another_name() -> Result<()> {
         // The others may not have missed it.
         let own = lab.cli(&home)?;
         let shown = eventually(RETURNS_WITHIN, "it answers again", || Ok(own.run("director show edge").ok()))?;
-        ensure!(shown.contains("write `name = \"edge\"`"), "nobody says what its configuration has: {shown}");
+        ensure!(shown.contains("set `name = \"edge\"`"), "nobody says what its configuration has: {shown}");
         scenario.wait_for_answers()
     })
 }

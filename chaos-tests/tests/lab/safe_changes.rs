@@ -226,7 +226,7 @@ fn a_restore_leaves_a_profile_on_the_server_that_runs_it() -> Result<()> {
         cli.run(&format!("cluster restore {files} --yes"))?;
         // The former server reports first, and the present one has only its files to go by.
         lab.kill("s2")?;
-        let starts = |lab: &Lab| Ok::<_, anyhow::Error>(lab.log("s1")?.matches("a vHBA begins").count());
+        let starts = |lab: &Lab| Ok::<_, anyhow::Error>(lab.log("s1")?.matches("vHBA started").count());
         let before = starts(lab)?;
         directors.iter().try_for_each(|name| lab.start(name))?;
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| directors.iter().all(|name| cluster.is_alive(name)))?;

@@ -28,7 +28,7 @@ const LATER: Duration = Duration::from_secs(6);
 #[test]
 fn a_second_machine_with_the_id_of_a_living_director_is_refused() -> Result<()> {
     for address in [None, Some(UNKNOWN)] {
-        refused(address, |_| {}, &["another machine has this `id`"])?;
+        refused(address, |_| {}, &["Check that its `id` is unique"])?;
     }
     Ok(())
 }
@@ -36,13 +36,13 @@ fn a_second_machine_with_the_id_of_a_living_director_is_refused() -> Result<()> 
 #[test]
 fn a_second_machine_that_wants_to_join_under_a_taken_id_is_refused() -> Result<()> {
     let join = |configuration: &mut toml::Table| drop(configuration.insert("join".to_owned(), true.into()));
-    refused(None, join, &["another machine has this `id`"])
+    refused(None, join, &["Check that its `id` is unique"])
 }
 
 #[test]
 fn a_director_of_another_cluster_is_refused() -> Result<()> {
     let other = |configuration: &mut toml::Table| drop(configuration.insert("cluster".to_owned(), "other".into()));
-    refused(None, other, &["check `cluster` in the configuration", "speaks on our rail and is not heard"])
+    refused(None, other, &["check `cluster` in the configuration", "ignoring rail traffic"])
 }
 
 /// Starts a stranger, waits until both ends say the first of these words and a director the others, and checks that no more
@@ -54,7 +54,7 @@ fn refused(address: Option<u8>, edit: impl FnOnce(&mut toml::Table), words: &[&s
         scenario.lab.kill(KNOWN)?;
         let file = configuration(&scenario.lab, address, edit)?;
         scenario.lab.start_as(KNOWN, "director", &file)?;
-        says_in_one_line(&scenario.lab, KNOWN, &["this director is refused", words[0]])?;
+        says_in_one_line(&scenario.lab, KNOWN, &["a peer rejected this machine", words[0]])?;
         wait_until(TOLD_WITHIN, "a director says whom it refuses", || {
             let log = scenario.lab.log("d1")?;
             Ok(words.iter().all(|word| log.contains(word)))

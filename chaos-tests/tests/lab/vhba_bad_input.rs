@@ -47,7 +47,7 @@ fn what_stands_in_the_way_is_said() -> Result<()> {
             cli.run(&format!("profile create {san} --vhba hba0,san={san},wwn-pool=wwns"))?;
             let said = cli.must_fail(&format!("profile deploy {san} --server s2 --timeout 3s"), "exit status: 3")?;
             println!("{said}");
-            ensure!(said.contains(&format!("{san}/hba0 waits: ")), "{said}");
+            ensure!(said.contains(&format!("{san}/hba0 is waiting: ")), "{said}");
             ensure!(said.contains(words) && said.contains(&format!("`twinrail san show {san}`")), "{said}");
             let device = &cli.json(&format!("profile show {san}"))?["vhbas"]["hba0"]["device"];
             ensure!(
@@ -89,7 +89,7 @@ fn a_vhba_logs_in_as_its_own_chap_user_and_the_array_must_prove_itself() -> Resu
         cli.must_fail(&format!("{mutual} {db}"), "must differ")?;
         storage.array.prove_by_chap(TARGET, "array", "hush-hush-of-array")?;
         cli.run(&format!("{mutual} {}", file("another")?))?;
-        says(storage, VHBA, &["the target does not know its chap secret"])?;
+        says(storage, VHBA, &["mutual chap failed: the target's response does not match the configured secret"])?;
         cli.run(&format!("{mutual} {array}"))?;
         qemu_io(storage.lab.namespace("s1")?, &nbd(&storage.lab.export(&cli, 1)?), &["write 0 4k"])?;
 
@@ -215,7 +215,7 @@ fn a_director_without_descriptors_takes_vhbas_again_when_it_has_some() -> Result
         storage.lab.kill_holder("s1")?;
         storage.lab.start("s1")?;
         wait_until(SAID_WITHIN, "the home says that it cannot take a connection", || {
-            Ok(storage.lab.log(home)?.contains("cannot take a vHBA's connection"))
+            Ok(storage.lab.log(home)?.contains("cannot accept a vHBA connection"))
         })?;
         ensure!(!storage.lab.log(home)?.contains("uplink lost"), "its ports on LANs count as gone");
         limit_files(&storage.lab, "4096:4096")?;

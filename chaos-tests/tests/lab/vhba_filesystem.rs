@@ -20,7 +20,7 @@ const DEVICE_WITHIN: Duration = Duration::from_secs(20);
 /// Of a thread's flags: memory that it allocates is not waited for by writing to disks (PF_MEMALLOC_NOIO, linux/sched.h).
 const WITHOUT_IO: u64 = 0x0008_0000;
 /// What an agent says where the machine does not let it have that.
-const REFUSED: &str = "the kernel does not take this agent for a part of its disks";
+const REFUSED: &str = "cannot mark this process as an I/O flusher";
 
 #[test]
 fn ext4_lives_through_takeovers() -> Result<()> {

@@ -17,7 +17,7 @@ use twinrail_chaos_tests::lab::{Lab, Layout, Process, remnants};
 use crate::harness::{with_cards, with_disk};
 
 const DONE_WITHIN: Duration = Duration::from_secs(20);
-const TAKEN_OVER: &str = "a holder has the disks";
+const TAKEN_OVER: &str = "connected to the device daemon";
 
 #[test]
 fn programs_do_not_notice_restarts_of_the_agent() -> Result<()> {

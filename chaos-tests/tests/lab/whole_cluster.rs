@@ -66,7 +66,7 @@ fn a_majority_of_new_machines_founds_no_second_cluster_and_joins_the_recovered_o
         anew.iter().try_for_each(|name| lab.start(name))?;
         says(lab, "d1", "director d3 does not answer")?;
         std::thread::sleep(LONG_ENOUGH_TO_FOUND);
-        let leases = |lab: &Lab| Ok::<_, anyhow::Error>(lab.log(left)?.matches("the lease runs").count());
+        let leases = |lab: &Lab| Ok::<_, anyhow::Error>(lab.log(left)?.matches("the lease is valid").count());
         let before_it_came = leases(lab)?;
         lab.start(left)?;
         says(lab, "d1", "director d3 refuses this director")?;
@@ -143,7 +143,7 @@ fn what_a_server_remembers_hinders_a_founding_or_the_server() -> Result<()> {
         let cli = lab.cli("d1")?;
         cli.wait_for_cluster(2 * ELECTS_WITHIN, |cluster| names.iter().all(|name| cluster.is_alive(name)))?;
         lab.start("s1")?;
-        says_in_one_line(lab, "s1", &["not attached", "remembers another one", "delete epochs.json"])?;
+        says_in_one_line(lab, "s1", &["cannot attach", "another cluster of the same name", "delete epochs.json"])?;
         ensure!(cli.json("server list")?.as_array().is_some_and(Vec::is_empty), "it is registered all the same");
 
         lab.stop("s1")?;

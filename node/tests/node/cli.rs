@@ -85,7 +85,7 @@ fn a_hung_endpoint_is_left_and_only_a_change_is_told_how_to_be_repeated() {
 #[test]
 fn who_gives_an_etag_where_there_is_none_is_told_why_not() {
     let said = text(&twinrail(&["cluster", "rebalance", "--if-match", "7"]).stderr);
-    assert!(said.contains("an etag belongs to a resource that is there"), "{said}");
+    assert!(said.contains("a subcommand that changes an existing resource"), "{said}");
     let deaf = deaf_endpoint();
     let output = twinrail(&["--endpoint", &deaf, "lan", "delete", "prod", "--if-match", "7"]);
     assert_eq!(output.status.code(), Some(1), "it was understood: {}", text(&output.stderr));

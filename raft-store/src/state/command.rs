@@ -358,7 +358,6 @@ pub enum Operation {
 }
 
 impl Command {
-    pub const RULES: [(Vocabulary, u8); 6] = super::compatibility::RULES;
     pub const NEWEST_RULES: u8 = rules::NEWEST;
 }
 

@@ -53,8 +53,6 @@ impl Vocabulary {
     /// Pending moves and undeployments, and recovering bindings from servers after a restore.
     pub const RELEASE_0_3: Self = Self(13);
     pub const NEWEST: Self = Self::RELEASE_0_3;
-    pub const FIRST_RELEASE: Self = Self::RELEASE_0_1;
-    pub const RULES_3: Self = Self::SAN_FAILOVER;
 
     /// The highest rules level that a director with this vocabulary implements.
     pub fn rules(self) -> u8 {
@@ -87,7 +85,7 @@ pub mod rules {
 }
 
 /// Each rules level with the vocabulary that introduced it, newest first.
-pub(super) const RULES: [(Vocabulary, u8); 6] = [
+const RULES: [(Vocabulary, u8); 6] = [
     (Vocabulary::SHARED_WWNN, rules::SHARED_WWNN),
     (Vocabulary::BINDING_REVISION, rules::BINDING_REVISION),
     (Vocabulary::QUARANTINE_REPORTED, rules::EPOCHS_ACROSS_BRANCHES),

@@ -42,7 +42,7 @@ pub struct Lio {
 
 impl Lio {
     pub fn start(lab: &Lab, disk: &Disk) -> Result<Self> {
-        ensure!(setting().emulated, "LIO runs in the guest only: see chaos-tests/docs/guest.md");
+        ensure!(setting().emulated, "LIO runs in the guest only: see docs/internals/testing.md");
         shell::run(Command::new("modprobe").args(["-a", "nbd", "target_core_iblock", "iscsi_target_mod"]))?;
         if !Path::new(ROOT).exists() {
             shell::run(Command::new("mount").args(["-t", "configfs", "configfs", "/sys/kernel/config"]))?;

@@ -34,7 +34,7 @@ pub(super) fn join_directors(lab: &mut Lab) -> Result<Vec<String>> {
         says(lab, name, "twinrail director join")?;
         let token = join_director(lab, name, "d1")?;
         let join = format!("director join --token-file {token} --config {}", configuration(lab, name));
-        lab.cli(name)?.must_fail(&join, "used before")?;
+        lab.cli(name)?.must_fail(&join, "already used")?;
         tokens.push(token);
     }
     all_vote(&first).map(|()| tokens)
@@ -69,7 +69,7 @@ fn machines_join_by_tokens_a_backup_brings_the_ca_back_and_no_secret_is_told() -
         cli.run_all(network_lines().into_iter().chain(deploy_lines("web-1", "s1")))?;
         lab.address_cards("web-1", "s1")?;
         let backup = format!("cluster backup {run}/backup --config {}", configuration(lab, "d2"));
-        cli.must_fail(&format!("{backup} --ca-file {run}/d1/../backup"), "a file of its own")?;
+        cli.must_fail(&format!("{backup} --ca-file {run}/d1/../backup"), "names the backup itself")?;
         cli.run(&backup)?;
         tokens.push(token.clone());
         no_secret_is_told(lab, &tokens, &cli.run("cluster audit --limit 1000 --output json")?)?;
@@ -122,7 +122,7 @@ fn an_organisations_own_ca_is_used() -> Result<()> {
              cat ../../root.crt ../../fabric.crt > ca.crt"
         ))?;
         start(lab, "d1")?;
-        says(lab, "d1", "its key must lie beside it")?;
+        says(lab, "d1", "ca.key is missing")?;
         lab.kill("d1")?;
         lab.namespace("d1")?.script(&format!("openssl pkey -in {run}/fabric.key -out {run}/d1/security/ca.key"))?;
         start(lab, "d1")?;

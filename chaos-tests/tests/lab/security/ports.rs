@@ -49,12 +49,12 @@ fn an_agent_without_a_key_or_with_that_of_another_server_gets_nothing() -> Resul
         lab.start("s1")?;
         cli.wait_until("server list", SEEN_WITHIN, |it| it[0]["name"] == "servers/s1")?;
         lab.start_with("s2", |it| drop(it.remove("security")))?;
-        says(lab, "s2", "who are you")?;
+        says(lab, "s2", "authentication required")?;
         lab.kill("s2")?;
 
         let of_s1 = lab.run_dir().join("s1/security").display().to_string();
         lab.start_with("s2", |it| it["security"] = toml::Table::from_iter([("dir".to_owned(), of_s1.into())]).into())?;
-        says(lab, "s2", "cannot be server")?;
+        says(lab, "s2", "cannot attach as server")?;
         let servers = cli.json("server list")?;
         let own_address = lab.rail_address("s1", Rail::A)?.to_string();
         ensure!(servers[1].is_null() && servers[0]["rails"]["a"] == own_address, "{servers:#}");
@@ -191,7 +191,7 @@ fn sealed_frames_are_carried_through_a_failover() -> Result<()> {
     with_traffic(layout, &["s1"], |scenario| {
         let shown = scenario.cli()?.run("cluster show")?;
         let has_esp = scenario.lab.namespace("d1")?.script("ip xfrm policy")?.contains("dport 7405");
-        ensure!(shown.contains("refuses ESP") != has_esp, "it is not said why the kernel does not carry: {shown}");
+        ensure!(shown.contains("rejected ESP") != has_esp, "it is not said why the kernel does not carry: {shown}");
         let home = scenario.first_home()?;
         flowed_on("a power cut", &scenario.lose_director(&home)?)?;
         scenario.finish_unbroken().map(drop)

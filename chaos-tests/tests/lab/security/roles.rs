@@ -15,7 +15,7 @@ use crate::harness::in_lab;
 const ROLES: [&str; 5] = ["viewer", "server-admin", "network-admin", "storage-admin", "cluster-admin"];
 const ENDS_WITHIN: Duration = Duration::from_secs(10);
 
-/// As node/docs/security.md says it, and not by the director's table.
+/// As docs/how-to/security.md says it, and not by the director's table.
 fn may(role: &str, service: &str, method: &str) -> bool {
     let reads = ["Get", "List", "Watch"].iter().any(|it| method.starts_with(it)) && method != "ListTargets";
     let changes: &[&str] = match role {
@@ -88,7 +88,7 @@ fn a_revocation_holds_at_once_on_open_streams_too_and_the_audit_trail_has_the_na
         let token = token_file(lab, &anna, &format!("--director d3 --credentials {}", bert.display()))?;
         lab.cli("d2")?.run("user delete bert")?;
         let join = format!("director join --token-file {token} --config {}", configuration(lab, "d3"));
-        lab.cli("d3")?.must_fail(&join, "its maker's rights")?;
+        lab.cli("d3")?.must_fail(&join, "no longer authorized")?;
 
         let audit = root.json("cluster audit --limit 1000")?;
         let entries = audit.as_array().context("no list")?.iter();

@@ -229,7 +229,7 @@ fn beacons_come_by_unicast_where_multicast_fails_and_a_closed_port_means_user_sp
     std::thread::sleep(Duration::from_millis(1500));
     site.wait_for_carried("Kernel");
     filter(&site, "d1", "udp dport 7405");
-    site.wait_for_carried("is UDP port 7405 open");
+    site.wait_for_carried("UDP port 7405 is open");
     eventually("frames pass", || site.pings("s1", "10.9.0.1") && site.pings("s1", "10.9.0.12"));
 }
 

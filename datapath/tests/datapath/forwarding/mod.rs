@@ -183,7 +183,7 @@ fn devices_come_and_go_with_their_adapters_and_stay_otherwise() {
         .map(|line| site.servers[0].tell(line))
         .collect();
         assert!(answers[1].contains("error"), "{answers:?}");
-        assert!(answers[3].contains("adapter 4") && answers[3].contains("exists already"), "{answers:?}");
+        assert!(answers[3].contains("adapter 4") && answers[3].contains("already exists"), "{answers:?}");
         assert!(answers[3].contains("adapter 6") && answers[3].contains("15"), "{answers:?}");
         site.servers[0].obey("remove 3\nremove 4\nremove 6\npublish");
         assert!(!site.lab.try_run("s1", "ip link show eth0").status.success());

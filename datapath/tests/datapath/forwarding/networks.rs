@@ -89,7 +89,7 @@ fn a_tunnel_device_that_is_deleted_or_set_down_is_restored() {
     site.lab.run("d1", "ip link del twr_director");
     site.lab.run("d1", "ip link add squatter up type vxlan id 7 dstport 7405");
     site.director.signal("CONT");
-    site.wait_for_carried("director d1 carries in user space");
+    site.wait_for_carried("director d1 uses the user-space datapath");
     site.lab.run("host", "ip neigh flush all");
     eventually("broadcasts pass without a tunnel", || site.pings("host", "10.9.0.11"));
     site.lab.run("d1", "ip link del squatter");

@@ -37,7 +37,7 @@ async fn place(core: &Core, world: &World, mut losses: Losses) -> Option<Losses>
 /// Returns whether all of it was accepted. A plan is refused if the state has changed since: the next turn plans again.
 async fn commit(core: &Core, change: Change) -> bool {
     let is_new = matches!(change.cause, FailoverCause::SanLost { .. });
-    let change = match is_new && core.director_without(Vocabulary::RULES_3).is_some() {
+    let change = match is_new && core.director_without(Vocabulary::SAN_FAILOVER).is_some() {
         true => change.in_older_words(),
         false => change,
     };

@@ -14,7 +14,7 @@ use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::internal::v1::raft_service_client::RaftServiceClient;
 use twinrail_proto::grpc::internal::v1::{DescribeStoreRequest, DescribeStoreResponse, NetworkReport};
 use twinrail_proto::grpc::v1::{Carrier, Security};
-use twinrail_raft_store::state::{Branch, Command, Operation, Vocabulary};
+use twinrail_raft_store::state::{Branch, Operation, Vocabulary};
 use twinrail_raft_store::store::disk_used;
 
 use super::branch::{read_branches, write_branches};
@@ -120,7 +120,7 @@ impl Core {
             request.metadata_mut().insert(TARGET_KEY, id.into());
             async move { RaftServiceClient::new(channel).describe_store(request).await }
         });
-        let (mut ahead, mut disk_used, mut vocabulary) = (None, 0, Vocabulary::FIRST_RELEASE);
+        let (mut ahead, mut disk_used, mut vocabulary) = (None, 0, Vocabulary::RELEASE_0_1);
         let (mut elsewhere, mut stays, mut reaches, mut hears) = (None, None, (0, 0, 0), (0, 0));
         let (mut follows, mut applied, mut carrier) = (None, Position::default(), None);
         let (mut security, mut network) = (None, None);
@@ -137,7 +137,7 @@ impl Core {
                 if answer.get_ref().voters > 1 {
                     reaches = self.certain_in(answer.get_ref());
                 }
-                let least = if clock > 0 { Vocabulary::TAKES_BACK } else { Vocabulary::FIRST_RELEASE };
+                let least = if clock > 0 { Vocabulary::TAKES_BACK } else { Vocabulary::RELEASE_0_1 };
                 vocabulary = least.max(Vocabulary(answer.get_ref().vocabulary));
                 elsewhere = self.elsewhere(answer.get_ref());
                 let other = self.branches_in(answer.get_ref()).filter(|_| answer.get_ref().stays);
@@ -272,7 +272,7 @@ impl Core {
         let others = members.values().filter(|it| it.id != self.own_id);
         let known = others.map(|it| told.get(&it.id).and_then(|it| it.vocabulary).unwrap_or_default()).min();
         let known = known.unwrap_or(Vocabulary::NEWEST);
-        Command::RULES.iter().find(|(needed, _)| known >= *needed).map_or(0, |(_, rules)| *rules)
+        known.rules()
     }
 
     /// Whether this leader has said that it cannot read what a client wants.

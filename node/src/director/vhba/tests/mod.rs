@@ -263,7 +263,7 @@ fn a_login_that_is_denied_says_so_and_is_tried_again() {
     world.apply(1, Some(homed));
     world.pass(300 * MS);
     let facts = world.directors[&1].facts();
-    assert!(facts.problem.contains("nothing is shown to"), "{}", facts.problem);
+    assert!(facts.problem.contains("no LUNs are mapped to"), "{}", facts.problem);
     assert_eq!((facts.phase, facts.logins), ("login", 0));
 }
 
