@@ -18,3 +18,6 @@ mod reason;
 pub mod stop;
 pub mod telemetry;
 mod ways;
+
+/// The release and the commit, such as `0.3.0+1a2b3c4`.
+pub const VERSION: &str = env!("TWINRAIL_VERSION");

@@ -24,7 +24,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// Results go to standard output, and all other messages to standard error. Durations need a unit, such as 80ms, 10s or
 /// 2m.
 #[derive(Parser)]
-#[command(name = "twinrail", version, arg_required_else_help = true)]
+#[command(name = "twinrail", version = twinrail::VERSION, arg_required_else_help = true)]
 struct Arguments {
     #[command(flatten)]
     options: cli::Options,

@@ -6,7 +6,7 @@ use anyhow::{Result, ensure};
 use serde_json::Value;
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
 use twinrail_chaos_tests::lab::layout::LAN_HOST;
-use twinrail_chaos_tests::lab::scenario::{deploy_lines, network_lines};
+use twinrail_chaos_tests::lab::scenario::{deploy_lines, network_lines, wait_until};
 use twinrail_chaos_tests::lab::storage::PROFILE;
 use twinrail_chaos_tests::lab::{Lab, Layout, Segment};
 use twinrail_proto::domain::Rail;
@@ -17,7 +17,7 @@ use crate::steps::{add_director, all_vote, card_is_back, device_is_up};
 const PATIENCE: Duration = Duration::from_secs(10);
 
 #[test]
-fn every_view_shows_that_a_server_is_off_or_has_lost_a_rail() -> Result<()> {
+fn every_view_shows_versions_and_that_a_server_is_off_or_has_lost_a_rail() -> Result<()> {
     with_cards(Layout::with_servers(2), &["s1"], |lab, _| {
         let cli = lab.any_cli()?;
         let becomes = |state: &str| {
@@ -25,6 +25,11 @@ fn every_view_shows_that_a_server_is_off_or_has_lost_a_rail() -> Result<()> {
         };
         let paths = becomes("ONLINE")?["paths"].clone();
         ensure!(paths.as_array().is_some_and(|it| it.len() == 6), "{paths}");
+        let version = cli.run("--version")?.trim().trim_start_matches("twinrail ").to_owned();
+        ensure!(version.starts_with(env!("CARGO_PKG_VERSION")), "{version}");
+        for (line, machines) in [("director list", 3), ("server list", 2)] {
+            wait_until(PATIENCE, "every version", || Ok(cli.run(line)?.matches(&version).count() == machines))?;
+        }
         lab.cut_cable("s1", Segment::Rail(Rail::B))?;
         let degraded = becomes("DEGRADED")?;
         ensure!(degraded["problemDetails"][0]["reason"] == "REASON_PATH_DOWN", "{degraded}");

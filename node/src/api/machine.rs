@@ -17,6 +17,7 @@ impl Api {
         if let Some(server) = parse(ResourceKind::Server, &message.name).and_then(known) {
             message.set_state(self.cluster.server_state(&server));
             message.paths = server.rails.map(|_| self.cluster.server_paths(&server.name)).unwrap_or_default();
+            message.version = self.cluster.server_version(&server.name);
             message.problem_details = self.cluster.server_problems(&server);
             message.problems = texts(&message.problem_details);
         }
@@ -24,7 +25,8 @@ impl Api {
     }
 
     /// A director knows the problems of its own machine only.
-    pub fn with_own_problems(&self, mut director: v1::Director) -> v1::Director {
+    pub fn with_version_and_problems(&self, mut director: v1::Director) -> v1::Director {
+        director.version = self.cluster.director_version(director.id);
         if parse(ResourceKind::Director, &director.name).as_ref() == Some(self.cluster.own()) {
             director.problem_details = self.cluster.own_problems();
             director.problems = texts(&director.problem_details);

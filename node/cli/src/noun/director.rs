@@ -180,7 +180,8 @@ async fn drain(session: &Session, name: &str, no_wait: bool, precondition: Preco
 }
 
 impl Readable for v1::Director {
-    const HEADINGS: &'static [&'static str] = &["NAME", "ID", "ROLE", "STATE", "RAIL A", "RAIL B", "API", "AGE"];
+    const HEADINGS: &'static [&'static str] =
+        &["NAME", "ID", "ROLE", "STATE", "RAIL A", "RAIL B", "API", "AGE", "VERSION"];
 
     fn row(&self, now: SystemTime) -> Vec<String> {
         let rails = self.rails.clone().unwrap_or_default();
@@ -193,6 +194,7 @@ impl Readable for v1::Director {
             rails.b,
             self.api_address.clone(),
             age(self.create_time.as_ref(), now),
+            or_nothing(&self.version),
         ]
     }
 
@@ -207,6 +209,7 @@ impl Readable for v1::Director {
             ("rail B", rails.b),
             ("API", self.api_address.clone()),
             ("store", or_nothing(&self.store_id)),
+            ("version", or_nothing(&self.version)),
         ];
         facts.extend(self.problems.iter().map(|it| ("problem", it.clone())));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));

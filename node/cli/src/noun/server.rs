@@ -167,7 +167,7 @@ fn rails(server: &v1::Server) -> (String, String) {
 
 impl Readable for v1::Server {
     const HEADINGS: &'static [&'static str] =
-        &["NAME", "RAIL A", "RAIL B", "SPARE", "MAX ADAPTERS", "AGE", "STATE", "PATHS"];
+        &["NAME", "RAIL A", "RAIL B", "SPARE", "MAX ADAPTERS", "AGE", "STATE", "PATHS", "VERSION"];
 
     fn row(&self, now: SystemTime) -> Vec<String> {
         let (a, b) = rails(self);
@@ -181,6 +181,7 @@ impl Readable for v1::Server {
             age,
             state(self.state()),
             paths(&self.paths),
+            or_nothing(&self.version),
         ]
     }
 
@@ -194,6 +195,7 @@ impl Readable for v1::Server {
             ("rail B", b),
             ("spare", yes(self.spare)),
             ("max adapters", self.max_adapters.to_string()),
+            ("version", or_nothing(&self.version)),
         ];
         facts.extend((!self.key.is_empty()).then(|| ("key", self.key.clone())));
         facts.extend(self.problems.iter().map(|it| ("problem", it.clone())));

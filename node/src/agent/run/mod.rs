@@ -208,6 +208,7 @@ impl Runner {
             rail_a: rails.a.to_string(),
             rail_b: rails.b.to_string(),
             inspects: true,
+            version: crate::VERSION.to_owned(),
             ..AttachRequest::default()
         };
         let configured = config.directors.iter().map(|it| (it.name.clone(), it.rails())).collect();

@@ -16,7 +16,7 @@ use crate::director::Intent;
 standard_service! {
     director_service_server::DirectorService of Director:
     list_directors, ListDirectorsRequest, ListDirectorsResponse { directors };
-    get_director, GetDirectorRequest, Director + with_own_problems;
+    get_director, GetDirectorRequest, Director + with_version_and_problems;
     create_director, CreateDirectorRequest { director_id, director }, CreateDirectorResponse;
     update_director, UpdateDirectorRequest, UpdateDirectorResponse;
     delete_director, DeleteDirectorRequest, DeleteDirectorResponse;

@@ -138,6 +138,10 @@ impl Cluster {
         !self.core.peers.settled.is_led(clock::now())
     }
 
+    pub fn director_version(&self, id: u64) -> String {
+        self.core().version_of(id)
+    }
+
     /// This director.
     pub fn own(&self) -> &Name {
         &self.core.own

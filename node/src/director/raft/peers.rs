@@ -67,6 +67,7 @@ pub(super) struct Told {
     pub(super) ahead: Option<i64>,
     /// In per cent; 0: not known.
     pub(super) disk_used: u32,
+    pub(super) version: String,
     pub(super) carrier: Option<Carrier>,
     pub(super) network: Arc<NetworkReport>,
     /// As it said last.

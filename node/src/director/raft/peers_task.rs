@@ -123,13 +123,13 @@ impl Core {
         let (mut ahead, mut disk_used, mut vocabulary) = (None, 0, Vocabulary::RELEASE_0_1);
         let (mut elsewhere, mut stays, mut reaches, mut hears) = (None, None, (0, 0, 0), (0, 0));
         let (mut follows, mut applied, mut carrier) = (None, Position::default(), None);
-        let (mut security, mut network) = (None, None);
+        let (mut security, mut network, mut version) = (None, None, String::new());
         let answer = match answer.await {
             Ok(answer) => {
                 let (clock, here) = (answer.get_ref().clock, asked_at.midpoint(unix_millis()));
                 ahead = (clock > 0).then(|| clock.cast_signed() - here.cast_signed());
                 (disk_used, carrier) = (answer.get_ref().disk_used, answer.get_ref().carrier.clone());
-                network = answer.get_ref().network.clone();
+                (network, version) = (answer.get_ref().network.clone(), answer.get_ref().version.clone());
                 // Releases that do not say it are open.
                 security = Some(answer.get_ref().security().max(Security::Open));
                 applied = read_position(answer.get_ref().applied_in, answer.get_ref().applied);
@@ -167,7 +167,7 @@ impl Core {
             told.applied = told.applied.max(applied);
         }
         told.ahead = ahead.or(told.ahead);
-        (told.disk_used, told.carrier) = (disk_used, carrier);
+        (told.disk_used, told.carrier, told.version) = (disk_used, carrier, version);
         told.network = Arc::new(network.unwrap_or_default());
         told.security = security.unwrap_or(told.security);
         told.vocabulary = Some(vocabulary);
@@ -297,6 +297,15 @@ impl Core {
     /// How full the disk with a director's store is, in per cent; 0: not known.
     pub fn disk_of(&self, id: u64) -> u32 {
         if id == self.own_id { self.own_disk() } else { self.peers.told.lock().get(&id).map_or(0, |it| it.disk_used) }
+    }
+
+    /// The version that a director last reported. Empty if unknown.
+    pub fn version_of(&self, id: u64) -> String {
+        if id == self.own_id {
+            crate::VERSION.to_owned()
+        } else {
+            self.peers.told.lock().get(&id).map(|it| it.version.clone()).unwrap_or_default()
+        }
     }
 
     pub fn security_of(&self, id: u64) -> Security {

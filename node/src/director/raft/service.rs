@@ -227,6 +227,7 @@ impl RaftService for RaftEndpoint {
             leader: self.settled_leader(),
             clock: unix_millis(),
             disk_used,
+            version: crate::VERSION.to_owned(),
             network: Some(peers.own_network.lock().as_ref().clone()),
             carrier: peers.own_carrier.lock().clone(),
             security: self.core.security.shown().into(),

@@ -173,6 +173,7 @@ impl AgentService for AgentEndpoint {
         settle_bindings(&self.core, &server, &attach.has).await?;
         let (sender, receiver) = mpsc::channel(OUTGOING);
         let (session, wake) = self.core.agents.attach(&server, attach.inspects.then(|| sender.downgrade()));
+        self.core.agents.on_version(&server, session, &attach.version);
         tracing::info!(%server, session, "an agent attached");
         let core = self.core.clone();
         let certified = core.security.keys.clone().zip(caller.certified());

@@ -48,6 +48,10 @@ impl Cluster {
         }
     }
 
+    pub fn server_version(&self, server: &Name) -> String {
+        self.core().agents.version(server)
+    }
+
     pub fn server_paths(&self, server: &Name) -> Vec<ServerPath> {
         let path = |(director, rail, up)| ServerPath {
             director: resource_name(ResourceKind::Director, &director),

@@ -23,6 +23,8 @@ use crate::reason::{problem, reason_of};
 /// The stream to an agent. It does not keep the stream open.
 type Outgoing = mpsc::WeakSender<Result<DirectorMessage, Status>>;
 
+const LONGEST_VERSION: usize = 64;
+
 #[derive(Default)]
 pub struct AgentHub {
     agents: Mutex<BTreeMap<Name, Attached>>,
@@ -41,6 +43,7 @@ struct Attached {
     carriers: BTreeMap<AdapterId, Carrier>,
     paths: Vec<ServerPath>,
     problems: Vec<Problem>,
+    version: String,
     /// None: the agent is of a release that cannot inspect.
     outgoing: Option<Outgoing>,
     /// By the number of the inspection.
@@ -90,6 +93,17 @@ impl AgentHub {
     /// When the certificate of each attached server ends.
     pub fn certificates(&self) -> Vec<(Name, Seconds)> {
         self.agents.lock().iter().filter_map(|(server, it)| Some((server.clone(), it.certificate_ends?))).collect()
+    }
+
+    /// Empty if the agent is not attached, or is older than 0.3.
+    pub fn version(&self, server: &Name) -> String {
+        self.agents.lock().get(server).map(|agent| agent.version.clone()).unwrap_or_default()
+    }
+
+    /// A server is not trusted to write to the operator's terminal, so only printable characters are kept.
+    pub(super) fn on_version(&self, server: &Name, session: u64, version: &str) {
+        let printable = version.chars().filter(char::is_ascii_graphic).take(LONGEST_VERSION);
+        self.update(server, session, |agent| agent.version = printable.collect());
     }
 
     pub(super) fn on_certificate(&self, server: &Name, session: u64, ends: Seconds) {

@@ -19,6 +19,7 @@ pub fn write_director(director: &Director, stamp: Stamp) -> v1::Director {
         update_time: Some(timestamp(stamp.modified_at)),
         problems: Vec::new(),
         problem_details: Vec::new(),
+        version: String::new(),
     }
 }
 
@@ -36,6 +37,7 @@ pub fn read_director(message: v1::Director, name: Name, at: &Path<'_>, problems:
         update_time: _,
         problems: _,
         problem_details: _,
+        version: _,
     } = message;
     let id = read_id(id, &at.field("id"), problems);
     let role = read_role(role, &at.field("role"), problems);
