@@ -45,6 +45,9 @@ pub struct RailsConfig {
     pub keyring: Keyring,
     /// If not, peers segment UDP super-frames before they send them here.
     pub accepts_udp_super_frames: bool,
+    /// How long a server still accepts frames from the director that a vNIC has left, while the LAN's switch learns the
+    /// new port. It also limits a handover to the next epoch.
+    pub overlap: Duration,
     /// Faults to inject, for tests of a real process.
     pub faults: Option<Faults>,
 }
@@ -60,6 +63,7 @@ impl RailsConfig {
             tempo: Tempo::default(),
             keyring: Keyring::default(),
             accepts_udp_super_frames: kernel_accepts_udp_super_frames(),
+            overlap: Duration::from_millis(100),
             faults: None,
         }
     }

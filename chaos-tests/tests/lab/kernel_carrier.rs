@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use serde_json::Value;
 use twinrail_chaos_tests::lab::layout::LAN_HOST_NAME;
-use twinrail_chaos_tests::lab::scenario::{Scenario, flowed_on, longest_gap_ms, wait_until};
+use twinrail_chaos_tests::lab::scenario::{Scenario, flowed_on, wait_until};
 use twinrail_chaos_tests::lab::traffic::ping;
 use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
 use twinrail_chaos_tests::measure::clock;
@@ -43,24 +43,18 @@ fn restart_agent(times: usize) -> Result<()> {
     })
 }
 
-/// The cluster takes 800 ms to call a director lost here.
+/// A second director is off, so no commit is possible. The last one forwards on the rest of its lease of 8 s.
 #[test]
 fn a_server_switches_ahead_of_the_commit() -> Result<()> {
     with_traffic(Layout::with_servers(1).calm(), &["s1"], |scenario| {
         scenario.lab.wait_for_kernel("web-1")?;
-        let (home, at) = (scenario.first_home()?, clock::now());
-        let mut gaps = Vec::new();
-        // A busy machine may spoil one try.
-        while gaps.len() < 3 && gaps.iter().all(|&gap| gap > 400) {
-            let home = scenario.first_home()?;
-            gaps.push(longest_gap_ms(&scenario.lose_director(&home)?));
-            wait_until(DONE_WITHIN, "the commit", || Ok(scenario.first_home()? != home))?;
-            scenario.lab.return_director(&home)?;
-        }
-        ensure!(gaps.iter().any(|&gap| gap <= 400), "gaps of {gaps:?} ms");
-        ensure!(scenario.lab.log("s1")?.contains("switched to its successor before the failover"), "the agent does not tell of it");
-        flowed_on(&format!("{home} lost and back"), &scenario.windows(at)?)?;
-        scenario.check_traffic()
+        let home = scenario.first_home()?;
+        let second = scenario.lab.layout.another_director(&home)?;
+        scenario.lab.power_cut(&second)?;
+        let windows = scenario.lose_director(&home)?;
+        ensure!(scenario.lab.log("s1")?.contains("switched ahead of a commit"), "the agent does not log the switch");
+        flowed_on(&format!("{home} and {second} lost"), &windows)?;
+        scenario.lab.check_flights().map(drop)
     })
 }
 

@@ -3,7 +3,7 @@
 //!
 //! ```text
 //!   static-machine director|server NAME A,B [--recorder FILE] [--missed-hellos N] [--carrier kernel|user]
-//!                  [--hello-ms N] [--lease-ms N] [--patient yes] [--udp-super-frames no]
+//!                  [--hello-ms N] [--lease-ms N] [--overlap-ms N] [--patient yes] [--udp-super-frames no]
 //! ```
 //!
 //! It reads one command per line from standard input, answers each with one line, and exits when the input ends.
@@ -69,6 +69,7 @@ fn main() -> Result<(), Failure> {
                 rails.tempo.hello_interval = interval;
                 rails.tempo.longest_pause = rails.tempo.longest_pause.max(6 * interval);
             }
+            ["--overlap-ms", number] => rails.overlap = Duration::from_millis(number.parse()?),
             ["--lease-ms", number] => lease_time = Duration::from_millis(number.parse()?),
             ["--patient", "yes"] => {
                 (rails.tempo.missed_hellos, rails.tempo.longest_pause, lease_time) = (6_000, PATIENCE, PATIENCE);

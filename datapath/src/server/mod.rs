@@ -84,8 +84,7 @@ impl ServerDatapath {
         let edges = Arc::new(Epoll::new().map_err(StartError::wait)?);
         let kernel = parts.shared.kernel.clone().ok().map(KernelTables::new).transpose()?;
         let sockets = BeaconSockets::new(config.rails.addresses, parts.shared.header.cluster);
-        let steering =
-            kernel.as_ref().map(|it| Steering::new(config.choose, sockets, Arc::clone(&it.pairs), monotonic_ns()));
+        let steering = kernel.as_ref().map(|it| Steering::new(&config, sockets, Arc::clone(&it.pairs), monotonic_ns()));
         if kernel.is_some() {
             devices.keep_only(&[]);
         }

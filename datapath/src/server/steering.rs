@@ -12,7 +12,7 @@ use super::forwarding::{Adapter, Forwarding};
 use super::hearing::{Hearing, Signs, Way};
 use super::ready::{Word, Words};
 use super::way::{ANY_DIRECTOR, WayWord, begin_handover, end_handover};
-use crate::config::Choose;
+use crate::config::{Choose, ServerConfig};
 use crate::edge::pair::Pairs;
 use crate::fast_map::FastMap;
 use crate::kernel::{Beacon, BeaconSockets, Cell, LATELY};
@@ -24,15 +24,12 @@ const LOOK_EVERY: Nanos = 10_000_000;
 /// Between two beacons to each director.
 const BEACON_EVERY: Nanos = LATELY / 4;
 
-/// Frames of the director that was left are taken for so long: the LAN's switch has not learnt the new one yet. A
-/// handover to the next epoch takes no longer.
-const OVERLAP: Nanos = 100_000_000;
-
 /// A group whose beacons are missing for so long does not reach this server.
 const NO_MULTICAST: Nanos = 9_000_000;
 
 pub(super) struct Steering {
     choose: Choose,
+    overlap: Nanos,
     sockets: BeaconSockets,
     pairs: Arc<Pairs>,
     /// By the directors' cells.
@@ -67,11 +64,12 @@ pub(super) struct Changes {
 }
 
 impl Steering {
-    pub fn new(choose: Choose, sockets: BeaconSockets, pairs: Arc<Pairs>, now: Nanos) -> Self {
+    pub fn new(config: &ServerConfig, sockets: BeaconSockets, pairs: Arc<Pairs>, now: Nanos) -> Self {
         let (hearings, courses) = Default::default();
         let trusted_until = if pairs.have_taken_over() { 0 } else { now + LATELY };
         Self {
-            choose,
+            choose: config.choose,
+            overlap: config.rails.overlap.as_nanos() as Nanos,
             sockets,
             pairs,
             hearings,
@@ -190,7 +188,7 @@ impl Steering {
         let chosen = self.choose(table, adapter, &course, now);
         let hands_over = epoch == former.epoch.next() && former.chosen != 0 && !adapter.paused;
         let before = match chosen != former.chosen || hands_over {
-            true => Some((former.chosen, now + OVERLAP)),
+            true => Some((former.chosen, now + self.overlap)),
             false => former.before,
         };
         course = Course { chosen, before, ..course };

@@ -143,22 +143,19 @@ fn answers_have_the_epoch_of_the_server_s_last_frame() {
 /// The director's process is dead, so it goes on with epoch 1 until the server sends a frame.
 #[test]
 fn frames_that_are_under_way_at_a_change_of_the_epoch_arrive_for_a_moment() {
-    // A busy machine may spoil a try.
-    eventually("frames of the former epoch arrive", || {
-        let mut site = Site::with_options(65_535, [&["--carrier", "kernel", "--lease-ms", "60000"], KERNEL]);
-        site.wait_until_tunnelled();
-        site.lab.run("host", &format!("ip neigh replace 10.9.0.11 lladdr {MAC_1} dev eth0"));
-        let [sender, receiver] = ["host", "s1"].map(|it| site.lab.within(it, || UdpSocket::bind("0.0.0.0:9").unwrap()));
-        receiver.set_read_timeout(Some(Duration::from_millis(300))).unwrap();
-        let arrives = || sender.send_to(&[0], "10.9.0.11:9").and_then(|_| receiver.recv(&mut [0])).is_ok();
-        site.director.kill();
-        assert!(arrives());
-        site.servers[0].obey(&format!("adapter 1 2 {MAC_1} 1500 eth0 d1\npublish"));
-        let at_once = arrives();
-        eventually("the former epoch ends", || !arrives());
-        assert!(site.servers[0].counter("1:stale_epoch") > 0);
-        at_once
-    });
+    let server = ["--carrier", "kernel", "--patient", "yes", "--overlap-ms", "3000"];
+    let mut site = Site::with_options(65_535, [&["--carrier", "kernel", "--lease-ms", "60000"], &server]);
+    site.wait_until_tunnelled();
+    site.lab.run("host", &format!("ip neigh replace 10.9.0.11 lladdr {MAC_1} dev eth0"));
+    let [sender, receiver] = ["host", "s1"].map(|it| site.lab.within(it, || UdpSocket::bind("0.0.0.0:9").unwrap()));
+    receiver.set_read_timeout(Some(Duration::from_millis(300))).unwrap();
+    let arrives = || sender.send_to(&[0], "10.9.0.11:9").and_then(|_| receiver.recv(&mut [0])).is_ok();
+    site.director.kill();
+    assert!(arrives());
+    site.servers[0].obey(&format!("adapter 1 2 {MAC_1} 1500 eth0 d1\npublish"));
+    assert!(arrives(), "a frame of the former epoch");
+    eventually("the former epoch ends", || !arrives());
+    assert!(site.servers[0].counter("1:stale_epoch") > 0);
 }
 
 #[test]

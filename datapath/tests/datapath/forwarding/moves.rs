@@ -24,7 +24,16 @@ struct Move {
 
 impl Move {
     fn new() -> Self {
-        let mut site = Site::with_options(65_535, [LONG_LEASE, PATIENT]);
+        Self::with_server_options(PATIENT)
+    }
+
+    /// The server accepts frames from the former home until the test ends, instead of for 100 ms.
+    fn with_long_overlap() -> Self {
+        Self::with_server_options(&[PATIENT, &["--overlap-ms", "60000"]].concat())
+    }
+
+    fn with_server_options(options: &[&str]) -> Self {
+        let mut site = Site::with_options(65_535, [LONG_LEASE, options]);
         let mut next = site.add_successor();
         let server = &mut site.servers[0];
         eventually("the server and its successor hear each other", || {
@@ -38,7 +47,7 @@ impl Move {
         }
         let [receiver, neighbour, host] =
             ["s1", "s2", "host"].map(|it| site.lab.within(it, || UdpSocket::bind("0.0.0.0:9").unwrap()));
-        receiver.set_read_timeout(Some(Duration::from_millis(300))).unwrap();
+        receiver.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
         Self { next, site, receiver, neighbour, host }
     }
 
@@ -59,34 +68,28 @@ impl Move {
     }
 }
 
-/// A busy machine may spoil a try: the former home is taken for 100 ms.
-fn in_one_of_five_tries(attempt: impl Fn(Move) -> bool) {
-    assert!((0..5).any(|_| attempt(Move::new())));
-}
-
 #[test]
 fn the_old_home_serves_a_neighbour_until_the_lan_knows_the_new_one() {
-    in_one_of_five_tries(|mut it| {
-        it.site.lab.run("fabric", "ip link set d2-lan nomaster");
-        it.tell_old_home();
-        it.tell_new_home();
-        it.tell_server("d2+d1");
-        std::thread::sleep(Duration::from_millis(20));
-        it.arrives(&it.neighbour)
-    });
+    let mut it = Move::with_long_overlap();
+    it.site.lab.run("fabric", "ip link set d2-lan nomaster");
+    it.tell_old_home();
+    it.tell_new_home();
+    it.tell_server("d2+d1");
+    std::thread::sleep(Duration::from_millis(20));
+    assert!(it.arrives(&it.neighbour));
 }
 
 #[test]
 fn the_old_home_has_the_new_epoch_before_its_process_has_run() {
-    in_one_of_five_tries(|mut it| {
-        it.site.servers[0].obey(&format!("adapter 1 1 {MAC_1} 1500 eth0 d1\npublish"));
-        it.site.director.kill();
-        it.tell_new_home();
-        it.tell_server("d2");
-        std::thread::sleep(Duration::from_millis(20));
-        // The first one ends the former epoch at the server.
-        it.arrives(&it.host) && it.arrives(&it.neighbour)
-    });
+    let mut it = Move::with_long_overlap();
+    it.site.servers[0].obey(&format!("adapter 1 1 {MAC_1} 1500 eth0 d1\npublish"));
+    it.site.director.kill();
+    it.tell_new_home();
+    it.tell_server("d2");
+    eventually("the new home announces the vNIC", || it.site.port_of_the_mac().contains("d2-lan"));
+    // The first datagram ends the former epoch at the server.
+    assert!(it.arrives(&it.host), "from the LAN");
+    assert!(it.arrives(&it.neighbour), "from a neighbour at the old home");
 }
 
 #[test]
@@ -98,7 +101,6 @@ fn a_server_without_its_agent_is_reached_by_the_old_home_after_a_move() {
     it.tell_new_home();
     // Longer than a home waits for a server's word.
     std::thread::sleep(Duration::from_millis(300));
-    it.receiver.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
     assert!(it.arrives(&it.host), "from the LAN");
     assert!(it.arrives(&it.neighbour), "from a neighbour at the old home");
     it.site.director.obey(&format!("adapter 2 2 {MAC_2} prod native s2 standby\npublish"));
