@@ -49,7 +49,11 @@ fn an_open_cluster_warns_and_becomes_secure_without_an_outage() -> Result<()> {
         flowed_on("from open to secure", &scenario.windows(at)?)?;
         first
             .wait_until("cluster show", RETURNS_WITHIN, |it| it.to_string().matches("SECURITY_SECURE").count() == 3)?;
-        scenario.lab.cli("d1")?.with_endpoint("http://127.0.0.1:7400").must_fail("lan list", "authentication required")?;
+        scenario
+            .lab
+            .cli("d1")?
+            .with_endpoint("http://127.0.0.1:7400")
+            .must_fail("lan list", "authentication required")?;
         scenario.finish_unbroken().map(drop)
     })
 }
