@@ -8,26 +8,25 @@ export CARGO_INCREMENTAL = 0
 endif
 
 help:
-	@echo 'make demo            three directors, real servers, real traffic, power cuts: the story, in under 90 s after the build'
-	@echo 'make demo STAY=1     the same, and the lab stays up until Ctrl-C'
-	@echo 'make test            formatting, clippy, docs, all tests but the long ones; TEST="lab power_cuts::": those alone'
-	@echo 'make test-long       what takes longer: more faults of each kind, and all that runs on RDMA rails'
-	@echo 'make release         the optimised programs, in target/release'
-	@echo 'make test-guest      the lab on RDMA rails (Soft-RoCE), in a Debian kernel under QEMU; TRIAL=rdma_cluster: that one'
-	@echo 'make sim             whole clusters on a virtual clock, faults of every kind: SEEDS=1000 of them; SEED=7: that one'
-	@echo 'make sim-bugs        deliberate bugs, each of which the simulator must find'
-	@echo 'make sim-full        the same with real directors, openraft and gRPC: SEEDS=200 of them; SEED=7: that one'
-	@echo 'make sim-full-bugs   deliberate bugs of that level, each of which must be found'
-	@echo 'make model           models of the failover protocol, every state of them; MODEL=disk,move: those alone'
-	@echo 'make model-rules     each rule of it switched off, and how that goes wrong; RULE=fence: that one'
-	@echo 'make vhba-check      a disk under load through 50 takeovers on each of 4 seeds; SEED=1 TAKEOVERS=50: one seed; ARRAY=istgt or lio'
-	@echo 'make chaos           faults from a seed against real processes, and a report; MINUTES=10 SEED=1 FAULTS=pause,drain ROUNDS=20'
-	@echo 'make scale           SERVERS=100 servers of 16 adapters each, HELLO=100 ms from hello to hello; the director with most of them loses its power'
-	@echo 'make bench           all benchmarks; bench-api, bench-lan, bench-failover, bench-vhba: each alone'
-	@echo 'make deps            installs what the above need (debian-packages.txt); they call it themselves'
+	@echo 'make demo            run three directors and servers with real traffic, and cut their power; under 90 s after the build'
+	@echo 'make demo STAY=1     keep the lab running after the demo, until Ctrl-C'
+	@echo 'make test            run the linters and the regular tests; TEST="lab power_cuts::" selects tests'
+	@echo 'make test-long       run the slow tests: more faults, RDMA rails, the test tools and cargo doc'
+	@echo 'make release         build optimised binaries in target/release'
+	@echo 'make test-guest      run the lab on RDMA rails (Soft-RoCE) under QEMU; TRIAL=rdma_cluster selects tests'
+	@echo 'make sim             simulate clusters with random faults on a virtual clock; SEEDS=1000, or SEED=7 for one run'
+	@echo 'make sim-bugs        check that the simulator finds each deliberate bug'
+	@echo 'make sim-full        simulate with real directors, openraft and gRPC; SEEDS=200, or SEED=7 for one run'
+	@echo 'make sim-full-bugs   check that the full-stack simulator finds each deliberate bug'
+	@echo 'make model           explore every state of the failover models; MODEL=disk,move selects models'
+	@echo 'make model-rules     disable each safety rule and print the counterexample; RULE=fence selects a rule'
+	@echo 'make vhba-check      verify a disk under load during takeovers; SEED=1 TAKEOVERS=50 ARRAY=tgt, istgt or lio'
+	@echo 'make chaos           inject faults into real processes and write a report; MINUTES=10 SEED=1 FAULTS=pause,drain ROUNDS=20'
+	@echo 'make scale           measure a failover with SERVERS=100 servers and a hello interval of HELLO=100 ms'
+	@echo 'make bench           run all benchmarks: bench-api, bench-lan, bench-failover and bench-vhba'
+	@echo 'make deps            install the packages in debian-packages.txt; the other targets do this when needed'
 
-# Builds only the programs that it needs; the first time takes minutes, and cargo says how far it is. With a test among them, cargo builds all
-# as `make test` needs it.
+# Naming a test makes cargo select the same features as `make test`, so both targets share one build.
 demo: | packages $(if $(STAY),grpcurl)
 	@cargo build --locked --workspace --bin twinrail --bin lab --bin demo --test workspace_rules
 	@sync  # else the directors' disks still wait for what the build wrote

@@ -66,6 +66,7 @@ fn no_world_violates_an_invariant() -> Result<()> {
 }
 
 #[test]
+#[ignore = "tests a test tool: `make test-long` runs it"]
 fn a_seed_is_the_same_world_every_time_and_with_a_trace() -> Result<()> {
     let one = run(Options::seed(7), SHORT)?;
     assert_eq!(one, run(Options { lines: true, ..Options::seed(7) }, SHORT)?);
@@ -83,6 +84,7 @@ fn a_candidate_that_cannot_win_delays_no_election() -> Result<()> {
 }
 
 #[test]
+#[ignore = "tests a test tool: `make test-long` runs it"]
 fn deliberate_bugs_are_found() -> Result<()> {
     in_parallel(BUGS.into_iter(), AT_A_TIME, |(bug, seed, faults, invariant)| {
         let finding = run(Options::with_bug(seed, bug), faults)?.finding;

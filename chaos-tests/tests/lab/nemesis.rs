@@ -53,6 +53,7 @@ fn the_invariants_hold_through_a_short_schedule_and_the_report_says_so() -> Resu
 }
 
 #[test]
+#[ignore = "tests a test tool: `make test-long` runs it"]
 fn an_interrupted_run_writes_its_report() -> Result<()> {
     let folder = tempfile::tempdir()?;
     let report = folder.path().join("report.html");

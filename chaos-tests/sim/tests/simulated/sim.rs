@@ -48,6 +48,7 @@ fn a_seed_is_the_same_world_every_time() -> Result<()> {
 }
 
 #[test]
+#[ignore = "tests a test tool: `make test-long` runs it"]
 fn every_deliberate_bug_is_found() -> Result<()> {
     in_parallel(Bug::ALL.iter(), 2, |&bug| {
         let first = LATE.iter().find(|it| it.0 == bug).map_or(1, |it| it.1);
