@@ -17,6 +17,9 @@ pub struct Epoll {
 /// A reusable buffer for the results of [`Epoll::wait`].
 pub struct Events(Vec<Event>);
 
+// SAFETY: an `Event` is not `Send` only because its data may be a pointer. Here it is always an integer token.
+unsafe impl Send for Events {}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Readiness {
     /// The token passed to [`Epoll::add`].
