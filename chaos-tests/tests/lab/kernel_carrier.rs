@@ -52,7 +52,7 @@ fn a_server_switches_ahead_of_the_commit() -> Result<()> {
         let second = scenario.lab.layout.another_director(&home)?;
         scenario.lab.power_cut(&second)?;
         let windows = scenario.lose_director(&home)?;
-        ensure!(scenario.lab.log("s1")?.contains("switched ahead of a commit"), "the agent does not log the switch");
+        ensure!(scenario.lab.log("s1")?.contains("switched ahead of the commit"), "the agent does not log the switch");
         flowed_on(&format!("{home} and {second} lost"), &windows)?;
         scenario.lab.check_flights().map(drop)
     })

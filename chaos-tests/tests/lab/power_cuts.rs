@@ -54,7 +54,7 @@ fn replaced_after(end: impl FnOnce(&mut Lab, &str) -> Result<()>) -> Result<()> 
         let others = lab.layout.other_directors(&leader);
         wait_until(ELECTS_WITHIN, "another director stands for election", || {
             let logs = others.iter().map(|name| lab.log(name)).collect::<Result<Vec<_>>>()?;
-            Ok(logs.iter().any(|log| log.contains("leader lost; starting an election")))
+            Ok(logs.iter().any(|log| log.contains("leader lost; standing for election")))
         })?;
         lab.cli(&others[0])?
             .wait_for_cluster(ELECTS_WITHIN, |cluster| others.iter().any(|it| *it == cluster.leader()))

@@ -19,7 +19,7 @@ impl Carriers {
             if let Some(successor) = now.successor.as_ref().filter(|_| before.successor != now.successor) {
                 tracing::info!(
                     adapter = id.0, %successor,
-                    "adapter switched to its successor before the failover was committed"
+                    "adapter switched ahead of the commit to its successor"
                 );
             }
             if before.carrier != now.carrier {

@@ -196,7 +196,7 @@ fn log_verdict(verdict: &detector::Event) {
     match verdict {
         detector::Event::Lost { director, last_seen } => {
             let silent_ms = clock::now().since(*last_seen).as_millis();
-            tracing::warn!(%director, silent_ms, "director lost");
+            tracing::warn!(%director, silent_ms, "a director is lost");
         }
         detector::Event::Returned { director } => tracing::info!(%director, "director reachable again"),
         detector::Event::PathsLost { server, director, .. } => {

@@ -75,7 +75,7 @@ async fn stand(core: &Core, lost: Option<DirectorId>, courtesy: &mut Courtesy) {
         );
         return;
     }
-    tracing::info!(term = vote.leader_id.term, "leader lost; starting an election");
+    tracing::info!(term = vote.leader_id.term, "leader lost; standing for election");
     let request = TransferLeaderRequest::new(vote, core.own_id, None);
     match core.raft.handle_transfer_leader(request).await {
         Ok(Ok(())) => {}
