@@ -35,9 +35,9 @@ pub enum Benchmark {
 
 #[derive(Debug, Args)]
 pub struct BenchOptions {
-    /// Which; all when none is named.
+    /// The benchmarks to run; all by default.
     which: Vec<Benchmark>,
-    /// Measure only one side: there are no ratios then.
+    /// Measure only one side, without ratios.
     #[arg(long)]
     only: Option<Side>,
 }

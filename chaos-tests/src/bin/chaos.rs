@@ -11,12 +11,12 @@ use twinrail_chaos_tests::nemesis::run::{self, Outcome};
 /// As shells tell the end by SIGINT.
 const INTERRUPTED: u8 = 130;
 
-/// Real directors, servers and clients in the lab, faults drawn from a seed, and an HTML report; fails when an invariant is broken.
+/// Inject random faults into a real cluster in the lab and write an HTML report. Fails if an invariant is violated.
 #[derive(Parser)]
 struct Arguments {
     #[command(flatten)]
     options: Options,
-    /// Other labs may stand on this machine meanwhile: the cluster forgives more, and times say less.
+    /// Share the machine with other labs. This lengthens the cluster's timeouts and makes timings unreliable.
     #[arg(long)]
     beside_others: bool,
 }

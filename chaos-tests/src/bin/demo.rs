@@ -4,11 +4,9 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-/// Twinrail's story, on this machine: a data centre of network namespaces, real traffic, power cuts; needs root rights.
+/// Demonstrate failover with real traffic and power cuts, in network namespaces on this machine. Requires root.
 #[derive(Parser)]
-#[command(
-    after_help = "It ends with status 0 if every promise held. With STAY=1 in the environment the data centre stays up until Ctrl-C."
-)]
+#[command(after_help = "The exit status is 0 if all checks pass. Set STAY=1 to keep the lab running until Ctrl-C.")]
 struct Options {}
 
 fn main() -> ExitCode {

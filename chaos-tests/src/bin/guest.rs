@@ -13,7 +13,7 @@ const PASSED_ON: [&str; 2] = ["TWINRAIL_", "RUST_"];
 const TOOK_TOO_LONG: u8 = 124;
 
 #[derive(Parser)]
-#[command(about = "Runs programs of this machine on a Debian kernel with RDMA, under QEMU")]
+#[command(about = "Run local programs under QEMU, on a Debian kernel with RDMA")]
 struct Options {
     #[command(subcommand)]
     command: Command,
@@ -21,15 +21,15 @@ struct Options {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Boot, run one command with this folder as its working folder, print its output, and end with its exit status.
+    /// Boot, run a command in the current directory, and return its output and exit status.
     Run {
-        /// Seconds for the command.
+        /// Timeout for the command, in seconds.
         #[arg(long, default_value_t = 120)]
         timeout: u64,
         #[arg(trailing_var_arg = true, required = true)]
         command: Vec<String>,
     },
-    /// Boot, and run the lab's tests on rails that are RDMA.
+    /// Boot, and run the lab tests on RDMA rails.
     Test(trials::TrialOptions),
 }
 

@@ -9,7 +9,7 @@ use twinrail_chaos_tests::lab::{janitor, up};
 use twinrail_chaos_tests::measure::{frames, prober, raw_responder, responder, round_trip, tcp_stream};
 
 #[derive(Parser)]
-#[command(about = "Twinrail's lab: network namespaces on one machine, and what measures in them")]
+#[command(about = "Build test networks from network namespaces, and measure traffic in them")]
 struct Options {
     #[command(subcommand)]
     command: Command,
@@ -21,7 +21,7 @@ enum Command {
     Up(up::UpOptions),
     /// Measure Twinrail beside etcd, kernel VXLAN and keepalived.
     Bench(bench::BenchOptions),
-    /// Probe a responder every millisecond; tell every gap and every lost probe.
+    /// Probe a responder every millisecond, and report gaps and lost probes.
     Prober(prober::ProberOptions),
     /// Answer probes and echo verified TCP streams.
     Responder(responder::ResponderOptions),

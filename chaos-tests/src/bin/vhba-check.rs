@@ -9,21 +9,21 @@ use twinrail_chaos_tests::lab::array::{Make, Slowness};
 use twinrail_chaos_tests::lab::remnants;
 
 #[derive(Parser)]
-#[command(about = "Load and takeovers on a vHBA's disk in the lab; fails when a read gives what it must not")]
+#[command(about = "Verify a vHBA's disk under load during takeovers. Fails if a read returns wrong data")]
 struct Options {
-    /// What load and faults are drawn from; several, separated by commas, are run one after the other.
+    /// Comma-separated seeds for the load and the faults, one run each.
     #[arg(long, value_delimiter = ',', default_value = "1")]
     seed: Vec<u64>,
     /// Takeovers for each seed.
     #[arg(long, default_value_t = 50)]
     takeovers: usize,
-    /// Which iSCSI target the array is.
+    /// The iSCSI target to use as the array.
     #[arg(long, value_enum, default_value_t = Make::Tgt)]
     array: Make,
-    /// Directors do not fence: the check must then find stale reads, or it proves nothing.
+    /// Disable fencing, to confirm that the check detects stale reads.
     #[arg(long)]
     skip_fence: bool,
-    /// More of the array's writes are slow, and slower: for builds and machines that do few writes a second.
+    /// Delay more writes at the array, and for longer. Use this on slow machines and with debug builds.
     #[arg(long)]
     harsh: bool,
 }

@@ -43,23 +43,23 @@ pub fn has_device_nodes() -> bool {
 pub fn tell(scenario: &mut Scenario, narrator: &mut Narrator) -> Result<Array> {
     let array = narrator.step(
         "A disk array on a SAN, and a profile with a vHBA",
-        "The array (tgtd, which knows nothing of Twinrail) shows its disk to that vHBA's world-wide name alone.",
+        "The array is an unmodified tgtd. It exports its disk only to the vHBA's WWN.",
         |step| add_disk(scenario, step),
     )?;
     let mut writer = narrator.step(
-        "The disk is written to, all the time",
-        "An ordinary program on an ordinary file system; each file's checksum is kept elsewhere.",
+        "A program writes to the disk continuously",
+        "It writes files to an ordinary file system and keeps their checksums elsewhere.",
         |step| start_writer(&scenario.lab, step),
     )?;
     let home = scenario.cli()?.vhba(VHBA)?.home().to_owned();
     narrator.step(
-        &format!("Director {home} loses its power: the home of the disk"),
-        "The next home first makes sure that nothing of the old one is on its way in the array, then sends again what waits.",
+        &format!("Director {home}, the disk's home, loses power"),
+        "The new home aborts the old home's commands at the array, then the pending commands are resent.",
         |step| lose_home(scenario, step, &mut writer, &home),
     )?;
     narrator.step(
-        "The writer ends, and what it wrote is read back",
-        "Unmounted, checked, mounted again: each file against its checksum.",
+        "The writer stops, and its data is verified",
+        "The file system is unmounted, checked and mounted again, and each file is compared with its checksum.",
         |step| finish(scenario, step, writer, &home),
     )?;
     Ok(array)
@@ -85,7 +85,9 @@ fn start_writer(lab: &Lab, step: &Step) -> Result<Writer> {
         Writer::Files(FileWriter::start(lab, SERVER, &device)?)
     } else {
         let missing = FOR_DEVICE_NODES.join(" and ");
-        step.note(&format!("this machine lacks {missing}: blocks through the NBD export instead of files"));
+        step.note(&format!(
+            "this machine lacks {missing}, so the demo writes blocks through the NBD export instead of files"
+        ));
         Writer::Blocks(RunningLoad::start(&lab.export(&cli, LUN)?, SEED)?)
     };
     wait_for(&mut writer, WARM)?;
@@ -98,8 +100,8 @@ fn lose_home(scenario: &mut Scenario, step: &mut Step, writer: &mut Writer, home
     let after = cli.wait_for_vhba(VHBA, GOES_ON_WITHIN, |it| it.home() != home && it.is_admitted())?;
     wait_for(writer, 1)?;
     let waited = clock::now() - at;
-    step.note(&format!("{} carries it now; the writer went on after {} ms", after.home(), milliseconds(waited)));
-    step.promise(waited <= WAIT * clock::MILLISECOND, &format!("the writer waited, and went on within {WAIT} ms"));
+    step.note(&format!("{} now serves the disk; writes resumed after {} ms", after.home(), milliseconds(waited)));
+    step.promise(waited <= WAIT * clock::MILLISECOND, &format!("writes resumed within {WAIT} ms"));
     wait_for(writer, WARM)
 }
 

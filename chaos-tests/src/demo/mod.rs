@@ -27,7 +27,7 @@ pub fn run(stay: bool) -> ExitCode {
     let outcome = tell(&mut narrator, stay);
     match outcome {
         Ok(()) if narrator.all_held() => {
-            println!("\nEvery promise held. {:.0} s in all.", narrator.elapsed().as_secs_f64());
+            println!("\nAll checks passed in {:.0} s.", narrator.elapsed().as_secs_f64());
             ExitCode::SUCCESS
         }
         Ok(()) => {
@@ -35,7 +35,7 @@ pub fn run(stay: bool) -> ExitCode {
             ExitCode::FAILURE
         }
         Err(error) => {
-            println!("\nThe demo could not go on: {error:#}");
+            println!("\nThe demo failed: {error:#}");
             narrator.print_broken();
             ExitCode::FAILURE
         }
@@ -44,14 +44,14 @@ pub fn run(stay: bool) -> ExitCode {
 
 fn layout() -> Result<Layout> {
     let nodes = format!("[vhba]\ndevice_nodes = {}", disk::has_device_nodes());
-    let server_extra = nodes.parse().context("what the demo adds to servers is not TOML")?;
+    let server_extra = nodes.parse().context("the demo's server settings are not valid TOML")?;
     Ok(Layout { san: true, secure: true, server_extra, ..Layout::default() })
 }
 
 fn tell(narrator: &mut Narrator, stay: bool) -> Result<()> {
     let lab = narrator.step(
         "A data centre of network namespaces",
-        "A LAN, a SAN, two rails, three directors, three servers and a spare, and on the LAN a host with DHCP, iperf3, an echo.",
+        "A LAN, a SAN, two rails, three directors, three servers, a spare, and a LAN host with DHCP, iperf3 and echo servers.",
         |_| Lab::build(layout()?),
     )?;
     let mut story = Story::new(lab);

@@ -17,7 +17,7 @@ pub struct Step<'a> {
 
 impl Narrator {
     pub fn start() -> Self {
-        println!("Twinrail: network cards and disks that survive the loss of any director\n");
+        println!("Twinrail: NICs and disks that survive the loss of any director\n");
         Self { start: Instant::now(), steps: 0, broken: Vec::new() }
     }
 
@@ -47,7 +47,7 @@ impl Narrator {
         if self.broken.is_empty() {
             return;
         }
-        println!("\nPromises that did not hold:");
+        println!("\nFailed checks:");
         self.broken.iter().for_each(|promise| println!("  ✗ {promise}"));
     }
 }

@@ -55,17 +55,17 @@ impl Story {
     fn begin(&mut self, narrator: &mut Narrator) -> Result<()> {
         narrator.step(
             "Three directors and four servers start",
-            "The directors agree on a leader (Raft); every server's agent finds all of them over both rails.",
+            "The directors elect a Raft leader. Each server's agent connects to all of them over both rails.",
             |_| self.scenario.lab.start_cluster().map(drop),
         )?;
         narrator.step(
-            "One LAN, one pool of MACs, one template with two network cards",
-            "A profile made from the template owns its two cards and their MACs, whichever server it runs on.",
+            "A LAN, a MAC pool and a template with two vNICs",
+            "A profile created from the template keeps its vNICs and their MACs on any server.",
             |step| self.create_template(step),
         )?;
         narrator.step(
             "A profile for each of three servers",
-            "Two commands give a server two real network cards.",
+            "Two commands give a server two network interfaces.",
             |step| self.deploy(step),
         )
     }
@@ -88,8 +88,8 @@ impl Story {
 
     fn use_cards(&mut self, narrator: &mut Narrator) -> Result<()> {
         narrator.step(
-            "The cards get addresses by DHCP",
-            "From the DHCP server on the LAN: broadcasts and answers pass through the directors.",
+            "The vNICs get addresses by DHCP",
+            "The directors forward the requests to the DHCP server on the LAN.",
             |step| {
                 for (profile, server) in DEPLOYED {
                     let cards = self.scenario.lab.address_cards(profile, server)?;
@@ -97,13 +97,13 @@ impl Story {
                     self.cards.extend(cards);
                 }
                 let macs: BTreeSet<_> = self.cards.iter().map(|card| &card.vnic.mac).collect();
-                step.promise(macs.len() == self.cards.len(), "no two cards have the same MAC");
+                step.promise(macs.len() == self.cards.len(), "no two vNICs have the same MAC");
                 Ok(())
             },
         )?;
         narrator.step(
-            "ping and iperf3 through them",
-            "Ordinary programs, unchanged: the cards are devices of the kernel.",
+            "ping and iperf3 over the vNICs",
+            "Programs run unchanged, because vNICs are ordinary network devices.",
             |step| self.cards.iter().take(1).try_for_each(|card| self.ping_and_iperf(step, card)),
         )
     }
@@ -116,19 +116,18 @@ impl Story {
             namespace.output(program, arguments)
         };
         let ping = run("ping", &["-c", "5", "-i", "0.2", "-q", "-I", &source, &host])?;
-        step.note(ping.lines().rfind(|line| line.contains("rtt")).unwrap_or("no round trip was told"));
+        step.note(ping.lines().rfind(|line| line.contains("rtt")).unwrap_or("ping reported no round-trip time"));
         let iperf = run("iperf3", &["-c", &host, "-B", &source, "-t", "2", "-J"])?;
-        let iperf: serde_json::Value =
-            serde_json::from_str(&iperf).context("iperf3 printed something else than JSON")?;
+        let iperf: serde_json::Value = serde_json::from_str(&iperf).context("the output of iperf3 is not JSON")?;
         let bits = iperf["end"]["sum_received"]["bits_per_second"].as_f64().context("iperf3 gave no result")?;
-        step.note(&format!("{:.1} Gbit/s by one TCP stream", bits / 1e9));
+        step.note(&format!("{:.1} Gbit/s with one TCP stream", bits / 1e9));
         Ok(())
     }
 
     fn move_to_spare(&mut self, narrator: &mut Narrator) -> Result<()> {
         narrator.step(
             "Profile web-3 moves to the spare server s4",
-            "Planned: s3 lets go, then s4 gets the same cards. The DHCP server on the LAN cannot tell the difference.",
+            "s3 releases the vNICs, then s4 creates them. The DHCP server sees the same clients.",
             |step| {
                 let before: Vec<Card> =
                     self.cards.iter().filter(|card| card.vnic.profile() == "web-3").cloned().collect();
@@ -149,8 +148,8 @@ impl Story {
 
     fn start_traffic(&mut self, narrator: &mut Narrator) -> Result<()> {
         narrator.step(
-            "A probe every millisecond and a long TCP transfer on every card",
-            "From now on all six cards are watched: every gap, every lost probe, every byte.",
+            "A probe every millisecond and a long TCP transfer on every vNIC",
+            "From now on, gaps and lost probes are recorded and every byte is verified on all six vNICs.",
             |step| {
                 self.scenario.watch(std::mem::take(&mut self.cards))?;
                 let quiet = clock::now();
@@ -164,8 +163,9 @@ impl Story {
 
     fn lose_leader(&mut self, narrator: &mut Narrator) -> Result<String> {
         let leader = self.scenario.cli()?.leader()?;
-        let title = format!("Director {leader} loses its power: the leader, and home of cards");
-        let meaning = "Links cut, then SIGKILL. The others elect a leader, which gives the lost one's cards new homes.";
+        let title = format!("Director {leader}, the leader, loses power while it serves vNICs");
+        let meaning =
+            "Its links are cut and its process is killed. A new leader moves its vNICs to the other directors.";
         narrator.step(&title, meaning, |step| self.lose_director(step, &leader))?;
         Ok(leader)
     }
@@ -176,33 +176,33 @@ impl Story {
         let vnics = cli.vnics()?;
         let follower = vnics.iter().map(Vnic::home).find(|home| *home != cluster.leader());
         let follower = follower.context("no follower is a home")?.to_owned();
-        let title = format!("Director {follower} loses its power: a follower, and home of cards");
-        let meaning = "The leader notices that both its rails are silent, and gives its cards new homes.";
+        let title = format!("Director {follower}, a follower, loses power while it serves vNICs");
+        let meaning = "The leader detects the failure on both rails and moves the vNICs.";
         narrator.step(&title, meaning, |step| self.lose_director(step, &follower))?;
         Ok(follower)
     }
 
     fn lose_director(&mut self, step: &mut Step, director: &str) -> Result<()> {
         let homes = self.scenario.homes()?;
-        ensure!(homes.iter().any(|home| home == director), "{director} is nobody's home");
+        ensure!(homes.iter().any(|home| home == director), "{director} serves no vNIC");
         let windows = self.scenario.lose_director(director)?;
         let of =
             |lost: bool| windows.iter().zip(&homes).filter(move |(_, home)| (*home == director) == lost).map(|it| it.0);
-        step.note(&format!("its cards:  {}", summary(of(true))));
+        step.note(&format!("its vNICs:  {}", summary(of(true))));
         step.note(&format!("the others: {}", summary(of(false))));
         step.promise(
             longest_gap_ms(of(true)) <= POWER_CUT_GAP,
-            &format!("its cards were back within {POWER_CUT_GAP} ms"),
+            &format!("its vNICs recovered within {POWER_CUT_GAP} ms"),
         );
         let vnics = self.scenario.cli()?.wait_for_homes(APPEARS_WITHIN)?;
-        step.promise(vnics.iter().all(|vnic| vnic.home() != director), "every card has one living home");
+        step.promise(vnics.iter().all(|vnic| vnic.home() != director), "every vNIC has one running home director");
         Ok(())
     }
 
     fn cut_rails(&mut self, narrator: &mut Narrator) -> Result<()> {
         for rail in Rail::ALL {
             let title = format!("Rail {rail} is cut, and restored a second later");
-            let meaning = "Everything goes by the other rail at once; no card changes its home.";
+            let meaning = "Traffic switches to the other rail, and no vNIC changes its home.";
             narrator.step(&title, meaning, |step| self.cut_rail(step, rail))?;
         }
         Ok(())
@@ -220,14 +220,14 @@ impl Story {
             longest_gap_ms(windows.iter()) <= RAIL_CUT_GAP,
             &format!("no gap was longer than {RAIL_CUT_GAP} ms"),
         );
-        step.promise(self.scenario.homes()? == before, "no card changed its home");
+        step.promise(self.scenario.homes()? == before, "no vNIC changed its home");
         Ok(())
     }
 
     fn return_director(&mut self, narrator: &mut Narrator, director: &str) -> Result<()> {
-        let title = format!("Director {director} comes back");
+        let title = format!("Director {director} restarts");
         let meaning =
-            "It catches up from the others and stands by: cards stay where they are until somebody asks to rebalance.";
+            "It catches up with the cluster. The vNICs stay where they are until an operator rebalances them.";
         narrator.step(&title, meaning, |step| {
             let before = self.scenario.homes()?;
             let at = clock::now();
@@ -235,24 +235,28 @@ impl Story {
             std::thread::sleep(AFTERMATH);
             let windows = self.scenario.windows(at)?;
             step.note(&summary(windows.iter()));
-            step.promise(self.scenario.homes()? == before, "no card changed its home");
+            step.promise(self.scenario.homes()? == before, "no vNIC changed its home");
             Ok(())
         })
     }
 
     fn end(&mut self, narrator: &mut Narrator) -> Result<()> {
-        let meaning = "As it was before the faults, and what became of it.";
-        let rows = narrator.step("What every card saw", meaning, |step| {
+        let meaning = "Each vNIC before and after the faults.";
+        let rows = narrator.step("Results", meaning, |step| {
             let after = self.scenario.cli()?.vnics()?;
             let mut rows = Vec::new();
             for seen in self.scenario.finish()? {
-                let vnic = after.iter().find(|vnic| vnic.name == seen.card.vnic.name).context("a card has gone")?;
+                let vnic =
+                    after.iter().find(|vnic| vnic.name == seen.card.vnic.name).context("a vNIC has disappeared")?;
                 let name = seen.card.short_name();
                 let device = self.scenario.lab.mac_of(&seen.card.server, seen.card.vnic.device())?;
                 let same = device == seen.card.vnic.mac && vnic.mac == seen.card.vnic.mac;
-                step.promise(same, &format!("{name} has the MAC that it had"));
+                step.promise(same, &format!("{name} kept its MAC"));
                 let why = seen.transfer.error.as_ref().map_or(String::new(), |error| format!(" ({error})"));
-                step.promise(seen.transfer.lived, &format!("{name}'s TCP connection lived, every byte right{why}"));
+                step.promise(
+                    seen.transfer.lived,
+                    &format!("{name}'s TCP connection survived with all data intact{why}"),
+                );
                 rows.push((seen, vnic.clone()));
             }
             let late = self.scenario.lab.check_flights();
@@ -287,7 +291,10 @@ fn summary<'a>(windows: impl Iterator<Item = &'a Window>) -> String {
         0 => "no gap of 3 ms or more".to_owned(),
         gap => format!("longest gap {gap} ms"),
     };
-    let stalled =
-        if stall > 0 { format!(" (a prober itself slept {} ms)", milliseconds(stall)) } else { String::new() };
-    format!("{gap}, {lost} probes lost on {} cards{stalled}", windows.len())
+    let stalled = if stall > 0 {
+        format!(" (a prober was itself stalled for {} ms)", milliseconds(stall))
+    } else {
+        String::new()
+    };
+    format!("{gap}, {lost} probes lost on {} vNICs{stalled}", windows.len())
 }

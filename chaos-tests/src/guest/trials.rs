@@ -53,7 +53,7 @@ const ON_REQUEST: [Trial; 1] = [trial("lab", "iscsi_test_cu::the_whole_suite_at_
 /// What is run.
 #[derive(Args)]
 pub struct TrialOptions {
-    /// The rails that are RDMA in place of what each test says: A, B, AB; empty: none.
+    /// Override which rails use RDMA: A, B, AB, or empty for none.
     #[arg(long)]
     rails: Option<String>,
     /// Only these: forwarding, esp, verbs, rdma, rdma_cluster, vhba_check, lio; or a part of one, as in verbs::delivery. iscsi_test_cu runs only when it is named.

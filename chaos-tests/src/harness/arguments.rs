@@ -17,41 +17,41 @@ type Kind<S> = <<S as Simulator>::Bug as Bug>::Kind;
 
 #[derive(clap::Args)]
 pub struct Arguments<S: Simulator> {
-    /// How many seeds, from --from on.
+    /// Number of seeds to run, starting at --from.
     #[arg(long, default_value_t = S::SEEDS)]
     seeds: u64,
-    /// The first of them.
+    /// The first seed.
     #[arg(long, default_value_t = 1)]
     from: u64,
-    /// This seed alone.
+    /// Run only this seed.
     #[arg(long)]
     seed: Option<u64>,
-    /// Faults instead of those that the seed draws: '3000 kill d1 for 500; 9000 isolate d2 for 700'.
+    /// Use these faults instead of random ones: '3000 kill d1 for 500; 9000 isolate d2 for 700'.
     #[arg(long, conflicts_with = "schedule")]
     faults: Option<String>,
-    /// A file with such faults, one a line.
+    /// Read the faults from a file, one per line.
     #[arg(long)]
     schedule: Option<PathBuf>,
-    /// Draw faults of these kinds alone.
+    /// Use only these kinds of fault.
     #[arg(long, value_delimiter = ',', value_parser = Kind::<S>::from_str)]
     only: Vec<Kind<S>>,
-    /// With this deliberate bug, which must then be found.
+    /// Enable this deliberate bug, and fail unless it is detected.
     #[arg(long, value_parser = S::Bug::from_str)]
     bug: Option<S::Bug>,
-    /// Looks for every deliberate bug, in at most --seeds seeds each.
+    /// Check that each deliberate bug is detected within --seeds seeds.
     #[arg(long)]
     bugs: bool,
-    /// Says what happened. With --seed.
+    /// Print every event. Requires --seed.
     #[arg(long, requires = "seed")]
     trace: bool,
-    /// Runs every so many-th seed twice, and compares. With 0 no seed runs twice.
+    /// Run every Nth seed twice to check determinism; 0 disables the check.
     #[arg(long, default_value_t = 20)]
     twice: u64,
-    /// Worlds at a time.
+    /// Number of simulations to run in parallel.
     #[arg(long, visible_alias = "threads")]
     #[arg(default_value_t = std::thread::available_parallelism().map_or(1, |it| it.get() as u64))]
     at_a_time: u64,
-    /// Says which faults and deliberate bugs there are, and does nothing.
+    /// List the faults and deliberate bugs, and exit.
     #[arg(long)]
     list: bool,
 }

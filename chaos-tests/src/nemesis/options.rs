@@ -18,34 +18,34 @@ const FOLDER: &str = "target/nemesis";
 
 #[derive(Args, Clone, Debug, Default)]
 pub struct Options {
-    /// Faults for so long; then everything is judged.
+    /// Inject faults for this number of minutes, then check the invariants.
     #[arg(long, value_parser = minutes, conflicts_with_all = ["rounds", "schedule"])]
     pub minutes: Option<f64>,
-    /// So many faults, however long they take.
+    /// Inject this number of faults, without a time limit.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "schedule")]
     pub rounds: Option<u32>,
-    /// What faults and clients are drawn from; none: a new one, which is printed.
+    /// Seed for the faults and clients. By default a random seed is chosen and printed.
     #[arg(long)]
     pub seed: Option<u64>,
-    /// How many directors there are.
+    /// Number of directors.
     #[arg(long, value_parser = clap::value_parser!(u8).range(3..=7))]
     pub directors: Option<u8>,
-    /// Only these, separated by commas; `all` is all that can be done here.
+    /// Comma-separated faults to inject; `all` selects every available fault.
     #[arg(long, value_delimiter = ',', value_name = "FAULT", conflicts_with = "schedule")]
     pub faults: Vec<String>,
-    /// Judge only by these, separated by commas.
+    /// Comma-separated invariants to check.
     #[arg(long, value_delimiter = ',', value_name = "INVARIANT")]
     pub invariants: Vec<String>,
-    /// The steps of this file, instead of a seed's.
+    /// Read the faults from this file instead of generating them.
     #[arg(long, value_name = "FILE")]
     pub schedule: Option<PathBuf>,
     /// An older build of `twinrail`, for the fault `old-version`.
     #[arg(long, value_name = "PATH")]
     pub old_binary: Option<PathBuf>,
-    /// Where the report goes [default: `target/nemesis/seed-SEED.html`]
+    /// Path of the report [default: `target/nemesis/seed-SEED.html`]
     #[arg(long, value_name = "FILE")]
     pub report: Option<PathBuf>,
-    /// Say which faults and invariants there are, and do nothing.
+    /// List the faults and invariants, and exit.
     #[arg(long)]
     pub list: bool,
 }

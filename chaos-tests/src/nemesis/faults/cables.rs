@@ -30,7 +30,7 @@ pub const CABLE_CUT: Fault = Fault {
 
 pub const RAILS_CUT: Fault = Fault {
     name: "rails-cut",
-    means: "a director loses both rails and still reaches the LAN and the disk array: the worst one to fence",
+    means: "a director loses both rails but still reaches the LAN and the array, the hardest case for fencing",
     inflict: |world, step| {
         let director = world.target(step)?;
         Rail::ALL.iter().try_for_each(|it| world.lab.cut_cable(&director, Segment::Rail(*it)).map(drop))?;
@@ -41,7 +41,7 @@ pub const RAILS_CUT: Fault = Fault {
 
 pub const CUT_OFF: Fault = Fault {
     name: "cut-off",
-    means: "all cables of a director are out: rails, LAN and SAN; it goes on running",
+    means: "a director keeps running with its rail, LAN and SAN cables disconnected",
     inflict: |world, step| {
         let director = world.target(step)?;
         world.lab.cut_off(&director)?;
@@ -52,7 +52,7 @@ pub const CUT_OFF: Fault = Fault {
 
 pub const UPLINK_CUT: Fault = Fault {
     name: "uplink-cut",
-    means: "a director's port on the LAN has no link; its rails are well",
+    means: "a director's LAN port loses its link while its rails stay up",
     inflict: |world, step| {
         let director = world.target(step)?;
         world.lab.cut_cable(&director, Segment::Lan)?;

@@ -26,7 +26,7 @@ const WITHOUT_AGENTS: [&str; 2] = ["s1", DISK_SERVER];
 /// The monotonic clock does not jump, because it cannot be set.
 pub const CLOCK_JUMP: Fault = Fault {
     name: "clock-jump",
-    means: "a director's wall clock jumps by a second to a day, ahead or back, and back again",
+    means: "a director's wall clock jumps forward or back by up to a day, and is then corrected",
     inflict: |world, step| {
         let director = world.target(step)?;
         let jump = *pick(&JUMPS, step.draw)?;
@@ -38,8 +38,7 @@ pub const CLOCK_JUMP: Fault = Fault {
 
 pub const DISK_FULL: Fault = Fault {
     name: "disk-full",
-    means: "a director's disk (a small tmpfs of its own) is full, and is emptied later; it may live on the space that its store has, or stop, and is \
-         started again before there is room",
+    means: "a director's disk fills up; if the director stops, it is restarted before space is freed",
     inflict: |world, _| {
         let (director, _) = SMALL_DISK;
         let path = world.lab.run_dir().join(director).join(FILLER);
@@ -69,7 +68,7 @@ pub const DISK_FULL: Fault = Fault {
 
 pub const FSYNC_ERROR: Fault = Fault {
     name: "fsync-error",
-    means: "fsync gives EIO to a director: it must stop, because nobody knows what its disk holds",
+    means: "fsync fails with EIO on a director, which must stop because the state of its disk is unknown",
     inflict: |world, step| {
         let director = world.target(step)?;
         world.sick(&director)?.break_disk()?;
@@ -83,7 +82,7 @@ pub const FSYNC_ERROR: Fault = Fault {
 
 pub const AGENT_KILL: Fault = Fault {
     name: "agent-kill",
-    means: "SIGKILL to two agents: a kernel goes on carrying frames and a holder the disk, and the next agents take over",
+    means: "two agents are killed and restarted while the kernel and the device daemon keep serving their adapters",
     inflict: |world, _| {
         WITHOUT_AGENTS.iter().try_for_each(|it| world.lab.kill(it))?;
         Ok(Struck::seen(format!("the agents of {}", WITHOUT_AGENTS.join(" and ")), Interruption::Planned))
@@ -93,7 +92,7 @@ pub const AGENT_KILL: Fault = Fault {
 
 pub const COPIED_SERVER: Fault = Fault {
     name: "copied-server",
-    means: "a copy of a server's machine runs on another one, under the same name: it must get nothing of the server",
+    means: "a clone of a server starts under the same name, and must not receive its adapters",
     inflict: |world, step| {
         let servers: Vec<String> = world.lab.layout.servers.iter().filter(|it| *it != SPARE_SERVER).cloned().collect();
         let server = pick(&servers, step.draw)?;

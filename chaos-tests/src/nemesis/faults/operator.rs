@@ -6,7 +6,7 @@ use crate::nemesis::schedule::pick;
 
 pub const DRAIN: Fault = Fault {
     name: "drain",
-    means: "an operator drains a director, resumes it, and has the cluster rebalanced",
+    means: "an operator drains a director, resumes it, and rebalances the cluster",
     inflict: |world, step| {
         let director = world.target(step)?;
         world.obey(&format!("director drain {director}"))?;
@@ -38,7 +38,7 @@ pub const DRAIN_AND_LOSS: Fault = Fault {
 
 pub const MOVE: Fault = Fault {
     name: "move",
-    means: "an operator moves the disk's adapter and every network card to one director, and has them spread again",
+    means: "an operator moves all adapters to one director, then rebalances the cluster",
     inflict: |world, step| {
         let director = world.target(step)?;
         world.obey(&format!("vhba move {VHBA} --to {director}"))?;
@@ -52,7 +52,7 @@ pub const MOVE: Fault = Fault {
 
 pub const TRANSFER_LEADERSHIP: Fault = Fault {
     name: "transfer-leadership",
-    means: "an operator has another director lead, twice in a row",
+    means: "an operator transfers the leadership twice in a row",
     inflict: |world, _| {
         let leader = world.leader()?;
         world.obey("director transfer-leadership")?;

@@ -17,7 +17,7 @@ use crate::nemesis::world::{World, borrowed};
 
 pub const PATH_CUT: Fault = Fault {
     name: "path-cut",
-    means: "one server and one director do not reach each other on either rail; everybody else reaches both",
+    means: "one server and one director cannot reach each other on either rail; all other paths work",
     inflict: |world, step| {
         let director = world.target(step)?;
         let server = pick(&world.lab.layout.servers, step.draw)?;
@@ -29,7 +29,7 @@ pub const PATH_CUT: Fault = Fault {
 
 pub const ONE_WAY_CUT: Fault = Fault {
     name: "one-way-cut",
-    means: "a director hears everybody on the rails and is heard by nobody, or the other way round",
+    means: "a director can only receive, or only send, on the rails",
     inflict: |world, step| {
         let director = world.target(step)?;
         let rest = [world.others(&director), world.lab.layout.servers.clone()].concat();
@@ -57,7 +57,7 @@ pub const MINORITY: Fault = Fault {
 
 pub const RING: Fault = Fault {
     name: "partition-ring",
-    means: "directors hear each other only along a ring; servers reach all",
+    means: "each director reaches only its neighbours in a ring; servers reach all directors",
     inflict: |world, step| {
         let names = partition(world, step, ring)?;
         Ok(Struck { away: names.clone(), ..Struck::seen(names.join(", "), Interruption::Outage) })
@@ -67,7 +67,7 @@ pub const RING: Fault = Fault {
 
 pub const BRIDGE: Fault = Fault {
     name: "partition-bridge",
-    means: "the directors are in two halves, and one that both halves reach is between them",
+    means: "the directors are split into two halves, with one director that reaches both",
     inflict: |world, step| {
         let names = partition(world, step, bridge)?;
         Ok(Struck::seen(format!("{} in the middle", names[0]), Interruption::Outage))

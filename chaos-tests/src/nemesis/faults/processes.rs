@@ -19,7 +19,7 @@ const LEASE_MS: i64 = 60_000;
 /// Its kernel closes the connections.
 pub const KILL: Fault = Fault {
     name: "kill",
-    means: "SIGKILL to a director: its process is gone, its machine is there",
+    means: "a director's process is killed with SIGKILL while its machine stays up",
     inflict: |world, step| {
         let director = world.target(step)?;
         world.lab.kill(&director)?;
@@ -31,7 +31,7 @@ pub const KILL: Fault = Fault {
 /// Nothing closes its connections.
 pub const POWER_CUT: Fault = Fault {
     name: "power-cut",
-    means: "a director loses its power: links down, then SIGKILL; it starts again with what it has on disk",
+    means: "a director loses power (links down, then SIGKILL) and restarts from its disk",
     inflict: |world, step| {
         let director = world.target(step)?;
         world.lab.power_cut(&director)?;
@@ -53,7 +53,7 @@ pub const POWER_CUT_ALL: Fault = Fault {
 
 pub const PAUSE: Fault = Fault {
     name: "pause",
-    means: "SIGSTOP to a director, and SIGCONT much later: it wakes up with all that it was about to do",
+    means: "a director is frozen with SIGSTOP, and resumes much later with outdated state",
     inflict: |world, step| {
         let director = world.target(step)?;
         world.lab.pause(&director)?;
@@ -64,7 +64,7 @@ pub const PAUSE: Fault = Fault {
 
 pub const RESTART: Fault = Fault {
     name: "restart",
-    means: "SIGTERM to a director: it ends in order, and is started again",
+    means: "a director is shut down with SIGTERM and restarted",
     inflict: |world, step| {
         let director = world.target(step)?;
         world.lab.stop(&director)?;
@@ -117,7 +117,7 @@ pub const STOP_ALL: Fault = Fault {
 
 pub const OTHER_TIMING: Fault = Fault {
     name: "other-timing",
-    means: "a director is restarted with a much longer lease in its configuration, which must not count",
+    means: "a director restarts with a much longer lease in its configuration, which must be ignored",
     inflict: |world, step| {
         let director = world.target(step)?;
         world.lab.stop(&director)?;
@@ -137,7 +137,7 @@ pub const OTHER_TIMING: Fault = Fault {
 
 pub const OLD_VERSION: Fault = Fault {
     name: "old-version",
-    means: "a director is restarted with an older build of the program, and later with the present one again",
+    means: "a director restarts with an older binary, and later with the current one",
     inflict: |world, step| {
         let director = world.target(step)?;
         world.lab.launch(&director)?.program = world.old_program.clone();

@@ -19,7 +19,7 @@ const FORGETS: Duration = Duration::from_secs(1);
 
 pub const MEMBERSHIP: Fault = Fault {
     name: "membership",
-    means: "a director is drained and removed from the cluster, loses its disk, and joins anew under another id",
+    means: "a director is drained, removed and wiped, then rejoins with a new ID",
     inflict: |world, step| {
         let director = world.target(step)?;
         world.obey(&format!("director drain {director}"))?;
@@ -35,7 +35,7 @@ pub const MEMBERSHIP: Fault = Fault {
 
 pub const REINSTALL: Fault = Fault {
     name: "reinstall",
-    means: "a director starts with an empty disk under its old id, is refused, and joins anew under another one",
+    means: "a director starts with an empty disk and its old ID, is refused, and rejoins with a new ID",
     inflict: |world, step| {
         let director = world.target(step)?;
         world.set_away(std::slice::from_ref(&director));
@@ -58,7 +58,7 @@ pub const REINSTALL: Fault = Fault {
 /// As when a virtual machine is reverted to a snapshot.
 pub const SET_BACK: Fault = Fault {
     name: "set-back",
-    means: "a director's machine is lost, and comes back with an older copy of its store",
+    means: "a director restarts from an older copy of its store",
     inflict: |world, step| {
         let director = world.target(step)?;
         let data = world.lab.run_dir().join(&director);
@@ -84,7 +84,7 @@ pub const SET_BACK: Fault = Fault {
 
 pub const RECOVER: Fault = Fault {
     name: "recover",
-    means: "all directors stop, all but one lose their stores, and `cluster recover` goes on from that one",
+    means: "all directors but one lose their stores, and `cluster recover` rebuilds the cluster from the survivor",
     inflict: |world, step| {
         let first = world.target(step)?;
         // It answers when it has all that was acknowledged.
@@ -95,7 +95,7 @@ pub const RECOVER: Fault = Fault {
 
 pub const RESTORE: Fault = Fault {
     name: "restore",
-    means: "`cluster backup`; all directors lose their stores, and `cluster restore` brings the backup back",
+    means: "all directors lose their stores, and `cluster restore` restores a backup",
     inflict: |world, step| {
         let first = world.target(step)?;
         let line = format!("cluster backup {} --config {}", backup(world).display(), config(world, &first).display());

@@ -8,8 +8,7 @@ const TOLD: usize = 20;
 
 pub const INVARIANT: Invariant = Invariant {
     name: "acknowledged-blocks",
-    means: "a block of the disk holds its last acknowledged write, beside an array some of whose writes are slow; no stale write lands, \
-         and no command fails",
+    means: "every block holds its last acknowledged write and no command fails, even though the array delays some writes",
     judge,
 };
 

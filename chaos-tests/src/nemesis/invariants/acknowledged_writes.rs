@@ -9,8 +9,7 @@ use crate::nemesis::history::{Act, Answer, Operation};
 
 pub const INVARIANT: Invariant = Invariant {
     name: "acknowledged-writes",
-    means: "what the API acknowledged is there at the end, each acknowledged change has a revision of its own, and a change that was \
-         sent after another was acknowledged has a later one",
+    means: "every acknowledged API change persists and has a unique revision, and revisions follow real-time order",
     judge,
 };
 

@@ -6,7 +6,7 @@ use crate::nemesis::evidence::Evidence;
 
 pub const INVARIANT: Invariant = Invariant {
     name: "connections-live",
-    means: "the one TCP connection over each network card lives through all faults, and every octet of it is right",
+    means: "a TCP connection over each vNIC survives all faults with its data intact",
     judge,
 };
 

@@ -7,7 +7,7 @@ use crate::nemesis::evidence::Evidence;
 
 pub const INVARIANT: Invariant = Invariant {
     name: "converged",
-    means: "directors that are at the same revision have the same state, by its digest; at the end all are at the same",
+    means: "directors at the same revision have the same state digest, and all reach the same revision at the end",
     judge,
 };
 

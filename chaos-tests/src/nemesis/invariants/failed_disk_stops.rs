@@ -10,7 +10,7 @@ pub const STOPS_WITHIN: Duration = Duration::from_secs(3);
 
 pub const INVARIANT: Invariant = Invariant {
     name: "failed-disk-stops",
-    means: "a director whose disk could not make something durable stops by itself within 3 s, and starts again when its disk is well",
+    means: "a director stops within 3 s of a failed fsync, and can restart once its disk works",
     judge,
 };
 

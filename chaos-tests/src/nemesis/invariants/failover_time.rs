@@ -18,8 +18,8 @@ pub const TOGETHER_WITHIN: Duration = Duration::from_secs(10);
 
 pub const INVARIANT: Invariant = Invariant {
     name: "failover-time",
-    means: "no network card is away longer than 250 ms for what is planned or has a second rail, 1 s for the loss of a home, and 10 s \
-         after a lost quorum is back; without the time in which the prober itself was not given a core",
+    means: "a vNIC recovers within 250 ms of a planned change or a rail failure, 1 s of losing its home, and 10 s of \
+         the quorum's return, not counting stalls of the prober",
     judge,
 };
 
@@ -34,14 +34,14 @@ fn judge(seen: &Evidence) -> Finding {
                 let (took, allowed) = (milliseconds(longest), milliseconds(allowed));
                 let (number, fault, subject) = (round.number, round.step.fault.name, &round.struck.subject);
                 let what = format!(
-                    "{} was away for {took} ms of {allowed} ms: round {number}, {fault} ({subject})",
+                    "{} was unreachable for {took} ms (limit {allowed} ms): round {number}, {fault} ({subject})",
                     card.name
                 );
                 violations.push(Violation::at(round.from, what));
             }
         }
     }
-    let looked_at = format!("{} network cards through {} faults", seen.cards.len(), seen.rounds.len());
+    let looked_at = format!("{} vNICs, {} faults", seen.cards.len(), seen.rounds.len());
     Finding::new(looked_at, !seen.cards.is_empty() && !seen.rounds.is_empty(), violations)
 }
 

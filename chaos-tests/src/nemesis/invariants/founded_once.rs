@@ -5,7 +5,7 @@ use crate::nemesis::evidence::Evidence;
 
 pub const INVARIANT: Invariant = Invariant {
     name: "founded-once",
-    means: "no second cluster is founded, also where directors start with empty or older stores",
+    means: "no second cluster is bootstrapped, even if directors start with empty or outdated stores",
     judge,
 };
 

@@ -5,7 +5,7 @@ use crate::nemesis::evidence::Evidence;
 
 pub const INVARIANT: Invariant = Invariant {
     name: "isolation",
-    means: "frames that a server sends with another server's MAC never reach the LAN, not in the middle of a failover either",
+    means: "frames that a server sends with another server's MAC never reach the LAN, even during a failover",
     judge,
 };
 

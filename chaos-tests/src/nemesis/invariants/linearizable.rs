@@ -9,8 +9,7 @@ use crate::nemesis::linear;
 
 pub const INVARIANT: Invariant = Invariant {
     name: "linearizable",
-    means: "every answer of the API, whichever director gave it, is one that a single register could give at some moment between the \
-         call and the answer; an operation of unknown outcome stays unknown",
+    means: "the API is linearizable across all directors; an operation with an unknown outcome may or may not take effect",
     judge,
 };
 

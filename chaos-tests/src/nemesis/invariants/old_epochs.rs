@@ -15,8 +15,8 @@ use crate::nemesis::evidence::Evidence;
 
 pub const INVARIANT: Invariant = Invariant {
     name: "no-old-epoch",
-    means: "no frame of an older epoch reaches the LAN or a server after one of a newer epoch did, but for what the server had given to its \
-         former home before it switched (for the disk: acknowledged-blocks)",
+    means: "no frame of an older epoch reaches the LAN or a server after a frame of a newer epoch, except frames that \
+         the server sent before it switched (for disks, see acknowledged-blocks)",
     judge,
 };
 

@@ -9,11 +9,8 @@ use super::{Finding, Invariant, Violation};
 use crate::measure::clock::Nanos;
 use crate::nemesis::evidence::Evidence;
 
-pub const INVARIANT: Invariant = Invariant {
-    name: "one-leader",
-    means: "no two directors say of themselves at the same time that they lead one term",
-    judge,
-};
+pub const INVARIANT: Invariant =
+    Invariant { name: "one-leader", means: "no two directors claim to lead the same term at the same time", judge };
 
 fn judge(seen: &Evidence) -> Finding {
     // When each said it first, and last.

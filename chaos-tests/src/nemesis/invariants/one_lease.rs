@@ -16,8 +16,8 @@ const SLACK: Duration = Duration::from_millis(500);
 
 pub const INVARIANT: Invariant = Invariant {
     name: "one-lease",
-    means: "no two directors hold a lease on an adapter at the same epoch, and one that is cut off from a quorum has none after the \
-         lease's time, and sends no frame to the LAN then",
+    means: "no two directors hold a lease on an adapter in the same epoch, and a director without a quorum stops \
+         forwarding when its lease expires",
     judge,
 };
 

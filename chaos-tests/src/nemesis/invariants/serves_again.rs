@@ -6,8 +6,8 @@ use crate::nemesis::evidence::Evidence;
 
 pub const INVARIANT: Invariant = Invariant {
     name: "serves-again",
-    means: "within 20 s after a fault is healed all directors vote and live, every adapter has a living home, every network card and the \
-         disk answer, and every director acknowledges a new change",
+    means: "within 20 s of the end of a fault, every director votes and accepts changes, and every adapter has a running \
+         home and passes traffic",
     judge,
 };
 

@@ -12,8 +12,8 @@ const TOLD_WITHIN: Duration = Duration::from_secs(2);
 
 pub const INVARIANT: Invariant = Invariant {
     name: "true-votes",
-    means: "2 s after a director is lost, cut off or installed anew, no other one says that it lives and votes, or that more directors may be \
-         lost than is true; in the end each says of all that they do",
+    means: "2 s after a director is lost, isolated or reinstalled, no other director reports it as a live voter or \
+         overstates the fault tolerance; at the end all are reported as live voters",
     judge,
 };
 

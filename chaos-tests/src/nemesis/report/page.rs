@@ -14,22 +14,18 @@ use crate::nemesis::run::Outcome;
 /// Violations of one invariant that are told one by one.
 const TOLD: usize = 50;
 
-const INTRODUCTION: &str = "<p><b>Twinrail</b> makes network cards and disks of servers virtual: a few <i>directors</i> carry their traffic, \
-    and when one is lost another takes over. At any time one director is the <i>home</i> of an adapter (a network card or a disk); \
-    each change of home has a new number, the <i>epoch</i>; and one director <i>leads</i> the others. In this run real director and \
-    server processes ran on one machine, each in a network namespace of its own, with real clients on them, while the faults below \
-    were done to them. Whatever is done, the <b>invariants</b> must hold. They were judged afterwards, from what clients and \
-    observers saw and not from what the program says of itself.</p>\n";
+const INTRODUCTION: &str = "<p><b>Twinrail</b> gives servers virtual NICs and disks, whose traffic passes through <i>directors</i>. \
+    Each adapter has one <i>home</i> director, and each change of home starts a new <i>epoch</i>. This run injected the \
+    faults below into real directors, servers and clients in network namespaces. The <b>invariants</b> were checked \
+    afterwards against what clients and observers recorded.</p>\n";
 
-const TIMELINE: &str = "<p>Time runs from left to right, one strip below the other. A dark bar is a fault, the light end of it the time \
-    until everything served again. Below are the leader, and for each network card and the disk the director that was its home, by \
-    colour. <b>Red</b> is what clients felt: the card's probes (one each millisecond) got no answer for 50 ms or longer, the disk gave \
-    none for 200 ms, or an API call took longer than 200 ms or had an unknown outcome. API clients ask the director that they are on, so \
-    those of a director that is cut off get no answers, and must not get wrong ones.</p>\n";
+const TIMELINE: &str = "<p>Time runs from left to right. A dark bar is a fault, and its light end is the recovery time. Colours \
+    show the leader and each adapter's home. <b>Red</b> marks what clients noticed: 50 ms without a reply on a vNIC, \
+    200 ms on the disk, or an API call that took over 200 ms or had an unknown outcome. API clients use their local \
+    director, so those of an isolated director get no answers, and must not get wrong ones.</p>\n";
 
-const HISTOGRAM: &str = "<p>For each fault and each network card the longest time without an answer to a probe every millisecond, \
-    without the time in which the prober itself was not given a core. The dashed line is what is allowed here; where there is none, the \
-    fault takes the majority of directors away, and the outage lasts as long as it does. Gaps under 3 ms are not told.</p>\n";
+const HISTOGRAM: &str = "<p>The longest gap between probe replies for each fault and vNIC, not counting stalls of the prober. The \
+    dashed line is the limit. Faults that remove the quorum have no limit. Gaps under 3 ms are omitted.</p>\n";
 
 pub fn page(plan: &Plan, outcome: &Outcome, versions: &[(String, String)]) -> String {
     let seen = &outcome.evidence;
@@ -38,10 +34,7 @@ pub fn page(plan: &Plan, outcome: &Outcome, versions: &[(String, String)]) -> St
         format!("<h2>What this is</h2>\n{INTRODUCTION}"),
         format!("<h2>Verdicts</h2>\n{}", verdicts(outcome)),
         format!("<h2>Timeline</h2>\n{TIMELINE}{}{}", key(seen), timeline::timeline(seen)),
-        format!(
-            "<h2>How long network cards were away, by kind of fault</h2>\n{HISTOGRAM}{}",
-            histogram::histograms(seen)
-        ),
+        format!("<h2>vNIC outages by kind of fault</h2>\n{HISTOGRAM}{}", histogram::histograms(seen)),
         format!("<h2>Every fault</h2>\n{}", rounds(seen)),
         format!("<h2>The kinds of faults of this run</h2>\n{}", kinds(plan, seen)),
         format!("<h2>The schedule, as it was done</h2>\n<pre>{}</pre>\n", escaped(&schedule_text(plan, outcome))),
