@@ -200,7 +200,9 @@ fn write_private(file: &Path, contents: &[u8]) -> io::Result<()> {
     if done.is_err() {
         let _ = std::fs::remove_file(&unfinished);
     }
-    done
+    done?;
+    // Until the directory is synced, a power cut can undo the rename.
+    std::fs::File::open(file.with_file_name("."))?.sync_all()
 }
 
 #[cfg(test)]
