@@ -93,7 +93,7 @@ fn check_reference(scrape: impl Fn() -> Result<String>) -> Result<()> {
     let defined = defined - source.matches(".counters()").count();
     let rows = eventually(TOLD_WITHIN, &format!("a series for each of the {defined} metrics"), || {
         let text = scrape()?;
-        let rows: BTreeSet<_> = text.split("# HELP ").filter_map(reference_row).collect();
+        let rows: BTreeSet<_> = text.split("# HELP ").skip(1).filter_map(reference_row).collect();
         Ok((rows.len() == defined).then_some(rows))
     })?;
     let table = page::table(["metric", "type", "labels", "description"], rows);

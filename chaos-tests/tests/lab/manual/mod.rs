@@ -43,8 +43,7 @@ fn getting_started_leads_to_a_secure_cluster_a_vnic_and_a_mounted_disk() -> Resu
 
 #[test]
 fn the_grpcurl_and_python_examples_work() -> Result<()> {
-    // Debian has no type stubs for grpcio, and the generated service code has no annotations.
-    let lint = "mypy --strict --allow-untyped-calls --ignore-missing-imports --follow-imports=silent create_profile.py";
+    let lint = r#"mypy --config-file "$SRC/docs/examples/mypy.ini" create_profile.py"#;
     let expected = ["rpc CreateProfile", "\"directors/d1\"", "created profiles/web-1"];
     check_api_clients(|section| !section.starts_with("Go\n"), lint, &expected)
 }
