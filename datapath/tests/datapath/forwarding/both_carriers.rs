@@ -58,6 +58,8 @@ pub(super) struct Site {
 fn the_same_frames_arrive_and_the_same_drops_are_counted() {
     let mut site = Site::new(MIXTURES[0], &ADAPTERS);
     let mut expected = site.carry(frames());
+    // The last multicast query is due a second after the vNICs came up.
+    std::thread::sleep(Duration::from_secs(3));
     while site.settled() != expected {
         expected = site.settled();
     }
@@ -125,6 +127,10 @@ impl Site {
         let mut director = start("director", "d1", 1, carriers[0]);
         let mut servers = vec![start("server", "s1", 11, carriers[1]), start("server", "s2", 12, carriers[2])];
         director.obey("peer server s1 10.1.0.11,10.2.0.11\npeer server s2 10.1.0.12,10.2.0.12\nlan prod lan0");
+        // The multicast queries to a new vNIC are counted too, so none may be sent before its path is up.
+        director.obey("publish");
+        servers.iter_mut().for_each(|it| it.obey("peer director d1 10.1.0.1,10.2.0.1\npublish"));
+        eventually("all paths up", || director.tell("paths") == "s1/A=up s1/B=up s2/A=up s2/B=up");
         for (id, &(server, vlan, state)) in (1..).zip(adapters) {
             director.obey(&format!("adapter {id} 70000 02:54:57:00:00:0{id} prod {vlan} s{} {state}", server + 1));
             let further = if state.contains(' ') { "further" } else { "" };
@@ -132,7 +138,7 @@ impl Site {
         }
         director.obey("publish");
         for (server, carrier) in servers.iter_mut().zip(&carriers[1..]) {
-            server.obey("peer director d1 10.1.0.1,10.2.0.1\npublish");
+            server.obey("publish");
             eventually("both paths up", || server.tell("paths") == "d1/A=up d1/B=up");
             let by_kernel = [carriers[0], carrier] == ["kernel"; 2];
             eventually("the carrier", || server.tell("carried").contains("UserSpace") != by_kernel);
