@@ -87,7 +87,7 @@ impl San for FileSan {
         Character {
             shared_between_machines: false,
             login_fences: true,
-            description: format!("{disks} disks backed by local files; not shared between machines or processes"),
+            description: format!("{disks} disks in files of this machine; not shared between machines or processes"),
         }
     }
 
