@@ -6,16 +6,16 @@ use twinrail_chaos_tests::harness;
 use super::faults::Kind;
 
 twinrail_chaos_tests::named! { Bug "bug" {
-    AckBeforeFlush "acknowledge-before-flush" "a disk says that it has flushed before it has",
-    Amnesia "amnesia" "a power cut takes the log and the vote, and nothing notices",
-    SnapshotForgetsAnswers "snapshot-without-request-ids" "a snapshot leaves out which requests were answered",
-    StaleReads "stale-reads" "reads are answered from what a director has, without asking a quorum",
-    NewIdEachTry "new-id-each-try" "a call that is tried again comes with another request id",
-    WatchSkips "watch-skips" "a watch that goes on after an interruption skips one revision",
-    TablesOnlyAdd "tables-only-add" "a datapath goes on carrying what a table took away",
-    FoundsAlone "founds-alone" "a director that is installed anew has itself alone in its configuration",
-    Deaf "deaf-to-servers" "directors do not hear which servers are there",
-    OldShow "old-show" "what directors say of each other is what was so some time ago",
+    AckBeforeFlush "acknowledge-before-flush" "a disk acknowledges a flush before it completes",
+    Amnesia "amnesia" "a power cut silently erases the log and the vote",
+    SnapshotForgetsAnswers "snapshot-without-request-ids" "snapshots omit the IDs of completed requests",
+    StaleReads "stale-reads" "directors serve reads locally, without a quorum check",
+    NewIdEachTry "new-id-each-try" "a retry uses a new request ID",
+    WatchSkips "watch-skips" "a resumed watch skips one revision",
+    TablesOnlyAdd "tables-only-add" "the datapath keeps serving entries removed from its table",
+    FoundsAlone "founds-alone" "a reinstalled director is configured as the only member",
+    Deaf "deaf-to-servers" "directors do not learn which servers are online",
+    OldShow "old-show" "directors report outdated status for each other",
 } }
 
 impl harness::Bug for Bug {

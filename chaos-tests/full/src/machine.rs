@@ -169,7 +169,7 @@ impl Machine {
     /// Runs the director; when it ends by itself, notes why, and waits to be switched off.
     pub(crate) async fn run(self) -> turmoil::Result {
         let why = match self.live().await {
-            Ok(()) => "it was asked to".to_owned(),
+            Ok(()) => "shutdown requested".to_owned(),
             Err(error) => format!("{error:#}"),
         };
         self.record.note(|| format!("d{} ended: {why}", self.number));

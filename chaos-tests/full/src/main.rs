@@ -8,7 +8,7 @@ use twinrail_chaos_tests::harness::Arguments;
 use twinrail_sim_full::process::{self, Worlds};
 
 #[derive(Parser)]
-#[command(about = "Runs real directors on a virtual clock and network; fails when an invariant does not hold")]
+#[command(about = "Run real directors on a virtual clock and network. Fails if an invariant is violated")]
 struct CommandLine {
     #[command(flatten)]
     arguments: Arguments<Worlds>,
@@ -30,5 +30,5 @@ fn start(arguments: &Arguments<Worlds>) -> Result<bool> {
     if std::env::var_os(process::WORLD).is_some() {
         return process::answer(&arguments.options()?).map(|()| true);
     }
-    arguments.run(&Worlds::new(&std::env::current_exe().context("where is this program?")?)?)
+    arguments.run(&Worlds::new(&std::env::current_exe().context("could not find the path of this program")?)?)
 }

@@ -38,7 +38,7 @@ impl Worlds {
     /// `program` is the one that calls [`answer`].
     pub fn new(program: &Path) -> Result<Self> {
         let folder =
-            tempfile::TempDir::with_prefix("twinrail-sim-full-").context("could not make a temporary folder")?;
+            tempfile::TempDir::with_prefix("twinrail-sim-full-").context("could not create a temporary directory")?;
         let library = preload::compile(folder.path(), "seeded", include_str!("../seeded/seeded.c"))?;
         Ok(Self { program: program.to_owned(), library, _folder: folder })
     }
@@ -57,8 +57,8 @@ impl Simulator for Worlds {
     fn summary(all: &[Figures]) -> String {
         let sum = |of: fn(&Figures) -> u64| all.iter().map(of).sum::<u64>();
         format!(
-            "{} operations ({} of unknown outcome), {} changes sent again, {} watched, {} terms, {} restarts, {} snapshots installed\n\
-             serves again after {}",
+            "{} operations ({} of unknown outcome), {} retried changes, {} watched, {} terms, {} restarts, {} snapshots installed\n\
+             recovery time: {}",
             sum(|it| it.operations),
             sum(|it| it.unknown),
             sum(|it| it.sent_again),
@@ -93,7 +93,9 @@ impl Simulator for Worlds {
         let mut outcome = None;
         for line in said.lines() {
             match line.strip_prefix(OUTCOME) {
-                Some(json) => outcome = Some(serde_json::from_str(json).context("the world's outcome")?),
+                Some(json) => {
+                    outcome = Some(serde_json::from_str(json).context("could not parse the simulation's result")?)
+                }
                 None if options.lines => println!("{line}"),
                 None => {}
             }
@@ -101,7 +103,7 @@ impl Simulator for Worlds {
         match outcome {
             Some(outcome) => Ok(outcome),
             None => bail!(
-                "the world of seed {seed} ended without an outcome ({}): {}",
+                "the simulation of seed {seed} exited without a result ({}): {}",
                 output.status,
                 last_lines(&String::from_utf8_lossy(&output.stderr))
             ),
@@ -121,7 +123,7 @@ pub fn answer(options: &Options) -> Result<()> {
 
 fn end_in_time() {
     std::thread::sleep(LONGEST);
-    eprintln!("it did not come to its end within {} s", LONGEST.as_secs());
+    eprintln!("the simulation timed out after {} s", LONGEST.as_secs());
     std::process::exit(TOO_LONG);
 }
 

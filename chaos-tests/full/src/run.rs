@@ -96,7 +96,7 @@ impl Run<'_> {
     fn live(&mut self, schedule: &[Fault]) -> Result<(), Broken> {
         let ready = self.until(READY_WITHIN, |it| it.common.words.lock().ready)?;
         if !ready {
-            return Err(self.broken(SERVES_AGAIN, format!("not founded and set up within {} s", READY_WITHIN / SECOND)));
+            return Err(self.broken(SERVES_AGAIN, format!("bootstrap and setup took over {} s", READY_WITHIN / SECOND)));
         }
         self.faults(schedule)?;
         self.calm()?;
@@ -126,22 +126,22 @@ impl Run<'_> {
         self.obeyed()?;
         self.world.common.words.lock().paused = true;
         let writers = self.world.machines.len() + 1;
-        self.within(ENDS_WITHIN, "clients do not come to rest", |it| it.common.words.lock().resting == writers)?;
+        self.within(ENDS_WITHIN, "the clients did not become idle", |it| it.common.words.lock().resting == writers)?;
         let directors: Vec<u8> = self.world.machines.keys().copied().collect();
         let first = self.world.machines[&directors[fault.for_ms as usize % directors.len()]].clone();
         first.back_up();
         let mut backup = None;
-        self.within(SERVES_WITHIN, "no backup is made", |_| {
+        self.within(SERVES_WITHIN, "no backup was created", |_| {
             backup = first.backup();
             backup.is_some()
         })?;
         self.record.note(|| format!("all stores are lost, and d{} is restored", first.number));
         self.world.lose_all();
         if let Err(error) = first.restore(&backup.unwrap_or_default()) {
-            return Err(self.broken(SERVES_AGAIN, format!("d{} is not restored: {error:#}", first.number)));
+            return Err(self.broken(SERVES_AGAIN, format!("could not restore d{}: {error:#}", first.number)));
         }
         self.world.switch_on(first.number);
-        self.within(SERVES_WITHIN, "the restored director does not lead", |_| first.leads())?;
+        self.within(SERVES_WITHIN, "the restored director did not become leader", |_| first.leads())?;
         self.world.switch_on_what_may();
         self.world.common.words.lock().paused = false;
         Ok(())
@@ -157,7 +157,7 @@ impl Run<'_> {
             true => Ok(()),
             false => {
                 let words = format!("{:?}", self.world.common.words.lock().orders);
-                Err(self.broken(SERVES_AGAIN, format!("the operator's orders are not obeyed: {words}")))
+                Err(self.broken(SERVES_AGAIN, format!("operator commands did not complete: {words}")))
             }
         }
     }
@@ -179,8 +179,7 @@ impl Run<'_> {
         };
         if !self.until(SERVES_WITHIN, serves)? {
             let served = self.record.with(|seen| seen.served.clone());
-            let what =
-                format!("{} s after the last fault not every director serves: {served:?}", SERVES_WITHIN / SECOND);
+            let what = format!("not all directors serve {} s after the last fault: {served:?}", SERVES_WITHIN / SECOND);
             return Err(self.broken(SERVES_AGAIN, what));
         }
         self.healed = Some(self.world.now() - since);
@@ -189,7 +188,7 @@ impl Run<'_> {
         };
         match self.until(SHOWS_WITHIN, well)? {
             true => Ok(()),
-            false => Err(self.broken(SHOWN_IS_TRUE, "all serve, and not every director says so".to_owned())),
+            false => Err(self.broken(SHOWN_IS_TRUE, "all directors serve, but not all report that".to_owned())),
         }
     }
 
@@ -198,7 +197,7 @@ impl Run<'_> {
         self.world.common.words.lock().stop = true;
         let clients = self.world.clients();
         if !self.until(ENDS_WITHIN, |it| it.common.words.lock().ended == clients)? {
-            return Err(self.broken(SERVES_AGAIN, "a client does not come to its end".to_owned()));
+            return Err(self.broken(SERVES_AGAIN, "a client did not finish".to_owned()));
         }
         let alike = |it: &mut World<'_>| {
             let mut states = it.machines.values().map(|machine| machine.state());
@@ -207,13 +206,13 @@ impl Run<'_> {
         };
         if !self.until(CONVERGES_WITHIN, alike)? {
             let states: Vec<_> = self.world.machines.values().map(|it| it.state()).collect();
-            return Err(self.broken(CONVERGENCE, format!("at the end revisions and states are {states:x?}")));
+            return Err(self.broken(CONVERGENCE, format!("final revisions and states differ: {states:x?}")));
         }
         let orders: Vec<Order> = self.world.machines.keys().map(|it| Order::ReadAll(*it)).collect();
         self.world.common.words.lock().orders.extend(orders);
         match self.until(ENDS_WITHIN, |it| it.common.words.lock().orders.is_empty())? {
             true => Ok(()),
-            false => Err(self.broken(SERVES_AGAIN, "the last reads do not come to their end".to_owned())),
+            false => Err(self.broken(SERVES_AGAIN, "the final reads did not finish".to_owned())),
         }
     }
 

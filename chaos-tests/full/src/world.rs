@@ -345,7 +345,7 @@ impl World<'_> {
         for (_, director, why) in ends {
             let refused = self.machines[&director].disk.refused().is_some();
             if !refused && !self.suffers(Kind::Reinstall, director) && !self.was_removed(director) {
-                self.record.find(DIRECTORS_RUN, format!("d{director} ended: {why}"));
+                self.record.find(DIRECTORS_RUN, format!("d{director} exited: {why}"));
             }
             self.switch_off(director);
             if refused {
@@ -354,7 +354,7 @@ impl World<'_> {
         }
         for director in &self.running {
             if self.machines[director].disk.refused().is_some_and(|at| at + FAILED_DISK <= self.now()) {
-                let what = format!("d{director} runs though its disk refused a write long ago");
+                let what = format!("d{director} still runs long after a disk write failed");
                 self.record.find(FAILED_DISK_STOPS, what);
             }
         }

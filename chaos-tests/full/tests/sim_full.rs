@@ -113,7 +113,7 @@ fn what_is_wrong_with_the_input_is_said() {
         (&["--only", "kil"], "there is no fault 'kil'; did you mean 'kill'?"),
         (&["--bug", "amnesi"], "there is no bug 'amnesi'; did you mean 'amnesia'?"),
         (&["--faults", "3000 kill x9 for 5"], "'x9' is not a director (d1 to d9)"),
-        (&["--seeds", "0"], "--seeds 0: there would be nothing to do"),
+        (&["--seeds", "0"], "--seeds must be at least 1"),
         (&["--trace"], "--seed"),
     ];
     for (arguments, expected) in cases {

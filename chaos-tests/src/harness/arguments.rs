@@ -58,7 +58,7 @@ pub struct Arguments<S: Simulator> {
 
 impl<S: Simulator> Arguments<S> {
     pub fn options(&self) -> Result<Options<S::Bug>> {
-        ensure!(self.seeds > 0, "--seeds 0: there would be nothing to do");
+        ensure!(self.seeds > 0, "--seeds must be at least 1");
         let schedule = match (&self.faults, &self.schedule) {
             (Some(text), _) => Some(parse_schedule(text).context("--faults")?),
             (None, Some(path)) => {
@@ -91,7 +91,7 @@ impl<S: Simulator> Arguments<S> {
             let outcome = simulator.run(&options)?;
             if self.twice > 0 && seed.is_multiple_of(self.twice) {
                 let again = simulator.run(&Options { lines: false, ..options.clone() })?;
-                ensure!(again == outcome, "seed {seed} is not the same world twice: {outcome:?} and {again:?}");
+                ensure!(again == outcome, "seed {seed} is not deterministic: {outcome:?} and {again:?}");
             }
             if outcome.finding.is_some() {
                 let shorten = findings.fetch_add(1, Ordering::Relaxed) < SHORTENED
@@ -105,7 +105,7 @@ impl<S: Simulator> Arguments<S> {
         let (count, seconds, findings) = (figures.len(), started.elapsed().as_secs_f64(), findings.into_inner());
         let (rate, speed) = (count as f64 / seconds, simulated.iter().sum::<u64>() as f64 / 1e9 / seconds);
         println!(
-            "{count} seeds in {seconds:.1} s: {rate:.2} seeds/s, {speed:.0} simulated hours an hour, {findings} with a finding"
+            "{count} seeds in {seconds:.1} s: {rate:.2} seeds/s, {speed:.0}x real time, {findings} with a violation"
         );
         println!("{}", S::summary(&figures));
         Ok(findings == 0)
@@ -143,6 +143,6 @@ fn tell<S: Simulator>(
     let schedule = if shorten { simulator.shrink(options, outcome.clone())?.schedule } else { schedule.clone() };
     let (at, bug) = (found.at as f64 / 1e6, options.bug.map(|it| format!(" --bug {it}")).unwrap_or_default());
     let again = format!("{} -- --seed {seed}{bug} --faults '{schedule}'", S::COMMAND);
-    println!("seed {seed}: {} does not hold at {at:.1} ms: {}\n  {again}", found.invariant, found.detail);
+    println!("seed {seed}: {} violated at {at:.1} ms: {}\n  {again}", found.invariant, found.detail);
     Ok(())
 }

@@ -92,7 +92,7 @@ fn parse_fault<K: FaultKind>(text: &str) -> Result<Fault<K>> {
     let (at, name, words, lasts) = match &words[..] {
         [at, name, words @ .., "for", lasts] => (at, name, words, *lasts),
         [at, name, words @ ..] if !words.contains(&"for") => (at, name, words, "0"),
-        _ => bail!("this is not like '3000 kill d1 for 500'"),
+        _ => bail!("expected a fault such as '3000 kill d1 for 500'"),
     };
     let ms = |word: &str| word.parse::<u32>().ok().with_context(|| format!("'{word}' is not a number of milliseconds"));
     let (at_ms, kind, for_ms): (_, K, _) = (ms(at)?.into(), name.parse()?, ms(lasts)?.into());
@@ -114,7 +114,7 @@ fn argument(takes: Takes, word: &str, most: u8) -> Result<Argument> {
         Takes::Rail => {
             (Rail::ALL.map(Argument::Rail).into_iter().find(|it| it.to_string() == word), "a rail (A or B)".into())
         }
-        Takes::Number => (number.filter(|it| *it >= 0).map(Argument::Number), "a number from 0 on".into()),
+        Takes::Number => (number.filter(|it| *it >= 0).map(Argument::Number), "a non-negative number".into()),
         Takes::SignedNumber => (number.map(Argument::Number), "a number".into()),
     };
     argument.with_context(|| format!("'{word}' is not {wanted}"))

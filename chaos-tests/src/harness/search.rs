@@ -119,5 +119,5 @@ pub fn spread(times: impl Iterator<Item = Nanos>) -> String {
     times.sort_unstable();
     let Some(last) = times.len().checked_sub(1) else { return "(never)".to_owned() };
     let at = |percent: usize| times[last * percent / 100] / 1_000_000;
-    format!("{} / {} / {} ms (median, 99 %, longest)", at(50), at(99), at(100))
+    format!("{} / {} / {} ms (median, p99, max)", at(50), at(99), at(100))
 }

@@ -80,7 +80,7 @@ pub(crate) async fn run_copy(common: Common, server: u8, director: u8) {
         let (_says, said) = said(server, COPY + server);
         let attached = tokio::time::timeout(CALL_WITHIN, attach(director, said)).await;
         if let Ok(Ok(_)) = attached {
-            let what = format!("d{director} takes a copy of s{server} for that server, which is there");
+            let what = format!("d{director} accepted a clone of s{server} while the original is online");
             common.record.find(ONE_MACHINE, what);
         }
     }

@@ -14,7 +14,7 @@ impl AppliedAlike {
     pub fn changed(&mut self, director: u8, revision: u64, changes: u64) -> Result<(), String> {
         let &mut (known, first) = self.changes.entry(revision).or_insert((changes, director));
         if known != changes {
-            return Err(format!("revision {revision} changed other things at d{director} than at d{first}"));
+            return Err(format!("d{director} and d{first} applied different changes at revision {revision}"));
         }
         Ok(())
     }
@@ -22,7 +22,7 @@ impl AppliedAlike {
     pub fn state(&mut self, director: u8, revision: u64, hash: u64) -> Result<(), String> {
         let &mut (known, first) = self.states.entry(revision).or_insert((hash, director));
         if known != hash {
-            return Err(format!("at revision {revision} the state of d{director} is another than that of d{first}"));
+            return Err(format!("the states of d{director} and d{first} differ at revision {revision}"));
         }
         Ok(())
     }

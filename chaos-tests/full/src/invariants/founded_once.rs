@@ -11,7 +11,7 @@ impl FoundedOnce {
     pub fn founded(&mut self, director: u8, at: u64) -> Result<(), String> {
         let (known, first) = *self.first.get_or_insert((at, director));
         if known != at {
-            return Err(format!("d{director} is of a cluster founded at {at}, and d{first} of one founded at {known}"));
+            return Err(format!("two clusters exist: d{director}'s was bootstrapped at {at}, d{first}'s at {known}"));
         }
         Ok(())
     }

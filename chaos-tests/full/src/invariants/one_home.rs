@@ -35,7 +35,7 @@ impl OneHome {
         for (&adapter, Carried { epoch, .. }) in &table {
             if let Some(before) = carrier.table.get(&adapter).filter(|before| before.epoch > *epoch) {
                 let before = before.epoch;
-                return Err(format!("d{director} carries adapter {adapter} in epoch {epoch} after {before}"));
+                return Err(format!("d{director} serves adapter {adapter} in epoch {epoch} after epoch {before}"));
             }
             let home = *self.homes.entry((adapter, *epoch)).or_insert(director);
             if home != director {
@@ -73,7 +73,7 @@ impl OneHome {
                 let former = if here.epoch < there.epoch { here } else { there };
                 if self.let_go.get(&(former.server.clone(), adapter)).is_none_or(|epoch| *epoch < former.epoch) {
                     return Err(format!(
-                        "adapter {adapter} is carried for {} by d{director} and for {} by d{other}, and {} has not let go",
+                        "adapter {adapter} is served for {} by d{director} and for {} by d{other} before {} released it",
                         here.server, there.server, former.server
                     ));
                 }

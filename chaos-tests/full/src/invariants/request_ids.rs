@@ -18,8 +18,8 @@ impl RequestIds {
         self.sent_again += 1;
         match answer {
             Ok(revision) if revision == acted => Ok(()),
-            Ok(revision) => Err(format!("request {request_id} acted at {acted}, and again at {revision}")),
-            Err(refusal) => Err(format!("request {request_id} acted at {acted}, and was then refused: {refusal}")),
+            Ok(revision) => Err(format!("request {request_id} was applied twice, at revisions {acted} and {revision}")),
+            Err(refusal) => Err(format!("request {request_id} was applied at {acted}, then rejected: {refusal}")),
         }
     }
 

@@ -23,7 +23,7 @@ impl Resources {
     /// The resource was read, and no change of it was under way.
     pub fn read(&mut self, name: &str, form: &Form) -> Result<(), String> {
         match self.forms.get(name) {
-            Some(known) if known != form => Err(format!("{name} is {form:?}, and was acknowledged as {known:?}")),
+            Some(known) if known != form => Err(format!("{name} is {form:?} but was acknowledged as {known:?}")),
             _ => Ok(()),
         }
     }

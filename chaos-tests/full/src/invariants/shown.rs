@@ -44,7 +44,7 @@ impl ShownIsTrue {
             let said = status.directors.iter().find(|it| it.name.as_str() == host(director));
             let wrong = said.is_some_and(|it| it.voter && it.vote == Vote::Counts || it.alive && gone == Gone::Off);
             if wrong {
-                return Err(format!("d{by} says {said:?}, and d{director} has been {gone:?} since {since}"));
+                return Err(format!("d{by} reports {said:?}, but d{director} has been {gone:?} since {since}"));
             }
         }
         let (all, most) = (status.directors.len(), status.directors.len().saturating_sub(1) / 2);

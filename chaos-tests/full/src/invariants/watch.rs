@@ -20,7 +20,7 @@ impl WatchShowsAll {
     pub fn reached(&mut self, revision: u64, shown: bool) -> Result<(), String> {
         let Some((_, upto, revisions)) = self.stretches.last_mut() else { return Ok(()) };
         if revision < *upto || (shown && revision == *upto) {
-            return Err(format!("revision {revision} was shown after {upto}"));
+            return Err(format!("a watch delivered revision {revision} after {upto}"));
         }
         *upto = revision;
         if shown {
@@ -41,7 +41,7 @@ impl WatchShowsAll {
                 let missed: Vec<&u64> = expected.iter().filter(|it| !shown.contains(it)).take(5).collect();
                 let invented: Vec<&u64> = shown.iter().filter(|it| !expected.contains(it)).take(5).collect();
                 return Err(format!(
-                    "after {after} up to {upto}: not shown {missed:?}, shown though nobody applied them {invented:?}"
+                    "a watch after {after} up to {upto} missed {missed:?} and delivered unapplied {invented:?}"
                 ));
             }
         }

@@ -10,26 +10,27 @@ use twinrail_sim::model::rules::Rule;
 use twinrail_sim::model::scopes::{self, Proof, Run, Scope};
 
 #[derive(Parser)]
-#[command(about = "Checks models of the failover protocol exhaustively; fails when a property does not hold")]
+#[command(about = "Check models of the failover protocol exhaustively. Fails if a property is violated")]
 struct Arguments {
-    /// These models alone.
+    /// Check only these comma-separated models.
     #[arg(long = "only", value_delimiter = ',', value_parser = Scope::by_name)]
     only: Vec<&'static Scope>,
-    /// The models that are small enough for every run of the tests.
+    /// Check only the small models, as the regular tests do.
     #[arg(long, conflicts_with = "only")]
     small: bool,
-    /// Switches this rule off, and tells how that goes wrong.
+    /// Disable this rule and print the counterexample.
     #[arg(long, conflicts_with_all = ["only", "small"])]
     without: Option<Rule>,
-    /// Every rule, one after the other.
+    /// Disable each rule in turn.
     #[arg(long, conflicts_with_all = ["only", "small", "without"])]
     rules: bool,
-    /// Also how often each event of a model was seen.
+    /// Also print how often each event occurred.
     #[arg(long)]
     events: bool,
-    /// Names the models and the rules.
+    /// List the models and rules, and exit.
     #[arg(long)]
     list: bool,
+    /// Number of worker threads.
     #[arg(long, default_value_t = threads(), value_parser = clap::value_parser!(u16).range(1..=256))]
     threads: u16,
 }
@@ -54,12 +55,12 @@ fn main() -> ExitCode {
 }
 
 fn list() {
-    let mut table = table(["", "name", "what"]);
+    let mut table = table(["", "name", "description"]);
     for it in scopes::ALL {
         table.add_row([if it.small { "model, small" } else { "model" }, it.name, it.what]);
     }
     for it in Rule::ALL {
-        table.add_row(["rule", it.name(), &format!("switched off: {}", it.what())]);
+        table.add_row(["rule", it.name(), &format!("if disabled: {}", it.what())]);
     }
     println!("{table}");
 }
@@ -113,7 +114,7 @@ fn without(rule: Rule) -> bool {
     println!("  {} states, {:.1} s", outcome.states, outcome.took.as_secs_f64());
     outcome.broken.iter().for_each(|(name, lines)| story(name, lines));
     if outcome.broken.is_empty() {
-        println!("  NOT FOUND: {} holds all the same", proof.property.name());
+        println!("  NOT FOUND: {} still holds", proof.property.name());
     }
     !outcome.broken.is_empty()
 }

@@ -8,11 +8,11 @@ use twinrail_sim::sim::invariants;
 use twinrail_sim::sim::run::{SEED, Sim};
 
 #[derive(Parser)]
-#[command(about = "Simulates whole clusters on a virtual clock; fails when an invariant does not hold")]
+#[command(about = "Simulate clusters on a virtual clock. Fails if an invariant is violated")]
 struct CommandLine {
     #[command(flatten)]
     arguments: harness::Arguments<Sim>,
-    /// This invariant alone counts.
+    /// Check only this invariant.
     #[arg(long, value_parser = invariants::named)]
     invariant: Option<&'static str>,
 }
@@ -20,7 +20,7 @@ struct CommandLine {
 fn main() -> ExitCode {
     let default = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        eprintln!("seed {}: a program panicked in this world", SEED.get());
+        eprintln!("seed {}: the simulation panicked", SEED.get());
         default(panic);
     }));
     let CommandLine { arguments, invariant } = CommandLine::parse();

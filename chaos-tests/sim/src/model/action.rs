@@ -213,46 +213,46 @@ pub fn tell(state: &State, action: Action) -> String {
     match action {
         Action::ChangeHome(to) => format!("commit: {} is the home", d(to)),
         Action::ChangeSuccessor(to) => format!("commit: {} is the successor", d(to)),
-        Action::Release(to) => format!("commit: {} is to let go, for {}", s(state.newest().server), s(to)),
-        Action::LookAtRelease => "the leader looks whether the release is over".to_owned(),
-        Action::Acknowledge(server) => format!("the leader hears that {} has let go", s(server)),
+        Action::Release(to) => format!("commit: release from {}, move to {}", s(state.newest().server), s(to)),
+        Action::LookAtRelease => "the leader checks whether the release is complete".to_owned(),
+        Action::Acknowledge(server) => format!("the leader receives {}'s release acknowledgement", s(server)),
         Action::Apply(director) => {
             let next = state.record[usize::from(state.director(director).applied) + 1];
             let mut line =
                 format!("{} applies: home {}, epoch {}, {}", d(director), d(next.home), next.epoch, s(next.server));
             if let Some(to) = next.releasing_to {
-                let _ = write!(line, " lets go for {}", s(to));
+                let _ = write!(line, " releasing to {}", s(to));
             }
             line
         }
-        Action::ApplyAll(director) => format!("{} applies all that is committed, in one table", d(director)),
+        Action::ApplyAll(director) => format!("{} applies all committed entries in one table", d(director)),
         Action::Round(director) => format!("a quorum round grants {} a lease", d(director)),
-        Action::TakeGrant(director) => format!("{} takes its grant", d(director)),
-        Action::Lapse(director) => format!("the lease of {} runs out", d(director)),
-        Action::Kill(director) => format!("{} loses its power", d(director)),
-        Action::Restart(director) => format!("{} starts again", d(director)),
-        Action::RestartProcess(director) => format!("the process of {} is killed and starts again", d(director)),
+        Action::TakeGrant(director) => format!("{} accepts its grant", d(director)),
+        Action::Lapse(director) => format!("the lease of {} expires", d(director)),
+        Action::Kill(director) => format!("{} loses power", d(director)),
+        Action::Restart(director) => format!("{} restarts", d(director)),
+        Action::RestartProcess(director) => format!("the process of {} is killed and restarts", d(director)),
         Action::Announce(director) => format!("{} announces the vNIC", d(director)),
         Action::Assign { director, server } => {
             let it = state.shown(director);
-            format!("{} tells {}: home {}, epoch {}, {}", d(director), s(server), d(it.home), it.epoch, s(it.server))
+            format!("{} notifies {}: home {}, epoch {}, {}", d(director), s(server), d(it.home), it.epoch, s(it.server))
         }
-        Action::Follow(server) => format!("{} waits no longer for the word of its new home", s(server)),
+        Action::Follow(server) => format!("{} stops waiting for its new home to confirm", s(server)),
         Action::Switch { server, to } => format!("{} chooses {}", s(server), d(to)),
         Action::Hear(Word { server, director, epoch, chosen, late }) => {
             let (late, not) = (if late { ", late" } else { "" }, if chosen { "" } else { "not " });
-            format!("{} hears from {}{late}: epoch {epoch}, {not}chosen", d(director), s(server))
+            format!("{} receives from {}{late}: epoch {epoch}, {not}chosen", d(director), s(server))
         }
-        Action::RestartAgent { server, lost: false } => format!("the agent of {} starts again", s(server)),
+        Action::RestartAgent { server, lost: false } => format!("the agent of {} restarts", s(server)),
         Action::RestartAgent { server, lost: true } => {
-            format!("the agent of {} starts again, without what it saved last", s(server))
+            format!("the agent of {} restarts without its last saved state", s(server))
         }
         Action::Send(server) => format!("{} sends a frame", s(server)),
         Action::PassUp(frame) => {
             let it = state.ups[frame];
             format!("the frame of {} in epoch {} reaches {}{}", s(it.server), it.epoch, d(it.director), number(frame))
         }
-        Action::SendDown(director) => format!("{} sends a frame from the LAN to its server", d(director)),
+        Action::SendDown(director) => format!("{} forwards a LAN frame to its server", d(director)),
         Action::PassDown(frame) => {
             let it = state.downs[frame];
             format!("the frame of {} in epoch {} reaches {}{}", d(it.director), it.epoch, s(it.server), number(frame))
@@ -264,9 +264,9 @@ pub fn tell(state: &State, action: Action) -> String {
                 Some(Request::ResetLun) => "LUN RESET".to_owned(),
                 Some(Request::Write(it)) => format!("write {} in epoch {}", it.value, it.epoch),
                 Some(Request::LogOut) => "logout".to_owned(),
-                Some(Request::End) | None => "end of the connection".to_owned(),
+                Some(Request::End) | None => "disconnect".to_owned(),
             };
-            format!("the array gets the {what} of {}{}", owner(session), number(session.into()))
+            format!("the array receives {what} from {}{}", owner(session), number(session.into()))
         }
         Action::FromArray(session) => {
             let answer = state.storage.connection(session).and_then(|it| it.answers.first());
@@ -276,7 +276,7 @@ pub fn tell(state: &State, action: Action) -> String {
                 None => "nothing".to_owned(),
             };
             let what = what.split(" {").next().unwrap_or_default().to_owned();
-            format!("{} hears from the array: {what}{}", owner(session), number(session.into()))
+            format!("{} receives from the array: {what}{}", owner(session), number(session.into()))
         }
         Action::Execute(write) => {
             let it = state.storage.taken[write];
@@ -284,10 +284,10 @@ pub fn tell(state: &State, action: Action) -> String {
         }
         Action::FinishReset(reset) => {
             let it = &state.storage.resets[reset];
-            format!("the array has done the LUN RESET of {}{}", owner(it.session), number(reset))
+            format!("the array completes the LUN RESET of {}{}", owner(it.session), number(reset))
         }
         Action::Break(session) => format!("the session of {} breaks{}", owner(session), number(session.into())),
-        Action::Retry(director) => format!("{}: its time to try again has come", d(director)),
+        Action::Retry(director) => format!("the retry timer of {} fires", d(director)),
         Action::Attach(server) => format!("{} attaches to its home", s(server)),
         Action::Write(server) => format!("{} writes {}", s(server), state.storage.issued + 1),
         Action::PassCommand(command) => {
@@ -304,7 +304,7 @@ pub fn tell(state: &State, action: Action) -> String {
         Action::PassCompletion(completion) => {
             let it = state.storage.completions[completion];
             format!(
-                "{} hears from {} that write {} is done{}",
+                "{} receives from {}: write {} is done{}",
                 s(it.server),
                 d(it.from.home),
                 it.value,

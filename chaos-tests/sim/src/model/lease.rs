@@ -233,9 +233,9 @@ pub fn tell(state: &State, action: Action) -> String {
             let speed = |clock: usize| if state.fast[clock] { "550" } else { "500" };
             format!("time passes: {} ms for the holder, {} and {} ms for the leaders", speed(0), speed(1), speed(2))
         }
-        Action::Ask { leader: it } => format!("the holder asks {} for a lease", leader(it)),
+        Action::Ask { leader: it } => format!("the holder requests a lease from {}", leader(it)),
         Action::Confirm { request } => {
-            format!("a majority tells {} that it leads, for request {}", leader(of(request)), request + 1)
+            format!("a majority confirms {} for request {}", leader(of(request)), request + 1)
         }
         Action::Grant { request } => format!("{} sends the grant of request {}", leader(of(request)), request + 1),
         Action::Take { request } => format!("the grant of request {} arrives", request + 1),

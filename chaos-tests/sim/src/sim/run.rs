@@ -67,7 +67,7 @@ impl Simulator for Sim {
 
     fn summary(all: &[Figures]) -> String {
         format!(
-            "{} events a seed; healed after {}; vNICs of a dead home answer after {}; {} late announcements tolerated",
+            "{} events per seed; recovery time: {}; vNIC failover time: {}; {} late announcements tolerated",
             all.iter().map(|it| it.events).sum::<u64>() / all.len().max(1) as u64,
             spread(all.iter().filter_map(|it| it.healed)),
             spread(all.iter().filter_map(|it| it.failover)),
@@ -134,7 +134,7 @@ fn heal(world: &mut World, dead: Option<Node>) -> Option<Nanos> {
 /// Whether everything has served since then; or what has not.
 fn serves(world: &World, since: Nanos) -> Result<(), String> {
     if let Some(client) = world.clients.iter().rev().skip(1).find(|it| it.wrote <= since) {
-        return Err(format!("{} has not written", client.node()));
+        return Err(format!("{} has completed no write", client.node()));
     }
     let mut directors = world.newest().state.directors().values();
     if let Some(it) = directors.find(|it| it.value.admin_state == AdminState::Drained) {
@@ -199,7 +199,7 @@ fn fail_over(world: &mut World, chance: &mut Rng) -> Option<Nanos> {
             return Some(world.ctx.now - since);
         }
     }
-    let detail = format!("{} ms after {home} lost its power not all of its vNICs answer", FAILOVER_WITHIN / MILLI);
+    let detail = format!("some vNICs do not respond {} ms after {home} lost power", FAILOVER_WITHIN / MILLI);
     world.ctx.judge.found(world.ctx.now, FAILOVER_BOUND, detail);
     None
 }
@@ -232,7 +232,7 @@ fn settle(world: &mut World) {
     let running: Vec<(u64, u64)> =
         world.directors.iter().filter(|it| it.runs).map(|it| (it.applied, it.hash())).collect();
     if running.iter().any(|it| *it != running[0]) {
-        let detail = format!("at the end the running directors have (index, hash): {running:x?}");
+        let detail = format!("final (index, hash) differs between running directors: {running:x?}");
         world.ctx.judge.found(world.ctx.now, "convergence", detail);
     }
 }

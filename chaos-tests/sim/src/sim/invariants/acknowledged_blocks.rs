@@ -49,7 +49,7 @@ impl Invariant for AcknowledgedBlocks {
                 }
                 if !it.holds.contains(&value) {
                     let holds = &it.holds;
-                    return Err(format!("block {block} of vHBA {adapter} gave {value:#x}; it may hold {holds:x?}"));
+                    return Err(format!("block {block} of vHBA {adapter} read {value:#x}; expected one of {holds:x?}"));
                 }
                 it.holds = vec![value];
                 Ok(())

@@ -28,7 +28,7 @@ impl Invariant for AcknowledgedCalls {
                 let of_client = command.request_id.is_some();
                 if let Some(first) = of_client.then(|| self.acted.insert(command.intent, *index)).flatten() {
                     let request = &command.request_id;
-                    return Err(format!("one call ({request:?}) acted twice: at {first} and at {index}"));
+                    return Err(format!("call {request:?} was applied twice, at {first} and {index}"));
                 }
             }
             Observation::CallBegan { client, number, what: CallKind::Write { .. } | CallKind::Change { .. } } => {
@@ -38,15 +38,15 @@ impl Invariant for AcknowledgedCalls {
                 let Some(before) = self.under_way.remove(&(*client, *number)) else { return Ok(()) };
                 let call = format!("call {number} of client {client}");
                 if !self.accepted.contains(&revision.0) {
-                    return Err(format!("{call} was answered with revision {revision}, which changed nothing"));
+                    return Err(format!("{call} returned revision {revision}, which changed nothing"));
                 }
                 if revision.0 <= before {
                     return Err(format!(
-                        "{call} began after revision {before} was acknowledged, and is revision {revision}"
+                        "{call} began after revision {before} was acknowledged but returned {revision}"
                     ));
                 }
                 if let Some((other, its)) = self.acknowledged.insert(revision.0, (*client, *number)) {
-                    return Err(format!("{call} and call {its} of client {other} were both answered with {revision}"));
+                    return Err(format!("{call} and call {its} of client {other} both returned revision {revision}"));
                 }
                 self.newest = self.newest.max(revision.0);
             }

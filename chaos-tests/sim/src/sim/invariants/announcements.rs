@@ -41,9 +41,7 @@ impl Invariant for Announcements {
             return Ok(());
         }
         let (director, late) = (director + 1, (at - since) / MILLI);
-        Err(format!(
-            "d{director} announced adapter {adapter} in epoch {epoch}, {late} ms after epoch {newer} was heard"
-        ))
+        Err(format!("d{director} announced adapter {adapter} in epoch {epoch}, {late} ms after epoch {newer} was seen"))
     }
 
     fn tolerated(&self) -> u64 {

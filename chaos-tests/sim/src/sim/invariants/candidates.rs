@@ -30,16 +30,14 @@ impl Invariant for Candidates {
             Observation::Chose { server, adapter, epoch, director } if !self.has(adapter, epoch, director) => {
                 let (server, director) = (server + 1, director + 1);
                 return Err(format!(
-                    "s{server} chose d{director}, no candidate for adapter {adapter} in epoch {epoch}"
+                    "s{server} chose non-candidate d{director} for adapter {adapter} in epoch {epoch}"
                 ));
             }
             Observation::ToLan { director, adapter, epoch, server: Some(_), .. } => {
                 let near = [epoch, Epoch(epoch.0.saturating_sub(1)), epoch.next()];
                 if !near.into_iter().any(|it| self.has(adapter, it, director)) {
                     let director = director + 1;
-                    return Err(format!(
-                        "d{director}, no candidate for adapter {adapter}, carried it in epoch {epoch}"
-                    ));
+                    return Err(format!("non-candidate d{director} served adapter {adapter} in epoch {epoch}"));
                 }
             }
             _ => {}

@@ -17,7 +17,7 @@ impl Invariant for CommittedLog {
                 let (known, first) = *self.entries.entry(index).or_insert((entry, director));
                 if known != entry {
                     let (first, director) = (first + 1, director + 1);
-                    return Err(format!("at index {index} d{first} applied another entry than d{director}"));
+                    return Err(format!("d{first} and d{director} applied different entries at index {index}"));
                 }
             }
             Observation::Elected { director, term } => {

@@ -51,7 +51,7 @@ impl Invariant for Epochs {
                 Ok(())
             }
             &Observation::TableCarries { director, adapter, epoch, .. } => {
-                let place = || format!("director d{} carries adapter {adapter}", director + 1);
+                let place = || format!("director d{} serves adapter {adapter}", director + 1);
                 grow(&mut self.carried, (director, adapter), epoch, place)
             }
             _ => Ok(()),

@@ -18,13 +18,13 @@ impl Isolation {
         let name = format!("s{}", server + 1);
         let bound = self.servers.get(&(adapter, epoch));
         if bound.is_some_and(|it| *it != name) {
-            return Err(format!("adapter {adapter} is of {bound:?} in epoch {epoch}, and {name} used it"));
+            return Err(format!("{name} used adapter {adapter}, which belongs to {bound:?} in epoch {epoch}"));
         }
         let own = self.macs.get(&adapter).copied();
         if let (Some(mac), Some(own)) = (mac, own)
             && mac != own
         {
-            return Err(format!("{name} used {mac:#x} as adapter {adapter}, which has {own:#x}"));
+            return Err(format!("{name} used MAC {mac:#x} on adapter {adapter}, whose MAC is {own:#x}"));
         }
         Ok(())
     }

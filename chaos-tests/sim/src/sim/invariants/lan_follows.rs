@@ -33,7 +33,7 @@ impl Invariant for LanFollows {
                 if at > since + WITHIN {
                     let (director, port, time) = (director + 1, port + 1, (at - since) / MILLI);
                     return Err(format!(
-                        "d{director} is chosen for adapter {adapter} for {time} ms; the LAN has d{port}"
+                        "adapter {adapter} has used d{director} for {time} ms, but the LAN still sends to d{port}"
                     ));
                 }
                 self.losing.insert(adapter, (director, since));

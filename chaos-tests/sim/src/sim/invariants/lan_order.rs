@@ -34,7 +34,7 @@ impl Invariant for LanOrder {
         let allowed = if by == server { UNDER_WAY } else { 0 };
         if epoch < newer && at > since + allowed {
             return Err(format!(
-                "director d{} let a frame of adapter {adapter} in epoch {epoch} from s{} out, {} us after one of epoch {newer} from s{}",
+                "d{} forwarded a frame of adapter {adapter} in epoch {epoch} from s{}, {} us after a frame of epoch {newer} from s{}",
                 director + 1,
                 server + 1,
                 (at - since) / 1000,

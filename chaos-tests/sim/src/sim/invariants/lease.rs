@@ -35,7 +35,7 @@ impl Invariant for Lease {
                 if term < newest && asked > since {
                     let (leader, director) = (leader + 1, director + 1);
                     return Err(format!(
-                        "d{leader}, leader of term {term}, granted d{director} what it asked for after term {newest} had a leader"
+                        "d{leader}, leader of term {term}, granted a lease that d{director} requested after term {newest} had a leader"
                     ));
                 }
                 let known = self.until.entry(director).or_insert(until);
@@ -44,25 +44,21 @@ impl Invariant for Lease {
             Observation::Acted { director } => {
                 let until = self.until.get(&director).copied().unwrap_or_default();
                 if at > until {
-                    return Err(format!(
-                        "d{} acted {} us after its lease had ended",
-                        director + 1,
-                        (at - until) / 1000
-                    ));
+                    return Err(format!("d{} acted {} us after its lease expired", director + 1, (at - until) / 1000));
                 }
             }
             Observation::LeaseHeld { director, until } => {
                 let granted = self.until.get(&director).copied().unwrap_or_default();
                 if until > granted + ROUNDING {
                     let longer = (until - granted) / 1000;
-                    return Err(format!("d{} takes its lease to be {longer} us longer than it is", director + 1));
+                    return Err(format!("d{} overestimates its lease by {longer} us", director + 1));
                 }
             }
             Observation::LeaseEnded { term, director } if term == self.elected.0 => {
                 let until = self.until.get(&director).copied().unwrap_or_default();
                 if at < until {
                     return Err(format!(
-                        "d{} was said to hold no lease, {} us too early",
+                        "the lease of d{} was declared expired {} us too early",
                         director + 1,
                         (until - at) / 1000
                     ));

@@ -55,7 +55,7 @@ impl Invariant for Linearizable {
                 let Contradiction { explained, value, stuck } = *wrong;
                 let all = history.len();
                 return Err(format!(
-                    "register r{register}: {explained} of its {all} calls are explained and leave {value:?}; not {stuck:?}"
+                    "register r{register}: {explained} of {all} calls linearize, leaving {value:?}; stuck at {stuck:?}"
                 ));
             }
         }

@@ -38,7 +38,7 @@ impl Invariant for OneHome {
                 }
                 let (home, of) = known;
                 Err(format!(
-                    "adapter {adapter} in epoch {epoch} is carried by d{} for s{} and by d{} for s{}",
+                    "adapter {adapter} in epoch {epoch} is served by d{} for s{} and by d{} for s{}",
                     home + 1,
                     of + 1,
                     director + 1,

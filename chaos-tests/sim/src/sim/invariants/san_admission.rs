@@ -31,7 +31,7 @@ impl Invariant for SanAdmission {
                 if epoch < newest {
                     let director = director + 1;
                     return Err(format!(
-                        "d{director} lets commands of vHBA {adapter} pass in epoch {epoch}; {newest} was committed before its login"
+                        "d{director} admits commands of vHBA {adapter} in epoch {epoch}; {newest} was committed before its login"
                     ));
                 }
             }

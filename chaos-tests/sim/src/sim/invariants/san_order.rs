@@ -18,7 +18,7 @@ impl Invariant for SanOrder {
         if epoch < newest.0 || login < newest.1 {
             let (newer, later) = *newest;
             return Err(format!(
-                "a command of vHBA {adapter} in epoch {epoch}, login {login}, was done after one in epoch {newer}, login {later}"
+                "a command of vHBA {adapter} in epoch {epoch}, login {login}, ran after one in epoch {newer}, login {later}"
             ));
         }
         *newest = (epoch, login);

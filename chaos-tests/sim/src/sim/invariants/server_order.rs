@@ -23,7 +23,7 @@ impl Invariant for ServerOrder {
                 if epoch < follows {
                     let server = server + 1;
                     return Err(format!(
-                        "s{server} took a frame of adapter {adapter} in epoch {epoch}, and follows {follows}"
+                        "s{server} accepted a frame of adapter {adapter} in epoch {epoch} while following {follows}"
                     ));
                 }
             }

@@ -41,7 +41,9 @@ impl Invariant for UniqueIdentity {
             let of_another = self.released.get(identity).filter(|(_, former)| former != owner);
             let rested = of_another.map(|(at, _)| now.saturating_sub(*at));
             if before != Some(holder) && rested.is_some_and(|it| it < QUARANTINE_SECONDS * 1000) {
-                return Err(format!("{identity:#x} was given to adapter {holder} {rested:?} ms after it was released"));
+                return Err(format!(
+                    "{identity:#x} was reassigned to adapter {holder} {rested:?} ms after its release"
+                ));
             }
         }
         let let_go = self.holders.iter().filter(|(identity, holder)| holders.get(identity) != Some(holder));

@@ -25,7 +25,7 @@ impl Invariant for Watch {
                     return Ok(());
                 }
                 Err(format!(
-                    "client {client} was shown {revisions:?} for what is after {after} up to {upto}: {expected:?}"
+                    "client {client} watched after {after} up to {upto}: got {revisions:?}, expected {expected:?}"
                 ))
             }
             _ => Ok(()),

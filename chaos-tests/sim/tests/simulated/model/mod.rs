@@ -103,7 +103,7 @@ fn a_counter_example_is_told_as_a_story() {
     let output = model(&["--without", "release-wait"]);
     let said = String::from_utf8(output.stdout).unwrap();
     assert!(output.status.success(), "{said}");
-    assert!(said.contains("lan-order is broken by:\n    1. commit: s1 is to let go, for s2\n    2. "), "{said}");
+    assert!(said.contains("lan-order is broken by:\n    1. commit: release from s1, move to s2\n    2. "), "{said}");
 }
 
 #[test]
