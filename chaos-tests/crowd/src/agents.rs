@@ -18,15 +18,16 @@ use crate::usage::raise_descriptor_limit;
 
 #[derive(Debug, Args)]
 pub struct AgentsOptions {
-    /// The configuration of one server: what is a server's own in there is replaced for each.
+    /// Server configuration used as the template for every agent.
     #[arg(long)]
     config: PathBuf,
-    /// Where the agents keep their state.
+    /// Directory for the agents' state.
     #[arg(long)]
     folder: PathBuf,
-    /// The number of the first server.
+    /// Index of the first server.
     #[arg(long)]
     first: usize,
+    /// Number of servers.
     #[arg(long)]
     servers: usize,
 }
@@ -64,7 +65,7 @@ pub fn run(options: &AgentsOptions) -> Result<()> {
     drop(sender);
     for ended in ended {
         if let Err(problem) = ended {
-            bail!("the agent of {problem}");
+            bail!("agent failed: {problem}");
         }
     }
     Ok(())
@@ -80,8 +81,8 @@ fn config(common: &toml::Table, folder: &Path, server: usize) -> Result<ServerCo
     table.insert("rails".to_owned(), toml::Table::from_iter(Rail::ALL.map(rail)).into());
     table.insert("vhba".to_owned(), vhba.into());
     table.insert("telemetry".to_owned(), toml::Table::from_iter([("log".to_owned(), "warn".into())]).into());
-    certify_server(folder.parent().context("the folder is not in a lab's")?, &table)?;
-    ServerConfig::deserialize(table).context("the configuration is not that of a server")
+    certify_server(folder.parent().context("--folder must be inside a lab directory")?, &table)?;
+    ServerConfig::deserialize(table).context("invalid server configuration")
 }
 
 fn rail_key(rail: Rail) -> &'static str {

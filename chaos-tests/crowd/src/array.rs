@@ -21,9 +21,10 @@ const BLOCK_LENGTH: u32 = 512;
 
 #[derive(Debug, Args)]
 pub struct ArrayOptions {
+    /// Address and port for iSCSI connections.
     #[arg(long)]
     listen: SocketAddr,
-    /// Where the disks are.
+    /// Directory for the disk files.
     #[arg(long)]
     folder: PathBuf,
 }
@@ -32,7 +33,7 @@ pub fn run(options: &ArrayOptions) -> Result<()> {
     raise_descriptor_limit()?;
     let disks = Disks { folder: options.folder.clone(), open: Mutex::default() };
     let listener = TcpListener::bind(options.listen).with_context(|| format!("cannot listen on {}", options.listen))?;
-    Target::new(TARGET, Arc::new(disks)).serve(&listener).context("no initiator can come any more")
+    Target::new(TARGET, Arc::new(disks)).serve(&listener).context("could not accept iSCSI connections")
 }
 
 /// Of each initiator its own SAN of files, so that no login waits for the disks of others.
@@ -63,7 +64,7 @@ impl Disks {
 
 impl San for Disks {
     fn character(&self) -> Character {
-        let description = "a disk for each initiator".to_owned();
+        let description = "one disk per initiator".to_owned();
         Character { shared_between_machines: true, login_fences: true, description }
     }
 

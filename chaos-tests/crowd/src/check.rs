@@ -19,21 +19,21 @@ pub fn one_home_each(adapters: &BTreeMap<String, Adapter>, carried: &BTreeMap<St
     for (name, adapter) in adapters {
         let by: Vec<&str> =
             carried.iter().filter(|(_, ids)| ids.contains(&adapter.id)).map(|it| it.0.as_str()).collect();
-        ensure!(by == [adapter.home.as_str()], "{name} has the home {:?}, and is carried by {by:?}", adapter.home);
-        ensure!(adapter.in_force, "{name} is not in force on its server");
+        ensure!(by == [adapter.home.as_str()], "{name} has home {:?} but is served by {by:?}", adapter.home);
+        ensure!(adapter.in_force, "{name} is not ready on its server");
     }
     Ok(())
 }
 
 pub fn same_identities(before: &BTreeMap<String, Adapter>, after: &BTreeMap<String, Adapter>) -> Result<()> {
-    ensure!(before.keys().eq(after.keys()), "there are other adapters than before");
+    ensure!(before.keys().eq(after.keys()), "the set of adapters changed");
     let different = before
         .iter()
         .zip(after)
         .find(|((_, before), (_, after))| (before.id, &before.identity) != (after.id, &after.identity));
     ensure!(different.is_none(), "an identity has changed: {different:?}");
     let identities: BTreeSet<&str> = after.values().map(|it| it.identity.as_str()).collect();
-    ensure!(identities.len() == after.len(), "two adapters have one identity");
+    ensure!(identities.len() == after.len(), "two adapters share an identity");
     Ok(())
 }
 

@@ -49,7 +49,7 @@ pub async fn deploy_all(channel: Channel, template: &str, servers: usize) -> Res
     }
     let mut slowest = Duration::ZERO;
     while let Some(share) = deploying.join_next().await {
-        slowest = slowest.max(share.context("a worker ended early")??);
+        slowest = slowest.max(share.context("a worker exited early")??);
     }
     Ok(slowest)
 }
@@ -62,7 +62,7 @@ async fn deploy(client: ProfileServiceClient<Channel>, template: &str, server: &
         let (mut client, request) = (client.clone(), request.clone());
         async move { client.create_profile(request).await }
     });
-    created.await.with_context(|| format!("profile {server} was refused"))?;
+    created.await.with_context(|| format!("could not create profile {server}"))?;
     let (name, server) = (format!("profiles/{server}"), format!("servers/{server}"));
     let request_id = uuid::Uuid::new_v4().to_string();
     let request = v1::DeployProfileRequest { name: name.clone(), server, request_id, ..Default::default() };
@@ -70,7 +70,7 @@ async fn deploy(client: ProfileServiceClient<Channel>, template: &str, server: &
         let (mut client, request) = (client.clone(), request.clone());
         async move { client.deploy_profile(request).await }
     });
-    deployed.await.with_context(|| format!("{name} was not deployed"))?;
+    deployed.await.with_context(|| format!("could not deploy {name}"))?;
     Ok(())
 }
 

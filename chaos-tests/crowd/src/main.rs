@@ -9,11 +9,11 @@ use twinrail_crowd::trial::{self, Size};
 use twinrail_crowd::{agents, array};
 
 #[derive(Parser)]
-#[command(about = "Many servers in the lab, whose director with most adapters loses its power")]
+#[command(about = "Measure a director failover in a lab with many servers")]
 struct Options {
     #[command(flatten)]
     size: Size,
-    /// Do not wait until no other lab runs: what it takes is no figure then.
+    /// Share the machine with other labs. This makes timings unreliable.
     #[arg(long)]
     beside_others: bool,
     #[command(subcommand)]
@@ -23,10 +23,10 @@ struct Options {
 /// What the trial starts on machines of its lab.
 #[derive(Subcommand)]
 enum Role {
-    /// The agents of many servers.
+    /// Run the agents of many servers.
     #[command(hide = true)]
     Agents(agents::AgentsOptions),
-    /// The disk array.
+    /// Run the disk array.
     #[command(hide = true)]
     Array(array::ArrayOptions),
 }

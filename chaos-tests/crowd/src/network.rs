@@ -30,7 +30,8 @@ pub fn connect(lab: &Lab) -> Result<()> {
     let kind = lab.machine(MACHINE)?.kind;
     let (mut addresses, mut ways) = (String::new(), String::new());
     for rail in Rail::ALL {
-        let (device, own) = (Segment::Rail(rail).device(), lab.layout.rail_address(kind, rail).context("no rail")?);
+        let (device, own) =
+            (Segment::Rail(rail).device(), lab.layout.rail_address(kind, rail).context("the machine has no rail")?);
         writeln!(addresses, "route add local {}/{PREFIX_LENGTH} dev {device}", network(rail))?;
         writeln!(ways, "route add {}/{PREFIX_LENGTH} via {own} dev {device}", network(rail))?;
     }

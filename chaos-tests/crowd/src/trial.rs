@@ -28,15 +28,16 @@ const LOOK_AGAIN: Duration = Duration::from_millis(500);
 /// How large, and how fast.
 #[derive(Clone, Copy, Debug, Args)]
 pub struct Size {
+    /// Number of servers.
     #[arg(long, default_value_t = 100)]
     pub servers: usize,
-    /// `timing.hello_interval_ms`; the others follow from it. Everything is on one machine: it has to make and to take all hellos.
+    /// Hello interval; the other timeouts are derived from it. Increase it if the machine is overloaded.
     #[arg(long, default_value_t = 100)]
     pub hello_interval_ms: u32,
-    /// How long to look at a cluster in which nothing happens, before and after.
+    /// Seconds to measure the idle cluster, before and after the failover.
     #[arg(long, default_value_t = 10)]
     pub quiet_s: u64,
-    /// How long each stage may take: something hangs then.
+    /// Timeout for each stage, in seconds.
     #[arg(long, default_value_t = 600)]
     pub patience_s: u64,
 }
@@ -100,28 +101,32 @@ impl Trial<'_> {
         let _array = self.start_array(lab)?;
         self.found(lab)?;
         let _agents = self.start_agents(lab)?;
-        self.wait(lab, "attached servers", async |channel| Ok(clients::attached_servers(channel).await? == servers))?;
+        self.wait(lab, "all servers to attach", async |channel| {
+            Ok(clients::attached_servers(channel).await? == servers)
+        })?;
         self.say("all servers are attached");
         let start = Instant::now();
         let leader = lab.any_cli()?.leader()?;
         let patience = self.size.patience();
         let slowest = lab.api(&leader)?.run(async |channel| {
             let deployed = tokio::time::timeout(patience, clients::deploy_all(channel, TEMPLATE, servers));
-            deployed.await.with_context(|| format!("the profiles are not deployed within {patience:?}"))?
+            deployed
+                .await
+                .with_context(|| format!("profiles not deployed within {patience:?}; increase --patience-s"))?
         })?;
         self.say(&format!("all profiles are deployed, the slowest in {slowest:.1?}"));
         let before = self.wait_until_in_force(lab)?;
         let deployed = start.elapsed();
-        self.say("all adapters are in force");
+        self.say("all adapters are ready");
         let (idle, lost) = (self.quiet(lab)?, busiest(&before)?);
 
         let start = usages(lab)?;
         let at = SystemTime::now();
         lab.power_cut(&lost)?;
-        self.say(&format!("{lost} has lost its power"));
+        self.say(&format!("cut the power of {lost}"));
         let moved = self.follow(lab, &lost, at)?;
         let after = self.wait_until_in_force(lab)?;
-        self.say("all adapters are in force again");
+        self.say("all adapters are ready again");
         self.quiet(lab)?;
         let end = usages(lab)?;
         check::same_identities(&before, &after)?;
@@ -133,7 +138,7 @@ impl Trial<'_> {
 
     fn start_array(&self, lab: &Lab) -> Result<Process> {
         let folder = lab.run_dir().join(ARRAY_NAME);
-        std::fs::create_dir_all(&folder).context("no folder for the array")?;
+        std::fs::create_dir_all(&folder).context("could not create the array's directory")?;
         let (listen, folder) = (listen(), folder.display().to_string());
         lab.spawn(ARRAY_NAME, "array", self.program, &["array", "--listen", &listen, "--folder", &folder])
     }
@@ -192,31 +197,35 @@ impl Trial<'_> {
             if matches!(answer, Ok(true)) {
                 return Ok(());
             }
-            ensure!(Instant::now() < end, "not within {:?}: {what}; the last answer: {answer:?}", self.size.patience());
+            ensure!(
+                Instant::now() < end,
+                "timed out after {:?} waiting for {what}; last response: {answer:?}",
+                self.size.patience()
+            );
             std::thread::sleep(LOOK_AGAIN);
         }
     }
 
     fn wait_until_in_force(&self, lab: &Lab) -> Result<BTreeMap<String, Adapter>> {
         let (expected, mut last) = (self.size.servers * (VNICS + VHBAS), BTreeMap::new());
-        let outcome = self.wait(lab, "every adapter in force", async |channel| {
+        let outcome = self.wait(lab, "all adapters to be ready", async |channel| {
             last = clients::adapters(channel).await?;
             Ok(last.len() == expected && last.values().all(|it| it.in_force))
         });
         let waiting = last.values().filter(|it| !it.in_force).count();
-        outcome.with_context(|| format!("{waiting} of {} adapters are not in force", last.len()))?;
+        outcome.with_context(|| format!("{waiting} of {} adapters are not ready", last.len()))?;
         Ok(last)
     }
 
     /// Waits until new homes carry what a director had; how long that took for each.
     fn follow(&self, lab: &Lab, lost: &str, at: SystemTime) -> Result<Vec<Duration>> {
         let mut moves: Vec<v1::AdapterMove> = Vec::new();
-        self.wait(lab, "new homes that carry", async |channel| {
+        self.wait(lab, "the new homes to serve", async |channel| {
             moves = clients::failovers(channel, lost).await?.into_iter().flat_map(|it| it.moves).collect();
             Ok(!moves.is_empty() && moves.iter().all(|it| it.carry_time.is_some()))
         })?;
         let took = |it: &v1::AdapterMove| {
-            let carried = SystemTime::try_from(it.carry_time.context("it is not carried")?)?;
+            let carried = SystemTime::try_from(it.carry_time.context("a moved adapter is not served")?)?;
             Ok(carried.duration_since(at).unwrap_or_default())
         };
         let mut took = moves.iter().map(took).collect::<Result<Vec<Duration>>>()?;
@@ -254,12 +263,12 @@ fn running(lab: &Lab) -> impl Iterator<Item = String> {
 }
 
 fn any_director(lab: &Lab) -> Result<twinrail_chaos_tests::lab::api::Api> {
-    lab.api(&running(lab).next().context("no director runs")?)
+    lab.api(&running(lab).next().context("no director is running")?)
 }
 
 fn usages(lab: &Lab) -> Result<BTreeMap<String, Usage>> {
     let of = |name: String| {
-        let process = lab.machine(&name)?.process.as_ref().context("it does not run")?;
+        let process = lab.machine(&name)?.process.as_ref().context("the process is not running")?;
         Ok((name, Usage::of(process.pid())?))
     };
     running(lab).map(of).collect()
@@ -284,7 +293,7 @@ impl fmt::Display for Report {
         )?;
         let (median, longest) =
             (moved.get(moved.len() / 2).copied().unwrap_or_default(), moved.last().copied().unwrap_or_default());
-        writeln!(f, "{} adapters got another home after {median:.2?} (median), {longest:.2?} (longest)", moved.len())?;
+        writeln!(f, "{} adapters failed over in {median:.2?} (median), {longest:.2?} (max)", moved.len())?;
         let mut table = Table::new();
         table.load_preset(presets::UTF8_HORIZONTAL_ONLY);
         table.set_header([
@@ -295,7 +304,7 @@ impl fmt::Display for Report {
             "descriptors",
             "cores after",
             "MiB after",
-            "most MiB",
+            "peak MiB",
             "descriptors after",
         ]);
         for (name, (idle, cores), after) in usages {

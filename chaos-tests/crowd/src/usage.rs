@@ -13,7 +13,7 @@ const TICKS_PER_SECOND: f64 = 100.0;
 pub fn raise_descriptor_limit() -> Result<()> {
     let limit = getrlimit(Resource::Nofile);
     let raised = Rlimit { current: limit.maximum, ..limit };
-    setrlimit(Resource::Nofile, raised).context("could not raise the limit of open files")
+    setrlimit(Resource::Nofile, raised).context("could not raise the open file limit")
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -28,11 +28,15 @@ pub struct Usage {
 
 impl Usage {
     pub fn of(pid: u32) -> Result<Self> {
-        let read =
-            |file: &str| fs::read_to_string(format!("/proc/{pid}/{file}")).with_context(|| format!("no process {pid}"));
+        let read = |file: &str| {
+            fs::read_to_string(format!("/proc/{pid}/{file}")).with_context(|| format!("process {pid} not found"))
+        };
         let (status, stat) = (read("status")?, read("stat")?);
         let number = |key: &str| -> Result<u64> {
-            let line = status.lines().find_map(|it| it.strip_prefix(key)).with_context(|| format!("no {key}"))?;
+            let line = status
+                .lines()
+                .find_map(|it| it.strip_prefix(key))
+                .with_context(|| format!("process status lacks {key}"))?;
             line.split_whitespace().next().and_then(|it| it.parse().ok()).with_context(|| format!("{key}{line}"))
         };
         // Behind the program's name in brackets the state comes, which is the third field; the times are the 14th and 15th.
@@ -44,7 +48,9 @@ impl Usage {
             mebibytes: number("VmRSS:")? / 1024,
             most_mebibytes: number("VmHWM:")? / 1024,
             threads: number("Threads:")?,
-            descriptors: fs::read_dir(format!("/proc/{pid}/fd")).context("its descriptors cannot be counted")?.count(),
+            descriptors: fs::read_dir(format!("/proc/{pid}/fd"))
+                .context("could not count open file descriptors")?
+                .count(),
         })
     }
 

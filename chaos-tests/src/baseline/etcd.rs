@@ -54,7 +54,7 @@ impl EtcdCluster {
 
 fn start_member(lab: &Lab, name: &str, address: Ipv4Addr, peers: &str) -> Result<Process> {
     let data = lab.run_dir().join(format!("etcd-{name}"));
-    let data = data.to_str().context("the run folder's path is not UTF-8")?;
+    let data = data.to_str().context("the run directory's path is not UTF-8")?;
     let (client, peer) = (format!("http://{address}:{CLIENT_PORT}"), format!("http://{address}:{PEER_PORT}"));
     let arguments = [
         ["--name", name],
@@ -77,12 +77,12 @@ pub struct EtcdClient {
 
 impl EtcdClient {
     async fn connect(endpoint: &str) -> Result<Self> {
-        let endpoint = Endpoint::from_shared(endpoint.to_owned()).context("not an endpoint")?.tcp_nodelay(true);
+        let endpoint = Endpoint::from_shared(endpoint.to_owned()).context("invalid endpoint")?.tcp_nodelay(true);
         let end = Instant::now() + STARTS_WITHIN;
         loop {
             match endpoint.connect().await {
                 Ok(channel) => return Ok(Self { grpc: Grpc::new(channel) }),
-                Err(error) if Instant::now() > end => bail!("etcd at {} does not answer: {error}", endpoint.uri()),
+                Err(error) if Instant::now() > end => bail!("etcd at {} does not respond: {error}", endpoint.uri()),
                 Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
             }
         }
@@ -94,6 +94,6 @@ impl EtcdClient {
         let codec = ProstCodec::<PutRequest, ()>::default();
         self.grpc.ready().await.context("the connection to etcd broke")?;
         let request = tonic::Request::new(PutRequest { key, value });
-        self.grpc.unary(request, path, codec).await.context("etcd refused a put").map(drop)
+        self.grpc.unary(request, path, codec).await.context("etcd rejected a put").map(drop)
     }
 }

@@ -83,7 +83,7 @@ impl<'a> Pair<'a> {
     fn kill_daemon(&mut self, index: usize) -> Result<()> {
         let name = MACHINES[index].0;
         let namespace = self.lab.namespace(name)?.name().to_owned();
-        let mut daemon = self.daemons[index].take().with_context(|| format!("no keepalived runs on {name}"))?;
+        let mut daemon = self.daemons[index].take().with_context(|| format!("keepalived is not running on {name}"))?;
         shell::run(std::process::Command::new("sh").args([
             "-euc",
             "for pid in $(ip netns pids \"$0\"); do \

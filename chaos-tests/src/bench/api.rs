@@ -33,7 +33,7 @@ const VALUE: usize = 256;
 const LOAD_MACHINE: &str = "s1";
 
 pub fn run(sides: Sides) -> Result<()> {
-    println!("Committed writes through the API of three machines, {VALUE}-byte values");
+    println!("Committed API writes on three machines, {VALUE}-byte values");
     let etcd = if sides.others { Some(measure_etcd()?) } else { None };
     let twinrail = if sides.twinrail { Some(measure_twinrail()?) } else { None };
     let mut out =
@@ -99,7 +99,7 @@ fn measure_updates(endpoints: &[SocketAddr], user: Option<&Path>, clients: usize
         async move |number: u64| {
             let template = Some(template(index, 1_400 + u32::try_from(number % 2)?));
             let request = v1::UpdateTemplateRequest { template, ..Default::default() };
-            client.update_template(request).await.context("an update was refused").map(drop)
+            client.update_template(request).await.context("an update was rejected").map(drop)
         }
     };
     closed_loop(connected.into_iter().enumerate().map(writer).collect(), &runtime)

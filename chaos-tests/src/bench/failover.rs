@@ -18,7 +18,7 @@ const CUTS_AT_DEFAULT: usize = 5;
 const OUTLIER: f64 = 1_000.0;
 
 pub fn run(sides: Sides) -> Result<()> {
-    println!("The longest gap that a 1 ms prober sees after a power cut");
+    println!("Longest gap after a power cut, probed every 1 ms");
     let others = |interval, cuts| if sides.others { keepalived(interval, cuts) } else { Ok(Vec::new()) };
     let smallest = others(Interval::Smallest, CUTS)?;
     let default = others(Interval::Default, CUTS_AT_DEFAULT)?;
@@ -58,7 +58,7 @@ fn twinrail(layout: Layout, cuts: usize) -> Result<Vec<f64>> {
 
 fn cut(scenario: &mut Scenario, number: usize) -> Result<f64> {
     let homes = scenario.homes()?;
-    let home = homes.first().context("nothing is watched")?.clone();
+    let home = homes.first().context("no vNIC is being probed")?.clone();
     let leader = scenario.cli()?.leader()?;
     let at = clock::now();
     let windows = scenario.lose_director(&home)?;
@@ -66,7 +66,7 @@ fn cut(scenario: &mut Scenario, number: usize) -> Result<f64> {
     let gaps = windows.iter().zip(&homes).filter(|(_, it)| **it == home).map(|(window, _)| window.longest_gap);
     let gap = milliseconds(gaps.max().unwrap_or(0));
     if gap > OUTLIER {
-        println!("  cut {number}: {gap:.0} ms; {home} was lost at {at} ns, {leader} led; the logs stay");
+        println!("  cut {number}: {gap:.0} ms; {home} lost at {at} ns, leader {leader}; logs kept");
         scenario.lab.keep_logs();
     }
     Ok(gap)

@@ -41,7 +41,7 @@ pub fn run(sides: Sides) -> Result<()> {
 }
 
 fn compare(sides: Sides, layout: &Layout) -> Result<()> {
-    println!("From a server to the LAN, over {}: the median of {ROUNDS} rounds", layout.describe_rails());
+    println!("Server to LAN over {}, median of {ROUNDS} rounds", layout.describe_rails());
     let one_director = || layout.clone();
     // Two labs, because a director's port cannot be in a bridge too. One director: the others would run on machines of
     // their own, and here they would only take turns on the cores that carry the traffic.
@@ -54,9 +54,9 @@ fn compare(sides: Sides, layout: &Layout) -> Result<()> {
     let carriers = [
         ("twinrail", one_director()),
         ("twinrail, user space", one_director().in_user_space()),
-        ("twinrail, open", Layout { secure: false, ..one_director() }),
-        ("twinrail, sealed frames", sealed()),
-        ("the same by AES-GCM", Layout { cipher: Some("aes-gcm"), ..sealed() }),
+        ("twinrail, security off", Layout { secure: false, ..one_director() }),
+        ("twinrail, authenticated frames", sealed()),
+        ("the same with AES-GCM", Layout { cipher: Some("aes-gcm"), ..sealed() }),
     ];
     // The cost of security is measured on one layout. Another build may not know the settings.
     let count = if layout.plain { 2 } else { carriers.len() };
@@ -94,14 +94,13 @@ fn print(names: &[&str], rounds: &[Vec<Figures>]) {
     let medians: Vec<[f64; 6]> = medians.collect();
     let vxlan = names.iter().position(|name| *name == vxlan::NAME);
     let yardstick = vxlan.map_or([0.0; 6], |index| medians[index]);
-    let header =
-        ["", "TCP 1 stream Gbit/s", "4 streams", "processor ms a Gbit", "64-byte kpps", "round trip p50 us", "p99"];
+    let header = ["", "TCP 1 stream Gbit/s", "4 streams", "CPU ms/Gbit", "64-byte kpps", "round trip p50 us", "p99"];
     let mut out = table(&header);
     for (name, figures) in names.iter().zip(&medians) {
         let cell = |index: usize| format!("{:.1} ({})", figures[index], ratio(figures[index], yardstick[index]));
         out.add_row(std::iter::once((*name).to_owned()).chain((0..columns.len()).map(cell)));
     }
-    println!("{out}\nIn brackets: as a ratio to kernel VXLAN + bridge.");
+    println!("{out}\nIn brackets: ratio to kernel VXLAN + bridge.");
 }
 
 fn measure(lab: &Lab, way: &Way) -> Result<Figures> {
@@ -129,9 +128,9 @@ fn tcp(lab: &Lab, way: &Way, streams: &str) -> Result<f64> {
     let (source, target, port) = (way.source.to_string(), way.target.to_string(), IPERF_PORT.to_string());
     let arguments = ["-c", &target, "-B", &source, "-p", &port, "-P", streams, "-t", TCP_SECONDS, "-O", "1", "--json"];
     let text = lab.namespace("s1")?.output("iperf3", &arguments)?;
-    let report: Value = serde_json::from_str(&text).context("iperf3 printed something else than JSON")?;
+    let report: Value = serde_json::from_str(&text).context("iperf3 printed invalid JSON")?;
     let bits = report["end"]["sum_received"]["bits_per_second"].as_f64();
-    Ok(bits.context("iperf3 did not say how much arrived")? / 1e9)
+    Ok(bits.context("iperf3 did not report the amount received")? / 1e9)
 }
 
 fn small_frames(lab: &Lab, way: &Way) -> Result<f64> {
@@ -158,5 +157,5 @@ fn program<T: DeserializeOwned>(lab: &Lab, way: &Way, what: &[&str], port: u16) 
     let (source, target) = (way.source.to_string(), SocketAddr::from((way.target, port)).to_string());
     let arguments = [what, &["--source", &source, "--target", &target]].concat();
     let text = shell::run(&mut lab.namespace("s1")?.command(lab.programs.lab(), &arguments))?;
-    serde_json::from_str(&text).with_context(|| format!("{what:?} printed something else than its report: {text}"))
+    serde_json::from_str(&text).with_context(|| format!("{what:?} printed an invalid report: {text}"))
 }

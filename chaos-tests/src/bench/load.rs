@@ -31,7 +31,7 @@ pub fn closed_loop<C>(clients: Vec<C>, runtime: &tokio::runtime::Runtime) -> Res
 where
     C: AsyncFnMut(u64) -> Result<()> + 'static,
 {
-    let latencies = Histogram::new(3).context("could not make a histogram")?;
+    let latencies = Histogram::new(3).context("could not create a histogram")?;
     let tally = Rc::new(RefCell::new(Tally { latencies, errors: 0, first_error: None }));
     let count_from = Instant::now() + WARM_UP;
     let end = count_from + MEASURED;
@@ -41,7 +41,7 @@ where
     }
     runtime.block_on(local);
     let elapsed = count_from.elapsed();
-    let tally = Rc::into_inner(tally).context("a client has not ended")?.into_inner();
+    let tally = Rc::into_inner(tally).context("a client did not finish")?.into_inner();
     report(tally, elapsed)
 }
 
@@ -76,9 +76,9 @@ fn report(tally: Tally, elapsed: Duration) -> Result<LoadReport> {
     let Tally { latencies, errors, first_error } = tally;
     if let Some(error) = first_error {
         if latencies.is_empty() {
-            return Err(error.context("not one request succeeded"));
+            return Err(error.context("no request succeeded"));
         }
-        println!("  {errors} requests failed, the first: {error:#}");
+        println!("  {errors} requests failed; first error: {error:#}");
     }
     let quantile = |q| Duration::from_nanos(latencies.value_at_quantile(q));
     let per_second = latencies.len() as f64 / elapsed.as_secs_f64();

@@ -68,8 +68,7 @@ pub fn run() -> Result<()> {
     })?;
     let (middle, longest) = (median(gaps.iter().copied()), gaps.iter().copied().fold(0.0, f64::max));
     println!(
-        "A home of {} vNICs loses its power; {PROBED} are probed every {PROBE_EVERY:?}: median {middle:.0} ms, longest \
-         {longest:.0} ms (a gap of less than three probes counts as 0)",
+        "Power cut of a home with {} vNICs, {PROBED} probed every {PROBE_EVERY:?}: median {middle:.0} ms, longest {longest:.0} ms (gaps under three probes count as 0)",
         SERVERS * VNICS_A_SERVER
     );
     Ok(())

@@ -19,17 +19,17 @@ use crate::lab::remnants;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Benchmark {
-    /// Committed writes a second beside etcd.
+    /// Committed writes per second, compared with etcd.
     Api,
-    /// Throughput, small frames and round trips beside kernel VXLAN and one veth pair.
+    /// Throughput, packet rate and latency, compared with kernel VXLAN and a veth pair.
     Lan,
-    /// The gap of a failover beside keepalived; of a rail's cut and of planned moves.
+    /// Failover gap compared with keepalived; gaps of rail cuts and planned moves.
     Failover,
-    /// The gaps when a home of 4,000 vNICs loses its power.
+    /// Failover gaps when a director with 4,000 vNICs loses power.
     Many,
-    /// A vHBA's disk beside libiscsi straight to the array, and nbdkit.
+    /// vHBA disk performance, compared with direct libiscsi and nbdkit.
     Vhba,
-    /// The gap when the portal of a disk's array falls silent.
+    /// I/O gap when an array portal stops responding.
     Portals,
 }
 

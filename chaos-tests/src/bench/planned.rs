@@ -19,14 +19,14 @@ const PROFILE_MOVES: usize = 5;
 type Seen = Vec<Vec<Window>>;
 
 pub fn run() -> Result<()> {
-    println!("The longest gap that a 1 ms prober sees of what should hardly show; aim: {AIM} ms");
+    println!("Longest gap during planned changes and minor faults, probed every 1 ms; target: {AIM} ms");
     let ((cuts, calm), moves, drains, (kills, pauses)) = Scenario::watched(Layout::default(), &["s1", "s2"])?
         .check(|scenario| Ok((rail_cuts(scenario)?, vnic_moves(scenario)?, drains(scenario)?, processes(scenario)?)))?;
     let profiles = (0..PROFILE_MOVES).map(|_| move_profile().map(|it| vec![it])).collect::<Result<Vec<_>>>()?;
-    let mut out = table(&["", "times", "median ms", "longest ms", "within the aim", "probes lost at most"]);
+    let mut out = table(&["", "times", "median ms", "longest ms", "within target", "max probes lost"]);
     for (name, seen) in [
         ("a rail is cut and restored", cuts),
-        ("nothing happens for as long", calm),
+        ("idle for the same time", calm),
         ("a home's process is killed", kills),
         ("a home's process is stopped", pauses),
         ("a vNIC moves to another director", moves),
@@ -64,7 +64,7 @@ fn rail_cuts(scenario: &mut Scenario) -> Result<(Seen, Seen)> {
 }
 
 fn vnic_moves(scenario: &mut Scenario) -> Result<Vec<Vec<Window>>> {
-    let vnic = scenario.watched.first().context("nothing is watched")?.card.short_name();
+    let vnic = scenario.watched.first().context("no vNIC is being probed")?.card.short_name();
     let one = |number: usize| {
         let home = scenario.first_home()?;
         let others = scenario.lab.layout.other_directors(&home);

@@ -35,7 +35,7 @@ pub fn run() -> Result<()> {
         let (longest, is_clean) =
             (gaps.iter().copied().fold(0.0, f64::max), Verdict::new(&tally, Vec::new()).is_clean());
         println!(
-            "A portal falls silent: gap of {:.0} ms (median of {CUTS}), {longest:.0} ms (longest); the disk is {}",
+            "Portal failure: gap of {:.0} ms (median of {CUTS}), {longest:.0} ms (longest); the disk is {}",
             median(gaps),
             if is_clean { "consistent" } else { "NOT consistent" }
         );
@@ -50,7 +50,7 @@ fn cut(lab: &Lab, portal: Ipv4Addr, load: &RunningLoad) -> Result<(clock::Nanos,
     set_address(lab, portal, false)?;
     std::thread::sleep(SILENT_AFTER);
     let before = load.progress()?;
-    wait_until(GOES_ON_WITHIN, "answers by the other portal", || Ok(load.progress()? > before))?;
+    wait_until(GOES_ON_WITHIN, "responses through the other portal", || Ok(load.progress()? > before))?;
     set_address(lab, portal, true)?;
     Ok((from, clock::now()))
 }

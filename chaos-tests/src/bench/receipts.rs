@@ -11,7 +11,7 @@ const LAST_SEEN: &str = "/lastSeenTime";
 /// Each step with the field of a receipt that says when it ended.
 const STEPS: [(&str, &str); 4] = [
     ("missed hellos, then director_lost_after_ms", "/detectTime"),
-    ("an election if it led, and the plan", "/decideTime"),
+    ("election (if the leader failed) and planning", "/decideTime"),
     ("the commit", "/commitTime"),
     ("the fence", "/moves/0/carryTime"),
 ];
@@ -19,9 +19,9 @@ const STEPS: [(&str, &str); 4] = [
 /// For the lost directors that had an adapter.
 pub fn print_steps(cli: &Cli) -> Result<()> {
     let receipts = cli.json("failover list")?;
-    let receipts = receipts.as_array().context("`failover list` prints no list")?;
+    let receipts = receipts.as_array().context("`failover list` did not print a list")?;
     let failovers: Vec<_> = receipts.iter().filter(|it| it.get("directorLost").is_some()).filter_map(steps).collect();
-    ensure!(!failovers.is_empty(), "no receipt of a failover has all its steps");
+    ensure!(!failovers.is_empty(), "no failover receipt has all steps");
     let mut out = table(&[&format!("steps of {} failovers, in ms", failovers.len()), "median", "longest"]);
     for (index, (name, _)) in STEPS.iter().enumerate() {
         let times = || failovers.iter().map(|it| it[index]);

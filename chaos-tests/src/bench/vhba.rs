@@ -64,7 +64,7 @@ struct Way {
 }
 
 pub fn run(sides: Sides) -> Result<()> {
-    println!("fio on a disk of the SAN: the median of {ROUNDS} rounds");
+    println!("fio on a SAN disk, median of {ROUNDS} rounds");
     let layout = Layout { flight_recorder: false, ..Layout::with_servers(1) };
     Storage::deployed(layout, None, &[(OURS, MEBIBYTES), (THEIRS, MEBIBYTES)])?.check(|storage| {
         let mut ways = if sides.others { others(storage)? } else { Vec::new() };
@@ -83,7 +83,7 @@ fn others(storage: &mut Storage) -> Result<Vec<Way>> {
     let (lab, folder) = (&storage.lab, storage.lab.run_dir());
     let peer = SanPeer::new(lab, &storage.array, TARGET, THEIRS, PEER)?;
     let (direct, memory) = (folder.join("direct.sock"), folder.join("memory.sock"));
-    let text = |path: &Path| path.to_str().map(str::to_owned).context("a path that is not UTF-8");
+    let text = |path: &Path| path.to_str().map(str::to_owned).context("the path is not UTF-8");
     let qemu = peer.command("qemu-nbd", &["--persistent", "--socket", &text(&direct)?, peer.disk()]);
     let mut nbdkit = Command::new("nbdkit");
     nbdkit.args(["--foreground", "--unix", &text(&memory)?, "memory", &format!("{MEBIBYTES}M")]);
@@ -114,7 +114,7 @@ fn fio(job: &Job, socket: &Path, folder: &Path) -> Result<f64> {
     command.arg(format!("--aux-path={}", folder.display())).arg(format!("--size={MEBIBYTES}m")).args(job.arguments);
     let text = shell::run(&mut command)?;
     let json = text.find('{').map_or("", |at| &text[at..]);
-    let report: Value = serde_json::from_str(json).context("fio printed something else than JSON")?;
+    let report: Value = serde_json::from_str(json).context("fio printed invalid JSON")?;
     let of = |key: &str| ["read", "write"].iter().filter_map(|side| report["jobs"][0][side][key].as_f64()).sum::<f64>();
     Ok(if job.bulk { of("bw_bytes") / 1e6 } else { of("iops") })
 }
@@ -133,7 +133,7 @@ fn print(ways: &[Way], measured: &[Vec<Vec<f64>>]) {
         };
         out.add_row(std::iter::once(job.name.to_owned()).chain(figures.iter().map(cell)));
     }
-    println!("{out}\nIn brackets: the median of each round's ratio to libiscsi straight to the array.");
+    println!("{out}\nIn brackets: median ratio to libiscsi connected directly to the array.");
 }
 
 /// The gap that 48 commands in flight see when the home of their disk loses its power.

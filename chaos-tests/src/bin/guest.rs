@@ -26,6 +26,7 @@ enum Command {
         /// Timeout for the command, in seconds.
         #[arg(long, default_value_t = 120)]
         timeout: u64,
+        /// The command and its arguments.
         #[arg(trailing_var_arg = true, required = true)]
         command: Vec<String>,
     },

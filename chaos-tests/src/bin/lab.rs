@@ -19,23 +19,24 @@ struct Options {
 enum Command {
     /// Build a lab and keep it until Ctrl-C: bare namespaces, or a whole cluster.
     Up(up::UpOptions),
-    /// Measure Twinrail beside etcd, kernel VXLAN and keepalived.
+    /// Compare Twinrail with etcd, kernel VXLAN and keepalived.
     Bench(bench::BenchOptions),
     /// Probe a responder every millisecond, and report gaps and lost probes.
     Prober(prober::ProberOptions),
     /// Answer probes and echo verified TCP streams.
     Responder(responder::ResponderOptions),
-    /// Answer probes on a device that may not be there yet, from its first frame on.
+    /// Wait for a device to appear, and answer probes from its first frame.
     RawResponder(raw_responder::RawResponderOptions),
-    /// Keep one TCP connection busy and verify what comes back.
+    /// Keep one TCP connection busy and verify the echoed data.
     TcpStream(tcp_stream::TcpStreamOptions),
     /// Measure round trips, one at a time.
     RoundTrip(round_trip::RoundTripOptions),
     /// Send 64-byte frames as fast as one core can.
     Frames(frames::FramesOptions),
-    /// Remove a lab when the process that holds our standard input ends. For the lab's own use.
+    /// Remove a lab when standard input closes. For internal use.
     #[command(hide = true)]
     Janitor {
+        /// Name of the lab.
         #[arg(long)]
         lab: String,
     },

@@ -82,14 +82,14 @@ fn take_over_each(lab: &mut Lab, load: &RunningLoad, options: &CheckOptions) -> 
         let done = take_over(lab, plan, || load.progress()).with_context(|| format!("takeover {number}"))?;
         let fault = plan.fault;
         let Some(done) = done else {
-            println!("       {fault:?}: it woke up before anybody had taken its place");
+            println!("       {fault:?}: the home resumed before a takeover");
             continue;
         };
         load.shared.set_epoch(done.epoch);
         let (took, violations) = (milliseconds(done.to - done.from), load.shared.violations());
         let fence = lab.any_cli()?.wait_for_vhba(VHBA, RETURNS_WITHIN, |_| true)?.fence();
         println!(
-            "  {number:>3}  {fault:?}: answers after {took} ms (fence, ms: {fence}); {violations} violations so far"
+            "  {number:>3}  {fault:?}: recovered in {took} ms (fence, ms: {fence}); {violations} violations so far"
         );
         takeovers.push(done);
     }

@@ -82,7 +82,7 @@ pub fn take_over(lab: &mut Lab, plan: Plan, mut progress: impl FnMut() -> Result
     begin(lab, &cli, &home, &other, plan.fault)?;
     let after = wait_for_another(&cli, &before, plan.fault).with_context(|| format!("after {plan:?} of {home}"))?;
     let then = progress()?;
-    wait_until(TAKEN_OVER_WITHIN, "answers from the disk after a takeover", || Ok(progress()? != then))?;
+    wait_until(TAKEN_OVER_WITHIN, "the disk to respond after a takeover", || Ok(progress()? != then))?;
     let to = clock::now();
     end(lab, &cli, &home, plan.fault, from)?;
     let names = lab.layout.director_names();

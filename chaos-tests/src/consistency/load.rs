@@ -120,7 +120,7 @@ impl<D: Disk> Load<D> {
         let patience = setting::patience(patience);
         let end = Instant::now() + patience;
         while !self.in_flight.is_empty() {
-            ensure!(Instant::now() < end, "{} commands were not answered in {patience:?}", self.in_flight.len());
+            ensure!(Instant::now() < end, "{} commands timed out after {patience:?}", self.in_flight.len());
             self.take_answers()?;
         }
         Ok(())
@@ -200,7 +200,7 @@ impl<D: Disk> Load<D> {
         self.tally.gaps.on_answer(now);
         self.shared.answers.fetch_add(1, Ordering::Relaxed);
         match what {
-            None => bail!("an answer to nothing: cookie {cookie}"),
+            None => bail!("reply with unknown cookie {cookie}"),
             Some(InFlight::Flush) => {}
             Some(InFlight::Write(block)) => {
                 self.tally.writes += 1;

@@ -48,9 +48,10 @@ pub struct NbdDisk {
 impl NbdDisk {
     /// Attaches to the default export of a socket.
     pub fn attach(socket: &Path) -> Result<Self> {
-        let mut stream = UnixStream::connect(socket).with_context(|| format!("nobody at {}", socket.display()))?;
+        let mut stream =
+            UnixStream::connect(socket).with_context(|| format!("could not connect to {}", socket.display()))?;
         stream.set_read_timeout(Some(HELLO_WITHIN)).context("could not set a timeout")?;
-        let size = negotiate(&mut stream).with_context(|| format!("the NBD handshake at {}", socket.display()))?;
+        let size = negotiate(&mut stream).with_context(|| format!("NBD handshake with {} failed", socket.display()))?;
         stream.set_nonblocking(true).context("could not set the socket to non-blocking")?;
         Ok(Self { stream, size, outgoing: Vec::new(), incoming: Vec::new(), awaited: BTreeMap::new() })
     }
@@ -65,7 +66,7 @@ impl NbdDisk {
             match self.stream.write(&self.outgoing) {
                 Ok(sent) => drop(self.outgoing.drain(..sent)),
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(()),
-                Err(error) => return Err(error).context("the export was closed while a request was sent"),
+                Err(error) => return Err(error).context("the export was closed while sending a request"),
             }
         }
         Ok(())
@@ -100,7 +101,7 @@ impl NbdDisk {
         let Some(head) = rest.first_chunk::<REPLY_HEAD>() else { return Ok(None) };
         ensure!(number32(&head[..4]) == SIMPLE_REPLY, "not a simple reply: {head:x?}");
         let (error, cookie) = (number32(&head[4..8]), number64(&head[8..]));
-        let carried = self.awaited.get(&cookie).with_context(|| format!("a reply to nothing: cookie {cookie}"))?;
+        let carried = self.awaited.get(&cookie).with_context(|| format!("reply with unknown cookie {cookie}"))?;
         if error != 0 {
             return Ok(Some((Reply { cookie, result: Err(error) }, REPLY_HEAD)));
         }
@@ -113,7 +114,7 @@ impl NbdDisk {
     fn wait(&self, patience: Duration) -> Result<()> {
         let mut flags = PollFlags::IN;
         flags.set(PollFlags::OUT, !self.outgoing.is_empty());
-        let time = Timespec::try_from(patience).context("too long a wait")?;
+        let time = Timespec::try_from(patience).context("the timeout is too long")?;
         match poll(&mut [PollFd::from_borrowed_fd(self.stream.as_fd(), flags)], Some(&time)) {
             Ok(_) | Err(rustix::io::Errno::INTR) => Ok(()),
             Err(error) => Err(error).context("could not wait for replies"),
@@ -159,23 +160,26 @@ impl Disk for NbdDisk {
 /// Chooses the default export; its size.
 fn negotiate(stream: &mut UnixStream) -> Result<u64> {
     let hello = take::<18>(stream)?;
-    ensure!(number64(&hello[..8]) == INIT_PASSWD && number64(&hello[8..16]) == HAVE_OPTION, "not fixed newstyle");
+    ensure!(
+        number64(&hello[..8]) == INIT_PASSWD && number64(&hello[8..16]) == HAVE_OPTION,
+        "the server does not support fixed newstyle negotiation"
+    );
     let mut words = HANDSHAKE.to_be_bytes().to_vec();
     words.extend_from_slice(&HAVE_OPTION.to_be_bytes());
     words.extend_from_slice(&GO.to_be_bytes());
     // An empty name (its length of 4 octets), and no wishes (their number of 2).
     words.extend_from_slice(&[0, 0, 0, 6, 0, 0, 0, 0, 0, 0]);
-    stream.write_all(&words).context("could not send the choice of an export")?;
+    stream.write_all(&words).context("could not request the export")?;
     let mut size = None;
     loop {
         let head = take::<20>(stream)?;
-        ensure!(number64(&head[..8]) == OPTION_REPLY, "not an answer to an option: {head:x?}");
+        ensure!(number64(&head[..8]) == OPTION_REPLY, "invalid option reply: {head:x?}");
         let (kind, length) = (number32(&head[12..16]), number32(&head[16..]));
-        ensure!(length <= LONGEST_ANSWER, "an answer of {length} octets");
+        ensure!(length <= LONGEST_ANSWER, "option reply too long: {length} bytes");
         let mut answer = vec![0; length as usize];
-        stream.read_exact(&mut answer).context("half an answer")?;
+        stream.read_exact(&mut answer).context("truncated reply")?;
         match kind {
-            ACK => return size.context("the server did not say how large the export is"),
+            ACK => return size.context("the server did not report the export's size"),
             INFO if answer.len() >= 10 && answer[..2] == INFO_EXPORT.to_be_bytes() => {
                 size = Some(number64(&answer[2..10]));
             }
@@ -187,7 +191,7 @@ fn negotiate(stream: &mut UnixStream) -> Result<u64> {
 
 fn take<const N: usize>(stream: &mut UnixStream) -> Result<[u8; N]> {
     let mut octets = [0; N];
-    stream.read_exact(&mut octets).context("the server said less than it should")?;
+    stream.read_exact(&mut octets).context("the server's reply is incomplete")?;
     Ok(octets)
 }
 

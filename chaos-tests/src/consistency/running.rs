@@ -35,7 +35,7 @@ impl RunningLoad {
     /// The same with a rest after each turn: beside other clients on a small machine.
     pub fn start_paced(export: &Path, seed: u64, rest: Duration) -> Result<Self> {
         let disk = NbdDisk::attach(export)?;
-        ensure!(disk.size() >= (BLOCKS * BLOCK) as u64, "the disk has {} octets only", disk.size());
+        ensure!(disk.size() >= (BLOCKS * BLOCK) as u64, "the disk is too small: {} bytes", disk.size());
         let (shared, stop) = (Shared::default(), Arc::new(AtomicBool::new(false)));
         let (load, ends) = (Load::new(disk, BLOCKS, seed, shared.clone()), stop.clone());
         let thread = std::thread::Builder::new().name("load".to_owned()).spawn(move || keep_loading(load, &ends, rest));
@@ -44,7 +44,7 @@ impl RunningLoad {
 
     /// Answers so far; an error when the load has ended by itself.
     pub fn progress(&self) -> Result<u64> {
-        ensure!(!self.thread.is_finished(), "the load has ended by itself");
+        ensure!(!self.thread.is_finished(), "the load stopped unexpectedly");
         Ok(self.shared.answers())
     }
 
@@ -57,7 +57,7 @@ impl RunningLoad {
 
 fn keep_loading(mut load: Load<NbdDisk>, stop: &AtomicBool, rest: Duration) -> Result<Tally> {
     while !stop.load(Ordering::Relaxed) {
-        load.turn().context("the load could not go on")?;
+        load.turn().context("the load failed")?;
         std::thread::sleep(rest);
     }
     load.settle(SETTLES_WITHIN)?;

@@ -22,7 +22,7 @@ impl Folder {
         let own = std::env::current_exe().context("could not find the path of this program")?;
         let target = own.ancestors().find(|it| it.join(MARK).is_file());
         let path =
-            target.with_context(|| format!("{} is not in a target folder of cargo", own.display()))?.join("guest");
+            target.with_context(|| format!("{} is not in a cargo target directory", own.display()))?.join("guest");
         let exchange = path.join("exchange");
         fs::create_dir_all(&exchange).with_context(|| format!("could not create {}", exchange.display()))?;
         let lock = path.join("turn.lock");
@@ -69,6 +69,6 @@ impl Folder {
         let console = String::from_utf8_lossy(&console);
         let lines: Vec<&str> = console.lines().collect();
         let tail = lines[lines.len().saturating_sub(CONSOLE_LINES)..].join("\n");
-        error.context(format!("the guest failed; the end of {}:\n{tail}\n", self.console().display()))
+        error.context(format!("the guest failed; last lines of {}:\n{tail}\n", self.console().display()))
     }
 }

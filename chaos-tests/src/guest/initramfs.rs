@@ -26,7 +26,7 @@ pub fn write(folder: &Folder, kernel: &Kernel) -> Result<()> {
     MOUNT_POINTS.iter().for_each(|it| archive.folder(it));
     archive.file("init", INIT.as_bytes());
     let busybox =
-        BUSYBOX.iter().map(Path::new).find(|it| it.is_file()).context("busybox is not there: run `make deps`")?;
+        BUSYBOX.iter().map(Path::new).find(|it| it.is_file()).context("busybox is missing: run `make deps`")?;
     let mut files = libraries(busybox)?;
     files.insert(PathBuf::from("/bin/busybox"));
     let folders: BTreeSet<&Path> = files.iter().flat_map(|it| it.ancestors().skip(1)).collect();

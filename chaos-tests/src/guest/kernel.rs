@@ -86,12 +86,12 @@ fn package_name() -> Result<String> {
         .lines()
         .filter_map(|line| line.trim().strip_prefix("Depends: "))
         .find(|it| it.starts_with("linux-image"));
-    Ok(name.with_context(|| format!("apt does not know on what {META_PACKAGE} depends"))?.to_owned())
+    Ok(name.with_context(|| format!("apt lists no kernel for {META_PACKAGE}: run `apt-get update`"))?.to_owned())
 }
 
 fn only_entry(folder: &Path) -> Result<String> {
     let entries = fs::read_dir(folder).with_context(|| format!("could not list {}", folder.display()))?;
     let mut names: Vec<String> = entries.filter_map(|it| it.ok()?.file_name().into_string().ok()).collect();
-    ensure!(names.len() == 1, "{} should have one entry and has {names:?}", folder.display());
+    ensure!(names.len() == 1, "expected one entry in {}, found {names:?}", folder.display());
     Ok(names.remove(0))
 }

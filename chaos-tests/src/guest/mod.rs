@@ -54,7 +54,7 @@ impl Guest {
     pub fn boot() -> Result<Self> {
         let folder = Folder::open()?;
         let kernel = Kernel::fetch(&folder)?;
-        initramfs::write(&folder, &kernel).context("could not make the guest's initramfs")?;
+        initramfs::write(&folder, &kernel).context("could not build the guest's initramfs")?;
         let session = boot_somehow(&folder, &kernel)?;
         Ok(Self { session, folder })
     }
@@ -85,7 +85,7 @@ fn boot_somehow(folder: &Folder, kernel: &Kernel) -> Result<Session> {
         match boot_with(folder, kernel, Accelerator::Kvm, BOOTS_WITH_KVM_WITHIN) {
             Ok(session) => return Ok(session),
             Err(error) => {
-                eprintln!("guest: hardware virtualisation does not work here, emulating from now on: {error:#}");
+                eprintln!("guest: hardware virtualisation failed, using emulation: {error:#}");
                 folder.note_kvm_fails()?;
             }
         }
@@ -96,6 +96,6 @@ fn boot_somehow(folder: &Folder, kernel: &Kernel) -> Result<Session> {
 fn boot_with(folder: &Folder, kernel: &Kernel, accelerator: Accelerator, patience: Duration) -> Result<Session> {
     let command = qemu::command(folder, kernel, accelerator);
     let mut session = Session::start(command)?;
-    session.wait_until_ready(patience).context("the guest does not boot")?;
+    session.wait_until_ready(patience).context("the guest did not boot")?;
     Ok(session)
 }

@@ -42,17 +42,17 @@ impl Session {
 
     pub fn wait_until_ready(&mut self, patience: Duration) -> Result<()> {
         let said = self.wait(Instant::now() + patience, patience, &mut |_| ())?;
-        ensure!(said == "ready", "the guest said '{said}' and not that it is ready");
+        ensure!(said == "ready", "expected the guest to report ready, got '{said}'");
         Ok(())
     }
 
     pub fn run(&mut self, line: &str, patience: Duration, sink: &mut dyn FnMut(&[u8])) -> Result<i32> {
-        ensure!(!line.contains('\n'), "a command for the guest is one line");
-        writeln!(self.commands, "{line}").context("QEMU takes no more commands")?;
-        self.commands.flush().context("QEMU takes no more commands")?;
+        ensure!(!line.contains('\n'), "a guest command must be a single line");
+        writeln!(self.commands, "{line}").context("could not send a command to QEMU")?;
+        self.commands.flush().context("could not send a command to QEMU")?;
         let said = self.wait(Instant::now() + patience, patience, sink)?;
         let status = said.strip_prefix("exit ").and_then(|it| it.parse().ok());
-        status.with_context(|| format!("the guest said '{said}' and no exit status"))
+        status.with_context(|| format!("expected an exit status from the guest, got '{said}'"))
     }
 
     /// The next thing that the guest says itself; output before it goes to the sink.
@@ -63,8 +63,8 @@ impl Session {
             }
             match self.output.recv_timeout(end.saturating_duration_since(Instant::now())) {
                 Ok(chunk) => self.rest.extend_from_slice(&chunk),
-                Err(RecvTimeoutError::Timeout) => bail!("no end within {patience:?}"),
-                Err(RecvTimeoutError::Disconnected) => bail!("QEMU ended: {}", self.status()),
+                Err(RecvTimeoutError::Timeout) => bail!("timed out after {patience:?}"),
+                Err(RecvTimeoutError::Disconnected) => bail!("QEMU exited: {}", self.status()),
             }
         }
     }

@@ -56,7 +56,8 @@ pub struct TrialOptions {
     /// Override which rails use RDMA: A, B, AB, or empty for none.
     #[arg(long)]
     rails: Option<String>,
-    /// Only these: forwarding, esp, verbs, rdma, rdma_cluster, vhba_check, lio; or a part of one, as in verbs::delivery. iscsi_test_cu runs only when it is named.
+    /// Tests to run: forwarding, esp, verbs, rdma, rdma_cluster, vhba_check, lio, or a subset such as verbs::delivery.
+    /// iscsi_test_cu runs only if named.
     only: Vec<String>,
 }
 
@@ -75,12 +76,12 @@ impl TrialOptions {
 pub fn run(options: &TrialOptions) -> Result<bool> {
     let all = TRIALS.iter().chain(ON_REQUEST.iter().filter(|_| !options.only.is_empty()));
     let trials: Vec<(&Trial, &str)> = all.filter_map(|it| Some((it, options.wanted(it)?))).collect();
-    ensure!(!trials.is_empty(), "there are no such trials: {}", options.only.join(", "));
+    ensure!(!trials.is_empty(), "unknown trials: {}", options.only.join(", "));
     let programs = test_programs()?;
     let mut passed = true;
     let mut booted = None;
     for (trial, tests) in trials {
-        let program = programs.get(trial.program).with_context(|| format!("there is no test {}", trial.program))?;
+        let program = programs.get(trial.program).with_context(|| format!("test {} not found", trial.program))?;
         let mut guest = booted.take().map_or_else(Guest::boot, Ok)?;
         if trial.run(&mut guest, program, tests, options.rails.as_deref().unwrap_or(trial.verbs))? {
             booted = Some(guest);
@@ -139,7 +140,7 @@ fn test_programs() -> Result<BTreeMap<String, String>> {
     };
     let programs: BTreeMap<String, String> = messages.lines().filter_map(program).collect();
     if programs.is_empty() {
-        bail!("cargo names no test programs");
+        bail!("cargo listed no test binaries");
     }
     Ok(programs)
 }

@@ -27,7 +27,7 @@ impl Api {
     pub fn run<T: Send>(&self, calls: impl AsyncFnOnce(Channel) -> Result<T> + Send) -> Result<T> {
         self.namespace.run(|| {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-            let endpoint = Endpoint::from_shared(self.uri.clone()).context("not an endpoint")?.timeout(CALL_WITHIN);
+            let endpoint = Endpoint::from_shared(self.uri.clone()).context("invalid endpoint")?.timeout(CALL_WITHIN);
             runtime.context("could not start a runtime")?.block_on(async {
                 let channel = endpoint.connect().await.with_context(|| format!("could not connect to {}", self.uri))?;
                 calls(channel).await
@@ -58,7 +58,7 @@ impl Lab {
     /// Where other machines reach a director's API.
     pub fn api_address(&self, director: &str) -> Result<SocketAddr> {
         let address = self.layout.rail_address(self.machine(director)?.kind, Rail::A);
-        Ok((address.with_context(|| format!("{director} is not on the rails"))?, API_PORT).into())
+        Ok((address.with_context(|| format!("{director} has no rail address"))?, API_PORT).into())
     }
 
     /// The same for `--endpoint`.

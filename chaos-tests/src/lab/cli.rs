@@ -73,7 +73,7 @@ impl Cli {
         let said = format!("{error:#}");
         // The error quotes the command line, whose words prove nothing.
         let answer = said.split_once("` failed ").map_or("", |it| it.1);
-        ensure!(answer.contains(words), "the error does not say {words:?}: {said}");
+        ensure!(answer.contains(words), "the error lacks {words:?}: {said}");
         Ok(said)
     }
 
@@ -96,7 +96,13 @@ impl Cli {
         let of_people = |it: &&Value| {
             it["actor"].as_str().is_some_and(|it| !it.starts_with("director ") && !it.starts_with("server "))
         };
-        audit.as_array().context("no list")?.iter().find(of_people).cloned().context("nobody has changed anything")
+        audit
+            .as_array()
+            .context("the audit log is not a list")?
+            .iter()
+            .find(of_people)
+            .cloned()
+            .context("the audit log has no changes")
     }
 
     /// Runs a command line until its JSON satisfies the condition.
@@ -109,7 +115,7 @@ impl Cli {
                 Ok(value) if holds(&value) => return Ok(value),
                 Err(error) if Instant::now() >= end => return Err(error),
                 Ok(value) if Instant::now() >= end => {
-                    bail!("`twinrail {line}` did not get where it should within {patience:?}; last answer: {value}")
+                    bail!("`twinrail {line}` did not show the expected state within {patience:?}; last output: {value}")
                 }
                 _ => std::thread::sleep(setting::pace(RETRY)),
             }

@@ -49,7 +49,7 @@ impl Vnic {
 
     pub fn epoch(&self) -> Result<u64> {
         let epoch = self.home.epoch.parse();
-        epoch.with_context(|| format!("{} has an epoch that is not a number: {:?}", self.name, self.home))
+        epoch.with_context(|| format!("{} has a non-numeric epoch: {:?}", self.name, self.home))
     }
 }
 
@@ -86,7 +86,7 @@ impl ClusterView {
 impl Cli {
     pub fn vnics(&self) -> Result<Vec<Vnic>> {
         let mut vnics: Vec<Vnic> =
-            serde_json::from_value(self.json("vnic list")?).context("`vnic list` prints something else than vNICs")?;
+            serde_json::from_value(self.json("vnic list")?).context("could not parse the output of `vnic list`")?;
         vnics.sort_by(|a, b| a.name.cmp(&b.name));
         Ok(vnics)
     }
@@ -119,7 +119,7 @@ impl Cli {
             if vnics.iter().all(|vnic| cluster.is_alive(vnic.home())) {
                 return Ok(vnics);
             }
-            ensure!(std::time::Instant::now() < end, "not every vNIC has a living home: {vnics:?}, {cluster:?}");
+            ensure!(std::time::Instant::now() < end, "not every vNIC has a live home: {vnics:?}, {cluster:?}");
             std::thread::sleep(setting::pace(Duration::from_millis(20)));
         }
     }
@@ -143,7 +143,7 @@ impl Lab {
 
     fn wait_for_directors(&self) -> Result<Cli> {
         let names = self.layout.director_names();
-        let cli = self.cli(names.first().context("a lab without directors")?)?;
+        let cli = self.cli(names.first().context("the lab has no directors")?)?;
         cli.wait_for_cluster(ELECTS_WITHIN, |cluster| {
             !cluster.leader.is_empty() && names.iter().all(|name| cluster.is_alive(name))
         })?;
@@ -170,7 +170,7 @@ impl Lab {
 }
 
 fn parse_cluster(value: Value) -> Result<ClusterView> {
-    serde_json::from_value(value).context("`cluster show` prints something else than a cluster")
+    serde_json::from_value(value).context("could not parse the output of `cluster show`")
 }
 
 pub(super) fn last_segment(name: &str) -> &str {

@@ -71,7 +71,7 @@ impl Lab {
     pub fn dhcp(&self, server: &str, device: &str) -> Result<Ipv4Addr> {
         let namespace = self.namespace(server)?;
         let script = script(self.run_dir());
-        let script = script.to_str().context("the run folder's path is not UTF-8")?;
+        let script = script.to_str().context("the run directory's path is not UTF-8")?;
         let arguments = ["-i", device, "-f", "-q", "-n", "-t", TRIES, "-T", "1", "-s", script];
         namespace
             .output("udhcpc", &arguments)
@@ -100,14 +100,14 @@ struct Address {
 
 fn link_of(namespace: &Namespace, device: &str) -> Result<Link> {
     let text = namespace.output("ip", &["-json", "address", "show", "dev", device])?;
-    let links: Vec<Link> = serde_json::from_str(&text).context("`ip -json` printed something else than JSON")?;
+    let links: Vec<Link> = serde_json::from_str(&text).context("`ip -json` printed invalid JSON")?;
     links.into_iter().next().with_context(|| format!("there is no device {device} in {}", namespace.name()))
 }
 
 fn address_of(namespace: &Namespace, device: &str) -> Result<Option<Ipv4Addr>> {
     let link = link_of(namespace, device)?;
     let first = link.addr_info.iter().find(|address| address.family == "inet");
-    first.map(|address| address.local.parse().context("`ip` printed an address that is none")).transpose()
+    first.map(|address| address.local.parse().context("`ip` printed an invalid address")).transpose()
 }
 
 fn script(run_dir: &Path) -> PathBuf {

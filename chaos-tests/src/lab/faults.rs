@@ -44,7 +44,7 @@ impl Lab {
         let Some(pid) = self.holder(name)? else { return Ok(()) };
         // One that ended by itself since it was listed is as good as killed.
         kill_process(pid, Signal::KILL).ok();
-        wait_until(STOPS_WITHIN, "the end of a holder", || Ok(self.holder(name)? != Some(pid)))
+        wait_until(STOPS_WITHIN, "the device daemon to exit", || Ok(self.holder(name)? != Some(pid)))
     }
 
     /// Power comes back: links up, and the process starts with the data that it had on disk.
@@ -196,11 +196,11 @@ impl Lab {
     }
 
     fn process(&self, name: &str) -> Result<&Process> {
-        self.machine(name)?.process.as_ref().with_context(|| format!("nothing runs on {name}"))
+        self.machine(name)?.process.as_ref().with_context(|| format!("no process is running on {name}"))
     }
 
     pub(super) fn take_process(&mut self, name: &str) -> Result<Process> {
-        self.machine_mut(name)?.process.take().with_context(|| format!("nothing runs on {name}"))
+        self.machine_mut(name)?.process.take().with_context(|| format!("no process is running on {name}"))
     }
 
     fn set_ports(&self, name: &str, state: &str) -> Result<()> {

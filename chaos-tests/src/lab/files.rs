@@ -50,7 +50,7 @@ impl FileWriter {
     pub fn start(lab: &Lab, server: &str, device: &Path) -> Result<Self> {
         let folder = lab.run_dir().join(format!("files-{server}"));
         std::fs::create_dir_all(&folder).with_context(|| format!("could not create {}", folder.display()))?;
-        let text = |path: &Path| path.to_str().map(str::to_owned).context("a path that is not UTF-8");
+        let text = |path: &Path| path.to_str().map(str::to_owned).context("the path is not UTF-8");
         let (device, place) = (text(device)?, text(&folder)?);
         let arguments = ["-euc", SCRIPT, "files", &device, &place];
         let process = lab.spawn(server, &format!("files-{server}"), Path::new("bash"), &arguments)?;
@@ -59,7 +59,7 @@ impl FileWriter {
 
     /// Files written so far.
     pub fn files(&mut self) -> Result<u64> {
-        ensure!(self.process.is_running()?, "the writer ended: see {}", self.process.log().display());
+        ensure!(self.process.is_running()?, "the writer exited: see {}", self.process.log().display());
         let count = std::fs::read_to_string(self.folder.join("count")).unwrap_or_default();
         Ok(count.trim().parse().unwrap_or(0))
     }
@@ -75,11 +75,7 @@ impl FileWriter {
         let files = self.files()?;
         std::fs::write(self.folder.join("stop"), "").context("could not ask the writer to stop")?;
         let status = self.process.wait(ENDS_WITHIN)?;
-        ensure!(
-            status.success(),
-            "the file system did not stand the test ({status}): {}",
-            self.process.log().display()
-        );
+        ensure!(status.success(), "the file system test failed ({status}): {}", self.process.log().display());
         Ok(files)
     }
 }

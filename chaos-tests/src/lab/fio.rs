@@ -26,7 +26,7 @@ impl Fio {
     }
 
     pub fn check(&mut self) -> Result<()> {
-        ensure!(self.0.is_running()?, "fio has ended: see {}", self.0.log().display());
+        ensure!(self.0.is_running()?, "fio exited: see {}", self.0.log().display());
         Ok(())
     }
 

@@ -58,7 +58,8 @@ impl Lab {
             let path = flight_file(&self.run_dir, &machine.name);
             if path.exists() {
                 let records = read_flight_records(&path);
-                let records = records.with_context(|| format!("the flight record of {}", machine.name))?;
+                let records =
+                    records.with_context(|| format!("could not read the flight record of {}", machine.name))?;
                 all.insert(machine.name.clone(), records);
             }
         }
@@ -87,7 +88,7 @@ pub fn examine(flights: &Flights, under_way: Duration) -> (FlightReport, Vec<Lat
                 if by > allowed {
                     let by = by / 1_000;
                     let what = format!(
-                        "adapter {adapter}, {where_to}: a frame of epoch {older} went out {by} us after the first of epoch {newer}"
+                        "adapter {adapter}, {where_to}: a frame of epoch {older} was sent {by} us after the first of epoch {newer}"
                     );
                     late.push(Late { at: last, what });
                 } else {

@@ -37,7 +37,7 @@ pub fn install() -> Result<()> {
 
 fn start() -> Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    let runtime = runtime.context("could not start the thread that waits for signals")?;
+    let runtime = runtime.context("could not start the signal thread")?;
     let _entered = runtime.enter();
     let interrupt = signal(SignalKind::interrupt()).context("could not listen for SIGINT")?;
     let terminate = signal(SignalKind::terminate()).context("could not listen for SIGTERM")?;
@@ -60,6 +60,6 @@ async fn first(mut interrupt: Signal, mut terminate: Signal) -> i32 {
         if !ASKED_FIRST.load(Ordering::Relaxed) || TOLD.swap(true, Ordering::Relaxed) {
             return status;
         }
-        eprintln!("\nit ends in order; another signal ends it at once");
+        eprintln!("\nshutting down; send another signal to exit immediately");
     }
 }

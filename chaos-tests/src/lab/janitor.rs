@@ -78,7 +78,9 @@ impl Janitor {
         drop(child.stdin.take());
         match child.wait() {
             Ok(status) if status.success() => return true,
-            Ok(status) => eprintln!("lab {} was not removed whole ({status}): see janitor.log in its folder", self.id),
+            Ok(status) => {
+                eprintln!("lab {} was not fully removed ({status}): see janitor.log in its directory", self.id)
+            }
             Err(error) => eprintln!("lab {}: could not wait for its janitor: {error}", self.id),
         }
         false

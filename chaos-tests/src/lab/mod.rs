@@ -146,7 +146,7 @@ impl Lab {
             if let Ok(metrics) = self.metrics(name)
                 && let Err(error) = std::fs::write(self.run_dir.join(format!("{name}.metrics")), metrics)
             {
-                eprintln!("the metrics of {name} could not be kept: {error}");
+                eprintln!("could not save the metrics of {name}: {error}");
             }
         }
     }
@@ -182,12 +182,12 @@ impl Drop for Lab {
         if !self.layout.verbs.is_empty()
             && let Err(error) = rdma::wait_until_removed(&self.id)
         {
-            eprintln!("lab {} leaves something: {error:#}", self.id);
+            eprintln!("could not fully remove lab {}: {error:#}", self.id);
         }
         if self.keep_logs || std::thread::panicking() {
             eprintln!("the logs of lab {} are in {}", self.id, self.run_dir.display());
         } else if let Err(error) = std::fs::remove_dir_all(&self.run_dir) {
-            eprintln!("the logs of lab {} could not be removed from {}: {error}", self.id, self.run_dir.display());
+            eprintln!("could not remove the logs of lab {} from {}: {error}", self.id, self.run_dir.display());
         }
     }
 }

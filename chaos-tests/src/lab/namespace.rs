@@ -34,7 +34,7 @@ pub fn make_no_more() {
 impl Namespace {
     pub fn create(name: String) -> Result<Self> {
         let no_more = NO_MORE.lock().unwrap_or_else(PoisonError::into_inner);
-        ensure!(!*no_more, "it was told to end: no namespace is made any more");
+        ensure!(!*no_more, "cannot create a namespace during shutdown");
         shell::run(Command::new("ip").args(["netns", "add", &name]))?;
         Ok(Self { name, variables: Vec::new() })
     }

@@ -50,7 +50,7 @@ impl Scenario {
         std::thread::sleep(AFTERMATH);
         let windows = self.windows(at)?;
         let after = self.homes()?;
-        ensure!(after == homes, "homes were {homes:?}, and are {after:?}");
+        ensure!(after == homes, "homes changed from {homes:?} to {after:?}");
         Ok(windows)
     }
 }
@@ -79,7 +79,7 @@ pub fn move_profile() -> Result<Window> {
         std::thread::sleep(AFTERMATH);
         let window = prober.window(at, clock::now())?;
         lab.check_mac("s4", &card.vnic)?;
-        ensure!(lab.mac_of("s1", "eth0").is_err(), "s1 still has its card");
+        ensure!(lab.mac_of("s1", "eth0").is_err(), "s1 still has its vNIC");
         lab.check_flights()?;
         Ok(window)
     })

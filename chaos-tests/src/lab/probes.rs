@@ -50,7 +50,7 @@ impl RunningProber {
     /// Waits until an answer comes that is younger than this call.
     pub fn wait_for_answers(&mut self, patience: Duration) -> Result<()> {
         let called = clock::now();
-        self.wait_for(patience, "getting answers", |it| it.last_answer > Some(called))
+        self.wait_for(patience, "receiving replies", |it| it.last_answer > Some(called))
     }
 
     /// Ends it.
@@ -60,7 +60,7 @@ impl RunningProber {
             ProbeEvent::Summary(summary) => Some(summary.clone()),
             _ => None,
         });
-        summary.with_context(|| format!("the prober {} gave no summary", self.process.label()))
+        summary.with_context(|| format!("the prober {} printed no summary", self.process.label()))
     }
 
     /// Everything that it said so far, but for its ticks.
@@ -75,7 +75,8 @@ impl RunningProber {
         // The last line may be half written: it is read again.
         let whole = text.rfind('\n').map_or(0, |it| it + 1);
         for line in text[..whole].lines() {
-            let event = serde_json::from_str(line).with_context(|| format!("{} says: {line}", path.display()))?;
+            let event =
+                serde_json::from_str(line).with_context(|| format!("unexpected line in {}: {line}", path.display()))?;
             match event {
                 ProbeEvent::Tick { last_answer, settled, .. } => {
                     (self.last_answer, self.settled) = (last_answer, settled)
@@ -138,7 +139,7 @@ impl RunningTransfer {
         let path = self.process.log();
         let text = fs::read_to_string(path).with_context(|| format!("could not read {}", path.display()))?;
         let last = text.lines().last().unwrap_or_default();
-        serde_json::from_str(last).with_context(|| format!("the transfer gave no report but: {last}"))
+        serde_json::from_str(last).with_context(|| format!("the transfer printed no report; last line: {last}"))
     }
 }
 

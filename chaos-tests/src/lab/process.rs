@@ -72,14 +72,14 @@ impl Process {
                 return Ok(status);
             }
             if Instant::now() >= end {
-                bail!("{} did not end within {patience:?}; its log: {}", self.label, self.log.display());
+                bail!("{} did not exit within {patience:?}; see {}", self.label, self.log.display());
             }
             std::thread::sleep(POLL);
         }
     }
 
     pub fn is_running(&mut self) -> Result<bool> {
-        let status = self.child.try_wait().with_context(|| format!("could not ask after {}", self.label))?;
+        let status = self.child.try_wait().with_context(|| format!("could not get the status of {}", self.label))?;
         Ok(status.is_none())
     }
 }

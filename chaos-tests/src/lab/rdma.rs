@@ -67,7 +67,8 @@ pub fn connect(id: &LabId, fabric: &Namespace, machine: &Machine, layout: &Layou
         let (segment, name) = (Segment::Rail(*rail), &machine.name);
         let (Some(port), Some(mac)) = (port(name, segment, layout), mac(machine.kind, *rail)) else { continue };
         let device = device(id, name, *rail);
-        add(&device, &mac, &port, fabric, segment, layout).with_context(|| format!("could not give {name} RDMA"))?;
+        add(&device, &mac, &port, fabric, segment, layout)
+            .with_context(|| format!("could not set up RDMA on {name}"))?;
     }
     Ok(())
 }
@@ -99,7 +100,7 @@ pub fn wait_for_port(device: &str, state: &str) -> Result<()> {
 /// makes no new one meanwhile.
 pub fn wait_until_removed(id: &LabId) -> Result<()> {
     let prefix = format!("{id}-");
-    wait_until(REMOVED_WITHIN, "no RDMA device of the lab", || {
+    wait_until(REMOVED_WITHIN, "the lab's RDMA devices to disappear", || {
         let left = devices()?.iter().any(|it| it.to_string_lossy().starts_with(&prefix));
         Ok(!left)
     })
@@ -120,7 +121,7 @@ pub fn perftest(lab: &Lab, rail: Rail) -> Result<()> {
     let mut client = start_end(lab, "s1", rail, Some(&address))?;
     for process in [&mut client, &mut server] {
         let status = process.wait(ENDS_WITHIN)?;
-        ensure!(status.success(), "{} ended with {status}; see {}", process.label(), process.log().display());
+        ensure!(status.success(), "{} exited with {status}; see {}", process.label(), process.log().display());
     }
     Ok(())
 }
@@ -138,7 +139,7 @@ fn start_end(lab: &Lab, machine: &str, rail: Rail, server: Option<&str>) -> Resu
 /// Waits until the server's end of it listens.
 fn wait_for_listener(lab: &Lab, machine: &str) -> Result<()> {
     let namespace = lab.namespace(machine)?;
-    wait_until(CHANGES_WITHIN, "ib_send_lat that listens", || {
+    wait_until(CHANGES_WITHIN, "ib_send_lat to listen", || {
         Ok(namespace.script(&format!("ss -Hltn sport = :{PEERS_PORT} | grep -q .")).is_ok())
     })
 }
@@ -146,7 +147,7 @@ fn wait_for_listener(lab: &Lab, machine: &str) -> Result<()> {
 /// Fails where this kernel has no Soft-RoCE.
 pub fn check() -> Result<()> {
     if !Path::new("/sys/module/rdma_rxe").exists() {
-        bail!("this kernel has no Soft-RoCE (rdma_rxe): verbs rails run in the guest, `make test-guest`");
+        bail!("this kernel has no Soft-RoCE (rdma_rxe): run verbs rails with `make test-guest`");
     }
     Ok(())
 }

@@ -38,7 +38,7 @@ impl LabId {
 
     pub fn parse(text: &str) -> Result<Self> {
         let hex = text.len() == DIGITS && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-        if hex { Ok(Self(text.to_owned())) } else { bail!("'{text}' is not the name of a lab: {DIGITS} hex digits") }
+        if hex { Ok(Self(text.to_owned())) } else { bail!("invalid lab name '{text}': expected {DIGITS} hex digits") }
     }
 
     pub fn namespace(&self, machine: &str) -> String {
@@ -75,7 +75,7 @@ pub fn claim(id: &LabId) -> Result<PathBuf> {
 /// Fails where no lab can run.
 pub fn turn() -> Result<File> {
     let file = turn_file()?;
-    file.lock().context("could not lock the turn of labs")?;
+    file.lock().context("could not acquire the lock shared by labs")?;
     Ok(file)
 }
 
@@ -86,7 +86,7 @@ pub fn place() -> Result<File> {
         return turn();
     }
     let file = turn_file()?;
-    file.lock_shared().context("could not lock the turn of labs")?;
+    file.lock_shared().context("could not acquire the lock shared by labs")?;
     setting::share();
     Ok(file)
 }
@@ -226,7 +226,7 @@ fn kill_all(namespace: &str) -> Result<()> {
             return Ok(());
         }
         if Instant::now() > end {
-            bail!("processes in namespace {namespace} outlive SIGKILL: {pids:?}");
+            bail!("processes in namespace {namespace} survived SIGKILL: {pids:?}");
         }
         for pid in &pids {
             // One that ended by itself since it was listed is as good as killed.

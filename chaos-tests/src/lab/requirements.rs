@@ -26,7 +26,7 @@ const KERNEL: [(&str, &str); 3] = [
 pub fn check() -> Result<()> {
     let mut missing = Vec::new();
     if !rustix::process::geteuid().is_root() {
-        missing.push("root rights (network namespaces are made): run it with sudo".to_owned());
+        missing.push("root privileges, to create network namespaces: use sudo".to_owned());
     }
     missing.extend(
         PROGRAMS

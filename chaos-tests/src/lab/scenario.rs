@@ -85,7 +85,7 @@ impl Scenario {
         let vnics = self.cli()?.wait_for_homes(APPEARS_WITHIN)?;
         for card in cards {
             let vnic = vnics.iter().find(|vnic| vnic.name == card.vnic.name);
-            let vnic = vnic.with_context(|| format!("{} has gone", card.vnic.name))?.clone();
+            let vnic = vnic.with_context(|| format!("{} no longer exists", card.vnic.name))?.clone();
             self.watched.push(Watched::start(&self.lab, Card { vnic, ..card })?);
         }
         self.wait_for_answers()
@@ -100,14 +100,14 @@ impl Scenario {
         let vnics = self.cli()?.vnics()?;
         let home = |watched: &Watched| {
             let vnic = vnics.iter().find(|vnic| vnic.name == watched.card.vnic.name);
-            Ok(vnic.with_context(|| format!("{} has gone", watched.card.vnic.name))?.home().to_owned())
+            Ok(vnic.with_context(|| format!("{} no longer exists", watched.card.vnic.name))?.home().to_owned())
         };
         self.watched.iter().map(home).collect()
     }
 
     /// The present home of the first watched vNIC.
     pub fn first_home(&self) -> Result<String> {
-        self.homes()?.into_iter().next().context("nothing is watched")
+        self.homes()?.into_iter().next().context("no vNIC is being probed")
     }
 
     /// What every watched vNIC saw from then until now, in their order.
@@ -133,7 +133,9 @@ impl Scenario {
             self.lab.cut_cable(&lost, Segment::Rail(rail))?;
         }
         let cli = self.lab.cli(&other)?;
-        wait_until(RETURNS_WITHIN, "other homes", || Ok(cli.vnics()?.iter().all(|vnic| vnic.home() != lost)))?;
+        wait_until(RETURNS_WITHIN, "the vNICs to fail over", || {
+            Ok(cli.vnics()?.iter().all(|vnic| vnic.home() != lost))
+        })?;
         self.wait_for_answers()?;
         self.lab.reconnect(&lost)?;
         cli.wait_for_cluster(RETURNS_WITHIN, |cluster| names.iter().all(|name| cluster.is_alive(name))).map(drop)
@@ -165,7 +167,7 @@ impl Lab {
     pub fn any_cli(&self) -> Result<Cli> {
         let names = self.layout.director_names();
         let runs = |name: &String| self.machine(name).is_ok_and(|machine| machine.process.is_some());
-        self.cli(names.iter().find(|name| runs(name)).context("no director runs")?)
+        self.cli(names.iter().find(|name| runs(name)).context("no director is running")?)
     }
 
     /// Gives a profile's vNICs their addresses, and checks that the devices have the MACs that the cluster says.
@@ -186,7 +188,7 @@ impl Lab {
     pub fn check_mac(&self, server: &str, vnic: &Vnic) -> Result<()> {
         let device = vnic.device();
         let mac = self.mac_of(server, device)?;
-        ensure!(mac == vnic.mac, "{server}'s {device} has MAC {mac}, the cluster says {}", vnic.mac);
+        ensure!(mac == vnic.mac, "{server}'s {device} has MAC {mac}, but the cluster reports {}", vnic.mac);
         Ok(())
     }
 
@@ -254,7 +256,7 @@ pub fn eventually<T>(patience: Duration, what: &str, mut ask: impl FnMut() -> Re
         if let Some(answer) = ask()? {
             return Ok(answer);
         }
-        ensure!(Instant::now() < end, "not within {patience:?}: {what}");
+        ensure!(Instant::now() < end, "timed out after {patience:?} waiting for: {what}");
         std::thread::sleep(setting::pace(Duration::from_millis(20)));
     }
 }

@@ -45,7 +45,7 @@ impl SickMachine {
     }
 
     fn write(&self, word: u64, value: i64) -> Result<()> {
-        self.control.write_all_at(&value.to_ne_bytes(), word * WORD).context("could not write a sick machine's file")
+        self.control.write_all_at(&value.to_ne_bytes(), word * WORD).context("could not write the fault injection file")
     }
 }
 

@@ -32,10 +32,11 @@ impl Lab {
         let role = match kind {
             MachineKind::Director { .. } => "director",
             MachineKind::Server { .. } => "server",
-            MachineKind::LanHost | MachineKind::Array => bail!("{name} runs no twinrail"),
+            MachineKind::LanHost | MachineKind::Array => bail!("{name} does not run twinrail"),
         };
         let file = config::write(&self.layout, &self.id, name, kind)?;
-        let mut table: toml::Table = std::fs::read_to_string(&file)?.parse().context("what was written is not TOML")?;
+        let mut table: toml::Table =
+            std::fs::read_to_string(&file)?.parse().context("the generated file is not valid TOML")?;
         self.edit_ids(name, &mut table)?;
         edit(&mut table);
         std::fs::write(&file, table.to_string()).with_context(|| format!("could not write {}", file.display()))?;
@@ -91,8 +92,8 @@ impl Lab {
             return Ok(());
         }
         let listed = configuration.get_mut("directors").and_then(toml::Value::as_array_mut);
-        for director in listed.context("a configuration without directors")? {
-            let name = director["name"].as_str().context("a director without a name")?;
+        for director in listed.context("the configuration has no directors")? {
+            let name = director["name"].as_str().context("a director has no name")?;
             if let Some(id) = self.machine(name)?.launch.joins_as {
                 director["id"] = i64::from(id).into();
             }

@@ -84,7 +84,7 @@ impl Vhba {
 
     pub fn epoch(&self) -> Result<u64> {
         let epoch = &self.home.epoch;
-        epoch.parse().with_context(|| format!("{} has an epoch that is not a number: {epoch:?}", self.name))
+        epoch.parse().with_context(|| format!("{} has a non-numeric epoch: {epoch:?}", self.name))
     }
 
     /// Its home is alive at the array, and commands pass.
@@ -113,7 +113,7 @@ impl Cli {
     /// One vHBA, with what its home and its server say of it.
     pub fn vhba(&self, name: &str) -> Result<Vhba> {
         let value = self.json(&format!("vhba show {name}"))?;
-        serde_json::from_value(value).context("`vhba show` prints something else than a vHBA")
+        serde_json::from_value(value).context("could not parse the output of `vhba show`")
     }
 
     /// Waits until a vHBA is as it should be.
@@ -131,7 +131,9 @@ impl Cli {
 
     /// Waits until the server shows a disk of [`VHBA`] as a device: its path.
     pub fn wait_for_device_node(&self, lun: u16, patience: Duration) -> Result<PathBuf> {
-        self.wait_for_vhba(VHBA, patience, |it| it.device(lun).is_some())?.device(lun).context("the disk has gone")
+        self.wait_for_vhba(VHBA, patience, |it| it.device(lun).is_some())?
+            .device(lun)
+            .context("the disk no longer exists")
     }
 }
 
@@ -218,7 +220,7 @@ impl Lab {
     pub fn export_of(&self, cli: &Cli, vhba: &str, lun: u16) -> Result<PathBuf> {
         let there = |vhba: &Vhba| vhba.is_admitted() && vhba.disk(lun.into()).is_some_and(|it| it.export.exists());
         let found = cli.wait_for_vhba(vhba, DISKS_WITHIN, there)?;
-        Ok(found.disk(lun.into()).context("the disk has gone")?.export.clone())
+        Ok(found.disk(lun.into()).context("the disk no longer exists")?.export.clone())
     }
 }
 

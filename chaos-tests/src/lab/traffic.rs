@@ -24,8 +24,8 @@ pub fn iperf(lab: &Lab, card: &Card, more: &[&str]) -> Result<()> {
     let report: serde_json::Value = serde_json::from_str(&text)?;
     let octets = report["end"]["sum_received"]["bytes"].as_u64();
     let octets = octets.with_context(|| format!("iperf3 gave no result: {}", report["error"]))?;
-    println!("{} {more:?}: {octets} octets in 2 s", card.short_name());
-    ensure!(octets > SOME, "{octets} octets only arrived through {}", card.short_name());
+    println!("{} {more:?}: {octets} bytes in 2 s", card.short_name());
+    ensure!(octets > SOME, "only {octets} bytes arrived through {}", card.short_name());
     Ok(())
 }
 

@@ -8,7 +8,7 @@ use super::{Lab, Layout};
 
 #[derive(Debug, Args)]
 pub struct UpOptions {
-    /// Start twinrail on every director and server; without it, only namespaces, cables and the LAN host's services.
+    /// Start twinrail on every director and server. By default only the network and the LAN host's services are set up.
     #[arg(long)]
     cluster: bool,
     /// Ordinary hardware: MTU 1500, no tunnel offload, finite switch queues, IGMP and MLD snooping.
@@ -36,7 +36,7 @@ pub fn run(options: &UpOptions) -> Result<()> {
         println!("  {name:<10} {environment}ip netns exec {} bash", lab.namespace(&name)?.name());
     }
     println!("  {:<10} ip netns exec {} bash", "switches", lab.fabric.name());
-    println!("Ctrl-C removes it");
+    println!("press Ctrl-C to remove the lab");
     wait_for_signal()
 }
 

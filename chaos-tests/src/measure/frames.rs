@@ -16,17 +16,20 @@ const BURST: u64 = 64;
 
 #[derive(Debug, Args)]
 pub struct FramesOptions {
+    /// Destination address and UDP port.
     #[arg(long)]
     target: SocketAddr,
+    /// Source address.
     #[arg(long, default_value = "0.0.0.0")]
     source: IpAddr,
+    /// Duration in seconds.
     #[arg(long, default_value_t = 3)]
     seconds: u64,
 }
 
 pub fn run(options: &FramesOptions) -> Result<()> {
     let socket = UdpSocket::bind((options.source, 0)).context("could not open a UDP socket")?;
-    socket.connect(options.target).with_context(|| format!("could not aim at {}", options.target))?;
+    socket.connect(options.target).with_context(|| format!("could not connect to {}", options.target))?;
     let payload = [0; PAYLOAD];
     let start = Instant::now();
     let duration = Duration::from_secs(options.seconds);

@@ -22,18 +22,19 @@ const OWN_STALL: Nanos = 5 * MILLISECOND;
 
 #[derive(Debug, Args)]
 pub struct ProberOptions {
-    /// The responder.
+    /// Address and port of the responder.
     #[arg(long)]
     target: SocketAddr,
-    /// The address to send from: with two network cards in one network, it chooses the card.
+    /// Source address; selects the NIC if several are on the same network.
     #[arg(long, default_value = "0.0.0.0")]
     source: IpAddr,
+    /// Interval between probes, in microseconds.
     #[arg(long, default_value_t = 1_000)]
     interval_us: u64,
-    /// Pad one of this number of probes to a full frame; 0: none.
+    /// Pad every Nth probe to a full-size frame; 0 disables padding.
     #[arg(long, default_value_t = 0)]
     full_size_every: u64,
-    /// Ends by itself after so long; otherwise by SIGTERM.
+    /// Stop after this number of seconds. By default, run until SIGTERM.
     #[arg(long)]
     seconds: Option<u64>,
 }
@@ -72,7 +73,7 @@ impl Prober {
     fn open(options: &ProberOptions) -> Result<Self> {
         let socket = UdpSocket::bind((options.source, 0))
             .with_context(|| format!("could not open a UDP socket on {}", options.source))?;
-        socket.connect(options.target).with_context(|| format!("could not aim at {}", options.target))?;
+        socket.connect(options.target).with_context(|| format!("could not connect to {}", options.target))?;
         socket.set_nonblocking(true).context("could not make the socket non-blocking")?;
         Ok(Self {
             socket,
@@ -107,11 +108,11 @@ impl Prober {
                 return Ok(());
             }
             let left = Duration::from_nanos(end - now);
-            let timeout = Timespec::try_from(left).context("the time to wait is too long")?;
+            let timeout = Timespec::try_from(left).context("the timeout is too long")?;
             let mut fds = [PollFd::from_borrowed_fd(self.socket.as_fd(), PollFlags::IN)];
             match poll(&mut fds, Some(&timeout)) {
                 Ok(_) | Err(rustix::io::Errno::INTR) => {}
-                Err(error) => return Err(error).context("could not wait for answers"),
+                Err(error) => return Err(error).context("could not wait for replies"),
             }
         }
     }

@@ -22,13 +22,16 @@ const FRAME: usize = 2_048;
 
 #[derive(Debug, Args)]
 pub struct RawResponderOptions {
+    /// Name of the network device.
     #[arg(long)]
     device: String,
-    /// The device's MAC.
+    /// MAC address of the device.
     #[arg(long)]
     mac: MacAddress,
+    /// IPv4 address to answer on.
     #[arg(long)]
     address: Ipv4Addr,
+    /// UDP port to answer on.
     #[arg(long)]
     port: u16,
 }
@@ -50,7 +53,7 @@ pub fn run(options: &RawResponderOptions) -> Result<()> {
     let mut answers = Answers { device: options.device.clone(), socket: None, queue: SendQueue::default() };
     while !stop.is_set() {
         poll(&mut [PollFd::from_borrowed_fd(receives.as_fd(), PollFlags::IN)], Some(&PATIENCE))
-            .context("could not wait")?;
+            .context("could not wait for frames")?;
         match receiver.receive(&receives, std::iter::once(&mut buffer[..])) {
             Ok(_) => {}
             // A device of the namespace was down, or went away.

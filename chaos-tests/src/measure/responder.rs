@@ -22,7 +22,7 @@ const DATAGRAM: usize = 2_048;
 
 #[derive(Debug, Args)]
 pub struct ResponderOptions {
-    /// The address and port, UDP and TCP.
+    /// Address and port to listen on, for UDP and TCP.
     #[arg(long)]
     listen: SocketAddr,
 }
@@ -41,8 +41,10 @@ impl StopFlag {
 pub fn stop_flag() -> Result<StopFlag> {
     let flag = StopFlag(Arc::default());
     let set = flag.clone();
-    let runtime =
-        tokio::runtime::Builder::new_current_thread().enable_all().build().context("no runtime for signals")?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .context("could not start the signal runtime")?;
     let entered = runtime.enter();
     let mut terminate = signal(SignalKind::terminate()).context("could not listen for SIGTERM")?;
     let mut interrupt = signal(SignalKind::interrupt()).context("could not listen for SIGINT")?;

@@ -16,25 +16,27 @@ const PATIENCE: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Args)]
 pub struct RoundTripOptions {
-    /// The responder.
+    /// Address and port of the responder.
     #[arg(long)]
     target: SocketAddr,
+    /// Source address.
     #[arg(long, default_value = "0.0.0.0")]
     source: IpAddr,
+    /// Duration in seconds.
     #[arg(long, default_value_t = 2)]
     seconds: u64,
 }
 
 pub fn run(options: &RoundTripOptions) -> Result<()> {
     let socket = UdpSocket::bind((options.source, 0)).context("could not open a UDP socket")?;
-    socket.connect(options.target).with_context(|| format!("could not aim at {}", options.target))?;
+    socket.connect(options.target).with_context(|| format!("could not connect to {}", options.target))?;
     socket.set_read_timeout(Some(PATIENCE)).context("could not set a timeout")?;
-    let mut times = Histogram::<u64>::new(3).context("could not make a histogram")?;
+    let mut times = Histogram::<u64>::new(3).context("could not create a histogram")?;
     let (mut lost, mut number) = (0, 0);
     let end = Instant::now() + Duration::from_secs(options.seconds);
     while Instant::now() < end {
         match exchange(&socket, number) {
-            Some(nanos) => times.record(nanos).context("a round trip that does not fit the histogram")?,
+            Some(nanos) => times.record(nanos).context("round-trip time exceeds the histogram's range")?,
             None => lost += 1,
         }
         number += 1;

@@ -19,17 +19,16 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
 pub struct TcpStreamOptions {
-    /// The responder.
+    /// Address and port of the responder.
     #[arg(long)]
     target: SocketAddr,
-    /// The address to send from.
+    /// Source address.
     #[arg(long, default_value = "0.0.0.0")]
     source: IpAddr,
-    /// Blocks of 16 KiB are sent, echoed and verified at this pace (Mbit/s), so that streams on all vNICs leave a small
-    /// machine its cores.
+    /// Sending rate in Mbit/s. Data is echoed and verified in 16 KiB blocks.
     #[arg(long, default_value_t = 8)]
     rate_mbit: u64,
-    /// Ends by itself after so long; otherwise by SIGTERM.
+    /// Stop after this number of seconds. By default, run until SIGTERM.
     #[arg(long)]
     seconds: Option<u64>,
 }
@@ -115,12 +114,18 @@ impl Transfer {
 
 /// std cannot bind a stream before it connects.
 fn connect_from(source: IpAddr, target: SocketAddr) -> Result<TcpStream> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("no runtime")?;
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().context("could not start a runtime")?;
     let stream = runtime.block_on(async {
-        let socket = if target.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }.context("no socket")?;
+        let socket = if target.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }
+            .context("could not create a socket")?;
         socket.bind((source, 0).into()).context("could not bind")?;
         let connected = tokio::time::timeout(CONNECT_WITHIN, socket.connect(target)).await;
-        connected.context("no answer in time")?.context("refused")?.into_std().context("not to be had from tokio")
+        connected
+            .context("connection timed out")?
+            .context("refused")?
+            .into_std()
+            .context("could not convert the tokio stream")
     })?;
     stream.set_nonblocking(false).context("could not make the stream blocking")?;
     Ok(stream)

@@ -77,7 +77,7 @@ pub enum Length {
 impl Options {
     pub fn plan(&self) -> Result<Plan> {
         if let Some(path) = &self.old_binary {
-            ensure!(path.is_file(), "--old-binary {}: there is no such file", path.display());
+            ensure!(path.is_file(), "--old-binary {}: no such file", path.display());
         }
         let seed = self.seed.unwrap_or_else(|| rand::random::<u32>().into());
         let steps = self.schedule.as_ref().map(|path| self.read(path)).transpose()?;
@@ -121,7 +121,7 @@ impl Options {
 
     fn read(&self, path: &PathBuf) -> Result<Vec<Step>> {
         let text = std::fs::read_to_string(path).with_context(|| format!("could not read {}", path.display()))?;
-        let steps = schedule::parse(&text).with_context(|| format!("the schedule {}", path.display()))?;
+        let steps = schedule::parse(&text).with_context(|| format!("invalid schedule {}", path.display()))?;
         steps.iter().try_for_each(|it| self.check(it.fault).map(drop))?;
         Ok(steps)
     }
@@ -139,7 +139,7 @@ fn minutes(text: &str) -> Result<f64, String> {
     if number > 0.0 && number <= LONGEST_RUN {
         return Ok(number);
     }
-    Err(format!("{text} is not more than 0 and at most {LONGEST_RUN} minutes"))
+    Err(format!("{text} is out of range: use more than 0 and at most {LONGEST_RUN} minutes"))
 }
 
 /// Prints what there is.

@@ -51,11 +51,11 @@ fn missing(stage: &mut Stage, healed: Nanos, progress: u64) -> Result<Option<Str
     let cluster = cli.cluster()?;
     let names = stage.world.directors();
     if let Some(name) = names.iter().find(|name| !cluster.is_alive(name)) {
-        return Ok(Some(format!("{name} does not vote and live")));
+        return Ok(Some(format!("{name} is not a live voter")));
     }
     let homeless = cli.vnics()?.into_iter().find(|it| !cluster.is_alive(it.home()));
     if let Some(vnic) = homeless {
-        return Ok(Some(format!("{} has the home '{}', which does not live", vnic.name, vnic.home())));
+        return Ok(Some(format!("{} has home '{}', which is down", vnic.name, vnic.home())));
     }
     if !cli.vhba(VHBA)?.is_admitted() {
         return Ok(Some(format!("{VHBA} is not admitted at the array")));
@@ -93,8 +93,7 @@ fn devices_of(server: &str, namespace: &Namespace) -> Result<Vec<DeviceSeen>> {
     if text.trim().is_empty() {
         return Ok(Vec::new());
     }
-    let links: serde_json::Value =
-        serde_json::from_str(&text).context("`ip -json` printed something else than JSON")?;
+    let links: serde_json::Value = serde_json::from_str(&text).context("`ip -json` printed invalid JSON")?;
     let Some(links) = links.as_array() else { bail!("`ip -json` printed no list: {links}") };
     let word = |link: &serde_json::Value, field: &str| link[field].as_str().unwrap_or_default().to_owned();
     let device =

@@ -51,7 +51,7 @@ pub fn run(plan: &Plan) -> Result<Outcome> {
     let mut stage = Stage::set(plan)?;
     let mut evidence = Evidence::default();
     let broken_off = perform(plan, &mut stage, &mut evidence).err();
-    println!("the faults are over; everything is read back and judged");
+    println!("all faults injected; reading back data and checking invariants");
     let cleared = stage.clear(&mut evidence);
     let errors = broken_off.iter().chain(cleared.as_ref().err()).map(|it| format!("{it:#}")).collect::<Vec<_>>();
     evidence.broken_off = Some(errors.join("; ")).filter(|it| !it.is_empty() && !interrupt::was_told());
@@ -104,7 +104,7 @@ fn steps(plan: &Plan) -> Box<dyn Iterator<Item = Step> + '_> {
 fn perform_one(stage: &mut Stage, evidence: &mut Evidence, number: usize, step: Step) -> Result<Round> {
     wait(step.rest);
     let from = clock::now();
-    let struck = (step.fault.inflict)(&mut stage.world, &step).context("it could not be inflicted")?;
+    let struck = (step.fault.inflict)(&mut stage.world, &step).context("could not inject the fault")?;
     let inflicted = clock::now();
     stage.world.set_away(&struck.away);
     wait(step.hold);
@@ -115,7 +115,7 @@ fn perform_one(stage: &mut Stage, evidence: &mut Evidence, number: usize, step: 
         // Somebody must be asked by whoever heals.
         stage.world.set_back();
     }
-    (step.fault.heal)(&mut stage.world, &step, &struck).context("it could not be healed")?;
+    (step.fault.heal)(&mut stage.world, &step, &struck).context("could not end the fault")?;
     let healed = clock::now();
     stage.world.set_back();
     let (served, missing) = match quiet::serves_again(stage, healed)? {
@@ -149,11 +149,11 @@ fn tell(round: &Round) {
     let (name, subject, lasted) = (step.fault.name, &struck.subject, milliseconds(healed - from));
     match served {
         Some(at) => println!(
-            "{number:>4}  {name:<20} {subject:<26} {lasted:>7} ms, serves again after {} ms",
+            "{number:>4}  {name:<20} {subject:<26} {lasted:>7} ms, recovered after {} ms",
             milliseconds(at - healed)
         ),
         None if missing.is_empty() => println!("{number:>4}  {name:<20} {subject}: interrupted"),
-        None => println!("{number:>4}  {name:<20} {subject}: DOES NOT SERVE AGAIN: {missing}"),
+        None => println!("{number:>4}  {name:<20} {subject}: DID NOT RECOVER: {missing}"),
     }
     // Whoever reads along through a pipe sees it now.
     std::io::stdout().flush().ok();
@@ -172,7 +172,7 @@ fn print(plan: &Plan, outcome: &Outcome) {
         }
     }
     if let Some(why) = &outcome.evidence.broken_off {
-        println!("BROKEN OFF {why}");
+        println!("ABORTED    {why}");
     }
     println!("\nreport     {}", plan.report.display());
     println!("reproduce  {}", report::reproduction(plan, outcome.evidence.rounds.len()));

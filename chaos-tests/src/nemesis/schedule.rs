@@ -30,8 +30,8 @@ const DRAWS: u64 = 1_000_000;
 
 crate::named! { Target "target" {
     Leader "leader" "the leader",
-    Home "home" "the home of an adapter that is drawn",
-    Follower "follower" "a director that does not lead",
+    Home "home" "the home of a random adapter",
+    Follower "follower" "a follower",
     Any "any" "any director",
 } }
 
@@ -74,12 +74,12 @@ impl fmt::Display for Step {
 
 /// The one that a step's number chooses.
 pub fn pick<T>(from: &[T], draw: u64) -> Result<&T> {
-    from.get(draw as usize % from.len().max(1)).context("nobody to choose from")
+    from.get(draw as usize % from.len().max(1)).context("no director matches the target")
 }
 
 pub fn parse(text: &str) -> Result<Vec<Step>> {
     let steps = harness::read_lines(text, parse_step)?;
-    ensure!(!steps.is_empty(), "a schedule without a single step");
+    ensure!(!steps.is_empty(), "the schedule has no steps");
     Ok(steps)
 }
 
@@ -144,7 +144,7 @@ mod tests {
             ("pause target=boss", "there is no target 'boss'; there are: leader, home, follower, any"),
             ("pause draw=-1", "draw '-1' is not a whole number"),
             ("pause leader", "'leader' is not KEY=VALUE"),
-            ("# nothing", "without a single step"),
+            ("# nothing", "has no steps"),
         ] {
             let error = format!("{:#}", parse(text).unwrap_err());
             assert!(error.contains(words), "{text:?}: {error}");

@@ -74,8 +74,9 @@ impl Stage {
         let array = add_array(lab, &cli, Some(Slowness::usual(plan.seed)), &[(LUN, MEBIBYTES)])?;
         cli.run(&format!("profile deploy {PROFILE} --server {DISK_SERVER}"))?;
         let export = lab.export(&cli, LUN)?;
-        let macs = cards.iter().map(|it| it.vnic.mac.parse().context("a vNIC's MAC")).collect::<Result<Vec<_>>>()?;
-        let [own, .., foreign] = macs[..] else { anyhow::bail!("fewer than two cards") };
+        let macs =
+            cards.iter().map(|it| it.vnic.mac.parse().context("invalid vNIC MAC")).collect::<Result<Vec<_>>>()?;
+        let [own, .., foreign] = macs[..] else { anyhow::bail!("at least two vNICs are required") };
         let blocks = RunningLoad::start_paced(&export, plan.seed, BLOCK_REST)?;
         blocks.shared.set_epoch(cli.vhba(VHBA)?.epoch()?);
         let watched = cards.into_iter().map(|card| Watched::start(lab, card)).collect::<Result<Vec<_>>>()?;
@@ -98,7 +99,7 @@ impl Stage {
         evidence.directors = world.directors();
         // One after the other, and what is seen is kept even where a later one fails.
         let runs = |it: &&String| world.lab.is_running(it).unwrap_or(false);
-        let reader = evidence.directors.iter().find(runs).context("no director runs")?;
+        let reader = evidence.directors.iter().find(runs).context("no director is running")?;
         let history = api.finish(&world.lab.api(reader)?, reader);
         let states = last_states(&world);
         evidence.founded_again = world.lab.foundings()? - foundings;
@@ -107,8 +108,8 @@ impl Stage {
         evidence.observed = observers.finish()?;
         evidence.flights = world.lab.flights()?;
         evidence.cards = cards?;
-        evidence.history = history.context("the API clients")?;
-        evidence.blocks = blocks.context("the load on the disk")?;
+        evidence.history = history.context("the API clients failed")?;
+        evidence.blocks = blocks.context("the disk load failed")?;
         (evidence.last_states, evidence.last_votes) = states?;
         Ok(world)
     }
@@ -162,7 +163,7 @@ type LastWords = (BTreeMap<String, (u64, String)>, BTreeMap<String, Vec<String>>
 /// Waits until all directors are at the same revision and count on each other.
 fn last_states(world: &World) -> Result<LastWords> {
     let (mut states, mut votes) = (BTreeMap::new(), BTreeMap::new());
-    let same = eventually(CONVERGE_WITHIN, "all directors at the same revision", || {
+    let same = eventually(CONVERGE_WITHIN, "all directors to reach the same revision", || {
         for director in world.directors() {
             let Ok(cluster) = world.lab.cli(&director)?.json("cluster show --state-hash") else { return Ok(None) };
             let word = |field: &str| cluster[field].as_str().map(str::to_owned);
@@ -170,13 +171,13 @@ fn last_states(world: &World) -> Result<LastWords> {
             let view: ClusterView = serde_json::from_value(cluster)?;
             let counted = world.directors().into_iter().filter(|it| view.is_alive(it)).collect::<Vec<_>>();
             votes.insert(director.clone(), counted);
-            states.insert(director, state.context("a director gave no digest")?);
+            states.insert(director, state.context("a director returned no digest")?);
         }
         let mut revisions: Vec<u64> = states.values().map(|it| it.0).collect();
         revisions.dedup();
         let all_count = votes.values().all(|it| it.len() == votes.len());
         Ok((revisions.len() == 1 && all_count).then_some(()))
     });
-    ensure!(same.is_ok() || !states.is_empty(), "no director gave a digest: {same:?}");
+    ensure!(same.is_ok() || !states.is_empty(), "no director returned a digest: {same:?}");
     Ok((states, votes))
 }

@@ -55,7 +55,7 @@ impl World {
     /// An id that no director ever had.
     pub fn fresh_id(&mut self) -> Result<u8> {
         let id = self.next_id;
-        self.next_id = id.checked_add(1).context("all ids of directors are used up")?;
+        self.next_id = id.checked_add(1).context("no director IDs are left")?;
         Ok(id)
     }
 
@@ -70,7 +70,7 @@ impl World {
     /// The command line on a director that is not away.
     pub fn cli(&self) -> Result<Cli> {
         let names = self.directors();
-        self.lab.cli(names.iter().find(|name| !self.away.contains(*name)).context("every director is away")?)
+        self.lab.cli(names.iter().find(|name| !self.away.contains(*name)).context("no director is available")?)
     }
 
     /// The name of the step's target.
@@ -115,7 +115,7 @@ impl World {
             ensure!(!interrupt::was_told(), "interrupted");
             Ok(done.then_some(()))
         });
-        done.with_context(|| format!("last answer: {last:?}"))
+        done.with_context(|| format!("last response: {last:?}"))
     }
 
     /// Starts a director again if it has ended by itself. Whether it had.
@@ -128,7 +128,7 @@ impl World {
     }
 
     pub fn sick(&self, director: &str) -> Result<&SickMachine> {
-        self.sick.get(director).with_context(|| format!("{director} cannot be made sick"))
+        self.sick.get(director).with_context(|| format!("{director} does not support disk or clock faults"))
     }
 }
 

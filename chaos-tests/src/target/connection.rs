@@ -105,7 +105,7 @@ impl Wire {
         let Some(head) = self.received.first_chunk::<HEADER_LENGTH>() else { return Ok(None) };
         let header = Header(*head);
         let length = header.data_length() as usize;
-        ensure!(length <= LONGEST_SEGMENT, "a data segment of {length} octets; {LONGEST_SEGMENT} were agreed");
+        ensure!(length <= LONGEST_SEGMENT, "data segment of {length} bytes exceeds the negotiated {LONGEST_SEGMENT}");
         let start = HEADER_LENGTH + header.additional_length();
         let end = start + length + padding(length);
         if self.received.len() < end {
@@ -120,7 +120,7 @@ impl Wire {
     fn receive(&mut self) -> Result<()> {
         let mut octets = [0; 64 << 10];
         let count = self.socket.read(&mut octets).context("cannot read")?;
-        ensure!(count > 0, "the initiator closed it");
+        ensure!(count > 0, "the initiator closed the connection");
         self.received.extend_from_slice(&octets[..count]);
         Ok(())
     }

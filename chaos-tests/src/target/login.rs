@@ -105,7 +105,7 @@ fn let_in(target: &Target, request: &LoginRequest, asked: &Text) -> Result<Admit
 
 fn identity(asked: &Text, isid: [u8; 6]) -> Result<Identity> {
     let name = asked.get("InitiatorName").context("InitiatorName is missing")?;
-    let digits = name.strip_prefix("naa.").context("an initiator here is `naa.` and a WWPN")?;
+    let digits = name.strip_prefix("naa.").context("InitiatorName must be `naa.` followed by a WWPN")?;
     let wwpn = Wwn::new(u64::from_str_radix(digits, 16)?)?;
     Ok(Identity { wwpn, session: SessionId(isid) })
 }

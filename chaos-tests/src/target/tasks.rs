@@ -54,12 +54,12 @@ impl Tasks {
         let expected = command.expected_length as usize;
         ensure!(
             command.expected_length <= LARGEST_TRANSFER,
-            "a transfer of {expected} octets; {LARGEST_TRANSFER} is the most"
+            "transfer of {expected} bytes exceeds the limit of {LARGEST_TRANSFER}"
         );
         if !command.write {
             return self.submit(command, Vec::new(), wire);
         }
-        ensure!(data.len() <= expected.min(self.agreement.first_burst), "more immediate data than was agreed");
+        ensure!(data.len() <= expected.min(self.agreement.first_burst), "immediate data exceeds the negotiated limit");
         let asked = if command.last { data.len() } else { expected.min(self.agreement.first_burst) };
         let gathering = Gathering { command, data, data_sn: Serial(0), r2t_sn: Serial(0), asked };
         self.go_on(gathering, command.last, wire)
@@ -96,9 +96,9 @@ impl Tasks {
         // Of a task that was ended meanwhile.
         let Some(mut gathering) = self.gathering.remove(&header.task_tag) else { return Ok(()) };
         let (have, sn) = (gathering.data.len(), gathering.data_sn);
-        ensure!(header.data_sn == sn, "DataSN {} where {sn} was to come", header.data_sn);
-        ensure!(header.offset as usize == have, "data at {} where {have} was to come", header.offset);
-        ensure!(have + data.len() <= gathering.asked, "data that nobody asked for");
+        ensure!(header.data_sn == sn, "got DataSN {}, expected {sn}", header.data_sn);
+        ensure!(header.offset as usize == have, "got data at offset {}, expected {have}", header.offset);
+        ensure!(have + data.len() <= gathering.asked, "unsolicited data");
         gathering.data.extend_from_slice(data);
         gathering.data_sn = sn.next();
         self.go_on(gathering, header.last, wire)

@@ -41,7 +41,7 @@ impl Vhbas {
         let rails = |machine: &str| {
             let kind = lab.machine(machine)?.kind;
             let [a, b] = Rail::ALL.map(|it| lab.layout.rail_address(kind, it));
-            a.zip(b).map(|(a, b)| RailAddresses { a, b }).context("it is not on the rails")
+            a.zip(b).map(|(a, b)| RailAddresses { a, b }).context("the machine has no rail address")
         };
         let (mut directors, mut homes) = (BTreeMap::new(), BTreeMap::new());
         for vhba in vhbas {
@@ -54,7 +54,7 @@ impl Vhbas {
         if lab.layout.secure {
             let key =
                 std::fs::read(lab.run_dir().join(server).join("security").join(twinrail_security::files::RAIL_KEY))?;
-            let key = RailKey(key[..].try_into().context("the server's key for the rails is damaged")?);
+            let key = RailKey(key[..].try_into().context("the server's rail key is corrupt")?);
             keyring.set(rails(server)?, directors.values().map(|it| (*it, key)));
         }
         let addresses =

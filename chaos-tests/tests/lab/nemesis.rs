@@ -68,7 +68,7 @@ fn an_interrupted_run_writes_its_report() -> Result<()> {
     for line in lines {
         said.push(line?);
         // The first line of a round: it is in the middle of the second then.
-        if said.last().is_some_and(|line| line.contains("serves again after")) && said.len() == 2 {
+        if said.last().is_some_and(|line| line.contains("recovered after")) && said.len() == 2 {
             kill_process(Pid::from_child(&child), Signal::INT)?;
         }
     }
@@ -76,7 +76,7 @@ fn an_interrupted_run_writes_its_report() -> Result<()> {
     said.retain(|line| !line.starts_with("held"));
     ensure!(status.code() == Some(130), "it ended with {status}:\n{}", said.join("\n"));
     let page = std::fs::read_to_string(&report).context("no report")?;
-    ensure!(page.contains("interrupted before its end") && page.contains("<svg"), "the report does not say so");
+    ensure!(page.contains("The run was interrupted") && page.contains("<svg"), "the report does not say so");
     Ok(())
 }
 
@@ -93,8 +93,8 @@ fn what_is_wrong_is_named() -> Result<()> {
         (&["--invariants", "one-hom"], "there is no invariant 'one-hom'; did you mean 'one-home'?"),
         (&["--minutes", "ten"], "'ten' is not a number of minutes"),
         (&["--minutes", "-1"], "-1"),
-        (&["--minutes", "0"], "0 is not more than 0"),
-        (&["--minutes", "NaN"], "NaN is not more than 0"),
+        (&["--minutes", "0"], "0 is out of range"),
+        (&["--minutes", "NaN"], "NaN is out of range"),
         (&["--seed", "x"], "invalid value 'x' for '--seed <SEED>'"),
         (&["--rounds", "0"], "0 is not in 1.."),
         (&["--directors", "2"], "2 is not in 3..=7"),
@@ -102,7 +102,7 @@ fn what_is_wrong_is_named() -> Result<()> {
         (&["--schedule", "/nowhere"], "could not read /nowhere"),
         (&["--faults", "old-version"], "the fault 'old-version' needs an older build: give its path with --old-binary"),
         (&["--report", "/proc/nowhere/report.html"], "could not create /proc/nowhere"),
-        (&["--old-binary", "/nowhere"], "--old-binary /nowhere: there is no such file"),
+        (&["--old-binary", "/nowhere"], "--old-binary /nowhere: no such file"),
     ] {
         let output = Command::new(env!("CARGO_BIN_EXE_chaos")).args(arguments).output()?;
         let said = String::from_utf8_lossy(&output.stderr);

@@ -18,7 +18,7 @@ pub struct Istgt {
 
 impl Istgt {
     pub fn start(lab: &Lab, disk: &Disk) -> Result<Self> {
-        ensure!(on_path("istgt"), "the program 'istgt' (Debian package istgt) is missing: `make deps`");
+        ensure!(on_path("istgt"), "istgt (Debian package istgt) is missing: run `make deps`");
         let (folder, medium) = disk.make_medium(lab)?;
         let file = folder.join("istgt.conf");
         std::fs::write(folder.join("auth.conf"), "")?;
@@ -30,7 +30,7 @@ impl Istgt {
         }
         let process = Process::spawn("istgt", command, lab.run_dir())?;
         let listens = || namespace.run(|| Ok(TcpStream::connect((ARRAY, PORT)).is_ok()));
-        wait_until(STARTS_WITHIN, "an istgt that listens", listens)?;
+        wait_until(STARTS_WITHIN, "istgt to listen", listens)?;
         Ok(Self { _process: process })
     }
 }

@@ -125,7 +125,7 @@ impl Lio {
 
     fn make(&mut self, folder: &str) -> Result<()> {
         let path = Path::new(ROOT).join(folder);
-        std::fs::create_dir(&path).with_context(|| format!("could not make {}", path.display()))?;
+        std::fs::create_dir(&path).with_context(|| format!("could not create {}", path.display()))?;
         self.made.push(path);
         Ok(())
     }
@@ -133,7 +133,7 @@ impl Lio {
     fn link(&mut self, what: &str, into: &str) -> Result<()> {
         let path = Path::new(ROOT).join(into).join("link");
         let linked = std::os::unix::fs::symlink(Path::new(ROOT).join(what), &path);
-        linked.with_context(|| format!("could not make {}", path.display()))?;
+        linked.with_context(|| format!("could not create {}", path.display()))?;
         self.made.push(path);
         Ok(())
     }
@@ -157,7 +157,7 @@ impl Drop for Lio {
 /// The kernel writes through a program, so that some of its writes can be slow.
 fn attach_medium(lab: &Lab, disk: &Disk) -> Result<Process> {
     let has_size = || Ok(std::fs::read_to_string("/sys/block/nbd0/size")?.trim() != "0");
-    wait_until(STARTS_WITHIN, "the end of the former medium", || has_size().map(|it: bool| !it))?;
+    wait_until(STARTS_WITHIN, "the previous medium to detach", || has_size().map(|it: bool| !it))?;
     let (folder, medium) = disk.make_medium(lab)?;
     let mut command = Command::new("qemu-nbd");
     // Without --verbose it would go into the background.
@@ -167,7 +167,7 @@ fn attach_medium(lab: &Lab, disk: &Disk) -> Result<Process> {
         slowness.apply(&mut command, &compile_shim(&folder)?);
     }
     let process = Process::spawn("medium", command, lab.run_dir())?;
-    wait_until(STARTS_WITHIN, "the medium as a device", has_size)?;
+    wait_until(STARTS_WITHIN, "the medium's block device", has_size)?;
     Ok(process)
 }
 

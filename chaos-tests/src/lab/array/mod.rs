@@ -33,7 +33,7 @@ const NAME_PREFIX: &str = "iqn.2026-11.example.twinrail:";
 pub enum Make {
     Tgt,
     Istgt,
-    /// Linux' own target. It needs the guest.
+    /// The Linux kernel target. Runs only in the QEMU guest.
     Lio,
 }
 
@@ -63,7 +63,7 @@ impl Disk {
         let folder = lab.run_dir().join(ARRAY_NAME);
         let medium = folder.join(format!("{}-{}", self.target, self.lun));
         let made = std::fs::create_dir_all(&folder).and_then(|()| File::create(&medium)?.set_len(self.octets));
-        made.with_context(|| format!("could not make the disk {}", medium.display()))?;
+        made.with_context(|| format!("could not create the disk {}", medium.display()))?;
         Ok((folder, medium))
     }
 }

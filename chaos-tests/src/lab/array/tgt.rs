@@ -46,7 +46,7 @@ pub struct Array {
 impl Array {
     /// Starts tgtd in a lab that has a SAN. It has no targets yet.
     pub fn start(lab: &Lab, slowness: Option<Slowness>) -> Result<Self> {
-        ensure!(on_path("tgtd"), "the program 'tgtd' (Debian package tgt) is missing: `make deps`");
+        ensure!(on_path("tgtd"), "tgtd (Debian package tgt) is missing: run `make deps`");
         let folder = lab.run_dir().join(ARRAY_NAME);
         std::fs::create_dir_all(&folder).with_context(|| format!("could not create {}", folder.display()))?;
         let preload = slowness.map(|it| Ok::<_, anyhow::Error>((compile_shim(&folder)?, it))).transpose()?;
@@ -85,11 +85,11 @@ impl Array {
 
     /// A new target with empty disks of these sizes in octets. Nobody may log in to it.
     pub fn add_target(&mut self, target: &str, luns: &[(u16, u64)]) -> Result<()> {
-        ensure!(!self.targets.contains_key(target), "the array has a target {target} already");
+        ensure!(!self.targets.contains_key(target), "target {target} already exists");
         for (lun, octets) in luns {
             let path = self.medium(target, *lun);
             let made = File::create(&path).and_then(|it| it.set_len(*octets));
-            made.with_context(|| format!("could not make the disk {}", path.display()))?;
+            made.with_context(|| format!("could not create the disk {}", path.display()))?;
         }
         let number = self.targets.len() as u32 + 1;
         let entry = Target { number, luns: luns.iter().map(|it| it.0).collect(), ..Target::default() };
@@ -141,19 +141,19 @@ impl Array {
 
     /// SIGKILL: the array is gone, its disks stay.
     pub fn power_cut(&mut self) -> Result<()> {
-        self.process.take().context("the array has no power")?.kill()
+        self.process.take().context("the array is powered off")?.kill()
     }
 
     /// Starts it with the targets that it had.
     pub fn power_on(&mut self) -> Result<()> {
-        ensure!(self.process.is_none(), "the array runs already");
+        ensure!(self.process.is_none(), "the array is already running");
         let socket = self.socket();
         for left in [socket.with_extension("0"), socket.with_extension("0.lock")] {
             // There is none at the first start.
             std::fs::remove_file(left).ok();
         }
         self.process = Some(Process::spawn("tgtd", self.daemon(), &self.log_folder)?);
-        wait_until(STARTS_WITHIN, "a tgtd that obeys", || Ok(self.admin("--op show --mode target").is_ok()))?;
+        wait_until(STARTS_WITHIN, "tgtd to accept commands", || Ok(self.admin("--op show --mode target").is_ok()))?;
         self.targets.clone().iter().try_for_each(|(name, target)| self.show(name, target))
     }
 

@@ -271,7 +271,7 @@ pub async fn send(
         }
         Act::Read => None,
     };
-    outcome.map(|it| it.revision).ok_or_else(|| Status::unknown("a change was answered without its outcome"))
+    outcome.map(|it| it.revision).ok_or_else(|| Status::unknown("the response to a change has no outcome"))
 }
 
 pub fn name(register: &str) -> String {

@@ -61,7 +61,8 @@ impl Spoofer {
         let sender = spawn("spoofer").spawn(move || from.run(|| send(&device, own, foreign, &ends)));
         let (at, ends, notes) = (lab.namespace(LAN_HOST_NAME)?.clone(), stop.clone(), seen.clone());
         let listener = spawn("listener").spawn(move || at.run(|| listen(&notes, &ends)));
-        let (sender, listener) = (sender.context("no thread")?, listener.context("no thread")?);
+        let (sender, listener) =
+            (sender.context("could not start a thread")?, listener.context("could not start a thread")?);
         Ok(Self { stop, own, seen, sender, listener })
     }
 
@@ -111,7 +112,8 @@ fn listen(seen: &Seen, stop: &AtomicBool) -> Result<()> {
             socket.send(&broadcast).context("could not broadcast on the LAN")?;
             last = Instant::now();
         }
-        poll(&mut [PollFd::from_borrowed_fd(socket.as_fd(), PollFlags::IN)], Some(&PATIENCE)).context("no waiting")?;
+        poll(&mut [PollFd::from_borrowed_fd(socket.as_fd(), PollFlags::IN)], Some(&PATIENCE))
+            .context("could not wait for frames")?;
         match queue.receive(&socket, std::iter::once(&mut buffer[..])) {
             Ok(_) => {}
             Err(error) if error.kind() == ErrorKind::WouldBlock => continue,

@@ -58,7 +58,10 @@ pub const DISK_FULL: Fault = Fault {
         let ended = world.revive(&struck.subject)?;
         if ended {
             // Whoever starts services does not wait until there is room.
-            world.lab.wait_for_end(&struck.subject, ELECTS_WITHIN).context("it runs on a disk without room")?;
+            world
+                .lab
+                .wait_for_end(&struck.subject, ELECTS_WITHIN)
+                .context("the director kept running on a full disk")?;
         }
         let path = world.lab.run_dir().join(&struck.subject).join(FILLER);
         std::fs::remove_file(&path).with_context(|| format!("could not remove {}", path.display()))?;

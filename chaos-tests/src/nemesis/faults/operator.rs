@@ -20,7 +20,7 @@ pub const DRAIN: Fault = Fault {
 
 pub const DRAIN_AND_LOSS: Fault = Fault {
     name: "drain-and-loss",
-    means: "while one director is being drained, another one loses its power",
+    means: "a director loses power while another is being drained",
     inflict: |world, step| {
         let drained = world.target(step)?;
         let lost = pick(&world.others(&drained), step.draw)?.clone();

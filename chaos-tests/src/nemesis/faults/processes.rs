@@ -42,7 +42,7 @@ pub const POWER_CUT: Fault = Fault {
 
 pub const POWER_CUT_ALL: Fault = Fault {
     name: "power-cut-all",
-    means: "all directors lose their power at once, and start in a random order",
+    means: "all directors lose power at once and restart in random order",
     inflict: |world, _| {
         let away = world.directors();
         away.iter().try_for_each(|name| world.lab.power_cut(name).map(drop))?;
@@ -75,7 +75,7 @@ pub const RESTART: Fault = Fault {
 
 pub const SWIZZLE: Fault = Fault {
     name: "swizzle",
-    means: "directors are killed one after the other, and started one after the other in another order",
+    means: "directors are killed one by one, then restarted in a different order",
     inflict: |world, step| {
         let away = shuffled(world, step.draw);
         for name in &away {
@@ -95,7 +95,7 @@ pub const SWIZZLE: Fault = Fault {
 
 pub const STOP_ALL: Fault = Fault {
     name: "stop-all",
-    means: "SIGTERM to all directors, one after the other; they are started in any order, with up to 2.5 s between them",
+    means: "all directors get SIGTERM in turn, then restart in random order up to 2.5 s apart",
     inflict: |world, _| {
         let away = world.directors();
         away.iter().try_for_each(|name| world.lab.stop(name))?;

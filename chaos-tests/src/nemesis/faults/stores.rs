@@ -47,7 +47,7 @@ pub const REINSTALL: Fault = Fault {
     heal: |world, _, struck| {
         let director = &struck.subject;
         let cluster = world.cli()?.wait_for_cluster(ELECTS_WITHIN, |cluster| !cluster.leader.is_empty())?;
-        ensure!(!cluster.is_alive(director), "{director} has lost its store, and `cluster show` calls it a voter");
+        ensure!(!cluster.is_alive(director), "{director} lost its store, but `cluster show` lists it as a voter");
         world.lab.kill(director)?;
         world.obey(&format!("director remove {director}"))?;
         empty(&world.lab.run_dir().join(director))?;

@@ -21,7 +21,7 @@ fn judge(seen: &Evidence) -> Finding {
         violations.push(Violation::sometime(format!("and {more} more")));
     }
     if tally.errors > 0 {
-        violations.push(Violation::sometime(format!("{} commands ended with an error", tally.errors)));
+        violations.push(Violation::sometime(format!("{} commands failed", tally.errors)));
     }
     let looked_at = format!("{} writes, {} reads", tally.writes, tally.reads);
     Finding::new(looked_at, tally.writes > 0 && tally.reads > 0, violations)

@@ -70,7 +70,7 @@ fn backwards(done: &[&Operation]) -> Vec<Violation> {
         }
         if let Some(revision) = it.revision.filter(|it| *it <= highest) {
             let what = format!(
-                "{:?} of {} has revision {revision}, and {highest} was acknowledged before",
+                "{:?} of {} has revision {revision}, but {highest} was acknowledged before",
                 it.act, it.register
             );
             violations.push(Violation::at(it.to, what));
@@ -99,7 +99,7 @@ mod tests {
         assert_eq!(judge(well.clone()), Vec::<String>::new());
         let late = done(Act::Write(4), 4, 5, 6);
         assert!(
-            judge([well.clone(), vec![late]].concat())[0].contains("has revision 4, and 6 was acknowledged before")
+            judge([well.clone(), vec![late]].concat())[0].contains("has revision 4, but 6 was acknowledged before")
         );
         let double = done(Act::Write(4), 7, 2, 6);
         assert!(judge([well.clone(), vec![double]].concat())[0].contains("revision 7 is"));

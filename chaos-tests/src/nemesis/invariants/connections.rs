@@ -18,6 +18,6 @@ fn judge(seen: &Evidence) -> Finding {
     });
     let octets: u64 = seen.cards.iter().map(|it| it.transfer.verified_bytes).sum();
     let stall = seen.cards.iter().map(|it| it.transfer.longest_stall).max().unwrap_or(0);
-    let looked_at = format!("{} MB verified, the longest stall {} ms", octets / 1_000_000, milliseconds(stall));
+    let looked_at = format!("{} MB verified, longest stall {} ms", octets / 1_000_000, milliseconds(stall));
     Finding::new(looked_at, octets > 0, violations.collect())
 }

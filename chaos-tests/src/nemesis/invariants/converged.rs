@@ -26,7 +26,6 @@ fn judge(seen: &Evidence) -> Finding {
     let ends: BTreeSet<_> = seen.last_states.values().collect();
     let apart = (ends.len() > 1).then(|| Violation::sometime(format!("at the end: {:?}", seen.last_states)));
     let violations: Vec<Violation> = differ.chain(apart).collect();
-    let looked_at =
-        format!("{looks} digests, {shared} of a revision that was seen before; {} at the end", seen.last_states.len());
+    let looked_at = format!("{looks} digests, {shared} of a repeated revision; {} at the end", seen.last_states.len());
     Finding::new(looked_at, seen.last_states.len() == seen.directors.len() && !seen.directors.is_empty(), violations)
 }

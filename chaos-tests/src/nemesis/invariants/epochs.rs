@@ -8,7 +8,7 @@ use crate::nemesis::observation::Sighting;
 
 pub const INVARIANT: Invariant = Invariant {
     name: "epochs-grow",
-    means: "no adapter's epoch ever goes back, and a new home always has a new epoch",
+    means: "an adapter's epoch never decreases, and a new home always has a new epoch",
     judge,
 };
 
@@ -25,7 +25,7 @@ fn judge(seen: &Evidence) -> Finding {
             violations.extend(wrong(before, after));
         }
     }
-    Finding::new(format!("{changes} changes of epochs"), changes > 0, violations)
+    Finding::new(format!("{changes} epoch changes"), changes > 0, violations)
 }
 
 fn wrong(before: &Sighting, after: &Sighting) -> Option<Violation> {

@@ -19,7 +19,7 @@ fn judge(seen: &Evidence) -> Finding {
     let running = rounds.iter().filter(|it| !it.still_running.is_empty());
     let violations = running.map(|it| {
         let (number, fault, who) = (it.number, it.step.fault.name, it.still_running.join(", "));
-        Violation::at(it.healing, format!("round {number}, {fault}: {who} still ran"))
+        Violation::at(it.healing, format!("round {number}, {fault}: {who} kept running"))
     });
     Finding::new(format!("{} failed disks", rounds.len()), !rounds.is_empty(), violations.collect())
 }

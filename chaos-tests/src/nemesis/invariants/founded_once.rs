@@ -11,7 +11,8 @@ pub const INVARIANT: Invariant = Invariant {
 
 fn judge(seen: &Evidence) -> Finding {
     let again = seen.founded_again;
-    let violations = if again > 0 { vec![Violation::sometime(format!("{again} more were founded"))] } else { vec![] };
+    let violations =
+        if again > 0 { vec![Violation::sometime(format!("{again} extra clusters were bootstrapped"))] } else { vec![] };
     Finding::new(format!("the logs of {} directors", seen.directors.len()), !seen.directors.is_empty(), violations)
 }
 

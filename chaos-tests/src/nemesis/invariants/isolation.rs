@@ -16,7 +16,7 @@ fn judge(seen: &Evidence) -> Finding {
     let violations = if foreign > 0 { vec![violation] } else { Vec::new() };
     // Where its own frames do not come either, nothing is proved.
     Finding::new(
-        format!("{sent} frames of each kind sent; {own} of its own came"),
+        format!("{sent} frames of each kind sent; {own} legitimate frames arrived"),
         own > sent / 2 && sent > 0,
         violations,
     )

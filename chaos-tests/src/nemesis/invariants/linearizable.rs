@@ -29,7 +29,7 @@ fn wrong(register: &str, history: &[Operation]) -> Option<Violation> {
     let wrong = linear::check(history).err()?;
     let linear::Contradiction { explained, value, stuck } = *wrong;
     let what = format!(
-        "{register}: {explained} operations are explained and leave {value:?}; then {} answered {:?} with {:?}",
+        "{register}: {explained} operations linearize, leaving {value:?}; then {} answered {:?} with {:?}",
         stuck.director, stuck.act, stuck.answer
     );
     Some(Violation::at(stuck.to, what))

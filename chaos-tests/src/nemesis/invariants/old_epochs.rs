@@ -27,7 +27,7 @@ fn judge(seen: &Evidence) -> Finding {
     };
     let (report, late) = flight::examine(&seen.flights.iter().map(arrived).collect(), flight::under_way());
     let looked_at = format!(
-        "{} frames, {} successions of epochs; under way for at most {} ms when the next one had begun",
+        "{} frames, {} epoch changes; old frames in flight for at most {} ms after a change",
         report.frames,
         report.successions,
         milliseconds(report.under_way)

@@ -21,7 +21,7 @@ fn judge(seen: &Evidence) -> Finding {
     }
     let several = told.iter().filter(|it| it.1.len() > 1);
     let several = several.map(|((adapter, epoch), homes)| {
-        Violation::sometime(format!("{adapter} at epoch {epoch} has the homes {homes:?}"))
+        Violation::sometime(format!("{adapter} has several homes in epoch {epoch}: {homes:?}"))
     });
     let mut senders: BTreeMap<_, BTreeSet<&str>> = BTreeMap::new();
     for (machine, records) in &seen.flights {
@@ -49,6 +49,6 @@ fn judge(seen: &Evidence) -> Finding {
             .then(|| Violation::sometime(format!("{unlisted:?} sent frames of adapter {adapter:?} at {epoch:?}")))
     });
     let violations: Vec<Violation> = several.chain(unlisted).collect();
-    let looked_at = format!("{} homes told, {} with frames on the LAN", told.len(), senders.len());
+    let looked_at = format!("{} homes reported, {} with frames on the LAN", told.len(), senders.len());
     Finding::new(looked_at, !told.is_empty() && !senders.is_empty(), violations)
 }

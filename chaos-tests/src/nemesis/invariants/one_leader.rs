@@ -25,9 +25,9 @@ fn judge(seen: &Evidence) -> Finding {
         times.windows(2).any(|pair| pair[1].0 <= pair[0].1)
     };
     let several = leaders.iter().filter(|(_, leaders)| together(leaders));
-    let several = several.map(|(term, who)| format!("term {term} was led by {:?} together", who.keys()));
+    let several = several.map(|(term, who)| format!("term {term} had simultaneous leaders {:?}", who.keys()));
     let violations = several.map(Violation::sometime).collect();
-    let looked_at = format!("{} answers, {} terms with a leader", seen.observed.pulses.len(), leaders.len());
+    let looked_at = format!("{} responses, {} terms with a leader", seen.observed.pulses.len(), leaders.len());
     Finding::new(looked_at, !leaders.is_empty(), violations)
 }
 

@@ -28,7 +28,7 @@ fn judge(seen: &Evidence) -> Finding {
     let kept = stretches.iter().flat_map(|it| [holds(seen, it), sends(seen, it)]).flatten();
     let violations: Vec<Violation> = kept.chain(shared(seen)).collect();
     let leases = seen.observed.pulses.iter().filter(|it| it.lease_left.is_some()).count();
-    let looked_at = format!("{leases} leases told, {} directors cut off for longer than one", stretches.len());
+    let looked_at = format!("{leases} leases reported, {} directors isolated for longer than a lease", stretches.len());
     Finding::new(looked_at, leases > 0, violations)
 }
 
@@ -43,14 +43,17 @@ fn holds(seen: &Evidence, (director, from, to): &(String, Nanos, Nanos)) -> Opti
     let pulses = seen.observed.pulses.iter().filter(|it| it.director == *director && within(it.from) && within(it.to));
     let held = pulses.filter_map(|it| it.lease_left.filter(|left| !left.is_zero()).map(|left| (it.from, left)));
     let (at, left) = held.min()?;
-    Some(Violation::at(at, format!("{director} is cut off and has a lease for {} ms more", left.as_millis())))
+    Some(Violation::at(at, format!("{director} is isolated but its lease has {} ms left", left.as_millis())))
 }
 
 fn sends(seen: &Evidence, (director, from, to): &(String, Nanos, Nanos)) -> Option<Violation> {
     let records = seen.flights.get(director)?.iter().filter(|it| it.what != Recorded::ToDevice);
     let late = records.filter(|it| (*from..*to).contains(&it.last_ns)).max_by_key(|it| it.last_ns)?;
     let (adapter, after) = (late.adapter, (late.last_ns - from) / 1_000_000);
-    Some(Violation::at(late.last_ns, format!("{director} sent for {adapter:?}, {after} ms after its lease had ended")))
+    Some(Violation::at(
+        late.last_ns,
+        format!("{director} forwarded for {adapter:?} {after} ms after its lease expired"),
+    ))
 }
 
 /// Two directors each of which says that it is the home of an adapter at one epoch, and has a lease.

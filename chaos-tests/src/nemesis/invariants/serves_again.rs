@@ -18,6 +18,6 @@ fn judge(seen: &Evidence) -> Finding {
         Violation::at(it.healed, format!("round {number}, {fault} ({subject}): {}", it.missing))
     });
     let longest = seen.rounds.iter().filter_map(|it| Some(it.served? - it.healed)).max().unwrap_or(0);
-    let looked_at = format!("{} times, the longest took {} ms", seen.rounds.len(), milliseconds(longest));
+    let looked_at = format!("{} recoveries, longest {} ms", seen.rounds.len(), milliseconds(longest));
     Finding::new(looked_at, seen.rounds.iter().any(|it| it.served.is_some()), violations.collect())
 }

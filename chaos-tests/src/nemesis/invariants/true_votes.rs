@@ -25,11 +25,11 @@ fn judge(seen: &Evidence) -> Finding {
     let missing = |(director, votes): (&String, &Vec<String>)| {
         let missing: Vec<&String> = seen.directors.iter().filter(|it| !votes.contains(it)).collect();
         (!missing.is_empty())
-            .then(|| Violation::sometime(format!("at the end {director} does not count on {missing:?}")))
+            .then(|| Violation::sometime(format!("at the end {director} does not report {missing:?} as voters")))
     };
     let violations = untrue.chain(seen.last_votes.iter().filter_map(missing)).collect();
     let looked_at =
-        format!("{} answers while a director was lost, {} at the end", answers.len(), seen.last_votes.len());
+        format!("{} responses while a director was lost, {} at the end", answers.len(), seen.last_votes.len());
     Finding::new(looked_at, !answers.is_empty() || !seen.last_votes.is_empty(), violations)
 }
 
@@ -44,14 +44,14 @@ fn untrue(round: &Round, pulse: &Pulse, directors: usize) -> Option<Violation> {
     let Round { struck, inflicted, number, .. } = round;
     let may_go = (directors.saturating_sub(1) / 2).saturating_sub(struck.voteless.len());
     let says = match struck.voteless.iter().find(|it| pulse.votes.contains(it)) {
-        Some(lost) => format!("that {lost} lives and votes"),
-        None if pulse.losses_tolerated as usize > may_go => format!("that {} more may be lost", pulse.losses_tolerated),
+        Some(lost) => format!("{lost} as a live voter"),
+        None if pulse.losses_tolerated as usize > may_go => format!("a fault tolerance of {}", pulse.losses_tolerated),
         None => return None,
     };
     let (director, after, fault) = (&pulse.director, milliseconds(pulse.from - inflicted), round.step.fault.name);
     Some(Violation::at(
         pulse.from,
-        format!("{director} said {says}, {after} ms after {fault} ({}) in round {number}", struck.subject),
+        format!("{director} reported {says}, {after} ms after {fault} ({}) in round {number}", struck.subject),
     ))
 }
 

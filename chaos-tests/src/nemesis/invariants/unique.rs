@@ -19,12 +19,12 @@ fn judge(seen: &Evidence) -> Finding {
         identities.entry(&it.adapter).or_default().insert(&it.identity);
     }
     let shared = owners.iter().filter(|it| it.1.len() > 1);
-    let shared = shared.map(|(identity, owners)| Violation::sometime(format!("{identity} is that of {owners:?}")));
+    let shared = shared.map(|(identity, owners)| Violation::sometime(format!("{identity} is shared by {owners:?}")));
     let changed = identities.iter().filter(|it| it.1.len() > 1);
-    let changed = changed.map(|(adapter, all)| Violation::sometime(format!("{adapter} was {all:?}")));
+    let changed = changed.map(|(adapter, all)| Violation::sometime(format!("{adapter} changed identity: {all:?}")));
     let doubled = seen.devices.iter().flat_map(|devices| doubles(devices));
     let violations: Vec<Violation> = shared.chain(changed).chain(doubled).collect();
-    let looked_at = format!("{} adapters; {} looks at all servers", identities.len(), seen.devices.len());
+    let looked_at = format!("{} adapters; {} scans of all servers", identities.len(), seen.devices.len());
     Finding::new(looked_at, !identities.is_empty(), violations)
 }
 

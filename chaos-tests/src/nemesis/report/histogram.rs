@@ -76,7 +76,7 @@ fn row(kind: &Kind, y: f64) -> String {
     for (bin, count) in bins.iter().enumerate().filter(|it| *it.1 > 0) {
         let (from, to) = (edge(bin), edge(bin + 1));
         let high = (BARS - 2.0) * *count as f64 / most as f64;
-        let title = format!("{count} times {from:.0} to {to:.0} ms");
+        let title = format!("{count} gaps of {from:.0} to {to:.0} ms");
         drawn += &rect(x(from), y + BARS - high, x(to) - x(from) - 1.0, high, GAP, &title);
     }
     if let Some(bound) = bound(kind.interruption) {
@@ -106,8 +106,8 @@ fn summary(kind: &Kind) -> String {
     let told = kind.gaps.iter().filter(|it| **it > 0).count();
     let at = |share: f64| kind.gaps[((kind.gaps.len() - 1) as f64 * share) as usize] / MILLISECOND;
     match kind.gaps.len() {
-        0 => "no card was watched".to_owned(),
-        count => format!("{told} of {count} saw one; median {} ms, longest {} ms", at(0.5), at(1.0)),
+        0 => "no vNIC was probed".to_owned(),
+        count => format!("{told} of {count} had a gap; median {} ms, longest {} ms", at(0.5), at(1.0)),
     }
 }
 

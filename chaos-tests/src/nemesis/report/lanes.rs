@@ -43,7 +43,7 @@ pub fn lanes(seen: &Evidence) -> Vec<Lane> {
         names.push(&card.name);
         let told = gaps::of_prober(&card.events).into_iter().filter(|it| it.length() >= SHOWN_GAP);
         let gaps = told.map(|it| gap(it.from, it.to)).collect();
-        lanes.push(Lane { name: format!("card {}", card.name), owners: home(&card.name), gaps });
+        lanes.push(Lane { name: format!("vNIC {}", card.name), owners: home(&card.name), gaps });
     }
     // An adapter that is not a card is the disk.
     for name in homes.keys().filter(|it| !names.contains(&it.as_str())) {
@@ -51,13 +51,13 @@ pub fn lanes(seen: &Evidence) -> Vec<Lane> {
         let gaps = told.map(|it| gap(it.0, it.1)).collect();
         lanes.push(Lane { name: format!("disk {name}"), owners: home(name), gaps });
     }
-    let calls = |name: &String| Lane { name: format!("API by {name}"), owners: Vec::new(), gaps: calls(seen, name) };
+    let calls = |name: &String| Lane { name: format!("API via {name}"), owners: Vec::new(), gaps: calls(seen, name) };
     lanes.extend(seen.directors.iter().map(calls));
     lanes
 }
 
 fn gap(from: Nanos, to: Nanos) -> Stretch {
-    Stretch { from, to, what: format!("no answer for {} ms", (to - from) / MILLISECOND) }
+    Stretch { from, to, what: format!("no reply for {} ms", (to - from) / MILLISECOND) }
 }
 
 /// By the highest term that any director told, at the time at which it did.
@@ -109,7 +109,7 @@ fn homes(seen: &Evidence) -> BTreeMap<String, Vec<Stretch>> {
 fn calls(seen: &Evidence, director: &str) -> Vec<Stretch> {
     let all = seen.history.iter().filter(|it| it.director == director);
     let shown = all.filter(|it| it.answer == Answer::Unknown || it.to - it.from >= SHOWN_CALL);
-    let what = |unknown| if unknown { "of unknown outcome" } else { "slow" };
+    let what = |unknown| if unknown { "unknown outcome" } else { "slow" };
     let mut calls: Vec<Stretch> = shown
         .map(|it| {
             let (ms, kind) = ((it.to - it.from) / MILLISECOND, what(it.answer == Answer::Unknown));

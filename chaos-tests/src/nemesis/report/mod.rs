@@ -58,7 +58,7 @@ fn schedule_file(report: &Path) -> std::path::PathBuf {
 
 fn schedule_text(plan: &Plan, outcome: &Outcome) -> String {
     let steps: Vec<String> = outcome.evidence.rounds.iter().map(|it| it.step.to_string()).collect();
-    format!("# seed {}, as it was done\n{}\n", plan.seed, steps.join("\n"))
+    format!("# seed {}, as executed\n{}\n", plan.seed, steps.join("\n"))
 }
 
 /// What was tried, on what.

@@ -31,13 +31,13 @@ pub fn page(plan: &Plan, outcome: &Outcome, versions: &[(String, String)]) -> St
     let seen = &outcome.evidence;
     let parts = [
         header(plan, outcome, versions),
-        format!("<h2>What this is</h2>\n{INTRODUCTION}"),
+        format!("<h2>Overview</h2>\n{INTRODUCTION}"),
         format!("<h2>Verdicts</h2>\n{}", verdicts(outcome)),
         format!("<h2>Timeline</h2>\n{TIMELINE}{}{}", key(seen), timeline::timeline(seen)),
         format!("<h2>vNIC outages by kind of fault</h2>\n{HISTOGRAM}{}", histogram::histograms(seen)),
-        format!("<h2>Every fault</h2>\n{}", rounds(seen)),
-        format!("<h2>The kinds of faults of this run</h2>\n{}", kinds(plan, seen)),
-        format!("<h2>The schedule, as it was done</h2>\n<pre>{}</pre>\n", escaped(&schedule_text(plan, outcome))),
+        format!("<h2>Injected faults</h2>\n{}", rounds(seen)),
+        format!("<h2>Fault types</h2>\n{}", kinds(plan, seen)),
+        format!("<h2>Executed schedule</h2>\n<pre>{}</pre>\n", escaped(&schedule_text(plan, outcome))),
     ];
     let style = include_str!("style.css");
     format!(
@@ -55,9 +55,9 @@ fn header(plan: &Plan, outcome: &Outcome, versions: &[(String, String)]) -> Stri
         format!("<h1>Twinrail under fire</h1>\n<div class=\"verdict {class}\">{}</div>\n", escaped(&verdict));
     let mut facts = vec![
         ("seed".to_owned(), plan.seed.to_string()),
-        ("asked for".to_owned(), length(plan)),
-        ("done".to_owned(), format!("{} faults in {:.0} s", seen.rounds.len(), seen.seconds(seen.to))),
-        ("again".to_owned(), reproduction(plan, seen.rounds.len())),
+        ("requested".to_owned(), length(plan)),
+        ("injected".to_owned(), format!("{} faults in {:.0} s", seen.rounds.len(), seen.seconds(seen.to))),
+        ("reproduce".to_owned(), reproduction(plan, seen.rounds.len())),
     ];
     facts.extend(versions.iter().cloned());
     page += "<table class=\"facts\">\n";
@@ -73,11 +73,10 @@ fn header(plan: &Plan, outcome: &Outcome, versions: &[(String, String)]) -> Stri
 fn summary(outcome: &Outcome) -> (&'static str, String) {
     let count = |verdict| outcome.findings.iter().filter(|it| it.1.verdict() == verdict).count();
     let (held, broken, unseen) = (count(Verdict::Held), count(Verdict::Broken), count(Verdict::NotSeen));
-    let early = if outcome.interrupted { " The run was interrupted before its end." } else { "" };
-    let unseen_words =
-        if unseen > 0 { format!(" Of {unseen} too little was seen to say anything.") } else { String::new() };
+    let early = if outcome.interrupted { " The run was interrupted." } else { "" };
+    let unseen_words = if unseen > 0 { format!(" Too little data to check {unseen}.") } else { String::new() };
     if let Some(why) = &outcome.evidence.broken_off {
-        return ("broken", format!("The run broke off: {why}. {broken} invariants were broken, {held} held."));
+        return ("broken", format!("The run was aborted: {why}. {broken} invariants were broken, {held} held."));
     }
     if broken > 0 {
         let names = outcome.findings.iter().filter(|it| it.1.verdict() == Verdict::Broken).map(|it| it.0.name);
@@ -94,7 +93,7 @@ fn summary(outcome: &Outcome) -> (&'static str, String) {
 fn verdicts(outcome: &Outcome) -> String {
     let rows: String = outcome.findings.iter().map(|(it, finding)| verdict(&outcome.evidence, *it, finding)).collect();
     format!(
-        "<table>\n<tr><th>verdict</th><th>invariant</th><th>what must hold</th><th>looked at</th></tr>\n{rows}</table>\n"
+        "<table>\n<tr><th>verdict</th><th>invariant</th><th>requirement</th><th>evidence</th></tr>\n{rows}</table>\n"
     )
 }
 
@@ -132,22 +131,13 @@ fn key(seen: &Evidence) -> String {
     for name in &seen.directors {
         key += &swatch(colour(&seen.directors, name), name);
     }
-    key += &swatch(NOBODY, "nobody, or nobody knows");
-    key += &swatch(GAP, "no answer");
+    key += &swatch(NOBODY, "none or unknown");
+    key += &swatch(GAP, "no reply");
     key + "</p>\n"
 }
 
 fn rounds(seen: &Evidence) -> String {
-    let heads = [
-        "",
-        "at",
-        "fault",
-        "subject",
-        "lasted",
-        "longest gap of a card",
-        "longest gap of the disk",
-        "served again after",
-    ];
+    let heads = ["", "at", "fault", "subject", "duration", "longest vNIC gap", "longest disk gap", "recovery time"];
     let class = |index: usize| if index < 4 { "" } else { " class=\"number\"" };
     let heads: String = heads.iter().enumerate().map(|(index, it)| format!("<th{}>{it}</th>", class(index))).collect();
     let cards: Vec<Vec<Gap>> = seen.cards.iter().map(|it| gaps::of_prober(&it.events)).collect();
@@ -186,5 +176,5 @@ fn kinds(plan: &Plan, seen: &Evidence) -> String {
         // Writing to a String cannot fail.
         writeln!(rows, "<tr><td>{name}</td><td class=\"number\">{times}</td><td>{means}</td></tr>").ok();
     }
-    format!("<table>\n<tr><th>fault</th><th>times</th><th>what is done</th></tr>\n{rows}</table>\n")
+    format!("<table>\n<tr><th>fault</th><th>count</th><th>description</th></tr>\n{rows}</table>\n")
 }

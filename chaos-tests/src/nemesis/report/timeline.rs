@@ -85,14 +85,8 @@ impl Strip<'_> {
         for round in self.seen.rounds.iter().filter(|it| self.shows(it.from, it.to())) {
             let (x, healed) = (self.x(round.from), self.x(round.healed));
             drawn += &rect(x, y, (healed - x).max(NARROWEST), BAR, "#555555", &title(round, self.seen));
-            drawn += &rect(
-                healed,
-                y,
-                (self.x(round.to()) - healed).max(0.0),
-                BAR,
-                "#bbbbbb",
-                "healed, and not yet all there",
-            );
+            drawn +=
+                &rect(healed, y, (self.x(round.to()) - healed).max(0.0), BAR, "#bbbbbb", "fault ended, recovering");
             if round.from < self.from {
                 continue;
             }
@@ -109,12 +103,11 @@ impl Strip<'_> {
     fn lane(&self, lane: &Lane, y: f64) -> String {
         let mut drawn = text(LEFT - 8.0, y + OWNER - 1.0, "end", "lane", &lane.name);
         if !lane.owners.is_empty() {
-            drawn +=
-                &rect(self.x(self.from), y, self.x(self.seen.to) - self.x(self.from), OWNER, NOBODY, "nobody knows");
+            drawn += &rect(self.x(self.from), y, self.x(self.seen.to) - self.x(self.from), OWNER, NOBODY, "unknown");
         }
         for owner in lane.owners.iter().filter(|it| self.shows(it.from, it.to) && it.from < self.seen.to) {
             let (x, to) = (self.x(owner.from), self.x(owner.to.min(self.seen.to)));
-            let name = if owner.what.is_empty() { "nobody" } else { &owner.what };
+            let name = if owner.what.is_empty() { "none" } else { &owner.what };
             drawn += &rect(x, y, to - x, OWNER, colour(&self.seen.directors, &owner.what), name);
             if to - x > 40.0 {
                 drawn += &text(x + 4.0, y + OWNER - 2.0, "start", "owner", name);
