@@ -1,8 +1,8 @@
-# Twinrail. Two commands to begin with: `make demo` and `make test`. Both need Debian 12, Rust and root rights.
+# Twinrail. Start with `make demo` and `make test`. Both require Debian 12, Rust and root.
 
 .PHONY: help demo test test-long test-guest scale deps packages grpcurl bench-deps release sim sim-bugs sim-full sim-full-bugs model model-rules vhba-check chaos bench bench-api bench-lan bench-failover bench-vhba
 
-# What makes the next build faster takes time and gigabytes: only for those who have built with cargo itself.
+# Incremental compilation costs time and gigabytes, so use it only if cargo has already created its cache.
 ifeq ($(wildcard target/debug/incremental/*),)
 export CARGO_INCREMENTAL = 0
 endif
@@ -58,18 +58,18 @@ release: | packages
 
 SEEDS ?= 1000
 
-# Needs no root rights.
+# Does not require root.
 sim sim-bugs:
 	@cargo build --release --locked -p twinrail -p twinrail-chaos-tests -p twinrail-sim --bin sim
 	@target/release/sim $(if $(filter sim-bugs,$@),--bugs --seeds 200,$(if $(SEED),--seed $(SEED),--seeds $(SEEDS)))
 
-# Needs gcc beside Rust: each world is a process whose randomness comes from its seed by a library put before the C library.
+# Requires gcc: each simulation is a process with a preloaded library that derives all randomness from the seed.
 sim-full: SEEDS = 200
 sim-full sim-full-bugs:
 	@cargo build --release --locked -p twinrail-sim-full
 	@target/release/sim-full $(if $(filter sim-full-bugs,$@),--bugs --seeds 40,$(if $(SEED),--seed $(SEED),--seeds $(SEEDS)))
 
-# Needs no root rights.
+# Does not require root.
 model model-rules:
 	@cargo build --release --locked -p twinrail -p twinrail-chaos-tests -p twinrail-sim --bin model
 	@target/release/model $(if $(filter model-rules,$@),$(if $(RULE),--without $(RULE),--rules),$(if $(MODEL),--only $(MODEL)))
@@ -82,7 +82,7 @@ vhba-check: release
 	@$(if $(filter lio,$(ARRAY)),TWINRAIL_LAB_EMULATED=1 target/release/guest run --timeout 14400 --) \
 		target/release/vhba-check --array $(ARRAY) --seed $(or $(SEED),$(CHECK_SEEDS)) --takeovers $(TAKEOVERS)
 
-# MINUTES, SEED, FAULTS, ROUNDS, DIRECTORS, INVARIANTS, SCHEDULE, OLD_BINARY, REPORT: `target/release/chaos --help` says what they are.
+# MINUTES, SEED, FAULTS, ROUNDS, DIRECTORS, INVARIANTS, SCHEDULE, OLD_BINARY, REPORT: see `target/release/chaos --help`.
 chaos: release
 	@target/release/chaos \
 		$(if $(SCHEDULE)$(ROUNDS),,--minutes $(or $(MINUTES),10)) $(if $(ROUNDS),--rounds $(ROUNDS)) \
@@ -90,7 +90,7 @@ chaos: release
 		$(if $(DIRECTORS),--directors $(DIRECTORS)) \
 		$(if $(SCHEDULE),--schedule $(SCHEDULE)) $(if $(OLD_BINARY),--old-binary $(OLD_BINARY)) $(if $(REPORT),--report $(REPORT))
 
-# On two cores everybody has to say hello less often the more there are.
+# On two cores, more servers need a longer hello interval.
 SERVERS ?= 100
 HELLO ?= 100
 
