@@ -41,6 +41,7 @@ mod kernel;
 mod learned;
 mod lease;
 pub mod liveness;
+mod neighbours;
 mod outbox;
 mod parts;
 mod path_mtu;
@@ -72,6 +73,7 @@ pub use event::{Event, Events};
 pub use kernel::{Carrier, remove_remnants};
 pub use lease::{Grant, Lease, Pause, StallGuard};
 pub use liveness::DownCause;
+pub use neighbours::announce_addresses;
 pub use path_mtu::LowMtu;
 pub use peer::{Machine, PathState, Peer};
 pub use priority::Priority;
@@ -81,7 +83,7 @@ pub use recorder::{FlightRecord, RECORDS, Recorded, keep_flight_records, read_fl
 pub use server::{Carried, ServerAdapter, ServerDatapath, ServerTable, SteppedServer};
 pub use tempo::Tempo;
 pub use twinrail_datapath_sys::{
-    InterfaceAddress, device_of_address, interface_addresses, mark_control_stream, monotonic_ns,
+    InterfaceAddress, device_of_address, interface_addresses, interface_index, mark_control_stream, monotonic_ns,
 };
 pub use waiter::{Bell, Waiter};
 pub use way::{Detour, detour};

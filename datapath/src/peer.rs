@@ -45,6 +45,10 @@ pub struct PathState {
     pub round_trip_ns: Option<Nanos>,
     /// The path is up, but drops full-size packets.
     pub low_mtu: Option<LowMtu>,
+    /// The peer's last hello, on either path, announced an orderly stop.
+    pub goodbye: bool,
+    /// When the peer's kernel last reported that no process listens for hellos.
+    pub refused_ns: Option<Nanos>,
 }
 
 /// The tunnel on one path, as the peer's last hello tells.
@@ -74,6 +78,10 @@ pub(crate) struct PathCell {
     reduced: AtomicU32,
     /// The peer is silent, and hellos have backed off.
     pub dormant: AtomicBool,
+    /// See [`PathState::goodbye`].
+    pub goodbye: AtomicBool,
+    /// See [`PathState::refused_ns`]. 0: never.
+    pub refused: AtomicU64,
     pub accepts_udp_super_frames: AtomicBool,
     tunnel: AtomicU8,
 }
@@ -197,6 +205,8 @@ impl PeerEntry {
                 last_heard_ns: cell.last_heard.load(Ordering::Relaxed),
                 round_trip_ns: Some(cell.round_trip.load(Ordering::Relaxed)).filter(|&it| it > 0),
                 low_mtu: cell.reduced().filter(|_| cell.is_up()).map(|it| LowMtu { configured, passes: it + headers }),
+                goodbye: cell.goodbye.load(Ordering::Relaxed),
+                refused_ns: Some(cell.refused.load(Ordering::Relaxed)).filter(|&it| it > 0),
             }
         })
     }

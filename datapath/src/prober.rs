@@ -174,6 +174,7 @@ impl Prober {
             outbox.sender(rail).refresh();
         }
         self.probe(peer, rail, hello, (arena, outbox), now);
+        self.entries[peer as usize].paths.iter().for_each(|it| it.goodbye.store(hello.going, Relaxed));
         let cell = &self.entries[peer as usize].paths[rail.index()];
         cell.accepts_udp_super_frames.store(hello.udp_super_frames, Relaxed);
         let ignores_mtu = hello.probed.is_none() && outbox.sender(rail).limit() != hello.receives;
@@ -219,6 +220,7 @@ impl Prober {
 
     pub fn on_refused(&mut self, peer: u32, rail: Rail, now: Nanos) {
         self.on_packet(peer, rail);
+        self.entries[peer as usize].paths[rail.index()].refused.store(now, Relaxed);
         let change = self.peers[peer as usize].paths[rail.index()].on_refused();
         self.apply(peer, rail, change, now);
     }

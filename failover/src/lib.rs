@@ -22,6 +22,7 @@
 //! | [`placement`] | the homes and successors of adapters | 2, 4 |
 //! | [`lease`] | how long a director may carry, and when it has certainly stopped | 3 |
 //! | [`release`] | when a profile that leaves a server may start on another | 5 |
+//! | [`spares`] | when a server is lost, and which spare takes its profiles | 5 |
 //! | [`agent`] | which home a server's adapters follow | 2, 4, 5 |
 //! | [`ahead`] | by which director a server sends before a commit | 4 |
 //! | [`takeover`] | what a vHBA's new home does before its first command | 6 |
@@ -37,6 +38,7 @@ mod health;
 pub mod lease;
 pub mod placement;
 pub mod release;
+pub mod spares;
 pub mod takeover;
 mod time;
 pub mod timing;

@@ -97,6 +97,11 @@ tests:
       - { series: 'twinrail_adapters_without_successor{cluster="last-home", instance="d2"}', values: 9x80 }
       - { series: 'twinrail_adapters_without_home{cluster="well", instance="d1"}', values: 0x10 4 0x69 }
       - { series: 'twinrail_adapters_without_successor{cluster="well", instance="d1"}', values: 0x10 9x4 0x66 }
+      # Profiles on a lost server, and profiles without a spare.
+      - { series: 'twinrail_profiles_stranded{cluster="stranded", instance="d1"}', values: 2x80 }
+      - { series: 'twinrail_profiles_stranded{cluster="stranded", instance="d2"}', values: 0x80 }
+      - { series: 'twinrail_profiles_uncovered{cluster="no-spare", instance="d1"}', values: 1x80 }
+      - { series: 'twinrail_profiles_uncovered{cluster="restart", instance="d2"}', values: 0x20 1x10 0x49 }
       # Security.
       - { series: 'twinrail_insecure{cluster="open", instance="d1", why="no_security_section"}', values: 1x80 }
       - { series: 'twinrail_insecure{cluster="well", instance="d1", why="on_purpose"}', values: 1x80 }
@@ -121,6 +126,8 @@ tests:
           - { labels: '{alertname="TwinrailElections", cluster="restless"}', value: 1 }
           - { labels: '{alertname="TwinrailRailDown", cluster="rail"}', value: 1 }
           - { labels: '{alertname="TwinrailServerUnreachable", cluster="server"}', value: 1 }
+          - { labels: '{alertname="TwinrailProfilesStranded", cluster="stranded"}', value: 1 }
+          - { labels: '{alertname="TwinrailProfilesUncovered", cluster="no-spare"}', value: 1 }
           - { labels: '{alertname="TwinrailOneRailLeft", cluster="cable"}', value: 1 }
           - { labels: '{alertname="TwinrailDiskHeld", cluster="disk"}', value: 1 }
           - { labels: '{alertname="TwinrailLanPortUnplugged", cluster="port"}', value: 1 }

@@ -136,6 +136,29 @@ groups:
             its profiles. To move one, run `twinrail profile move PROFILE --server SPARE`. Silence this alert for
             planned downtime.
 
+      - alert: TwinrailProfilesStranded
+        expr: max by (cluster) (twinrail_profiles_stranded) > 0
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} profiles cannot leave their lost servers"
+          description: >-
+            No spare server fits, or too many servers vanished together. `twinrail profile show PROFILE` gives the
+            reason. Bring the servers back, add a suitable spare, or run `twinrail profile move PROFILE --server SERVER`.
+
+      - alert: TwinrailProfilesUncovered
+        expr: max by (cluster) (twinrail_profiles_uncovered) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: No spare server could take {{ $value }} profiles
+          description: >-
+            These profiles ask for a spare, but would stay on their server if it were lost. `twinrail cluster show`
+            lists them with the reasons. Add or repair a spare, or free one with `twinrail server evacuate SPARE --to
+            SERVER`.
+
       - alert: TwinrailOneRailLeft
         expr: >-
           max by (cluster, peer, rail) (twinrail_path_up) == 0

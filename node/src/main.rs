@@ -103,10 +103,14 @@ enum ServerVerb {
     /// Run this on the server. It needs no credentials. The exit status is 3 if the adapters are not ready within
     /// --timeout.
     Wait(agent::Wait),
-    /// Remove Twinrail's network interfaces, disks and eBPF programs from this machine.
+    /// Stop the profiles' services, and remove Twinrail's mounts, network interfaces, disks and eBPF programs.
     ///
     /// Stop the agent first. The server and its profiles remain in the cluster's configuration.
-    Leave,
+    Leave {
+        /// The agent's configuration file, which locates the services and mounts [default: /etc/twinrail/server.toml].
+        #[arg(long, value_name = "FILE")]
+        config: Option<PathBuf>,
+    },
     /// Run the device daemon. The agent starts it and passes the configuration on standard input.
     #[command(hide = true)]
     HoldDisks,
@@ -130,7 +134,9 @@ fn main() -> ExitCode {
         Command::Director(DirectorArguments { command: Some(DirectorVerb::Client(command)), .. }) => {
             run_client(options, cli::Request::Director(command))
         }
-        Command::Server(ServerArguments { command: Some(ServerVerb::Leave), .. }) => exit_code(leave(&options)),
+        Command::Server(ServerArguments { command: Some(ServerVerb::Leave { config }), .. }) => {
+            exit_code(leave(&options, config))
+        }
         Command::Server(ServerArguments { command: Some(ServerVerb::Status), .. }) => {
             ask_agent(agent::show_status(&options))
         }
@@ -290,13 +296,18 @@ fn run_server(
 }
 
 /// Removes the local devices without contacting the cluster.
-fn leave(options: &cli::Options) -> anyhow::Result<()> {
+fn leave(options: &cli::Options, config: Option<PathBuf>) -> anyhow::Result<()> {
     anyhow::ensure!(
         !options.dry_run(),
         "`server leave` does not support --dry-run; it removes the `twr_*` network interfaces and stops the \
          device daemon (twinrail-disks)"
     );
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let file = config.or(Some(PathBuf::from("/etc/twinrail/server.toml")).filter(|it| it.exists()));
+    let unstopped = match file {
+        Some(file) => runtime.block_on(agent::stop_applications(&config::load(&file)?))?,
+        None => Vec::new(),
+    };
     let held = runtime.block_on(agent::stop_holders())?;
     let vhbas = held.vhbas;
     let for_people = options.format() == cli::Format::Table;
@@ -316,6 +327,7 @@ fn leave(options: &cli::Options) -> anyhow::Result<()> {
     }
     let unflushed = held.unflushed.join("; ");
     anyhow::ensure!(unflushed.is_empty(), "cannot flush {unflushed}. Data that was not yet written is lost");
+    anyhow::ensure!(unstopped.is_empty(), "{}", unstopped.join("; "));
     Ok(())
 }
 

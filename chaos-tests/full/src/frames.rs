@@ -253,6 +253,8 @@ impl FramePath for Frames {
             last_heard_ns: path.liveness.last_heard(),
             round_trip_ns: path.liveness.round_trip(),
             low_mtu: None,
+            goodbye: false,
+            refused_ns: None,
         };
         let now = now();
         let of_server = |(&(server, rail), it): (&(u8, Rail), &Spoken)| PathState {
@@ -263,6 +265,8 @@ impl FramePath for Frames {
             last_heard_ns: it.last,
             round_trip_ns: None,
             low_mtu: None,
+            goodbye: false,
+            refused_ns: None,
         };
         inner.paths.iter().map(state).chain(inner.servers.iter().map(of_server)).collect()
     }

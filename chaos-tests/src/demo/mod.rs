@@ -3,12 +3,13 @@
 //!
 //! ```text
 //!   story     what happens, step by step          narrator   how it is told
-//!   disk      its part about a disk
+//!   disk      its part about a disk               site       its part about a web server
 //!   table     the end                             stay       the lab left up, and what to type
 //! ```
 
 mod disk;
 mod narrator;
+mod site;
 mod stay;
 mod story;
 mod table;
@@ -45,13 +46,13 @@ pub fn run(stay: bool) -> ExitCode {
 fn layout() -> Result<Layout> {
     let nodes = format!("[vhba]\ndevice_nodes = {}", disk::has_device_nodes());
     let server_extra = nodes.parse().context("the demo's server settings are not valid TOML")?;
-    Ok(Layout { san: true, secure: true, server_extra, ..Layout::default() })
+    Ok(Layout { san: true, secure: true, applications: true, server_extra, ..Layout::default() })
 }
 
 fn tell(narrator: &mut Narrator, stay: bool) -> Result<()> {
     let lab = narrator.step(
         "A data centre of network namespaces",
-        "A LAN, a SAN, two rails, three directors, three servers, a spare, and a LAN host with DHCP, iperf3 and echo servers.",
+        "A LAN, a SAN, two rails, three directors, four servers, and a LAN host with DHCP, iperf3 and echo servers.",
         |_| Lab::build(layout()?),
     )?;
     let mut story = Story::new(lab);

@@ -1,12 +1,16 @@
 //! `STAY=1`: keeps the lab up and prints commands to try.
 
+use std::path::Path;
+
 use anyhow::Result;
 
-use crate::lab::Lab;
+use crate::lab::layout::LAN_HOST_NAME;
+use crate::lab::{Lab, shell};
 
 pub fn print(lab: &Lab) -> Result<()> {
     let director = lab.namespace("d1")?.name();
     let server = lab.namespace("s1")?.name();
+    let host = lab.namespace(LAN_HOST_NAME)?.name();
     let twinrail = lab.programs.twinrail()?.display();
     println!("\nThe lab stays up until Ctrl-C. In another terminal, as root:\n");
     println!("  first                 export {}", lab.cli("d1")?.environment());
@@ -14,11 +18,13 @@ pub fn print(lab: &Lab) -> Result<()> {
     println!("                        {twinrail} vnic list");
     println!("                        {twinrail} failover list");
     println!("                        {twinrail} director drain d2");
+    println!("                        {twinrail} profile move shop --server s1");
+    println!("  the web server        ip netns exec {host} busybox wget -qO- 10.70.0.10/starts");
     println!("  the API               target/tools/grpcurl -plaintext $TWINRAIL_ENDPOINT list");
     println!(
         "                        target/tools/grpcurl -plaintext $TWINRAIL_ENDPOINT twinrail.v1.ProfileService/ListProfiles"
     );
-    println!("  inside server s1      ip netns exec {server} bash");
+    println!("  inside server s1      {}", shell::line(&lab.command("s1", Path::new("bash"), &[])?));
     println!("                        ip netns exec {server} ping -I eth0 10.70.0.1");
     println!("  metrics               ip netns exec {director} curl -s 127.0.0.1:7401/metrics");
     println!("  logs and settings     {}", lab.run_dir().display());

@@ -6,9 +6,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use twinrail_proto::domain::Rail;
 
-use super::disk;
 use super::narrator::{Narrator, Step};
-use super::table;
+use super::{disk, site, table};
 use crate::lab::array::Array;
 use crate::lab::card::Card;
 use crate::lab::cluster::{APPEARS_WITHIN, Vnic};
@@ -18,7 +17,7 @@ use crate::lab::scenario::{AFTERMATH, DEVICES, Scenario, deploy_lines, longest_g
 use crate::lab::{Cli, Lab};
 use crate::measure::clock::{self, milliseconds};
 
-/// Who runs which profile at first. s4 is the spare.
+/// Who runs which profile at first.
 const DEPLOYED: [(&str, &str); 3] = [("web-1", "s1"), ("web-2", "s2"), ("web-3", "s3")];
 /// What is promised of the longest gap, in ms.
 const POWER_CUT_GAP: u64 = 500;
@@ -48,8 +47,14 @@ impl Story {
         let follower = self.lose_follower(narrator)?;
         self.cut_rails(narrator)?;
         self.return_director(narrator, &follower)?;
-        self.array = Some(disk::tell(&mut self.scenario, narrator)?);
-        self.end(narrator)
+        let array = disk::tell(&mut self.scenario, narrator)?;
+        self.end_traffic(narrator)?;
+        let array = self.array.insert(array);
+        if !disk::has_device_nodes() {
+            println!("The steps with a web server are skipped: this machine cannot mount a vHBA's disk.");
+            return Ok(());
+        }
+        site::tell(&mut self.scenario.lab, array, narrator)
     }
 
     fn begin(&mut self, narrator: &mut Narrator) -> Result<()> {
@@ -126,7 +131,7 @@ impl Story {
 
     fn move_to_spare(&mut self, narrator: &mut Narrator) -> Result<()> {
         narrator.step(
-            "Profile web-3 moves to the spare server s4",
+            "Profile web-3 moves to server s4",
             "s3 releases the vNICs, then s4 creates them. The DHCP server sees the same clients.",
             |step| {
                 let before: Vec<Card> =
@@ -240,9 +245,9 @@ impl Story {
         })
     }
 
-    fn end(&mut self, narrator: &mut Narrator) -> Result<()> {
+    fn end_traffic(&mut self, narrator: &mut Narrator) -> Result<()> {
         let meaning = "Each vNIC before and after the faults.";
-        let rows = narrator.step("Results", meaning, |step| {
+        let rows = narrator.step("The probes and transfers end", meaning, |step| {
             let after = self.scenario.cli()?.vnics()?;
             let mut rows = Vec::new();
             for seen in self.scenario.finish()? {
@@ -267,11 +272,12 @@ impl Story {
             Ok(rows)
         })?;
         table::print(&rows);
+        println!();
         Ok(())
     }
 }
 
-fn run(cli: &Cli, step: &Step, line: &str) -> Result<()> {
+pub(super) fn run(cli: &Cli, step: &Step, line: &str) -> Result<()> {
     step.command(&format!("twinrail {line}"));
     cli.run(line).map(drop)
 }

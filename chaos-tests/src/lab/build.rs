@@ -53,6 +53,9 @@ pub fn build(layout: Layout) -> Result<Lab> {
         }
     }
     dhcp::write_script(&run_dir)?;
+    if layout.applications {
+        super::web::write_script(&run_dir)?;
+    }
     let services = Vec::new();
     let mut lab = Lab { layout, programs, id, run_dir, fabric, machines, services, keep_logs: false, registration };
     lab.services = start_services(&lab)?;
@@ -63,7 +66,7 @@ fn create_machines(id: &LabId, layout: &Layout) -> Result<BTreeMap<String, Machi
     let create = |(name, kind): (String, MachineKind)| {
         let mut namespace = Namespace::create(id.namespace(&name))?;
         namespace.variables = super::security::variables(layout, &id.run_dir(), &name, kind);
-        Ok((name.clone(), Machine { name, kind, namespace, process: None, launch: Launch::default() }))
+        Ok((name.clone(), Machine { name, kind, namespace, process: None, init: None, launch: Launch::default() }))
     };
     layout.machines().into_iter().map(create).collect()
 }

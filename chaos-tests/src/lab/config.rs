@@ -11,7 +11,7 @@ use twinrail_proto::domain::{DirectorRole, Rail};
 use super::layout::{Layout, MachineKind};
 use super::rdma;
 use super::remnants::LabId;
-use super::{security, setting};
+use super::{security, setting, web};
 
 /// The name of every lab's cluster.
 pub const CLUSTER: &str = "lab";
@@ -21,7 +21,7 @@ pub const INTERNAL_PORT: u16 = 7_402;
 pub const METRICS_PORT: u16 = 7_401;
 
 /// In a server's data folder: what its agent makes for its vHBAs.
-const DISKS_FOLDER: &str = "disks";
+pub(super) const DISKS_FOLDER: &str = "disks";
 
 /// The file of a director or of a server. What is `None` is left out.
 #[derive(Serialize)]
@@ -160,6 +160,9 @@ fn server_extra(layout: &Layout, data: &Path) -> toml::Table {
     let mut extra = layout.server_extra.clone();
     if layout.san {
         set_default(&mut extra, "vhba", "run_dir", &data.join(DISKS_FOLDER));
+    }
+    if layout.applications {
+        extra.extend(web::settings(data));
     }
     extra
 }

@@ -10,7 +10,7 @@ use twinrail_datapath::{Role, keep_flight_records, remove_remnants};
 use twinrail_proto::domain::Rail;
 
 use super::build::port;
-use super::config::{INTERNAL_PORT, flight_file};
+use super::config::{DISKS_FOLDER, INTERNAL_PORT, flight_file};
 use super::process::Process;
 use super::scenario::wait_until;
 use super::{Lab, Machine, Segment, rdma, remnants, shell};
@@ -18,8 +18,6 @@ use crate::measure::clock::{self, Nanos};
 
 /// The bridge family's table in which partitions are cut. One table, replaced whole.
 const CUT_TABLE: &str = "cut";
-/// In `/proc/PID/comm`.
-const HOLDER: &[u8] = b"twinrail-disks\n";
 /// A program that is asked to end does within this.
 const STOPS_WITHIN: Duration = Duration::from_secs(10);
 
@@ -30,13 +28,25 @@ impl Lab {
         let at = self.cut_off(name)?;
         self.kill(name)?;
         self.kill_holder(name)?;
+        if self.machine(name)?.init.is_some() {
+            remnants::kill_all(self.namespace(name)?.name())?;
+            self.machine_mut(name)?.init = None;
+            // On a real server this is a tmpfs.
+            std::fs::remove_dir_all(self.run_dir.join(name).join(DISKS_FOLDER)).ok();
+        }
         Ok(at)
+    }
+
+    /// Sends a signal to every process on a machine: SIGSTOP freezes it, and SIGCONT wakes it.
+    pub fn signal_all(&self, name: &str, signal: Signal) -> Result<()> {
+        // A process may have ended since it was listed.
+        remnants::processes(self.namespace(name)?.name())?.into_iter().for_each(|pid| _ = kill_process(pid, signal));
+        Ok(())
     }
 
     /// The process that has a server's disks, if there is one.
     pub fn holder(&self, name: &str) -> Result<Option<Pid>> {
-        let is_holder = |pid: &Pid| std::fs::read(format!("/proc/{pid}/comm")).is_ok_and(|it| it == HOLDER);
-        Ok(remnants::processes(self.namespace(name)?.name())?.into_iter().find(is_holder))
+        Ok(remnants::processes(self.namespace(name)?.name())?.into_iter().find(remnants::is_holder))
     }
 
     /// SIGKILL, and waits until it is gone.

@@ -142,6 +142,8 @@ pub struct Layout {
     pub verbs: Vec<Rail>,
     /// A SAN with a disk array ([`super::array`]), and a port of every director on it.
     pub san: bool,
+    /// Servers have the application `web` ([`super::web`]), and keep their mounts while the agent restarts.
+    pub applications: bool,
     /// The machine whose data folder is a disk of its own of so many octets (a tmpfs): it can be full.
     pub small_disk: Option<(String, u64)>,
     /// Every machine records which frames of which epoch went where (see [`super::flight`]).
@@ -184,6 +186,7 @@ impl Layout {
             rail_family: RailFamily::default(),
             verbs: setting().verbs.clone(),
             san: false,
+            applications: false,
             small_disk: None,
             flight_recorder: true,
             secure: std::env::var_os(OPEN_VARIABLE).is_none(),

@@ -56,6 +56,7 @@ pub mod start;
 pub mod storage;
 pub mod traffic;
 pub mod up;
+pub mod web;
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
@@ -80,6 +81,8 @@ pub struct Machine {
     pub kind: MachineKind,
     pub namespace: Namespace,
     pub process: Option<Process>,
+    /// With [`Layout::applications`]: a process that holds a server's mount namespace until its power is cut.
+    init: Option<Process>,
     launch: Launch,
 }
 
@@ -165,8 +168,7 @@ impl Lab {
 
     /// Starts a program on a machine; its output goes to `<label>.log` in the run folder. It ends with its handle.
     pub fn spawn(&self, machine: &str, label: &str, program: &Path, arguments: &[&str]) -> Result<Process> {
-        let command = self.namespace(machine)?.command(program, arguments);
-        Process::spawn(label, command, &self.run_dir)
+        Process::spawn(label, self.command(machine, program, arguments)?, &self.run_dir)
     }
 
     fn machine_mut(&mut self, name: &str) -> Result<&mut Machine> {

@@ -218,7 +218,13 @@ pub(super) fn processes(namespace: &str) -> Result<Vec<Pid>> {
     Ok(listed.lines().filter_map(|line| Pid::from_raw(line.trim().parse().ok()?)).collect())
 }
 
-fn kill_all(namespace: &str) -> Result<()> {
+/// Whether it is the process that serves a server's disks.
+pub(super) fn is_holder(pid: &Pid) -> bool {
+    fs::read(format!("/proc/{pid}/comm")).is_ok_and(|it| it == b"twinrail-disks\n")
+}
+
+/// The device daemon goes first. As the last process of a mount namespace, it would wait for itself to write out the mounts.
+pub(super) fn kill_all(namespace: &str) -> Result<()> {
     let end = Instant::now() + setting::patience(GONE_WITHIN);
     loop {
         let pids = processes(namespace)?;
@@ -228,7 +234,8 @@ fn kill_all(namespace: &str) -> Result<()> {
         if Instant::now() > end {
             bail!("processes in namespace {namespace} survived SIGKILL: {pids:?}");
         }
-        for pid in &pids {
+        let has_holder = pids.iter().any(is_holder);
+        for pid in pids.iter().filter(|it| !has_holder || is_holder(it)) {
             // One that ended by itself since it was listed is as good as killed.
             kill_process(*pid, Signal::KILL).ok();
         }

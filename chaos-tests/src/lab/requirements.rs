@@ -5,7 +5,7 @@ use std::path::Path;
 use anyhow::{Result, bail};
 
 /// Programs, with the Debian package that has each (the list that `make deps` installs is `debian-packages.txt`).
-const PROGRAMS: [(&str, &str); 7] = [
+const PROGRAMS: [(&str, &str); 9] = [
     ("ip", "iproute2"),
     ("bridge", "iproute2"),
     ("dnsmasq", "dnsmasq-base"),
@@ -13,6 +13,8 @@ const PROGRAMS: [(&str, &str); 7] = [
     ("udhcpc", "udhcpc"),
     ("ethtool", "ethtool"),
     ("nft", "nftables"),
+    ("busybox", "busybox"),
+    ("nsenter", "util-linux"),
 ];
 
 /// Kernel features by the file that shows them.

@@ -2,13 +2,16 @@
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::process::ExitStatus;
+use std::process::{Command, ExitStatus};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 
 use super::layout::MachineKind;
-use super::{Lab, Process, config, security};
+use super::scenario::wait_until;
+use super::{Lab, Process, config, security, shell};
+
+const INIT_WITHIN: Duration = Duration::from_secs(5);
 
 /// Overrides for starting a machine's `twinrail`. They apply to every later start of that machine.
 #[derive(Clone, Debug, Default)]
@@ -53,10 +56,40 @@ impl Lab {
         let launch = self.machine(name)?.launch.clone();
         let program = launch.program.map_or_else(|| self.programs.twinrail().map(Path::to_owned), Ok)?;
         let arguments = [role, "--config", file.to_str().context("the file's path is not UTF-8")?];
-        let mut command = self.namespace(name)?.command(&program, &arguments);
+        if self.layout.applications && role == "server" {
+            self.start_init(name)?;
+        }
+        let mut command = self.command(name, &program, &arguments)?;
         command.envs(launch.variables);
         let process = Process::spawn(name, command, self.run_dir())?;
         self.machine_mut(name)?.process = Some(process);
+        Ok(())
+    }
+
+    /// A command that runs on a machine and sees its mounts.
+    pub fn command(&self, name: &str, program: &Path, arguments: &[&str]) -> Result<Command> {
+        let machine = self.machine(name)?;
+        let Some(init) = &machine.init else { return Ok(machine.namespace.command(program, arguments)) };
+        let mut command = Command::new("nsenter");
+        command.args(["--mount", "--net", &format!("--target={}", init.pid())]).arg(program).args(arguments);
+        command.envs(machine.namespace.variables.clone());
+        Ok(command)
+    }
+
+    /// Runs a shell script on a machine, with its mounts.
+    pub fn script(&self, name: &str, script: &str) -> Result<String> {
+        shell::run(&mut self.command(name, Path::new("sh"), &["-euc", script])?)
+    }
+
+    /// `ip netns exec` gives each program a mount namespace of its own, but successive agents must share one.
+    fn start_init(&mut self, name: &str) -> Result<()> {
+        if self.machine(name)?.init.is_some() {
+            return Ok(());
+        }
+        let init = self.spawn(name, &format!("{name}-init"), Path::new("sleep"), &["infinity"])?;
+        let program = format!("/proc/{}/comm", init.pid());
+        wait_until(INIT_WITHIN, "a mount namespace", || Ok(std::fs::read(&program)? == b"sleep\n"))?;
+        self.machine_mut(name)?.init = Some(init);
         Ok(())
     }
 

@@ -18,6 +18,7 @@ pub const VHBA: &str = "db-1/hba0";
 pub const SAN: &str = "disks";
 /// The target of that SAN.
 pub const TARGET: &str = "disks";
+pub const POOL_LINE: &str = "pool create wwns --wwn-range 50:01:43:80:00:00:00:00-50:01:43:80:00:00:ff:ff";
 /// A vHBA's disks are there within this after it was deployed or moved.
 const DISKS_WITHIN: Duration = Duration::from_secs(30);
 const MEBIBYTE: u64 = 1 << 20;
@@ -193,7 +194,7 @@ pub fn storage_lines(array: &Array) -> [String; 3] {
 fn storage_lines_for(ports: &str) -> [String; 3] {
     [
         format!("san create {SAN} {ports}"),
-        "pool create wwns --wwn-range 50:01:43:80:00:00:00:00-50:01:43:80:00:00:ff:ff".to_owned(),
+        POOL_LINE.to_owned(),
         format!("profile create {PROFILE} --vhba hba0,san={SAN},wwn-pool=wwns"),
     ]
 }

@@ -74,6 +74,12 @@ pub enum Length {
     Rounds(usize),
 }
 
+impl Plan {
+    pub fn includes(&self, fault: Fault) -> bool {
+        self.steps.as_ref().map_or(self.faults.contains(&fault), |steps| steps.iter().any(|it| it.fault == fault))
+    }
+}
+
 impl Options {
     pub fn plan(&self) -> Result<Plan> {
         if let Some(path) = &self.old_binary {
@@ -130,6 +136,8 @@ impl Options {
     fn check(&self, fault: Fault) -> Result<Fault> {
         let able = fault != faults::OLD_VERSION || self.old_binary.is_some();
         ensure!(able, "the fault '{}' needs an older build: give its path with --old-binary", fault.name);
+        let is_new = fault == faults::SERVER_LOSS && self.old_binary.is_some();
+        ensure!(!is_new, "the fault '{}' cannot be combined with --old-binary", fault.name);
         Ok(fault)
     }
 }

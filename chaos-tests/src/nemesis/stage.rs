@@ -10,6 +10,7 @@ use twinrail_proto::domain::DirectorRole;
 use super::clients::api::ApiClients;
 use super::clients::spoof::Spoofer;
 use super::evidence::{CardSeen, Evidence};
+use super::faults::{SERVER_LOSS, servers};
 use super::observation::Observers;
 use super::options::{Length, Plan};
 use super::world::{SMALL_DISK, SPARE_SERVER, World};
@@ -71,6 +72,9 @@ impl Stage {
         }
         let cards = Scenario::deploy_in(lab, &CARD_SERVERS)?;
         let cli = lab.any_cli()?;
+        if plan.includes(SERVER_LOSS) {
+            servers::prepare(lab, &cli)?;
+        }
         let array = add_array(lab, &cli, Some(Slowness::usual(plan.seed)), &[(LUN, MEBIBYTES)])?;
         cli.run(&format!("profile deploy {PROFILE} --server {DISK_SERVER}"))?;
         let export = lab.export(&cli, LUN)?;
@@ -140,7 +144,8 @@ impl Parts {
 /// Six consecutive seeds cover jumbo, plain and IPoIB-like rails, each with IPv4 and IPv6.
 pub(super) fn layout(plan: &Plan) -> Layout {
     let directors = (1..=plan.directors).map(|number| (format!("d{number}"), DirectorRole::Active)).collect();
-    let servers = CARD_SERVERS.into_iter().chain([DISK_SERVER, SPARE_SERVER]).map(str::to_owned).collect();
+    let pair = servers::PAIR.into_iter().filter(|_| plan.includes(SERVER_LOSS));
+    let servers = CARD_SERVERS.into_iter().chain([DISK_SERVER, SPARE_SERVER]).chain(pair).map(str::to_owned).collect();
     let jumbo = Layout { directors, servers, full_size_probes: 4, ..Layout::default() };
     let layout = match plan.seed % 3 {
         1 => jumbo.plain(),

@@ -2,10 +2,11 @@
 //! keeps the logs when the test fails.
 
 use anyhow::Result;
+use twinrail_chaos_tests::lab::array::Array;
 use twinrail_chaos_tests::lab::card::Card;
-use twinrail_chaos_tests::lab::scenario::Scenario;
-use twinrail_chaos_tests::lab::storage::Storage;
-use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
+use twinrail_chaos_tests::lab::scenario::{Scenario, network_lines};
+use twinrail_chaos_tests::lab::storage::{self, Storage};
+use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants, web};
 
 /// Nothing runs on directors and servers yet.
 pub fn in_lab(layout: Layout, test: impl FnOnce(&mut Lab) -> Result<()>) -> Result<()> {
@@ -30,4 +31,16 @@ pub fn with_traffic(layout: Layout, servers: &[&str], test: impl FnOnce(&mut Sce
 pub fn with_disk(layout: Layout, test: impl FnOnce(&mut Storage) -> Result<()>) -> Result<()> {
     let _place = remnants::place()?;
     Storage::deployed(layout, None, &[(1, 16)])?.check(test)
+}
+
+/// A cluster with this number of servers and an array, ready for [`web::Site::create`].
+pub fn for_sites(servers: u8, test: impl FnOnce(&mut Lab, &Cli, &mut Array) -> Result<()>) -> Result<()> {
+    let servers = Layout::of(&[], servers).servers;
+    in_lab(Layout { san: true, applications: true, servers, ..Layout::default() }, |lab| {
+        let cli = lab.start_cluster()?;
+        cli.run_all(network_lines())?;
+        cli.run_all([storage::POOL_LINE, web::POOL_LINE])?;
+        let mut array = Array::start(lab, None)?;
+        test(lab, &cli, &mut array)
+    })
 }

@@ -64,7 +64,7 @@ fn an_adapter_whose_lan_has_no_port_is_named_by_every_command() -> Result<()> {
         names(&not_in_force(&cli, "vnic update odd/eth6 --mtu 1400 --wait --timeout 4s")?, "odd/eth6")?;
         cli.run("lan update ghost --port lan0")?;
         let there = cli.run("vnic update odd/eth6 --mtu 1500 --wait")?;
-        ensure!(there.lines().any(|line| line.starts_with("odd/eth6") && line.ends_with("up")), "{there}");
+        ensure!(there.lines().any(|line| line.starts_with("odd/eth6") && line.contains(" up ")), "{there}");
         lab.mac_of("s1", "eth6")?;
 
         // One that was carried and has lost every port is not up any more. When directors have seen that, a change of the LAN says so.

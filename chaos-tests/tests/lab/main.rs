@@ -3,6 +3,7 @@
 
 mod acknowledged_writes;
 mod agents;
+mod applications;
 mod backups;
 mod bad_input;
 mod cluster_file;
@@ -43,6 +44,7 @@ mod scale;
 mod security;
 mod server_status;
 mod slips;
+mod spares;
 mod steps;
 mod strangers;
 mod swapped_rails;

@@ -30,6 +30,9 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("server create", "s3 --spare"),
     ("server update", "s3 --spare false"),
     ("server update", "s1 --forget-machine"),
+    ("server update", "s3 --label rack=r1"),
+    ("server evacuate", "s1 --dry-run"),
+    ("server evacuate", "s1 --to s4"),
     ("server join", "--token-file s1.token"),
     ("server join", "--token-file s1.token --no-start"),
     ("server wait", "--timeout 2m"),
@@ -45,14 +48,20 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("san discover", "192.0.2.7 --initiator naa.5001438000000001"),
     ("pool create", "macs --mac-range 02:54:57:00:00:00-02:54:57:00:ff:ff"),
     ("pool create", "wwns --wwn-range 50:01:43:80:00:00:00:00-50:01:43:80:00:00:ff:ff"),
+    ("pool create", "web-ips --ip-range 10.0.0.100-10.0.0.199/24"),
     ("pool update", "macs --quarantine 1h"),
     ("qos create", "gold --min-mbps 1000 --max-mbps 5000"),
     ("qos update", "gold --max-mbps 0"),
     ("template create", "web --vnic eth0,lan=prod,mac-pool=macs,vlan=10"),
     ("template create", "db --mode updating --vhba hba0,san=array,wwn-pool=wwns"),
     ("template update", "db --vnic eth0,lan=prod,mac-pool=macs,mtu=9000 --dry-run"),
+    ("template update", "web \\\n    --vnic eth0,lan=prod,mac-pool=macs,ip-pool=web-ips,route=default@10.0.0.1"),
+    ("template update", "db --mount data,vhba=hba0,lun=1 --service postgres"),
     ("profile create", "web-1 --template web"),
     ("profile create", "db-1 --vnic eth0,lan=prod,mac-pool=macs \\\n    --vhba hba0,san=array,wwn-pool=wwns"),
+    ("profile create", "web-2 --template web --service nginx --on-server-loss spare"),
+    ("profile update", "db-1 --mount data,vhba=hba0,lun=1 --service postgres --wait"),
+    ("profile update", "db-1 --on-server-loss spare --spare-label rack=r1"),
     ("profile deploy", "web-1 --server s1"),
     ("profile undeploy", "web-1"),
     ("profile move", "web-1 --server s2 --dry-run"),
@@ -60,6 +69,8 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("vnic create", "web-1/eth1 --lan prod --mac-pool macs --vlan 20 --wait"),
     ("vnic update", "web-1/eth0 --mtu 9000"),
     ("vnic update", "web-1/eth1 --trunk 10,20 --allow-mac any"),
+    ("vnic update", "web-1/eth0 --address 10.0.0.5/24 --route default@10.0.0.1"),
+    ("vnic update", "web-1/eth0 --address none --ip-pool web-ips"),
     ("vnic rename", "web-1/eth0 eth5"),
     ("vnic move", "web-1/eth0 --to d2 --wait"),
     ("vhba create", "db-1/hba1 --san array --wwn-pool wwns --wait"),
@@ -71,6 +82,7 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("token create", "--server s1"),
     ("token create", "--director d2"),
     ("cluster update", "--director-lost-after 200ms --lease 3s"),
+    ("cluster update", "--server-lost-after 30s"),
     ("cluster audit", "--resource profiles/web- --limit 100"),
     ("cluster backup", "twinrail.backup --config /etc/twinrail/director.toml \\\n    --passphrase-file pass.txt"),
     ("cluster restore", "twinrail.backup --config /etc/twinrail/director.toml \\\n    --passphrase-file pass.txt"),
@@ -95,4 +107,19 @@ fn add_examples(command: Command, prefix: &str) -> Command {
     let examples = EXAMPLES.iter().filter(|(name, _)| *name == path);
     let lines: Vec<String> = examples.map(|(_, arguments)| format!("  twinrail {path} {arguments}")).collect();
     if lines.is_empty() { command } else { command.after_long_help(format!("Examples:\n{}", lines.join("\n"))) }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Args, Subcommand};
+
+    use super::*;
+    use crate::{Client, Options, ServerCommand};
+
+    /// Finds clashing or unknown argument names without building the binary.
+    #[test]
+    fn the_client_commands_are_consistent() {
+        let server = ServerCommand::augment_subcommands(Command::new("server"));
+        Client::augment_subcommands(Options::augment_args(Command::new("twinrail"))).subcommand(server).debug_assert();
+    }
 }

@@ -27,6 +27,7 @@ mod credentials;
 mod endpoints;
 mod failure;
 mod help;
+mod ip;
 mod noun;
 mod options;
 mod output;
@@ -62,7 +63,7 @@ pub enum Client {
     /// Manage SANs: storage networks and the directors' uplinks to them.
     #[command(subcommand)]
     San(SanCommand),
-    /// Manage pools of MAC addresses and World Wide Names (WWNs).
+    /// Manage pools of MAC addresses, World Wide Names (WWNs) and IP addresses.
     #[command(subcommand)]
     Pool(Verb<v1::Pool>),
     /// Manage quality-of-service (QoS) policies.
@@ -104,9 +105,9 @@ pub enum Client {
     Export(cluster_file::Export),
     /// Create or update resources from a TOML file.
     ///
-    /// Resources, adapters, uplinks and disks that are not in the file are kept. Settings omitted from an entry return
-    /// to their defaults. The file is validated first and then applied one resource at a time. If a step fails, it is
-    /// safe to apply the file again.
+    /// Resources, adapters, mounts, uplinks and disks that are not in the file are kept, and so are omitted MAC
+    /// addresses, WWNs and IP addresses. Other settings omitted from an entry return to their defaults. The file is
+    /// validated first and then applied one resource at a time. If a step fails, it is safe to apply the file again.
     Apply(cluster_file::Apply),
     /// Print a shell completion script.
     Completion {

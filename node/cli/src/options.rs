@@ -6,6 +6,8 @@ use std::time::Duration;
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// The global client options. Only the long help lists them.
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = "Client options")]
@@ -19,10 +21,11 @@ pub struct Options {
     /// [default: ~/.config/twinrail]
     #[arg(long, global = true, hide_short_help = true, value_name = "DIR")]
     pub(crate) credentials: Option<PathBuf>,
-    /// Timeout for each request, and for waiting until a change takes effect.
+    /// Timeout for each request, and for waiting until a change takes effect [default: 10s, extended up to 7m while
+    /// a server is stopping or starting an application]
     #[arg(long, global = true, hide_short_help = true, value_name = "TIME")]
-    #[arg(default_value = "10s", value_parser = humantime::parse_duration)]
-    pub(crate) timeout: Duration,
+    #[arg(value_parser = humantime::parse_duration)]
+    pub(crate) timeout: Option<Duration>,
     /// Idempotency key: a retry with the same ID is not applied again [default: a random ID]
     #[arg(long, global = true, hide_short_help = true, value_name = "ID")]
     #[arg(value_parser = NonEmptyStringValueParser::new())]
@@ -55,7 +58,7 @@ impl Options {
     }
 
     pub fn timeout(&self) -> Duration {
-        self.timeout
+        self.timeout.unwrap_or(DEFAULT_TIMEOUT)
     }
 
     pub fn format(&self) -> Format {

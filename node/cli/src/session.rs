@@ -59,7 +59,7 @@ impl Session {
         let request_id = options.request_id.clone().unwrap_or_else(|| uuid::Uuid::new_v4().to_string());
         let endpoints = Endpoints::new(
             &endpoints(&options.endpoint),
-            options.timeout,
+            options.timeout(),
             credentials::find(options.credentials.as_deref()),
         );
         let named = options.actor.clone().or_else(|| std::env::var("TWINRAIL_ACTOR").ok());
@@ -114,7 +114,7 @@ impl Session {
     /// Builds a request with a deadline.
     pub fn ask<T>(&self, message: T) -> Request<T> {
         let mut request = self.ask_without_end(message);
-        request.set_timeout(self.options.timeout);
+        request.set_timeout(self.timeout());
         request
     }
 
@@ -140,7 +140,12 @@ impl Session {
     }
 
     pub fn timeout(&self) -> Duration {
-        self.options.timeout
+        self.options.timeout()
+    }
+
+    /// Whether the user gave the timeout.
+    pub fn has_own_timeout(&self) -> bool {
+        self.options.timeout.is_some()
     }
 
     /// Whether the user gave the request id.

@@ -48,6 +48,25 @@ pub fn take_away<T>(flag: &str, present: &mut BTreeMap<String, T>, removed: &[St
     }
 }
 
+/// Adds or replaces the entries of `--FLAG`, and removes those of `--remove-FLAG`.
+pub fn edit_map<T: Clone>(
+    flag: &str,
+    map: &mut BTreeMap<String, T>,
+    given: &[(String, T)],
+    removed: &[String],
+) -> Result<(), Failure> {
+    let given = by_name(&format!("--{flag}"), given.iter().cloned())?;
+    not_both(flag, &given, removed)?;
+    take_away(flag, map, removed)?;
+    map.extend(given);
+    Ok(())
+}
+
+/// `rack=r1`, for clap.
+pub fn label(text: &str) -> Result<(String, String), String> {
+    pair(text).map_err(|_| "expected KEY=VALUE, such as rack=r1".to_owned())
+}
+
 /// `d1=lan0`, for clap.
 pub fn pair(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {

@@ -1,5 +1,6 @@
 //! Formatting and parsing of names, sizes, times and durations.
 
+use std::collections::BTreeMap;
 use std::io::Error;
 use std::io::ErrorKind::UnexpectedEof;
 use std::time::{Duration, SystemTime};
@@ -53,6 +54,11 @@ pub fn yes(it: bool) -> String {
 /// `10,20`
 pub fn numbers(numbers: &[u32]) -> String {
     numbers.iter().map(u32::to_string).collect::<Vec<_>>().join(",")
+}
+
+/// `rack=r1, room=a`
+pub fn labels(labels: &BTreeMap<String, String>) -> String {
+    labels.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(", ")
 }
 
 /// 0 means no limit.

@@ -126,5 +126,6 @@ pub fn note(cause: &FailoverCause) -> String {
         FailoverCause::Rebalance => "rebalance".to_owned(),
         FailoverCause::Operator => "operator".to_owned(),
         FailoverCause::Homeless => "adapters without a home".to_owned(),
+        FailoverCause::ProfileMove { profile, .. } => format!("move of profile {profile}"),
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use twinrail_failover::detector::PeerState;
+use twinrail_failover::lease::renew_within;
 use twinrail_failover::timing::InForce;
 use twinrail_failover::uplinks::san_lost_after;
 use twinrail_failover::{Health, Moment};
@@ -18,10 +19,11 @@ use crate::liveness::Liveness;
 use crate::reconciler::{Reconciler, Stage};
 use crate::releases::{Heard, ReleaseBook};
 use crate::renewals::{Ask, Renewals};
+use crate::spares::Spares;
 use crate::uplinks::Uplinks;
 use crate::{
-    AgentEvent, Effect, Event, Job, Leadership, LeaseGrant, LeaseRequest, Member, Now, Refusal, Renewal, Seen, Store,
-    Troubles, World,
+    AgentEvent, Effect, Event, Job, Leadership, LeaseGrant, LeaseRequest, LostServers, Member, Now, Refusal, Renewal,
+    Seen, Store, Troubles, World,
 };
 
 #[derive(Debug)]
@@ -41,6 +43,7 @@ pub struct Control {
     renewals: Renewals,
     grants: Grants,
     releases: ReleaseBook,
+    spares: Spares,
     reconciler: Reconciler,
 }
 
@@ -64,6 +67,7 @@ impl Control {
             renewals: Renewals::new(timing.own(now.moment).lease(), now.moment),
             grants: Grants::default(),
             releases: ReleaseBook::default(),
+            spares: Spares::default(),
             reconciler: Reconciler::default(),
             own,
         }
@@ -85,6 +89,7 @@ impl Control {
         events.into_iter().for_each(|it| self.take(it, state, now, &mut effects));
         self.judge(now, &mut effects);
         self.enforce(state, now.moment, &mut effects);
+        self.watch_servers(state, now.moment, &mut effects);
         self.renew(now.moment, &mut effects);
         effects.extend(self.reconcile(state, now.moment).map(|it| Effect::Job(Box::new(it))));
         effects
@@ -93,7 +98,8 @@ impl Control {
     /// When [`Event::Tick`] is due, if no other event comes before.
     pub fn next_deadline(&self) -> Moment {
         let turn = self.reconciler.next_deadline().filter(|_| self.leadership.leads);
-        let others = [turn, self.liveness.next_deadline(), self.enforcement.next_deadline()];
+        let others =
+            [turn, self.liveness.next_deadline(), self.enforcement.next_deadline(), self.spares.next_deadline()];
         others.into_iter().flatten().fold(self.renewals.next_deadline(), Moment::min)
     }
 
@@ -109,7 +115,11 @@ impl Control {
                 self.members = members;
                 self.reconciler.wake();
             }
-            Event::Paths(paths) => self.liveness.on_paths(paths, now.moment),
+            Event::Paths(paths) => {
+                self.spares.on_paths(&paths);
+                self.liveness.on_paths(paths, now.moment);
+            }
+            Event::Traffic(counters) => self.spares.on_traffic(&counters, now.moment),
             Event::Ports(kind, seen) => self.on_ports(kind, seen, now, effects),
             Event::Agent { server, session, event } => self.on_agent(&server, session, event, now.moment),
             Event::Applied { revision, changes } => self.enforcement.on_applied(revision, changes, state),
@@ -187,6 +197,16 @@ impl Control {
         }
     }
 
+    fn watch_servers(&mut self, state: &State, now: Moment, effects: &mut Vec<Effect>) {
+        if self.lease_left(now).is_some() && self.liveness.detector.hears_majority() {
+            self.spares.watch.on_quorum(now);
+        }
+        if self.spares.look(state, |it| self.liveness.hears(it), now, || effects.push(Effect::CountTraffic)) {
+            self.renewals.soon(now);
+            self.reconciler.hurry();
+        }
+    }
+
     fn enforce(&mut self, state: &State, now: Moment, effects: &mut Vec<Effect>) {
         if self.enforcement.advance(state, now, effects) {
             self.reconciler.wake();
@@ -207,6 +227,7 @@ impl Control {
             enforced: self.enforcement.enforced(),
             troubles: self.uplinks.own().clone(),
             cut_off: self.agents.cut_off_from(&leader).map(|it| self.liveness.cut_off(it)).collect(),
+            lost_servers: self.spares.report().clone(),
         };
         let (reports, applied) = (self.enforcement.reports.news(), self.enforcement.applied());
         let renewal = self.renewals.ask(Ask { leader, request, reports, applied, is_news }, lease, now);
@@ -247,11 +268,13 @@ impl Control {
         Ok(LeaseGrant { commit, lease: self.timing.own(now).lease(), troubles: self.uplinks.all().clone(), gathering })
     }
 
-    fn hear(&mut self, LeaseRequest { director, enforced, troubles, cut_off }: LeaseRequest, now: Moment) {
+    fn hear(&mut self, request: LeaseRequest, now: Moment) {
+        let LeaseRequest { director, enforced, troubles, cut_off, lost_servers } = request;
         let mut news = self.grants.hear(&director, enforced);
         if director != self.own {
+            let has_verdicts = self.spares.hear(&director, lost_servers, now);
             news |= self.uplinks.hear(director, troubles);
-            if self.liveness.hear_relayed(cut_off, now) {
+            if self.liveness.hear_relayed(cut_off, now) || has_verdicts {
                 self.reconciler.hurry();
             }
         }
@@ -287,6 +310,7 @@ impl Control {
             let job = match self.reconciler.next_stage(self.leadership.leads, now)? {
                 Stage::Place => self.place(now),
                 Stage::StepAside => self.better_leader(state).map(Job::HandOver),
+                Stage::ReplaceServers => self.lost_servers(now).map(Job::ReplaceServers),
                 Stage::EndReleases => self.end_releases(state, now),
             };
             if job.is_some() {
@@ -316,7 +340,8 @@ impl Control {
 
     fn end_releases(&mut self, state: &State, now: Moment) -> Option<Job> {
         let term = self.leadership.term;
-        let heard = Heard { agents: &self.agents, grants: &self.grants, applied: self.enforcement.applied() };
+        let (lost, applied) = (self.spares.report(), self.enforcement.applied());
+        let heard = Heard { agents: &self.agents, grants: &self.grants, lost, applied };
         self.releases.hear(term, state, &heard, now);
         let grantor = self.grants.in_term(term, self.timing.of_others(now).lease(), now);
         let (complete, deadline) = self.releases.complete(grantor, now);
@@ -327,17 +352,29 @@ impl Control {
 
 /// Queries.
 impl Control {
-    /// A copy of what a plan needs beside the state. A director that can get no lease counts as failed.
+    /// A copy of what a plan needs beside the state.
     pub fn world(&self, now: Moment) -> World {
-        let health = |name: &Name, it: &Member| match it.store == Store::Refused || self.is_stalled(name) {
-            true => Health::Failed,
-            false => self.health(name),
-        };
         World {
-            health: self.members.iter().map(|(name, it)| (name.clone(), health(name, it))).collect(),
+            health: self.members.iter().map(|(name, it)| (name.clone(), self.usable_health(name, it))).collect(),
             reach: self.liveness.detector.reach(now),
             troubles: self.troubles().clone(),
         }
+    }
+
+    /// For the leader: the servers with protected profiles that all running directors have lost, if there are any.
+    pub fn lost_servers(&self, now: Moment) -> Option<LostServers> {
+        if self.spares.report().is_empty() || self.liveness.detector.gathering(now).is_some() {
+            return None;
+        }
+        let runs = |(name, it): &(&Name, &Member)| **name != self.own && self.usable_health(name, it) != Health::Failed;
+        let others: Vec<(&Name, bool)> = self.members.iter().filter(runs).map(|(name, it)| (name, it.votes)).collect();
+        let voters = self.members.values().filter(|it| it.votes).count();
+        self.spares.lost(&others, voters, 2 * renew_within(self.timing.of_others(now).lease()), now)
+    }
+
+    /// A director that can get no lease counts as failed.
+    fn usable_health(&self, name: &Name, member: &Member) -> Health {
+        if member.store == Store::Refused || self.is_stalled(name) { Health::Failed } else { self.health(name) }
     }
 
     /// The director that should lead if this one must not.

@@ -6,7 +6,7 @@ use twinrail_failover::detector;
 use twinrail_failover::release::Complete;
 use twinrail_proto::domain::{Name, Timing};
 
-use crate::{Carrying, Lease, LeaseGrant, Losses, PortChange, Refusal, Renewal, World};
+use crate::{Carrying, Lease, LeaseGrant, Losses, LostServers, PortChange, Refusal, Renewal, World};
 
 #[derive(Debug, PartialEq)]
 pub enum Effect {
@@ -16,6 +16,8 @@ pub enum Effect {
     Verdicts(Vec<detector::Event>),
     /// A port of this director has a new state.
     Port(PortChange),
+    /// Read the adapters' counters, and answer with [`Event::Traffic`](crate::Event::Traffic).
+    CountTraffic,
 
     /// Build the tables of the vNICs and vHBAs from the state, and give them this number. Answer with
     /// [`Event::Published`](crate::Event::Published), and later with [`Event::Adopted`](crate::Event::Adopted).
@@ -44,6 +46,8 @@ pub enum Job {
     Place(World, Losses),
     /// Give the leadership to this director.
     HandOver(Name),
+    /// Commit [`LostServers::operations`].
+    ReplaceServers(LostServers),
     /// Commit [`World::end_release`] for each of them.
     EndReleases(Vec<Complete>),
 }

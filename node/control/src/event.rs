@@ -19,6 +19,8 @@ pub enum Event<'a> {
     Paths(Vec<Path>),
     /// All ports of this director on LANs, or on SANs.
     Ports(ResourceKind, Seen),
+    /// The number of frames or SCSI commands that this director has forwarded from the server of each adapter.
+    Traffic(BTreeMap<AdapterId, u64>),
     /// A message from a server's agent. Later sessions have higher numbers.
     Agent {
         server: Name,
@@ -89,7 +91,12 @@ pub struct Path {
     pub peer: Peer,
     pub rail: Rail,
     pub up: bool,
+    /// Zero if the peer was never heard.
     pub last_heard: Moment,
+    /// The peer's last hello announced an orderly stop.
+    pub goodbye: bool,
+    /// When the peer's kernel last reported that no process listens for hellos.
+    pub refused: Option<Moment>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

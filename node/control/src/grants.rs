@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use twinrail_failover::Moment;
 use twinrail_failover::lease::{Grantor, renew_within};
+use twinrail_failover::{Moment, spares};
 use twinrail_proto::domain::{Name, Revision};
 
 use crate::{CutOff, Troubles};
@@ -17,6 +17,7 @@ pub struct LeaseRequest {
     pub enforced: Revision,
     pub troubles: Troubles,
     pub cut_off: Vec<CutOff>,
+    pub lost_servers: spares::Report,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

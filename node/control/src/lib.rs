@@ -8,9 +8,10 @@
 //!
 //!   Paths, Members ───────────────▶ liveness ───────────────▶ Verdicts
 //!   Agent ────────────────────────▶ agents ──────┐
+//!   Paths, Traffic ───────────────▶ spares ──────┼──────────▶ CountTraffic
 //!   Ports ────────────────────────▶ uplinks ─────┼──────────▶ Port
 //!                                                ▼
-//!   Leadership, JobDone ──────────▶ reconciler ─────────────▶ Job: place, hand over, end releases
+//!   Leadership, JobDone ──────────▶ reconciler ─────────────▶ Job: place, hand over, replace servers, end releases
 //!                                                ▲
 //!   LeaseRequested ───────────────▶ grants ──────┴──────────▶ AnswerLease
 //!   Tick, RenewNow, LeaseGranted ─▶ renewals ───────────────▶ RenewLease, ExtendLease
@@ -39,6 +40,7 @@ mod relayed_paths;
 mod releases;
 mod renewals;
 mod reports;
+mod spares;
 #[cfg(test)]
 mod tests;
 mod uplinks;
@@ -55,4 +57,5 @@ pub use now::Now;
 pub use ports::{PortChange, Seen};
 pub use renewals::{Lease, Renewal};
 pub use reports::{Admitted, Carrying, Report};
+pub use spares::{LostServers, fleet};
 pub use world::{Trouble, Troubles, World};

@@ -79,7 +79,7 @@ impl Liveness {
 
     /// Gives the detector the paths that have changed.
     fn report_paths(&mut self, now: Moment) {
-        for &Path { ref peer, rail, up, last_heard } in &self.paths {
+        for &Path { ref peer, rail, up, last_heard, .. } in &self.paths {
             if let Peer::Director(director) = peer
                 && let Some(known) = self.directors.get_mut(director)
                 && std::mem::replace(&mut known[rail.index()], up) != up
@@ -108,9 +108,14 @@ impl Liveness {
         Losses { directors: self.losses.directors.clone(), paths: std::mem::take(&mut self.losses.paths) }
     }
 
+    /// Whether a path to the server is up.
+    pub fn hears(&self, server: &Name) -> bool {
+        self.servers.contains_key(server)
+    }
+
     /// A server's report, to be relayed to the leader.
     pub fn cut_off(&self, (server, paths): (&Name, &[ServerPath])) -> CutOff {
-        CutOff { server: server.clone(), paths: paths.to_vec(), heard: self.servers.contains_key(server) }
+        CutOff { server: server.clone(), paths: paths.to_vec(), heard: self.hears(server) }
     }
 
     /// Takes the reports that another director relays. Returns whether a server is new among them.

@@ -53,7 +53,7 @@ pub fn receipt(
         Box::new(FailoverReceipt {
             name: "f-0".parse().expect("a valid name"),
             cause,
-            decided_by: decided_by.clone(),
+            decided_by: Some(decided_by.clone()),
             last_seen: loss.last_seen,
             detected: loss.detected,
             decided: now,

@@ -5,7 +5,7 @@
 //! ```text
 //!                      ┌─ committed ─┐
 //!                      ▼             │
-//!   rest ──▶ wait ──▶ Place ─────────┴──▶ StepAside ──▶ EndReleases ──▶ rest
+//!   rest ──▶ wait ──▶ Place ─────────┴──▶ StepAside ──▶ ReplaceServers ──▶ EndReleases ──▶ rest
 //!     │                ▲
 //!     └──── hurry ─────┘
 //! ```
@@ -29,6 +29,7 @@ const LONGEST_REST: Duration = Duration::from_secs(8);
 pub enum Stage {
     Place,
     StepAside,
+    ReplaceServers,
     EndReleases,
 }
 
@@ -109,7 +110,8 @@ impl Reconciler {
                 Some(Stage::Place)
             }
             (Some(Stage::Place), None) => Some(Stage::StepAside),
-            (Some(Stage::StepAside), _) => Some(Stage::EndReleases),
+            (Some(Stage::StepAside), _) => Some(Stage::ReplaceServers),
+            (Some(Stage::ReplaceServers), _) => Some(Stage::EndReleases),
             (Some(Stage::EndReleases) | None, _) => None,
         };
     }
@@ -130,7 +132,7 @@ mod tests {
         assert_eq!(reconciler.next_stage(true, Moment::from_millis(from)), Some(Stage::Place));
         assert_eq!(reconciler.next_stage(true, Moment::from_millis(to)), None, "one job at a time");
         reconciler.on_done(Some(Losses::default()));
-        for stage in [Stage::Place, Stage::StepAside, Stage::EndReleases] {
+        for stage in [Stage::Place, Stage::StepAside, Stage::ReplaceServers, Stage::EndReleases] {
             assert_eq!(reconciler.next_stage(true, Moment::from_millis(to)), Some(stage));
             reconciler.on_done(None);
         }

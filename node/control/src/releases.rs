@@ -6,6 +6,7 @@
 use twinrail_failover::Moment;
 use twinrail_failover::lease::Grantor;
 use twinrail_failover::release::{self, Complete, Releases, Releasing};
+use twinrail_failover::spares::Report;
 use twinrail_proto::domain::{Name, Revision};
 use twinrail_raft_store::state::{Operation, State};
 
@@ -24,6 +25,8 @@ pub struct ReleaseBook {
 pub struct Heard<'a> {
     pub agents: &'a Agents,
     pub grants: &'a Grants,
+    /// The stream of a lost server's agent may remain open, but no acknowledgement will come.
+    pub lost: &'a Report,
     /// An agent that reports a higher revision speaks of a cluster that has ended.
     pub applied: Revision,
 }
@@ -44,7 +47,7 @@ impl ReleaseBook {
         let carriers = state.directors().keys();
         self.releases.sync(releasing.clone().map(|(it, _)| it).collect(), carriers.clone().cloned().collect(), now);
         for (it, profile) in releasing {
-            self.releases.on_agent(&it.from, heard.agents.is_attached(&it.from));
+            self.releases.on_agent(&it.from, heard.agents.is_attached(&it.from) && !heard.lost.contains_key(&it.from));
             let released = heard.agents.released(&it.from, profile.name_there());
             if released.is_some_and(|revision| (it.revision..=heard.applied).contains(&revision)) {
                 self.releases.on_acknowledged(&it.profile, &it.from, it.revision);

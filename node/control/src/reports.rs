@@ -198,7 +198,7 @@ mod tests {
         FailoverReceipt {
             name: name("f-42"),
             cause: FailoverCause::Operator,
-            decided_by: name("d2"),
+            decided_by: Some(name("d2")),
             last_seen: 1,
             detected: 2,
             decided: 3,

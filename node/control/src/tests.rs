@@ -27,8 +27,16 @@ pub fn members(directors: &[&str]) -> BTreeMap<Name, Member> {
 /// Both paths to each of these directors.
 pub fn paths(directors: &[(&str, bool)], last_heard_ms: u64) -> Vec<Path> {
     let last_heard = Moment::from_millis(last_heard_ms);
-    let both =
-        |&(to, up): &(&str, bool)| Rail::ALL.map(|rail| Path { peer: Peer::Director(name(to)), rail, up, last_heard });
+    let both = |&(to, up): &(&str, bool)| {
+        Rail::ALL.map(|rail| Path {
+            peer: Peer::Director(name(to)),
+            rail,
+            up,
+            last_heard,
+            goodbye: false,
+            refused: None,
+        })
+    };
     directors.iter().flat_map(both).collect()
 }
 
@@ -89,12 +97,11 @@ impl Bench {
             forgotten_machines,
             renamed_from,
             key: None,
+            labels: Default::default(),
         };
         apply(&mut state, Operation::CreateServer(server));
-        let vnic = VnicSpec {
-            settings: VnicSettings::on(name("prod")),
-            mac: MacSource::Fixed("02:00:00:00:00:01".parse().unwrap()),
-        };
+        let vnic =
+            VnicSpec::new(VnicSettings::on(name("prod")), MacSource::Fixed("02:00:00:00:00:01".parse().unwrap()));
         let spec = ProfileSpec { vnics: [(name("eth0"), vnic)].into(), ..ProfileSpec::default() };
         apply(&mut state, Operation::CreateProfile { name: name("web"), spec });
         let (profile, server) = (name("web"), name("s1"));
@@ -158,7 +165,13 @@ impl Bench {
 
     fn request(&mut self, director: &str) -> Result<LeaseGrant, Refusal> {
         let commit = self.state.revision();
-        let request = LeaseRequest { director: name(director), enforced: commit, troubles: [].into(), cut_off: vec![] };
+        let request = LeaseRequest {
+            director: name(director),
+            enforced: commit,
+            troubles: [].into(),
+            cut_off: vec![],
+            lost_servers: [].into(),
+        };
         match self.send(Event::LeaseRequested { ticket: 1, request, commit }).remove(0) {
             Effect::AnswerLease { ticket: 1, answer } => answer,
             other => panic!("{other:?}"),

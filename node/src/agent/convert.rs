@@ -5,11 +5,12 @@ use std::net::IpAddr;
 
 use twinrail_failover::agent::{AssignedAdapter, AssignedProfile, Assignment, Phase, Route};
 use twinrail_proto::domain::{
-    AdapterId, DirectorId, Epoch, IdentityError, MacAddress, Mtu, Name, NameError, NetworkError, RailAddresses,
-    Revision, Timing, VlanId,
+    AdapterId, DirectorId, Epoch, MacAddress, Mtu, Name, RailAddresses, Revision, Timing, VlanId,
 };
 use twinrail_proto::grpc::internal::v1 as wire;
 
+use super::application::{Plan, Plans};
+use super::message_error::MessageError;
 use super::vhba::Assigned as AssignedVhba;
 
 /// What a device needs to be made.
@@ -32,27 +33,12 @@ pub struct Heard {
     pub director_ids: BTreeMap<DirectorId, Name>,
     pub devices: BTreeMap<AdapterId, Device>,
     pub vhbas: BTreeMap<AdapterId, AssignedVhba>,
+    pub plans: Plans,
     /// None: each machine goes by its configuration.
     pub timing: Option<Timing>,
 }
 
-#[derive(Debug, thiserror::Error)]
-pub enum WordError {
-    #[error(transparent)]
-    Name(#[from] NameError),
-    #[error(transparent)]
-    Identity(#[from] IdentityError),
-    #[error(transparent)]
-    Network(#[from] NetworkError),
-    #[error("{0:?} is not an IP address")]
-    Address(String),
-    #[error("{0} is not a logical unit number")]
-    Lun(u32),
-    #[error("invalid MAC address length: {0} bytes")]
-    MacLength(usize),
-}
-
-pub fn read(message: wire::DirectorMessage) -> Result<Heard, WordError> {
+pub fn read(message: wire::DirectorMessage) -> Result<Heard, MessageError> {
     let wire::DirectorMessage {
         director,
         revision,
@@ -66,6 +52,10 @@ pub fn read(message: wire::DirectorMessage) -> Result<Heard, WordError> {
         inspection: _,
     } = message;
     let (mut devices, mut vhbas) = (BTreeMap::new(), BTreeMap::new());
+    let mut plans = Plans::new();
+    for it in &profiles {
+        plans.extend(Some(it.name.parse()?).zip(Plan::read(it)?.map(|plan| (it.revision, plan))));
+    }
     let profiles = profiles.into_iter().map(|it| profile(it, &mut devices, &mut vhbas)).collect::<Result<_, _>>()?;
     let (mut addresses, mut director_ids) = (BTreeMap::new(), BTreeMap::new());
     for it in directors {
@@ -74,16 +64,16 @@ pub fn read(message: wire::DirectorMessage) -> Result<Heard, WordError> {
         addresses.insert(name, rails);
     }
     let assignment = Assignment { from: Name::new(director)?, founded, revision: Revision(revision), profiles };
-    Ok(Heard { assignment, directors: addresses, director_ids, devices, vhbas, timing: timing.map(read_timing) })
+    Ok(Heard { assignment, directors: addresses, director_ids, devices, vhbas, plans, timing: timing.map(read_timing) })
 }
 
-pub fn director(peer: wire::DirectorPeer) -> Result<(DirectorId, Name, RailAddresses), WordError> {
+pub fn director(peer: wire::DirectorPeer) -> Result<(DirectorId, Name, RailAddresses), MessageError> {
     let wire::DirectorPeer { name, rail_a, rail_b, id } = peer;
     Ok((DirectorId(id), Name::new(name)?, RailAddresses { a: address(rail_a)?, b: address(rail_b)? }))
 }
 
-pub fn mask(luns: Vec<u32>) -> Result<BTreeSet<u16>, WordError> {
-    luns.into_iter().map(|it| u16::try_from(it).map_err(|_| WordError::Lun(it))).collect()
+pub fn mask(luns: Vec<u32>) -> Result<BTreeSet<u16>, MessageError> {
+    luns.into_iter().map(|it| u16::try_from(it).map_err(|_| MessageError::Lun(it))).collect()
 }
 
 /// What this server has by an assignment.
@@ -111,19 +101,29 @@ fn read_timing(timing: wire::Timing) -> Timing {
     Timing { hello_interval_ms, missed_hellos, director_lost_after_ms, lease_ms }
 }
 
-fn address(text: String) -> Result<IpAddr, WordError> {
-    text.parse().map_err(|_| WordError::Address(text))
+fn address(text: String) -> Result<IpAddr, MessageError> {
+    text.parse().map_err(|_| MessageError::Address(text))
 }
 
 fn profile(
     profile: wire::AssignedProfile,
     devices: &mut BTreeMap<AdapterId, Device>,
     assigned: &mut BTreeMap<AdapterId, AssignedVhba>,
-) -> Result<AssignedProfile, WordError> {
-    let wire::AssignedProfile { name, revision, releasing, vnics, vhbas, bound_since } = profile;
+) -> Result<AssignedProfile, MessageError> {
+    let wire::AssignedProfile {
+        name,
+        revision,
+        releasing,
+        vnics,
+        vhbas,
+        bound_since,
+        mounts,
+        service: _,
+        stopping_since: _,
+    } = profile;
     let name = Name::new(name)?;
     let vnics = vnics.into_iter().map(|it| vnic(it, devices));
-    let vhbas = vhbas.into_iter().map(|it| vhba(it, (&name, bound_since), assigned));
+    let vhbas = vhbas.into_iter().map(|it| vhba(it, (&name, bound_since, &mounts), assigned));
     let adapters = vnics.chain(vhbas).collect::<Result<_, _>>()?;
     let phase = if releasing { Phase::Releasing } else { Phase::Active };
     Ok(AssignedProfile { profile: name, revision: Revision(revision), phase, adapters })
@@ -132,14 +132,14 @@ fn profile(
 /// The names and the boot LUN are informational, and have no effect here.
 fn vhba(
     vhba: wire::AssignedVhba,
-    (profile, bound_since): (&Name, u64),
+    (profile, bound_since, mounts): (&Name, u64, &[wire::AssignedMount]),
     assigned: &mut BTreeMap<AdapterId, AssignedVhba>,
-) -> Result<AssignedAdapter, WordError> {
+) -> Result<AssignedAdapter, MessageError> {
     let wire::AssignedVhba { adapter, name, epoch, home, successors, carrying, lun_mask, .. } = vhba;
-    let adapter = AdapterId(adapter);
+    let (mounted, adapter) = (mounts.iter().any(|it| it.adapter == adapter), AdapterId(adapter));
     assigned.insert(
         adapter,
-        AssignedVhba { profile: profile.clone(), name: Name::new(name)?, mask: mask(lun_mask)?, bound_since },
+        AssignedVhba { profile: profile.clone(), name: Name::new(name)?, mask: mask(lun_mask)?, bound_since, mounted },
     );
     routed(adapter, epoch, home, successors, carrying)
 }
@@ -150,17 +150,29 @@ fn routed(
     home: String,
     successors: Vec<String>,
     carrying: bool,
-) -> Result<AssignedAdapter, WordError> {
+) -> Result<AssignedAdapter, MessageError> {
     let home = if home.is_empty() { None } else { Some(Name::new(home)?) };
     let successors = successors.into_iter().map(Name::new).collect::<Result<_, _>>()?;
     Ok(AssignedAdapter { adapter, route: Route { home, epoch: Epoch(epoch) }, successors, carrying })
 }
 
-fn vnic(vnic: wire::AssignedVnic, devices: &mut BTreeMap<AdapterId, Device>) -> Result<AssignedAdapter, WordError> {
-    let wire::AssignedVnic { adapter, name, mac, mtu, trunk_vlans, epoch, home, successors, carrying, further_macs } =
-        vnic;
+fn vnic(vnic: wire::AssignedVnic, devices: &mut BTreeMap<AdapterId, Device>) -> Result<AssignedAdapter, MessageError> {
+    let wire::AssignedVnic {
+        adapter,
+        name,
+        mac,
+        mtu,
+        trunk_vlans,
+        epoch,
+        home,
+        successors,
+        carrying,
+        further_macs,
+        addresses: _,
+        routes: _,
+    } = vnic;
     let adapter = AdapterId(adapter);
-    let octets: [u8; 6] = mac.as_slice().try_into().map_err(|_| WordError::MacLength(mac.len()))?;
+    let octets: [u8; 6] = mac.as_slice().try_into().map_err(|_| MessageError::MacLength(mac.len()))?;
     let trunk = trunk_vlans.into_iter().map(VlanId::try_from).collect::<Result<_, _>>()?;
     let device =
         Device { name: Name::new(name)?, mac: MacAddress::new(octets)?, mtu: Mtu::try_from(mtu)?, trunk, further_macs };

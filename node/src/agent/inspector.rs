@@ -16,10 +16,11 @@ use twinrail_proto::domain::UplinkState;
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::inspection::Disks;
 use twinrail_proto::grpc::internal::v1::{
-    AgentMessage, Finding, HeldAdapter, Inspection, InspectionResult, device_report,
+    AgentMessage, DeviceReport, Finding, HeldAdapter, Inspection, InspectionResult, device_report,
 };
 use twinrail_proto::grpc::v1::Reason;
 
+use super::application;
 use super::flushes::Flushes;
 use super::vhba::usage::{Use, uses};
 
@@ -33,6 +34,7 @@ pub struct Inspector {
     /// Held while disks are probed: two probes would see each other as users.
     probing: Mutex<()>,
     flushes: Flushes,
+    applications: Arc<application::Shared>,
 }
 
 /// A LUN that a change takes away.
@@ -48,26 +50,31 @@ struct Disk {
 
 impl Inspector {
     /// `said`: the agent's reports.
-    pub fn new(said: watch::Receiver<Arc<Vec<AgentMessage>>>) -> Self {
-        Self { said, probing: Mutex::default(), flushes: Flushes::default() }
+    pub fn new(said: watch::Receiver<Arc<Vec<AgentMessage>>>, applications: Arc<application::Shared>) -> Self {
+        Self { said, probing: Mutex::default(), flushes: Flushes::default(), applications }
     }
 
     /// `has`: the adapters that are assigned to this server.
     pub async fn inspect(&self, inspection: Inspection, has: &[HeldAdapter]) -> InspectionResult {
-        let Inspection { number, disks, flush, force, device_names } = inspection;
+        let Inspection { number, disks, flush, force, device_names, service, before_stop } = inspection;
         let mut findings = taken_names(device_names, has);
+        let unavailable = service.parse().ok().and_then(|it| self.applications.check_arrival(&it).err());
+        findings.extend(unavailable.map(|it| finding(0, it.reason(), it.text)));
         let (disks, unreported) = self.find(&disks).await;
         let unknown = "cannot check whether its disks are in use: the device daemon has not reported them";
         findings.extend(unreported.into_iter().map(|it| finding(it, Reason::DiskUseUnknown, unknown.to_owned())));
         let uses = self.probe(&disks).await;
         for (disk, uses) in disks.iter().zip(&uses) {
-            findings.extend(uses.iter().map(|it| disk.used_by(it)));
+            let ends =
+                |it: &Use| before_stop && matches!(it, Use::Mounted(path) if self.applications.is_own_mount(path));
+            findings.extend(uses.iter().filter(|it| !ends(it)).map(|it| disk.used_by(it)));
         }
         if flush && (force || findings.is_empty()) {
             let flushes = disks.iter().zip(&uses).map(|(disk, uses)| self.flush(disk, !uses.is_empty()));
             findings.extend(join_all(flushes).await.into_iter().flatten());
         }
-        InspectionResult { number, findings }
+        let applications = device_report_of(&self.said.borrow()).map(|it| it.applications.clone()).unwrap_or_default();
+        InspectionResult { number, findings, applications }
     }
 
     /// The LUNs in question, and the vHBAs of which nothing is known.
@@ -136,8 +143,12 @@ fn taken_names(names: BTreeMap<u32, String>, has: &[HeldAdapter]) -> Vec<Finding
 }
 
 fn reported(said: &[AgentMessage], adapter: u32) -> Option<&device_report::Device> {
+    device_report_of(said)?.devices.iter().find(|it| it.adapter == adapter)
+}
+
+fn device_report_of(said: &[AgentMessage]) -> Option<&DeviceReport> {
     said.iter().find_map(|it| match &it.message {
-        Some(Message::Devices(report)) => report.devices.iter().find(|it| it.adapter == adapter),
+        Some(Message::Devices(report)) => Some(report),
         _ => None,
     })
 }

@@ -7,6 +7,7 @@
 //!        └── said: releases, device reports ──┘        memory: the highest epochs, on disk
 //! ```
 
+mod application;
 mod attach;
 mod carriers;
 mod convert;
@@ -19,6 +20,7 @@ mod inspector;
 mod keeper;
 mod keys;
 mod memory;
+mod message_error;
 mod nics;
 mod run;
 mod state_dir;
@@ -27,6 +29,7 @@ mod table;
 mod timing;
 mod vhba;
 
+pub use application::stop_applications;
 pub(crate) use attach::LONGEST_RETRY;
 pub use error::AgentError;
 pub use holder::{run_holder, stop_holders};

@@ -5,13 +5,14 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
+use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::convert::clip;
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Applied, Change, Effect, RequestId, State};
 
 use super::gate::Admitted;
 use super::{Api, status};
-use crate::director::{Caller, Checked, GuardError, Intent, LeaderRequest, Permit, StateRef, new_request_id};
+use crate::director::{Caller, Checked, GuardError, Intent, LeaderRequest, Permit, StateRef, digest, new_request_id};
 
 /// The default deadline of a call, which is longer than an election.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -113,6 +114,19 @@ impl ChangeHead {
     /// The digest under which the change was made already, if its answer is remembered.
     pub fn answered(&self, state: &State) -> Option<u64> {
         state.answered_intent(&RequestId(self.request_id.clone())).filter(|_| !self.validate_only)
+    }
+
+    /// The head for one profile of a call that changes all profiles of a server. Its request ID is derived from the
+    /// call's.
+    pub fn part(&self, server: &Name, profile: &Name) -> Self {
+        let derive = |id: &str| format!("{:016x}/{profile}", digest(format!("{server}/{id}").as_bytes()));
+        let request_id = if self.request_id.is_empty() { String::new() } else { derive(&self.request_id) };
+        Self { request_id, ..self.clone() }
+    }
+
+    /// The stored response, if the change was made already.
+    pub fn replay(&self, state: &State) -> Option<Applied> {
+        state.answered(&RequestId(self.request_id.clone())).filter(|_| !self.validate_only)
     }
 
     pub fn in_time(&self) -> bool {

@@ -2,7 +2,7 @@
 //! from the homes of vHBAs.
 
 use twinrail_proto::domain::{AdapterId, Name, Profile, Rail, ResourceKey, ResourceKind};
-use twinrail_proto::grpc::convert::{Path, Problems, parse_reference};
+use twinrail_proto::grpc::convert::{Path, Problems, etag, parse_reference};
 use twinrail_proto::grpc::internal::v1 as internal;
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::Reason;
@@ -36,6 +36,11 @@ impl Api {
         if let Some(known) = state.servers().get(&server) {
             binding.set_server_state(self.cluster.server_state(&known.value));
         }
+        // The response to a change may be newer than the state, and then no report applies to it.
+        let found = parse(ResourceKind::Profile, &profile.name).and_then(|it| state.profiles().get(&it));
+        let is_current = found.is_some_and(|it| etag(it.modified) == profile.etag);
+        let status = found.and_then(|it| self.cluster.application_status(it));
+        profile.application = status.map(|it| if is_current { it } else { Default::default() });
         for vnic in profile.vnics.values_mut() {
             let name = vnic.device.take().unwrap_or_default().name;
             let device = self.device_on(&server, AdapterId(vnic.adapter_id), vnic.home.as_ref(), &vnic.lan);

@@ -2,21 +2,48 @@
 
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::convert::{
-    self, Path, Problems, parse_optional_reference, parse_reference, read_luns, read_map, read_wwn_source,
+    self, ApplicationFields, Path, Problems, parse_optional_reference, parse_reference, read_application, read_each,
+    read_luns, read_map, read_wwn_source,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{ProfileSpec, VhbaSpec, VnicSpec};
 
 pub fn read_profile(message: v1::Profile, at: &Path<'_>, problems: &mut Problems) -> Option<ProfileSpec> {
-    let v1::Profile { name: _, template, vnics, vhbas, binding: _, etag: _, create_time: _, update_time: _ } = message;
+    let v1::Profile {
+        name: _,
+        template,
+        vnics,
+        vhbas,
+        mounts,
+        service,
+        on_server_loss,
+        spare_labels,
+        binding: _,
+        application: _,
+        last_move: _,
+        etag: _,
+        create_time: _,
+        update_time: _,
+    } = message;
+    let application =
+        read_application(ApplicationFields { mounts, service, on_server_loss, spare_labels }, at, problems);
     let template = parse_optional_reference(ResourceKind::Template, &template, &at.field("template"), problems);
     let vnics = read_map(vnics, &at.field("vnics"), problems, read_vnic);
     let vhbas = read_map(vhbas, &at.field("vhbas"), problems, read_vhba);
-    Some(ProfileSpec { template: template?, vnics: vnics?, vhbas: vhbas?, ..ProfileSpec::default() })
+    Some(ProfileSpec {
+        template: template?,
+        vnics: vnics?,
+        vhbas: vhbas?,
+        application: application?,
+        ..ProfileSpec::default()
+    })
 }
 
 pub fn read_vnic(message: v1::Vnic, at: &Path<'_>, problems: &mut Problems) -> Option<VnicSpec> {
-    convert::read_vnic(message, at, problems).map(|(settings, mac)| VnicSpec { settings, mac })
+    let addresses = read_each(&message.addresses, &at.field("addresses"), problems);
+    let device_name = Some(message.device_name.clone()).filter(|it| !it.is_empty());
+    let (settings, mac) = convert::read_vnic(message, at, problems)?;
+    Some(VnicSpec { settings, mac, addresses: addresses?, device_name })
 }
 
 pub fn read_vhba(message: v1::Vhba, at: &Path<'_>, problems: &mut Problems) -> Option<VhbaSpec> {
@@ -62,6 +89,8 @@ mod tests {
         let vnic = Vnic {
             name: name("eth0"),
             id: AdapterId(1),
+            addresses: Vec::new(),
+            device_name: None,
             mac: "02:00:00:00:00:01".parse().unwrap(),
             mac_source: MacSource::Pool(name("macs")),
             settings: VnicSettings {
@@ -88,6 +117,8 @@ mod tests {
         Profile {
             name: name("web-1"),
             template: Some(name("web")),
+            application: Default::default(),
+            last_move: None,
             vnics: [(name("eth0"), vnic)].into(),
             vhbas: [(name("hba0"), vhba)].into(),
             binding: Some(Binding {
@@ -105,7 +136,7 @@ mod tests {
     fn what_was_read_can_be_sent_back() {
         let profile = profile();
         let (vnic, vhba) = (&profile.vnics[&name("eth0")], &profile.vhbas[&name("hba0")]);
-        let vnic_spec = VnicSpec { settings: vnic.settings.clone(), mac: vnic.mac_source.clone() };
+        let vnic_spec = VnicSpec::new(vnic.settings.clone(), vnic.mac_source.clone());
         let vhba_spec =
             VhbaSpec { san: vhba.san.clone(), qos: None, wwn: vhba.wwn_source.clone(), luns: LunChoice::default() };
         let expected = ProfileSpec {

@@ -18,6 +18,7 @@ impl Api {
             message.set_state(self.cluster.server_state(&server));
             message.paths = server.rails.map(|_| self.cluster.server_paths(&server.name)).unwrap_or_default();
             message.version = self.cluster.server_version(&server.name);
+            message.applications = self.cluster.server_applications(&server.name);
             message.problem_details = self.cluster.server_problems(&server);
             message.problems = texts(&message.problem_details);
         }
@@ -49,6 +50,7 @@ impl Api {
             }
         }
         let count = |(state, servers): (v1::ServerState, u32)| v1::ServerCount { state: state.into(), servers };
-        v1::Cluster { server_counts: counts.into_iter().map(count).collect(), ..cluster }
+        let (server_counts, spare_coverage) = (counts.into_iter().map(count).collect(), self.spare_coverage(state));
+        v1::Cluster { server_counts, spare_coverage, ..cluster }
     }
 }

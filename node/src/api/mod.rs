@@ -13,6 +13,7 @@
 //!               adapter        the same for vNICs and vHBAs, which live below a profile
 //!               device         how adapters' devices are on their servers, as the agents say
 //!               machine        servers' states and paths, and the problems of machines
+//!               spares         the coverage by spare servers, and evacuation
 //!               update         updates of a part of what is there
 //!               targets        what the portals of arrays show
 //!               input          adapters and profiles as clients give them ──▶ specs
@@ -40,6 +41,7 @@ mod page;
 mod permissions;
 mod resource;
 mod service;
+mod spares;
 mod status;
 mod targets;
 mod update;

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 use prost_types::FieldMask;
 use tonic::Status;
 use twinrail_proto::domain::{
-    Director, FailoverReceipt, Lan, Name, Pool, Profile, QosPolicy, Resource, ResourceKey, ResourceKind, Revision, San,
-    SanSpec, Server, Template, User,
+    Application, Director, FailoverReceipt, Lan, Name, Pool, Profile, QosPolicy, Resource, ResourceKey, ResourceKind,
+    Revision, San, SanSpec, Server, Template, User,
 };
 use twinrail_proto::grpc::convert::{
-    Path, Problems, Stamp, parse_etag, parse_name, parse_reference, read_director, read_lan, read_pool,
-    read_qos_policy, read_san, read_server, read_template, read_user, resource_name, write_director, write_failover,
-    write_lan, write_pool, write_profile, write_qos_policy, write_san, write_server, write_template, write_user,
+    ApplicationFields, Path, Problems, Stamp, parse_etag, parse_name, parse_reference, read_application, read_director,
+    read_lan, read_pool, read_qos_policy, read_san, read_server, read_template, read_user, resource_name,
+    write_director, write_failover, write_lan, write_pool, write_profile, write_qos_policy, write_san, write_server,
+    write_template, write_user,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Applied, Operation, State, Versioned};
@@ -32,18 +33,23 @@ pub trait ReadableResource: Sized {
     fn of(resource: &Resource) -> Option<&Self>;
 }
 
-/// A kind of resource that clients write whole.
-pub trait WritableResource: ReadableResource {
-    /// The field of requests that holds one, and the field that gives its id.
+/// A kind of resource that clients update.
+pub trait UpdatableResource: ReadableResource {
+    /// The field of requests that holds one.
     const FIELD: &'static str;
-    const ID_FIELD: &'static str;
     /// What a command says of one.
     type Spec;
     fn read(message: Self::Message, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<Self::Spec>;
-    fn create(spec: Self::Spec) -> Operation;
     fn update(spec: Self::Spec, if_match: Option<Revision>) -> Operation;
     /// Its resource name and etag, as the client gave them.
     fn addressed(message: &Self::Message) -> (&str, &str);
+}
+
+/// A kind of resource that is created from the same values that an update sets.
+pub trait WritableResource: UpdatableResource {
+    /// The field of requests that gives its id.
+    const ID_FIELD: &'static str;
+    fn create(spec: Self::Spec) -> Operation;
 }
 
 macro_rules! readable {
@@ -86,16 +92,19 @@ readable! {
 macro_rules! writable {
     ($($type:ident, $spec:ident, $field:literal, $id:literal, $read:ident, $create:ident, $update:ident { $as:ident };)*) => {$(
         impl WritableResource for $type {
-            const FIELD: &'static str = $field;
             const ID_FIELD: &'static str = $id;
+
+            fn create(spec: $spec) -> Operation {
+                Operation::$create(spec)
+            }
+        }
+
+        impl UpdatableResource for $type {
+            const FIELD: &'static str = $field;
             type Spec = $spec;
 
             fn read(message: Self::Message, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<$spec> {
                 $read(message, name, at, problems)
-            }
-
-            fn create(spec: $spec) -> Operation {
-                Operation::$create(spec)
             }
 
             fn update(spec: $spec, if_match: Option<Revision>) -> Operation {
@@ -118,6 +127,27 @@ writable! {
     QosPolicy, QosPolicy, "qos_policy", "qos_policy_id", read_qos_policy, CreateQosPolicy, UpdateQosPolicy { policy };
     Template, Template, "template", "template_id", read_template, CreateTemplate, UpdateTemplate { template };
     User, User, "user", "user_id", read_user, CreateUser, UpdateUser { user };
+}
+
+impl UpdatableResource for Profile {
+    const FIELD: &'static str = "profile";
+    type Spec = (Name, Application);
+
+    fn read(message: v1::Profile, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<Self::Spec> {
+        let v1::Profile { mounts, service, on_server_loss, spare_labels, .. } = message;
+        Some((
+            name,
+            read_application(ApplicationFields { mounts, service, on_server_loss, spare_labels }, at, problems)?,
+        ))
+    }
+
+    fn update((name, application): Self::Spec, if_match: Option<Revision>) -> Operation {
+        Operation::UpdateProfile { name, application, if_match }
+    }
+
+    fn addressed(message: &v1::Profile) -> (&str, &str) {
+        (&message.name, &message.etag)
+    }
 }
 
 /// The message of a resource, and what was done.
@@ -199,7 +229,7 @@ impl Api {
         self.change_resource::<T>(head, name, Intent::Apply(T::create(value))).await
     }
 
-    pub(crate) async fn update<T: WritableResource>(
+    pub(crate) async fn update<T: UpdatableResource>(
         &self,
         head: &ChangeHead,
         message: Option<T::Message>,

@@ -63,6 +63,16 @@ pub fn blocked(blockers: &[Disruption]) -> Status {
     status(Code::FailedPrecondition, format!("the change is blocked: {}. {advice}", texts.join("; ")), details)
 }
 
+pub fn no_spare(profile: &str, problem: String) -> Status {
+    let mut details = info("NO_SPARE", Some(profile));
+    details.add_precondition_failure_violation(
+        Reason::NoSpare.as_str_name(),
+        profile,
+        clip(problem.clone(), MAX_MESSAGE),
+    );
+    status(Code::FailedPrecondition, problem, details)
+}
+
 pub fn unauthenticated(problem: String) -> Status {
     status(Code::Unauthenticated, problem, info("UNAUTHENTICATED", None))
 }

@@ -1,6 +1,7 @@
 //! The configuration: one TOML file for a director, one for a server. The defaults are defined here. An unknown key is
 //! an error, so that a typo never passes for a setting.
 
+mod application;
 mod director;
 mod rail;
 mod security;
@@ -15,6 +16,7 @@ use twinrail_datapath::rail::RailKind;
 use twinrail_datapath::{RailsConfig, Tempo};
 use twinrail_proto::domain::{MAX_DIRECTORS, Name, RailAddresses, Timing};
 
+pub use application::ApplicationConfig;
 pub use director::{DirectorConfig, DirectorVhba, InitialDirector, Listen};
 pub use rail::{CarrierSetting, RailChoice, Transport, Verbs, VerbsRail, rail_kinds};
 pub use security::{CipherSetting, DirectorSecurity, Mode, Protect, ServerSecurity};

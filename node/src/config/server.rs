@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use serde::Deserialize;
 use twinrail_proto::domain::{Name, RailAddresses};
 
+use super::application::{ApplicationConfig, check_applications};
 use super::rail::check_rails;
 use super::security::{Mode, ServerSecurity, folder};
 use super::{
@@ -36,10 +37,19 @@ pub struct ServerConfig {
     pub timing: TimingSettings,
     #[serde(default)]
     pub vhba: VhbaSettings,
+    /// A profile's mounts are `PROFILE/NAME` in here.
+    #[serde(default = "mount_dir")]
+    pub mount_dir: PathBuf,
+    #[serde(default)]
+    pub applications: Vec<ApplicationConfig>,
     #[serde(default)]
     pub telemetry: Telemetry,
     #[serde(default)]
     pub trial: Trial,
+}
+
+fn mount_dir() -> PathBuf {
+    "/mnt/twinrail".into()
 }
 
 /// How the LUNs of this server's vHBAs are offered to its programs.
@@ -150,6 +160,10 @@ impl Check for ServerConfig {
         check_directors(self.directors.iter().map(|it| (&it.name, None, it.rail_a, it.rail_b)))?;
         self.mode().check(&self.rails)?;
         self.vhba.check()?;
+        if !self.mount_dir.is_absolute() {
+            return Err(Problem::new("mount_dir", format!("{:?} is not an absolute path", self.mount_dir)));
+        }
+        check_applications(&self.applications)?;
         self.timing.check()
     }
 }

@@ -5,6 +5,7 @@ use std::fmt;
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
+use twinrail_control::fleet;
 use twinrail_datapath::{Cause, Counters, PathState};
 use twinrail_proto::domain::{ResourceKind, UplinkState};
 use twinrail_security::now;
@@ -13,6 +14,7 @@ use super::core::{Core, SharedCore};
 use super::raft::peers::Vote;
 use super::status::{AdapterCounts, peer_name};
 use super::vhba::Facts;
+use crate::clock;
 use crate::config::Mode;
 use crate::metrics::{Families, Labels};
 
@@ -34,6 +36,7 @@ impl Collector for DirectorMetrics {
     fn encode(&self, encoder: DescriptorEncoder) -> fmt::Result {
         let mut families = Families(encoder);
         director(&self.core, &mut families)?;
+        spares(&self.core, &mut families)?;
         security(&self.core, &mut families)?;
         datapath(&self.core, &mut families)?;
         vhbas(&self.core, &mut families)
@@ -107,6 +110,23 @@ fn director(core: &Core, families: &mut Families<'_>) -> fmt::Result {
     ];
     let store = store.map(|(what, count)| (vec![("what", what.to_owned())], count));
     families.counters("store", "Store read, write and snapshot activity, by kind", store)
+}
+
+fn spares(core: &Core, families: &mut Families<'_>) -> fmt::Result {
+    let (mut stranded, mut uncovered, mut covered) = (0, 0, 0);
+    if core.leads() && core.reaches_majority() {
+        let state = core.state.read();
+        let (agents, lost) = (core.running_agents(&state), core.control.read(|it| it.lost_servers(clock::now())));
+        stranded = lost.map_or(0, |it| it.stranded(&state, &agents));
+        (uncovered, covered) =
+            fleet(&state, &agents).coverage().map_or((0, 0), |it| (it.uncovered.len(), it.losses_covered));
+    }
+    let what = "Profiles that ask for a spare, but cannot leave their lost server (leader only)";
+    families.gauge("profiles_stranded", what, stranded as f64)?;
+    let what = "Profiles that ask for a spare, but that no spare could take now (leader only)";
+    families.gauge("profiles_uncovered", what, uncovered as f64)?;
+    let what = "Number of servers that can be lost with a spare for each of their protected profiles (leader only)";
+    families.gauge("server_losses_covered", what, covered as f64)
 }
 
 fn security(core: &Core, families: &mut Families<'_>) -> fmt::Result {

@@ -236,6 +236,8 @@ mod tests {
             last_heard_ns: 1,
             round_trip_ns: None,
             low_mtu: None,
+            goodbye: false,
+            refused_ns: None,
         };
         path_table.send_replace(Arc::new(PathTable::new(vec![path])));
         tokio::time::timeout(Duration::from_secs(60), again).await.expect("it is there");

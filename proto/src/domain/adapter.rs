@@ -2,7 +2,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{AdapterId, AllowedMacs, Epoch, LunChoice, MacAddress, Mtu, Name, Revision, VlanMode, Wwn};
+use super::{
+    AdapterId, AllowedMacs, Application, Epoch, HostAddress, IpRoute, LunChoice, MacAddress, Mtu, Name, ProfileMove,
+    Revision, VlanMode, Wwn,
+};
 
 /// Where a vNIC's MAC comes from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,12 +32,18 @@ pub struct VnicSettings {
     pub qos: Option<Name>,
     #[serde(default, skip_serializing_if = "AllowedMacs::is_empty")]
     pub allowed_macs: AllowedMacs,
+    /// The vNIC has an address from each of these pools.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ip_pools: Vec<Name>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub routes: Vec<IpRoute>,
 }
 
 impl VnicSettings {
     /// Everything but the LAN has its default.
     pub fn on(lan: Name) -> Self {
-        Self { lan, vlan: VlanMode::Native, mtu: Mtu::DEFAULT, qos: None, allowed_macs: AllowedMacs::default() }
+        let (allowed_macs, ip_pools, routes) = Default::default();
+        Self { lan, vlan: VlanMode::Native, mtu: Mtu::DEFAULT, qos: None, allowed_macs, ip_pools, routes }
     }
 }
 
@@ -44,6 +53,9 @@ pub struct VnicTemplate {
     #[serde(flatten)]
     pub settings: VnicSettings,
     pub mac_pool: Name,
+    /// The device name of new vNICs. It may contain `{profile}`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub device_name: Option<String>,
 }
 
 /// A vHBA of a template.
@@ -66,7 +78,7 @@ pub struct Home {
     pub successors: Vec<Name>,
 }
 
-/// A virtual network card. `profiles/{profile}/vnics/{name}`. Its device on the server has its name.
+/// A virtual NIC. `profiles/{profile}/vnics/{name}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Vnic {
     pub name: Name,
@@ -76,6 +88,18 @@ pub struct Vnic {
     #[serde(flatten)]
     pub settings: VnicSettings,
     pub home: Home,
+    /// Given, or allocated from [`VnicSettings::ip_pools`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub addresses: Vec<HostAddress>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub device_name: Option<Name>,
+}
+
+impl Vnic {
+    /// The name that its device gets when the profile comes to a server.
+    pub fn device(&self) -> &Name {
+        self.device_name.as_ref().unwrap_or(&self.name)
+    }
 }
 
 /// A virtual Fibre Channel host bus adapter. `profiles/{profile}/vhbas/{name}`.
@@ -134,9 +158,17 @@ pub struct PendingRelease {
     pub to: Option<Name>,
     /// It waits only for the server to flush its file systems.
     pub force: bool,
+    /// The revision from which the server must stop the profile's application. `None`: the application keeps running.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stopping_since: Option<Revision>,
 }
 
 impl Binding {
+    /// See [`PendingRelease::stopping_since`].
+    pub fn stopping_since(&self) -> Option<Revision> {
+        self.pending.as_ref()?.stopping_since
+    }
+
     /// The server to which the profile is moving, or is waiting to move.
     pub fn target(&self) -> Option<&Name> {
         match &self.phase {
@@ -168,6 +200,10 @@ pub struct Profile {
     pub vnics: BTreeMap<Name, Vnic>,
     pub vhbas: BTreeMap<Name, Vhba>,
     pub binding: Option<Binding>,
+    #[serde(default, skip_serializing_if = "Application::is_empty")]
+    pub application: Application,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_move: Option<Box<ProfileMove>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -208,6 +244,15 @@ impl Profile {
     /// An adapter's name, as the server knows it.
     pub fn adapter_there<'a>(&'a self, id: AdapterId, name: &'a Name) -> &'a Name {
         self.binding.as_ref().and_then(|binding| binding.renamed.adapters.get(&id)).unwrap_or(name)
+    }
+
+    /// Whether its server has addresses, mounts or a service to set up.
+    pub fn has_application(&self) -> bool {
+        self.application.needs_stop() || self.vnics.values().any(|it| !it.addresses.is_empty())
+    }
+
+    pub fn unfinished_move(&self) -> Option<&ProfileMove> {
+        self.last_move.as_deref().filter(|it| it.is_unfinished())
     }
 
     pub fn adapters(&self) -> impl Iterator<Item = Adapter<'_>> {

@@ -1,6 +1,6 @@
 use serde::{Deserialize, Serialize};
 
-use super::{AdapterId, Epoch, Name, UnixMillis};
+use super::{AdapterId, Epoch, Name, ProfileMove, UnixMillis};
 
 /// Why homes change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -22,6 +22,8 @@ pub enum FailoverCause {
     Operator,
     /// Adapters that nobody could carry found a home.
     Homeless,
+    /// This profile's move between servers has ended.
+    ProfileMove { profile: Name, record: Box<ProfileMove> },
 }
 
 /// One adapter gets a new home. Refused when the adapter's epoch is not `expected` any more.
@@ -40,8 +42,8 @@ pub struct FailoverReceipt {
     /// `f-` and the revision of the commit.
     pub name: Name,
     pub cause: FailoverCause,
-    /// The director that decided.
-    pub decided_by: Name,
+    /// The director that decided. `None` for a profile's move, whose steps several leaders may have taken.
+    pub decided_by: Option<Name>,
     /// The last sign of life of what was lost (for planned moves: when the operator's call came).
     pub last_seen: UnixMillis,
     pub detected: UnixMillis,

@@ -5,9 +5,11 @@ mod access;
 mod adapter;
 mod allowed_macs;
 pub mod api_address;
+mod application;
 mod cluster;
 mod failover;
 mod identity;
+mod ip;
 mod name;
 mod network;
 mod number;
@@ -22,9 +24,12 @@ pub use adapter::{
     VhbaTemplate, Vnic, VnicSettings, VnicTemplate, WwnSource,
 };
 pub use allowed_macs::{AllowedMacs, AllowedMacsError};
+pub use application::{Application, Labels, Mount, MoveProblem, MoveState, OnServerLoss, ProfileMove};
 pub use cluster::{AdminState, Director, DirectorRole, Rail, RailAddresses, Server};
 pub use failover::{FailoverCause, FailoverReceipt, HomeMove, PhaseTime, ReceiptMove};
 pub use identity::{IdentityError, MacAddress, Wwn};
+pub use ip::{HostAddress, IpError, IpRoute, addresses_in};
+pub use ipnet::IpNet;
 pub use name::{Name, NameError};
 pub use network::{Mtu, NetworkError, VlanId, VlanMode};
 pub use number::{AdapterId, DirectorId, Epoch, Revision};

@@ -3,7 +3,10 @@ use std::collections::BTreeMap;
 use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
-use super::{Director, FailoverReceipt, MacAddress, Name, Profile, San, Server, User, VhbaTemplate, VnicTemplate, Wwn};
+use super::{
+    Application, Director, FailoverReceipt, HostAddress, MacAddress, Name, Profile, San, Server, User, VhbaTemplate,
+    VnicTemplate, Wwn,
+};
 
 /// A network outside. `lans/{name}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +31,8 @@ pub struct Pool {
 pub enum PoolRanges {
     Mac(Vec<(MacAddress, MacAddress)>),
     Wwn(Vec<(Wwn, Wwn)>),
+    /// All addresses are in one subnet.
+    Ip(Vec<(HostAddress, HostAddress)>),
 }
 
 /// A quality-of-service class. `qosPolicies/{name}`. Zero means "no limit" for maxima, "no guarantee" for minima.
@@ -57,6 +62,8 @@ pub struct Template {
     pub mode: TemplateMode,
     pub vnics: BTreeMap<Name, VnicTemplate>,
     pub vhbas: BTreeMap<Name, VhbaTemplate>,
+    #[serde(default, skip_serializing_if = "Application::is_empty")]
+    pub application: Application,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -55,6 +55,9 @@ const FIRST_RELEASE: &[(&str, &str)] = &[
     ("FixedWwns", "wwpn wwnn"),
 ];
 
+/// Entries of lists and maps that every client sends whole: a field that is missing in one is not taken from the old entry.
+const SENT_WHOLE: [&str; 2] = ["Mount", "IpRange"];
+
 static FIELDS: LazyLock<Fields> = LazyLock::new(|| Fields::of(&POOL));
 
 /// How much of a resource an update is about.
@@ -241,6 +244,7 @@ impl Fields {
 
     fn keep_below(&self, present: &Value, sent: &mut Value) {
         match (present, sent) {
+            (Value::Message(present), _) if SENT_WHOLE.contains(&present.descriptor().name()) => {}
             (Value::Message(present), Value::Message(sent)) => self.keep_later(present, sent),
             (Value::Map(present), Value::Map(sent)) => {
                 for (key, value) in sent {
@@ -336,7 +340,7 @@ mod tests {
             };
             lines.push(format!("{}: {}\n  never {}", resource.name(), fields(true), fields(false)));
         }
-        assert_eq!(lines.len(), 11);
+        assert_eq!(lines.len(), 12);
         insta::assert_snapshot!(lines.join("\n"));
     }
 

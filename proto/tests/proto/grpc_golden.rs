@@ -31,6 +31,8 @@ fn vnic(key: &str, vlan: VlanMode, mac_source: MacSource) -> (Name, Vnic) {
         mac: "02:00:5e:10:00:01".parse().unwrap(),
         mac_source,
         settings: settings(vlan),
+        addresses: Vec::new(),
+        device_name: None,
         home: home(),
     };
     (name(key), vnic)
@@ -58,6 +60,8 @@ fn profile(phase: BindingPhase) -> Profile {
     Profile {
         name: name("web-1"),
         template: Some(name("web")),
+        application: Application::default(),
+        last_move: None,
         vnics: BTreeMap::from([
             vnic("eth0", VlanMode::Access(VlanId::new(10).unwrap()), MacSource::Pool(name("macs"))),
             vnic("eth1", VlanMode::Trunk(trunk), fixed),
@@ -100,6 +104,7 @@ fn server() {
         forgotten_machines: Vec::new(),
         key: None,
         renamed_from: None,
+        labels: Labels::new(),
     };
     insta::assert_json_snapshot!(to_json(&write_server(&server, STAMP)));
 }
@@ -144,12 +149,12 @@ fn qos_policy() {
 #[test]
 fn template() {
     let settings = settings(VlanMode::Access(VlanId::new(10).unwrap()));
-    let vnic = VnicTemplate { settings, mac_pool: name("macs") };
+    let vnic = VnicTemplate { settings, mac_pool: name("macs"), device_name: None };
     let vhba = VhbaTemplate { san: name("array"), qos: Some(name("gold")), wwn_pool: name("wwns"), luns: luns() };
     for mode in [TemplateMode::Initial, TemplateMode::Updating] {
         let vnics = BTreeMap::from([(name("eth0"), vnic.clone())]);
         let vhbas = BTreeMap::from([(name("hba0"), vhba.clone())]);
-        let template = Template { name: name("web"), mode, vnics, vhbas };
+        let template = Template { name: name("web"), mode, vnics, vhbas, application: Application::default() };
         insta::assert_json_snapshot!(to_json(&write_template(&template, STAMP)));
     }
 }
@@ -180,7 +185,7 @@ fn failovers() {
     let receipt = FailoverReceipt {
         name: name("f-42"),
         cause: FailoverCause::DirectorLost(name("d1")),
-        decided_by: name("d3"),
+        decided_by: Some(name("d3")),
         last_seen: 1_700_000_000_000,
         detected: 1_700_000_000_080,
         decided: 1_700_000_000_090,

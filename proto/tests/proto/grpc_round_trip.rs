@@ -44,10 +44,15 @@ fn director() -> impl Strategy<Value = Director> {
     )
 }
 
+fn labels() -> impl Strategy<Value = Labels> {
+    prop::collection::btree_map("[a-z]{1,5}", "[a-z0-9]{1,5}", 0..3)
+}
+
 fn server() -> impl Strategy<Value = Server> {
     let most = MAX_ADAPTERS_PER_SERVER as u32;
-    (name(), prop::option::of("[a-f0-9]{1,32}"), prop::option::of(rails()), any::<bool>(), 1..=most).prop_map(
-        |(name, machine_id, rails, spare, max_adapters)| Server {
+    (name(), prop::option::of("[a-f0-9]{1,32}"), prop::option::of(rails()), any::<bool>(), 1..=most, labels()).prop_map(
+        |(name, machine_id, rails, spare, max_adapters, labels)| Server {
+            labels,
             name,
             machine_id,
             rails,
@@ -99,12 +104,17 @@ fn mtu() -> impl Strategy<Value = Mtu> {
 fn vnic_settings() -> impl Strategy<Value = VnicSettings> {
     let lists = vec![&[][..], &["any"], &["00:00:5e:00:01:01", "02:00:00:00:00:07"]];
     let allowed = prop::sample::select(lists).prop_map(|it| AllowedMacs::parse(it).unwrap());
-    let parts = (name(), vlan(), mtu(), prop::option::of(name()), allowed);
-    parts.prop_map(|(lan, vlan, mtu, qos, allowed_macs)| VnicSettings { lan, vlan, mtu, qos, allowed_macs })
+    let routes = prop::sample::subsequence(vec!["default via 10.0.0.1", "192.0.2.0/24", "fd00::/8 via fe80::1"], 0..3);
+    let parts = (name(), vlan(), mtu(), prop::option::of(name()), allowed, prop::option::of(name()), routes);
+    parts.prop_map(|(lan, vlan, mtu, qos, allowed_macs, pool, routes)| {
+        let (ip_pools, routes) = (Vec::from_iter(pool), routes.iter().map(|it| it.parse().unwrap()).collect());
+        VnicSettings { lan, vlan, mtu, qos, allowed_macs, ip_pools, routes }
+    })
 }
 
 fn vnic_template() -> impl Strategy<Value = VnicTemplate> {
-    (vnic_settings(), name()).prop_map(|(settings, mac_pool)| VnicTemplate { settings, mac_pool })
+    (vnic_settings(), name(), prop::option::of(Just("{profile}-0".to_owned())))
+        .prop_map(|(settings, mac_pool, device_name)| VnicTemplate { settings, mac_pool, device_name })
 }
 
 fn lun() -> impl Strategy<Value = LunNumber> {
@@ -152,11 +162,26 @@ fn vhba_template() -> impl Strategy<Value = VhbaTemplate> {
     })
 }
 
+fn application() -> impl Strategy<Value = Application> {
+    let mount = (name(), lun(), prop::option::of(1u8..=128), any::<bool>())
+        .prop_map(|(vhba, lun, partition, read_only)| Mount { vhba, lun, partition, read_only });
+    let on_loss = prop::sample::select(vec![OnServerLoss::Stay, OnServerLoss::Spare]);
+    (prop::collection::btree_map(name(), mount, 0..3), prop::option::of(name()), on_loss, labels()).prop_map(
+        |(mounts, service, on_server_loss, spare_labels)| Application { mounts, service, on_server_loss, spare_labels },
+    )
+}
+
 fn template() -> impl Strategy<Value = Template> {
     let mode = prop::sample::select(vec![TemplateMode::Initial, TemplateMode::Updating]);
     let vnics = prop::collection::btree_map(name(), vnic_template(), 0..4);
     let vhbas = prop::collection::btree_map(name(), vhba_template(), 0..4);
-    (name(), mode, vnics, vhbas).prop_map(|(name, mode, vnics, vhbas)| Template { name, mode, vnics, vhbas })
+    (name(), mode, vnics, vhbas, application()).prop_map(|(name, mode, vnics, vhbas, application)| Template {
+        name,
+        mode,
+        vnics,
+        vhbas,
+        application,
+    })
 }
 
 fn uplinks() -> impl Strategy<Value = BTreeMap<Name, String>> {
@@ -235,7 +260,7 @@ proptest! {
         ] {
             let vnic = Vnic {
                 name: Name::new("eth0").unwrap(), id: AdapterId(1), mac, mac_source: mac_source.clone(),
-                settings: settings.clone(), home: home.clone(),
+                settings: settings.clone(), home: home.clone(), addresses: Vec::new(), device_name: None,
             };
             let vhba = Vhba {
                 name: Name::new("hba0").unwrap(), id: AdapterId(2), wwpn, wwnn, wwn_source: wwn_source.clone(),

@@ -52,6 +52,8 @@ impl State {
     fn commit(&mut self, command: &Command, mut changes: Changes) -> Applied {
         self.end_quarantines(changes.at, &changes.macs_back, &changes.wwns_back);
         self.index_profiles(&changes);
+        let mut profiles = Profile::overlay(&changes.overlays).values().flatten();
+        self.record.has_applications |= profiles.any(|it| !it.application.is_empty());
         for_each_kind!(T => self.commit_table::<T>(&mut changes));
         self.begin_quarantines(&changes);
         self.follow_rename(&changes);
@@ -71,6 +73,7 @@ impl State {
             let before = self.record.timing.map(|it| it.now);
             self.record.timing = Some(ClusterTiming { now, before, changed_at: changes.at });
         }
+        self.record.server_lost_after_ms = changes.extras.server_lost_after_ms.or(self.record.server_lost_after_ms);
         if let Operation::Outrun { revision, .. } = command.operation
             && revision > self.told_revision()
         {

@@ -11,7 +11,7 @@ use super::draft::{Changes, adapter_path};
 use super::limits::{MAX_AUDIT_ENTRIES, MAX_AUDIT_TEXT, MAX_AUDITED_REFUSALS};
 use super::outcome::{Change, Event};
 use super::record::AuditEntry;
-use super::{Command, Operation, State};
+use super::{Command, MoveStep, Operation, State};
 
 /// What is corrected.
 const TIME: &str = "the time";
@@ -40,7 +40,8 @@ impl State {
                 Operation::TransferLeadership { .. } | Operation::CorrectTime | Operation::NoteToken { .. }
             );
         let rested = !(changes.released.macs.is_empty() && changes.released.wwns.is_empty());
-        let changed = !changes.events.is_empty() || changes.extras.cluster.is_some() || changes.extras.timing.is_some();
+        let settings = changes.extras.timing.is_some() || changes.extras.server_lost_after_ms.is_some();
+        let changed = !changes.events.is_empty() || changes.extras.cluster.is_some() || settings;
         if measured || refused && self.has_many_refusals(changes.at) || !(changed || unseen || rested) {
             return;
         }
@@ -87,6 +88,9 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         Found { cluster } => ("found", "cluster".to_owned(), format!(" {cluster}")),
         Outrun { .. } => ("outrun", "cluster".to_owned(), " another branch that servers have followed".to_owned()),
         Rest { .. } => ("rest", "identities".to_owned(), " of adapters that nobody knows".to_owned()),
+        SetTiming { timing, server_lost_after_ms: Some(ms), .. } => {
+            ("set", "cluster".to_owned(), format!(" timing to {timing}, server_lost_after_ms = {ms}"))
+        }
         SetTiming { timing, .. } => ("set", "cluster".to_owned(), format!(" timing to {timing}")),
         CorrectTime => ("correct", TIME.to_owned(), String::new()),
         CreateDirector(it) => on("create", ResourceKind::Director, &it.name),
@@ -128,6 +132,7 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         }
         Delete { key, .. } => ("delete", key.to_string(), String::new()),
         CreateProfile { name, .. } => on("create", ResourceKind::Profile, name),
+        UpdateProfile { name, .. } => on("update", ResourceKind::Profile, name),
         DeleteProfile { name, .. } => on("delete", ResourceKind::Profile, name),
         CreateVnic { profile, name, .. } => adapter("create", profile, AdapterKind::Vnic, name),
         UpdateVnic { profile, name, .. } => adapter("update", profile, AdapterKind::Vnic, name),
@@ -145,6 +150,10 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
             ("release", format!("profiles/{profile}"), format!("{target} when that is safe"))
         }
         CancelRelease { profile, .. } => on("cancel the release of", ResourceKind::Profile, profile),
+        AdvanceMove { profile, step, .. } => {
+            let (verb, detail) = describe_step(step);
+            (verb, format!("profiles/{profile}"), detail)
+        }
         KeepBinding { profile, server, .. } => {
             ("keep", format!("profiles/{profile}"), format!(" on {server}, which reports that it runs there"))
         }
@@ -156,5 +165,18 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
             ("change", "homes".to_owned(), format!(" of {} adapters: {}", moves.len(), cut(cause_note)))
         }
         CompleteReceipt { failover, .. } => on("complete", ResourceKind::Failover, failover),
+    }
+}
+
+fn describe_step(step: &MoveStep) -> (&'static str, String) {
+    match step {
+        MoveStep::Stop { to: Some(to), .. } => ("stop", format!(" to move it to {to}")),
+        MoveStep::Stop { to: None, .. } => ("stop", " to undeploy it".to_owned()),
+        MoveStep::Release { .. } => ("release", String::new()),
+        MoveStep::Return { problem, .. } => ("move", format!(" back: {}", cut(&problem.text))),
+        MoveStep::Finish { problem: None, .. } => ("finish the move of", String::new()),
+        MoveStep::Finish { problem: Some(problem), .. } => ("abandon the move of", format!(": {}", cut(&problem.text))),
+        MoveStep::Replace { spare, .. } => ("move", format!(" from its lost server to {spare}")),
+        MoveStep::Stay { problem, .. } => ("leave", format!(" on its lost server: {}", cut(&problem.text))),
     }
 }

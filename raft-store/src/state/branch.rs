@@ -141,6 +141,7 @@ impl State {
             profile.value.homes_mut().for_each(|(_, home)| home.epoch.0 = further(home.epoch.0, ahead));
             // It may have been cancelled since.
             profile.value.binding.iter_mut().for_each(|binding| binding.pending = None);
+            profile.value.last_move.take_if(|it| it.is_unfinished());
         }
         self.index = Index::build(&self.record);
         let claimed = self.record.servers.values().filter(|it| it.value.machine_id.is_some());

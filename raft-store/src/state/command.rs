@@ -2,13 +2,13 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, AdminState, Director, DirectorId, Epoch, FailoverCause, FailoverReceipt, HomeMove, KeyId,
-    Lan, LunChoice, MacAddress, MacSource, Name, PendingRelease, PhaseTime, Pool, PoolRanges, QosPolicy, RailAddresses,
-    Renamed, ResourceKey, ResourceKind, Revision, SanPort, SanSpec, Server, Template, Timing, UnixMillis, User,
+    AdapterId, AdapterKind, AdminState, Application, Director, DirectorId, Epoch, FailoverReceipt, HomeMove,
+    HostAddress, KeyId, Lan, LunChoice, MacAddress, MacSource, MoveProblem, Name, PendingRelease, PhaseTime, Pool,
+    QosPolicy, RailAddresses, Renamed, ResourceKey, Revision, SanSpec, Server, Template, Timing, UnixMillis, User,
     VnicSettings, Wwn, WwnSource,
 };
 
-use super::compatibility::{Vocabulary, rules};
+use super::compatibility::rules;
 use super::{Former, RequestId};
 
 /// One change of the replicated state, as the Raft log carries it.
@@ -40,6 +40,18 @@ pub struct VnicSpec {
     #[serde(flatten)]
     pub settings: VnicSettings,
     pub mac: MacSource,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub addresses: Vec<HostAddress>,
+    /// May contain `{profile}`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub device_name: Option<String>,
+}
+
+impl VnicSpec {
+    /// A vNIC without addresses or a device name of its own.
+    pub fn new(settings: VnicSettings, mac: MacSource) -> Self {
+        Self { settings, mac, addresses: Vec::new(), device_name: None }
+    }
 }
 
 /// A vHBA as a client asks for it.
@@ -66,6 +78,27 @@ pub struct ProfileSpec {
     /// WWPN and WWNN.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub template_wwns: BTreeMap<Name, (Wwn, Wwn)>,
+    /// Added to the template's.
+    #[serde(default, skip_serializing_if = "Application::is_empty")]
+    pub application: Application,
+}
+
+/// A step of a [`ProfileMove`](twinrail_proto::domain::ProfileMove). `steps` are durations to add to its record.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum MoveStep {
+    /// Begins a planned move: the binding stays active while the server stops the application.
+    Stop { to: Option<Name>, force: bool },
+    /// The application has stopped: begins the release.
+    Release { steps: Vec<PhaseTime> },
+    /// The application did not start on the target: begins the move back.
+    Return { steps: Vec<PhaseTime>, problem: MoveProblem },
+    /// Ends the move and files its receipt. A release that has not begun is cancelled.
+    Finish { steps: Vec<PhaseTime>, problem: Option<MoveProblem> },
+    /// The server has been silent for `silent_ms`: begins the release to a spare.
+    Replace { spare: Name, silent_ms: u64 },
+    /// The server has been silent for `silent_ms`, but the profile cannot move: files a receipt.
+    Stay { problem: MoveProblem, silent_ms: u64 },
 }
 
 /// `if_match` is the revision of the resource that the client last saw (its etag); None: whatever it is now.
@@ -113,6 +146,9 @@ pub enum Operation {
         if_unset: bool,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         before: Option<Timing>,
+        /// `None`: unchanged.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        server_lost_after_ms: Option<u64>,
     },
 
     CreateDirector(Director),
@@ -245,6 +281,11 @@ pub enum Operation {
         name: Name,
         spec: ProfileSpec,
     },
+    UpdateProfile {
+        name: Name,
+        application: Application,
+        if_match: Option<Revision>,
+    },
     /// Releases every identity into quarantine. Refused while the profile is bound.
     DeleteProfile {
         name: Name,
@@ -314,6 +355,11 @@ pub enum Operation {
         profile: Name,
         if_match: Option<Revision>,
     },
+    AdvanceMove {
+        profile: Name,
+        step: MoveStep,
+        if_match: Option<Revision>,
+    },
     /// After a restore or recovery: a server runs this profile by a binding that the state has lost. Ignored unless the state still
     /// awaits reports and `since` is newer than the binding that it has.
     KeepBinding {
@@ -359,104 +405,4 @@ pub enum Operation {
 
 impl Command {
     pub const NEWEST_RULES: u8 = rules::NEWEST;
-}
-
-/// Whether the SAN uses addressing that 0.1 does not support.
-fn has_extended_addressing(san: &SanSpec) -> bool {
-    let several = |it: &SanPort| matches!(it, SanPort::Iscsi(port) if port.portals.len() > 1);
-    san.initiator_prefix.is_some() || san.uplinks.values().any(several)
-}
-
-fn has_more_chap(san: &SanSpec) -> bool {
-    san.target_chap.is_some() || !san.vhba_chap.is_empty()
-}
-
-fn fixed(source: &WwnSource) -> Vec<Wwn> {
-    match source {
-        WwnSource::Fixed { wwpn, wwnn } => vec![*wwpn, *wwnn],
-        WwnSource::Pool(_) => Vec::new(),
-    }
-}
-
-impl Operation {
-    /// The vocabulary that all directors need before this operation may be proposed.
-    pub fn vocabulary(&self) -> Vocabulary {
-        match self {
-            Self::DeferRelease { .. }
-            | Self::CancelRelease { .. }
-            | Self::KeepBinding { .. }
-            | Self::StopAwaiting { .. } => Vocabulary::RELEASE_0_3,
-            Self::AttachServer { key: Some(_), .. }
-            | Self::JoinServer { .. }
-            | Self::CreateUser(_)
-            | Self::UpdateUser { .. }
-            | Self::SetUserKey { .. }
-            | Self::NoteToken { .. }
-            | Self::NoteRefusal { .. } => Vocabulary::ACCESS,
-            Self::Rename { key, .. } | Self::Delete { key, .. } if key.kind == ResourceKind::User => Vocabulary::ACCESS,
-            Self::CreateSan(san) | Self::UpdateSan { san, .. } if has_more_chap(san) => Vocabulary::EXTENDED_CHAP,
-            _ if self.vnic_settings().iter().any(|it| !it.allowed_macs.is_empty()) => Vocabulary::ALLOWED_MACS,
-            _ if self.wwns().into_iter().any(|it| !it.is_of_first_release()) => Vocabulary::SAN_ADDRESSING,
-            Self::Rest { .. } => Vocabulary::QUARANTINE_REPORTED,
-            Self::CreateSan(san) | Self::UpdateSan { san, .. } if has_extended_addressing(san) => {
-                Vocabulary::SAN_ADDRESSING
-            }
-            Self::Outrun { .. } => Vocabulary::BRANCHES,
-            Self::SetTiming { .. } => Vocabulary::CLUSTER_TIMING,
-            Self::ChangeHomes { receipt: Some(receipt), .. }
-                if matches!(receipt.cause, FailoverCause::SanLost { .. }) =>
-            {
-                Vocabulary::SAN_FAILOVER
-            }
-            // Lower levels can decode this operation but reject it, so their state would diverge.
-            Self::Rename { key, .. } if key.kind == ResourceKind::Director => Vocabulary::RENAME_DIRECTORS,
-            Self::Rename { key, .. }
-                if matches!(key.kind, ResourceKind::Server | ResourceKind::Lan | ResourceKind::San) =>
-            {
-                Vocabulary::CLUSTER_TIMING
-            }
-            Self::CorrectTime | Self::ForgetMachine { .. } | Self::Rename { .. } | Self::RenameAdapter { .. } => {
-                Vocabulary::TAKES_BACK
-            }
-            Self::TakeBack { operation, .. } => operation.vocabulary().max(Vocabulary::TAKES_BACK),
-            Self::CreateProfile { spec, .. }
-                if spec.listed_only || !spec.template_macs.is_empty() || !spec.template_wwns.is_empty() =>
-            {
-                Vocabulary::TAKES_BACK
-            }
-            _ => Vocabulary::RELEASE_0_1,
-        }
-    }
-
-    fn vnic_settings(&self) -> Vec<&VnicSettings> {
-        match self {
-            Self::TakeBack { operation, .. } => operation.vnic_settings(),
-            Self::CreateVnic { spec, .. } | Self::UpdateVnic { spec, .. } => vec![&spec.settings],
-            Self::CreateProfile { spec, .. } => spec.vnics.values().map(|it| &it.settings).collect(),
-            Self::CreateTemplate(template) | Self::UpdateTemplate { template, .. } => {
-                template.vnics.values().map(|it| &it.settings).collect()
-            }
-            _ => Vec::new(),
-        }
-    }
-
-    fn wwns(&self) -> Vec<Wwn> {
-        match self {
-            Self::TakeBack { operation, wwns, .. } => {
-                operation.wwns().into_iter().chain(wwns.iter().map(|it| it.0)).collect()
-            }
-            Self::Rest { wwns, .. } => wwns.iter().map(|it| it.0).collect(),
-            Self::CreatePool(pool) | Self::UpdatePool { pool, .. } => match &pool.ranges {
-                PoolRanges::Wwn(ranges) => ranges.iter().flat_map(|it| [it.0, it.1]).collect(),
-                PoolRanges::Mac(_) => Vec::new(),
-            },
-            Self::CreateSan(san) | Self::UpdateSan { san, .. } => san.masks.keys().copied().collect(),
-            Self::CreateVhba { spec, .. } | Self::UpdateVhba { spec, .. } => fixed(&spec.wwn),
-            Self::CreateProfile { spec, .. } => {
-                let of_template = spec.template_wwns.values().flat_map(|it| [it.0, it.1]);
-                spec.vhbas.values().flat_map(|it| fixed(&it.wwn)).chain(of_template).collect()
-            }
-            _ => Vec::new(),
-        }
-    }
 }

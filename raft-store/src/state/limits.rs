@@ -62,3 +62,18 @@ pub const MAX_AUDIT_TEXT: usize = 128;
 pub const MAX_MACHINE_TEXT: usize = 128;
 /// Characters of an API address (a DNS name has 253).
 pub const MAX_ADDRESS_TEXT: usize = 261;
+
+/// Addresses, and routes, of one vNIC: each assignment to its server lists them.
+pub const MAX_IP_ENTRIES: usize = 16;
+/// IP pools of one vNIC: enough for IPv4 and IPv6 in two subnets.
+pub const MAX_IP_POOLS: usize = 4;
+/// Mounts of one profile: its server mounts them one after the other.
+pub const MAX_MOUNTS: usize = 16;
+/// Labels of a server or a profile.
+pub const MAX_LABELS: usize = 16;
+/// Characters of a label's key or value.
+pub const MAX_LABEL_TEXT: usize = 63;
+/// Characters of a move's problem, which comes from a server; the rest is cut.
+pub const MAX_PROBLEM_TEXT: usize = 1_000;
+/// The values of `server_lost_after`, in milliseconds. Hellos to a silent server slow down to one a second.
+pub const SERVER_LOST_AFTER_MS: std::ops::RangeInclusive<u64> = 2_000..=3_600_000;

@@ -36,8 +36,10 @@ mod rejection;
 mod restored;
 mod stored_resource;
 mod time;
+mod vocabulary;
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use twinrail_proto::domain::{
@@ -45,7 +47,7 @@ use twinrail_proto::domain::{
     San, Server, Template, Timing, UnixMillis, User, Wwn,
 };
 
-pub use command::{Command, Operation, ProfileSpec, VhbaSpec, VnicSpec};
+pub use command::{Command, MoveStep, Operation, ProfileSpec, VhbaSpec, VnicSpec};
 pub use compatibility::{Vocabulary, rules};
 pub use invariants::Violation;
 pub use outcome::{Applied, Audience, Change, Effect, Event, Outcome};
@@ -57,6 +59,9 @@ use record::Record;
 
 /// One hour: a lease lasts a minute at most.
 const HEED_FORMER_TIMING: UnixMillis = 3_600_000;
+
+/// Longer than a restart of an agent or the failover of a switch.
+const DEFAULT_SERVER_LOST_AFTER: Duration = Duration::from_secs(10);
 
 /// The replicated state of one cluster. Serialised, it is its record alone.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -101,7 +106,7 @@ impl State {
 
     /// The vocabulary that the contents of this state prove all directors to have, including unreachable ones.
     pub fn vocabulary(&self) -> Vocabulary {
-        if !self.record.awaited_servers.is_empty() {
+        if self.record.has_applications || !self.record.awaited_servers.is_empty() {
             return Vocabulary::RELEASE_0_3;
         }
         self.record.timing.map_or(Vocabulary::RELEASE_0_1, |_| Vocabulary::CLUSTER_TIMING)
@@ -110,6 +115,11 @@ impl State {
     /// The cluster-wide timing. If `None`, each machine uses its configuration file.
     pub fn timing(&self) -> Option<Timing> {
         self.record.timing.map(|it| it.now)
+    }
+
+    /// How long all directors must have lost a server before its profiles move to a spare.
+    pub fn server_lost_after(&self) -> Duration {
+        self.record.server_lost_after_ms.map_or(DEFAULT_SERVER_LOST_AFTER, Duration::from_millis)
     }
 
     /// The previous timing, which a disconnected machine may still use. It expires long after the longest lease.

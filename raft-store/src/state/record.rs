@@ -82,6 +82,12 @@ pub(super) struct Record {
     /// None: each machine goes by its configuration.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timing: Option<ClusterTiming>,
+    /// None: the default.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub server_lost_after_ms: Option<u64>,
+    /// A profile has had an application, so all directors can read its moves, also those that are down.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_applications: bool,
     /// One entry for each recovery or restore, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub branches: Vec<Branch>,

@@ -34,6 +34,7 @@ impl State {
                 let count = match &pool.value.ranges {
                     PoolRanges::Mac(ranges) => take(&mut next_macs, ranges, &mut macs),
                     PoolRanges::Wwn(ranges) => take(&mut next_wwns, ranges, &mut wwns),
+                    PoolRanges::Ip(_) => continue,
                 };
                 counts.insert(name.clone(), count);
             }

@@ -64,7 +64,7 @@ fn further_macs_wait_for_the_upgrade_of_all_directors_and_are_stored() {
     for (allowed, needed) in [(&[][..], Vocabulary::RELEASE_0_1), (&["any"], Vocabulary::ALLOWED_MACS)] {
         let settings =
             VnicSettings { allowed_macs: AllowedMacs::parse(allowed).unwrap(), ..VnicSettings::on(name.clone()) };
-        let spec = VnicSpec { settings, mac: MacSource::Pool(name.clone()) };
+        let spec = VnicSpec::new(settings, MacSource::Pool(name.clone()));
         let update = Operation::UpdateVnic { profile: name.clone(), name: name.clone(), spec, if_match: None };
         assert_eq!(update.vocabulary(), needed);
         assert_eq!(decode::<Operation>(&encode(&update).unwrap()).unwrap(), update);

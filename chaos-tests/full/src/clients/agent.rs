@@ -101,6 +101,7 @@ fn said(server: u8, address: u8) -> (Says, mpsc::UnboundedReceiver<AgentMessage>
         copy: false,
         has: Vec::new(),
         inspects: false,
+        applications: Vec::new(),
         version: String::new(),
     };
     _ = says.unbounded_send(AgentMessage { message: Some(Message::Attach(attach)) });

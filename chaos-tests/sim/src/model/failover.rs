@@ -158,8 +158,10 @@ impl Failover {
         let releasing = state.newest();
         let revision = u64::from(state.last()) + 1;
         if state.server(releasing.server).acknowledged == Some(revision) {
-            self.seen.note(Event::MovedByAgent);
-        } else if state.directors.iter().any(|it| it.applied < state.last()) {
+            return self.seen.note(Event::MovedByAgent);
+        }
+        self.seen.note(Event::MovedUnheard);
+        if state.directors.iter().any(|it| it.applied < state.last()) {
             self.seen.note(Event::MovedByLease);
         }
     }

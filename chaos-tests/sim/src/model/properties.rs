@@ -45,6 +45,7 @@ named! { Event "event" {
     Announced "announced" "a director announces the vNIC",
     MovedByAgent "moved-by-agent" "a release completes on the agent's acknowledgement",
     MovedByLease "moved-by-lease" "a release completes on lease expiry while its agent and a director are unresponsive",
+    MovedUnheard "moved-unheard" "a release completes while the old server runs and has not learned of it, as when a spare replaces a server that only seems lost",
     GrantWaits "grant-waits" "a grant is newer than its director's tables",
     LoginOverLogin "login-over-login" "a login ends the session of another director",
     OldLogin "old-login" "a former home's login ends the current home's session",

@@ -38,9 +38,9 @@ const DISK_MOVE: Bounds = Bounds { vhba: true, servers: 2, moves: 1, writes: 1, 
 
 use Event::{
     Admitted, AgentRestarted, Ahead, AheadConfirmed, AheadOverruled, Announced, Delivered, DirectorRestarted,
-    GrantWaits, HomeAlive, LateGrant, LateWrite, LeaseEnded, LoginOverLogin, MovedByAgent, MovedByLease, NoLease,
-    OldAssignment, OldCommand, OldLeader, OldLogin, Passed, PassedEarly, PassedFormer, PassedNext, PassedStandby,
-    Refused, Replayed, ResetKills, Returned, SentWithoutAgent, ServerRefused, UnderWay, UnderWayMove,
+    GrantWaits, HomeAlive, LateGrant, LateWrite, LeaseEnded, LoginOverLogin, MovedByAgent, MovedByLease, MovedUnheard,
+    NoLease, OldAssignment, OldCommand, OldLeader, OldLogin, Passed, PassedEarly, PassedFormer, PassedNext,
+    PassedStandby, Refused, Replayed, ResetKills, Returned, SentWithoutAgent, ServerRefused, UnderWay, UnderWayMove,
 };
 
 const FRAME_EVENTS: &[Event] =
@@ -74,7 +74,7 @@ pub const ALL: &[Scope] = &[
         name: "move",
         what: "a vNIC moves to a second server, 1 lease expiry, 1 frame in flight",
         kind: Kind::Failover(MOVE),
-        events: &[MovedByAgent, MovedByLease, Passed, PassedNext, UnderWayMove, Refused, NoLease],
+        events: &[MovedByAgent, MovedByLease, MovedUnheard, Passed, PassedNext, UnderWayMove, Refused, NoLease],
         small: true,
     },
     Scope {
@@ -130,7 +130,7 @@ pub const ALL: &[Scope] = &[
         name: "ahead-move",
         what: "like 'move', with servers that switch ahead of the commit",
         kind: Kind::Failover(Bounds { lapses: 1, ..AHEAD_MOVE }),
-        events: &[Ahead, MovedByAgent, MovedByLease, PassedStandby, PassedNext, UnderWayMove, NoLease],
+        events: &[Ahead, MovedByAgent, MovedByLease, MovedUnheard, PassedStandby, PassedNext, UnderWayMove, NoLease],
         small: false,
     },
     Scope {
@@ -187,7 +187,7 @@ pub const ALL: &[Scope] = &[
         name: "disk-move",
         what: "a vHBA moves to a second server, 1 write",
         kind: Kind::Failover(DISK_MOVE),
-        events: &[MovedByAgent, Admitted],
+        events: &[MovedByAgent, MovedUnheard, Admitted],
         small: false,
     },
 ];

@@ -32,6 +32,7 @@ twinrail_chaos_tests::named! { Bug "bug" {
     FollowingSurvivesMove "following-survives-move" "a home keeps the former server's choice across a release and a server change",
     WordWithoutNumber "word-without-number" "a re-chosen candidate announces only if it learned that it was deselected",
     NoReturn "no-return" "a server that switched ahead stays with the successor even if no commit follows",
+    TrafficIgnored "traffic-ignored" "a server with a silent agent counts as lost although its frames are forwarded",
 } }
 
 impl harness::Bug for Bug {
@@ -45,6 +46,8 @@ impl harness::Bug for Bug {
             Self::NoReturn => vec![Kind::Storm],
             // A home that does not run misses that it was left.
             Self::WordWithoutNumber => vec![Kind::Pause],
+            // The kernel keeps sending without its agent. The mild faults keep kills from taking the quorum too often.
+            Self::TrafficIgnored => vec![Kind::Kill, Kind::Jump, Kind::SlowArray, Kind::RailOut],
             _ => Vec::new(),
         }
     }

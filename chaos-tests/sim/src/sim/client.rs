@@ -32,7 +32,7 @@ pub fn register(register: usize, value: u32) -> QosPolicy {
 pub fn vnic_spec() -> VnicSpec {
     let name = |text: &str| text.parse().expect("a name");
     let (lan, mac) = (name("prod"), MacSource::Pool(name("macs")));
-    VnicSpec { settings: VnicSettings::on(lan), mac }
+    VnicSpec::new(VnicSettings::on(lan), mac)
 }
 
 #[derive(Debug)]
@@ -161,13 +161,15 @@ impl Client {
             return order;
         }
         let chosen = self.rng.below(1000);
+        // Frequent moves would take the profiles off a lost server before a spare is needed.
+        let changes_from = if ctx.params.spare_servers > 0 { 950 } else { 700 };
         match chosen {
             0..350 => {
                 let value = (self.numbers as u32) << 4 | u32::from(self.me);
                 let policy = register(self.rng.below(REGISTERS as u64) as usize, value);
                 Intent::Apply(Operation::UpdateQosPolicy { policy, if_match: None })
             }
-            _ if chosen < 700 || !self.meddles => {
+            _ if chosen < changes_from || !self.meddles => {
                 Intent::Read { register: register_name(self.rng.below(REGISTERS as u64) as usize) }
             }
             _ => self.draw_change(ctx),
@@ -178,7 +180,7 @@ impl Client {
         let profiles = u64::from(ctx.params.profiles) + 2;
         let number = self.rng.below(profiles);
         let profile = Name::new(format!("p{number}")).expect("a letter and digits are a name");
-        let server = self.rng.pick(&ctx.names.servers).clone();
+        let server = self.rng.pick(&ctx.names.servers[..usize::from(ctx.params.ordinary_servers())]).clone();
         let director = self.rng.pick(&ctx.names.directors).clone();
         let if_match = None;
         match self.rng.below(100) {

@@ -3,7 +3,7 @@
 use twinrail_chaos_tests::harness::{self, Argument, FaultKind, Named, Takes};
 use twinrail_proto::domain::Rail;
 
-use super::params::{Params, SAFETY, WARM_UP};
+use super::params::{Params, SAFETY, SERVER_LOST_AFTER, WARM_UP};
 use super::queue::MILLI;
 use super::rng::Rng;
 
@@ -14,6 +14,7 @@ twinrail_chaos_tests::named! { Kind "fault" {
     Power "power" "a machine loses power",
     PowerAll "power-all" "all directors lose power",
     Pause "pause" "a director's process is paused",
+    Freeze "freeze" "a server freezes with its kernel, and then continues",
     Cut "cut" "two machines cannot reach each other on a rail",
     CutOneWay "cut-one-way" "the first machine cannot reach the second on a rail",
     Isolate "isolate" "a machine is cut off from all others",
@@ -39,6 +40,7 @@ impl FaultKind for Kind {
             Self::Kill | Self::Power | Self::Isolate => &[Machine],
             Self::Pause | Self::Part | Self::StallDisk | Self::FailFlush | Self::NoArray | Self::NoLan => &[Director],
             Self::Cut | Self::CutOneWay => &[Machine, Machine, Rail],
+            Self::Freeze => &[Server],
             Self::Split => &[Director, Server],
             Self::RailOut => &[Rail],
             Self::Storm => &[Number, Number, Number],
@@ -50,7 +52,8 @@ impl FaultKind for Kind {
 
 /// A schedule from chance. `only`: of these kinds, if any are named.
 pub fn draw(rng: &mut Rng, params: &Params, only: &[Kind]) -> Vec<Fault> {
-    let kinds: Vec<Kind> = Kind::ALL.iter().copied().filter(|it| only.is_empty() || only.contains(it)).collect();
+    let kinds: Vec<Kind> =
+        Kind::ALL.iter().copied().filter(|it| only.is_empty() && *it != Kind::Freeze || only.contains(it)).collect();
     let (first, last) = (WARM_UP / MILLI, (WARM_UP + SAFETY) / MILLI);
     let mut faults: Vec<Fault> = (0..rng.between(4, 14))
         .map(|_| {
@@ -59,6 +62,7 @@ pub fn draw(rng: &mut Rng, params: &Params, only: &[Kind]) -> Vec<Fault> {
             Fault { at_ms, kind, arguments, for_ms: for_ms.min(last - at_ms) }
         })
         .collect();
+    faults.extend(server_losses(rng, params, only));
     brown_outs(&mut faults, params);
     restarts_in_pauses(&mut faults, params);
     faults.sort_by_key(|it| it.at_ms);
@@ -84,6 +88,7 @@ fn draw_arguments(rng: &mut Rng, kind: Kind, params: &Params) -> (Vec<Argument>,
         Kind::CutOneWay if !rng.permille(500) => (vec![end, director, rail], long),
         Kind::Cut | Kind::CutOneWay => (vec![director, end, rail], long),
         Kind::Part | Kind::NoLan => (vec![director], long),
+        Kind::Freeze => (vec![server], long),
         Kind::Split => (vec![director, server], long),
         Kind::RailOut => (vec![rail], long),
         Kind::Storm => ([200, 100, 120].map(|most| number(rng.below(most))).into(), long),
@@ -94,6 +99,20 @@ fn draw_arguments(rng: &mut Rng, kind: Kind, params: &Params) -> (Vec<Argument>,
         // Twice as long: a SAN counts as lost after seconds.
         Kind::NoArray => (vec![director], 2 * long),
     }
+}
+
+/// In a world with spares, servers vanish for about `server_lost_after`, or much longer.
+fn server_losses(rng: &mut Rng, params: &Params, only: &[Kind]) -> Vec<Fault> {
+    let kinds = [Kind::Power, Kind::Freeze, Kind::Isolate, Kind::Kill];
+    let kinds: Vec<Kind> = kinds.into_iter().filter(|it| only.is_empty() || only.contains(it)).collect();
+    let count = if params.spare_servers == 0 || kinds.is_empty() { 0 } else { rng.between(2, 4) };
+    let loss = |_| {
+        let for_ms = SERVER_LOST_AFTER / MILLI + *rng.pick(&[0, 400, 1_500, 3_000]) + rng.below(400);
+        let at_ms = rng.between(WARM_UP / MILLI, (WARM_UP + SAFETY) / MILLI - for_ms);
+        let arguments = vec![Argument::Server(1 + rng.below(params.ordinary_servers().into()) as u8)];
+        Fault { at_ms, kind: *rng.pick(&kinds), arguments, for_ms }
+    };
+    (0..count).map(loss).collect()
 }
 
 const BROWN_OUT_MS: u64 = 40;
@@ -136,7 +155,7 @@ mod tests {
     #[test]
     fn what_is_drawn_is_written_and_read_again() {
         for seed in 0..200 {
-            let params = Params::draw(&mut Rng::new(seed, Stream::World), true);
+            let params = Params::draw(&mut Rng::new(seed, Stream::World), true).with_spare_servers(seed);
             let faults = draw(&mut Rng::new(seed, Stream::Faults), &params, &[]);
             assert_eq!(parse_schedule(&write_schedule(&faults)).unwrap(), faults);
         }

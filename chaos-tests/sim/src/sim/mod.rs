@@ -11,6 +11,7 @@
 //!   └───────────────────────────────────────────────────────────┘
 //!   safety:   faults of every kind; every invariant holds at every moment
 //!   liveness: faults end for a quorum (a minority may stay dead); everything serves again within a bound
+//!   spares:   a server loses its power in the calm; its protected profiles serve from a spare within a bound
 //!   failover: a home loses its power in the calm; its vNICs answer again within a bound
 //! ```
 //!
@@ -37,6 +38,7 @@ mod network;
 mod observation;
 pub mod params;
 mod queue;
+mod replacement;
 mod rng;
 pub mod run;
 mod san;

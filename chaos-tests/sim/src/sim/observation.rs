@@ -95,6 +95,10 @@ pub enum Observation<'a> {
         director: u8,
         adapter: AdapterId,
     },
+    /// A leader decided to move a profile of this server to a spare.
+    Replaced {
+        server: u8,
+    },
     /// A frame went into a server's device.
     ToDevice {
         server: u8,

@@ -14,6 +14,8 @@ pub const HEAL_WITHIN: Nanos = 12 * SECOND;
 /// A home that dies in a calm cluster is replaced, and what was its own serves again, within this: 80 ms of detection, an
 /// election if it led (disks stall for 50 ms now and then), a commit, an announcement; vHBAs are not in it.
 pub const FAILOVER_WITHIN: Nanos = 1500 * MILLI;
+/// The cluster's `server_lost_after` in worlds with spare servers: the minimum, so that faults outlast it.
+pub const SERVER_LOST_AFTER: Nanos = 2 * SECOND;
 /// How long a released identity rests, in seconds of the state's own time.
 pub const QUARANTINE_SECONDS: u64 = 6;
 
@@ -23,6 +25,8 @@ pub struct Params {
     pub spares: u8,
     pub witnesses: u8,
     pub servers: u8,
+    /// The last of the `servers`.
+    pub spare_servers: u8,
     pub profiles: u8,
     /// Of a thousand writes of the array, how many are slow; a fault makes it more.
     pub slow_writes: u64,
@@ -42,6 +46,7 @@ impl Params {
             spares,
             witnesses,
             servers: rng.between(2, 3) as u8,
+            spare_servers: 0,
             profiles: rng.between(3, 5) as u8,
             slow_writes: rng.between(5, 40),
             login_waits: rng.permille(200),
@@ -60,6 +65,16 @@ impl Params {
             _ => u64::MAX,
         };
         Self { kernels, ..self }
+    }
+
+    /// Every fifth world has two spare servers, and profiles that ask for them.
+    pub fn with_spare_servers(self, seed: u64) -> Self {
+        let spare_servers = if seed % 5 == 2 { 2 } else { 0 };
+        Self { servers: self.servers + spare_servers, spare_servers, ..self }
+    }
+
+    pub fn ordinary_servers(&self) -> u8 {
+        self.servers - self.spare_servers
     }
 
     pub fn has_kernel(&self, node: Node) -> bool {

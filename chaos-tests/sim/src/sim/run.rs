@@ -13,6 +13,7 @@ use super::judge::Judge;
 use super::network::Node;
 use super::params::{FAILOVER_WITHIN, HEAL_WITHIN, Params, SAFETY, WARM_UP};
 use super::queue::{MILLI, Nanos, SECOND};
+use super::replacement::{free_spares, lose_server};
 use super::rng::{Rng, Stream};
 use super::server::Server;
 use super::world::World;
@@ -49,6 +50,8 @@ pub struct Figures {
     pub healed: Option<Nanos>,
     /// How long it took until what a dead home had carried served again.
     pub failover: Option<Nanos>,
+    /// How long it took until a dead server's protected profiles served from a spare.
+    pub replacement: Option<Nanos>,
 }
 
 impl Simulator for Sim {
@@ -67,10 +70,12 @@ impl Simulator for Sim {
 
     fn summary(all: &[Figures]) -> String {
         format!(
-            "{} events per seed; recovery time: {}; vNIC failover time: {}; {} late announcements tolerated",
+            "{} events per seed; recovery time: {}; vNIC failover time: {}; server replacement time: {}; \
+             {} late announcements tolerated",
             all.iter().map(|it| it.events).sum::<u64>() / all.len().max(1) as u64,
             spread(all.iter().filter_map(|it| it.healed)),
             spread(all.iter().filter_map(|it| it.failover)),
+            spread(all.iter().filter_map(|it| it.replacement)),
             all.iter().map(|it| it.tolerated).sum::<u64>(),
         )
     }
@@ -80,10 +85,14 @@ fn run(options: &Options, judge: Judge) -> Outcome {
     let schedule = options.schedule.clone().unwrap_or_else(|| drawn_schedule(options));
     let mut world = World::new(options.seed, options.bug, schedule.clone(), judge);
     let mut chance = Rng::new(options.seed ^ 0x5eed, Stream::Faults);
-    let (mut healed, mut failover) = (None, None);
+    let (mut healed, mut failover, mut replacement) = (None, None, None);
     if world.run_until(WARM_UP + SAFETY) {
         let dead = chance.permille(DEAD_MINORITY).then(|| director(&mut chance, &world));
         healed = heal(&mut world, dead);
+        if healed.is_some() && world.ctx.params.spare_servers > 0 {
+            free_spares(&mut world);
+            replacement = world.run_until(world.ctx.now + CALM).then(|| lose_server(&mut world)).flatten();
+        }
         if healed.is_some() && dead.is_none() && world.run_until(world.ctx.now + CALM) {
             failover = fail_over(&mut world, &mut chance);
         }
@@ -97,13 +106,19 @@ fn run(options: &Options, judge: Judge) -> Outcome {
         trace: world.ctx.judge.trace(),
         schedule: write_schedule(&schedule),
         simulated: now,
-        figures: Figures { events: world.events, tolerated: world.ctx.judge.tolerated(), healed, failover },
+        figures: Figures {
+            events: world.events,
+            tolerated: world.ctx.judge.tolerated(),
+            healed,
+            failover,
+            replacement,
+        },
     }
 }
 
 /// The one that the seed draws.
 fn drawn_schedule(options: &Options) -> Vec<Fault> {
-    let params = Params::draw(&mut Rng::new(options.seed, Stream::World), true);
+    let params = Params::draw(&mut Rng::new(options.seed, Stream::World), true).with_spare_servers(options.seed);
     faults::draw(&mut Rng::new(options.seed, Stream::Faults), &params, &options.kinds)
 }
 
@@ -146,7 +161,7 @@ fn serves(world: &World, since: Nanos) -> Result<(), String> {
     Ok(())
 }
 
-fn serves_profile(world: &World, profile: &Profile, since: Nanos) -> Result<(), String> {
+pub(super) fn serves_profile(world: &World, profile: &Profile, since: Nanos) -> Result<(), String> {
     let Some(binding) = &profile.binding else { return Ok(()) };
     let name = &profile.name;
     if binding.phase != BindingPhase::Active {

@@ -10,6 +10,7 @@ mod machines;
 mod operator;
 mod partitions;
 mod processes;
+pub(super) mod servers;
 mod stores;
 
 use std::fmt;
@@ -17,6 +18,7 @@ use std::fmt;
 use anyhow::Result;
 
 pub use self::processes::OLD_VERSION;
+pub use self::servers::SERVER_LOSS;
 use super::schedule::Step;
 use super::world::World;
 use crate::harness;
@@ -72,7 +74,7 @@ impl fmt::Debug for Fault {
 }
 
 /// The schedule of a seed depends on this order.
-pub const ALL: [Fault; 33] = [
+pub const ALL: [Fault; 34] = [
     processes::KILL,
     processes::POWER_CUT,
     processes::POWER_CUT_ALL,
@@ -106,6 +108,7 @@ pub const ALL: [Fault; 33] = [
     machines::COPIED_SERVER,
     machines::AGENT_KILL,
     processes::OLD_VERSION,
+    servers::SERVER_LOSS,
 ];
 
 pub fn named(name: &str) -> Result<Fault> {

@@ -136,7 +136,7 @@ fn steps(file: &ClusterFile, present: &Present, described: &ClusterFile) -> Resu
     }
 }
 
-/// Validates each step with a dry run. Errors are ignored for steps that depend on an earlier step; `check` has already
+/// Validates each step with a dry run. Errors are ignored for steps that depend on an earlier call; `check` has already
 /// verified their references.
 async fn try_all(
     session: &Session,
@@ -147,7 +147,8 @@ async fn try_all(
     let mut changed = BTreeSet::new();
     for step in steps {
         let waits = waits(&step.resource, references, &changed);
-        for call in &step.calls {
+        for (position, call) in step.calls.iter().enumerate() {
+            let waits = waits || step.calls[..position].iter().any(|earlier| call.may_need(earlier));
             match call.clone().send(session, true).await.map_err(Failure::from) {
                 Err(Failure::Refused(status)) if waits || status.code() == Code::NotFound => {}
                 Err(Failure::Refused(status)) => {

@@ -1,9 +1,11 @@
 //! The API calls that make a cluster match the file.
 
+use prost_types::FieldMask;
 use tonic::Status;
 use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
+use crate::noun::template_changes;
 use crate::session::Session;
 
 /// Create calls take the new resource's short name. All other names are full resource names.
@@ -20,14 +22,23 @@ pub enum Call {
     CreateTemplate(String, v1::Template),
     UpdateTemplate(v1::Template),
     CreateProfile(Box<v1::CreateProfileRequest>),
+    /// Sets the mounts, the service and the spare settings.
+    UpdateProfile(Box<v1::Profile>),
     /// `parent` and the adapter's own name.
     CreateVnic(String, String, v1::Vnic),
     UpdateVnic(v1::Vnic),
+    /// Sets only the fields in the mask.
+    UpdateVnicFields(v1::Vnic, FieldMask),
     CreateVhba(String, String, v1::Vhba),
     UpdateVhba(v1::Vhba),
 }
 
 impl Call {
+    /// Whether the call may be valid only after an earlier call for the same profile: a mount needs its vHBA and LUN.
+    pub fn may_need(&self, earlier: &Self) -> bool {
+        matches!((self, earlier), (Self::UpdateProfile(_), Self::CreateVhba(..) | Self::UpdateVhba(_)))
+    }
+
     /// Sends the call. Request fields that are not set here keep their defaults.
     #[allow(clippy::needless_update)]
     pub async fn send(self, session: &Session, validate_only: bool) -> Result<v1::Outcome, Status> {
@@ -64,11 +75,21 @@ impl Call {
                 send!(templates.create_template(CreateTemplateRequest { template_id, template }))
             }
             Self::UpdateTemplate(template) => {
-                update!(templates: get_template(GetTemplateRequest), update_template(UpdateTemplateRequest { template, force }))
+                let request = v1::GetTemplateRequest { name: template.name.clone(), ..Default::default() };
+                let present = session.templates().get_template(session.ask(request)).await?.into_inner();
+                let update_mask = template_changes(&present, &template);
+                send!(templates.update_template(UpdateTemplateRequest { template, update_mask, force }))
             }
             Self::CreateProfile(request) => {
                 let request = v1::CreateProfileRequest { request_id, validate_only, ..*request };
                 session.profiles().create_profile(session.ask(request)).await?.into_inner().outcome
+            }
+            Self::UpdateProfile(profile) => {
+                let profile = *profile;
+                update!(profiles: get_profile(GetProfileRequest), update_profile(UpdateProfileRequest { profile, force }))
+            }
+            Self::UpdateVnicFields(vnic, update_mask) => {
+                send!(vnics.update_vnic(UpdateVnicRequest { vnic, update_mask }))
             }
             Self::CreateVnic(parent, vnic_id, vnic) => {
                 send!(vnics.create_vnic(CreateVnicRequest { parent, vnic_id, vnic }))

@@ -24,6 +24,7 @@ pub fn check(file: &ClusterFile, present: &Present, described: &ClusterFile) -> 
     }
     problems.extend(twice::<Vnic>(file, described));
     problems.extend(twice::<Vhba>(file, described));
+    problems.extend(ip_twice(file, described));
     problems
 }
 
@@ -51,12 +52,14 @@ fn references(file: &ClusterFile) -> Vec<Reference<'_>> {
     for (name, template) in &file.template {
         let place = format!("template {name}");
         all.extend(template.vnic.iter().flat_map(|(name, vnic)| of_adapter(&place, name, vnic)));
+        all.extend(ip_pools(&place, &template.vnic));
         all.extend(template.vhba.iter().flat_map(|(name, vhba)| of_adapter(&place, name, vhba)));
     }
     for (name, profile) in &file.profile {
         let place = format!("profile {name}");
         all.extend(profile.template.iter().map(|it| (format!("{place}: template"), ResourceKind::Template, it)));
         all.extend(profile.vnic.iter().flatten().flat_map(|(name, vnic)| of_adapter(&place, name, vnic)));
+        all.extend(profile.vnic.iter().flat_map(|it| ip_pools(&place, it)));
         all.extend(profile.vhba.iter().flatten().flat_map(|(name, vhba)| of_adapter(&place, name, vhba)));
     }
     all
@@ -65,6 +68,31 @@ fn references(file: &ClusterFile) -> Vec<Reference<'_>> {
 fn of_adapter<'a, A: Adapter>(place: &str, name: &Name, it: &'a A) -> impl Iterator<Item = Reference<'a>> + use<'a, A> {
     let (place, named) = (format!("{place}: {}.{name}", A::NOUN), it.references());
     named.into_iter().filter_map(move |(field, kind, name)| Some((format!("{place}.{field}"), kind, name.as_ref()?)))
+}
+
+fn ip_pools<'a>(place: &str, vnics: &'a BTreeMap<Name, Vnic>) -> Vec<Reference<'a>> {
+    let pools = vnics.iter().flat_map(|(name, vnic)| vnic.ip_pool.iter().map(move |it| (name, it)));
+    pools.map(|(name, pool)| (format!("{place}: vnic.{name}.ip_pool"), ResourceKind::Pool, pool)).collect()
+}
+
+/// Finds IP addresses that the file gives to two vNICs in the same LAN and VLAN.
+fn ip_twice(file: &ClusterFile, described: &ClusterFile) -> Vec<String> {
+    let (mut owners, mut problems) = (BTreeMap::new(), Vec::new());
+    for (name, profile) in &file.profile {
+        let template = described.profile.get(name).unwrap_or(profile).template.as_ref();
+        let template = template.and_then(|it| file.template.get(it).or(described.template.get(it)));
+        for (adapter, vnic) in profile.vnic.iter().flatten() {
+            let managed = template.and_then(|it| it.vnic.get(adapter)).filter(|_| vnic.lan.is_none());
+            let Vnic { lan: Some(lan), vlan, .. } = managed.unwrap_or(vnic) else { continue };
+            let place = format!("profile {name}: vnic.{adapter}.address");
+            for ip in vnic.address.iter().flatten().map(|it| it.ip()) {
+                if let Some(other) = owners.insert((lan, vlan, ip), place.clone()) {
+                    problems.push(format!("{place}: {ip} is already used by {other}, in the same LAN and VLAN"));
+                }
+            }
+        }
+    }
+    problems
 }
 
 /// The names of this resource type in the cluster or the file.

@@ -6,6 +6,7 @@ use clap::Args;
 use twinrail_proto::domain::{Name, TemplateMode};
 
 use super::adapters::{Adapter, adapters_of};
+use super::addresses::device_name;
 use super::entries::{Profile, Template, Vhba, Vnic};
 use super::present::Present;
 use super::{ClusterFile, Failure, format};
@@ -15,8 +16,8 @@ use crate::session::Session;
 
 #[derive(Args, Debug)]
 pub struct Export {
-    /// Omit pools, MAC addresses and WWNs, to copy the configuration to another cluster. That cluster needs its own
-    /// pools with the same names.
+    /// Omit pools, MAC addresses, WWNs and IP addresses, to copy the configuration to another cluster. That cluster
+    /// needs its own pools with the same names.
     #[arg(long)]
     without_identities: bool,
 }
@@ -24,6 +25,11 @@ pub struct Export {
 impl Export {
     pub async fn run(self, session: &Session) -> Result<(), Failure> {
         let described = Present::read(session, session.stale_ok()).await?.describe()?;
+        if self.without_identities {
+            adapters_of::<Vnic>(&described).filter(|(_, it)| has_static_address(it)).for_each(|(place, _)| {
+                eprintln!("note: {place} has a static IP address; set address or ip_pool for it in the exported file")
+            });
+        }
         let file = file_of(described, !self.without_identities);
         if self.without_identities {
             let nowhere = adapters_of::<Vnic>(&file).filter(|(_, it)| it.pool().is_none()).map(|it| it.0);
@@ -41,12 +47,20 @@ impl Export {
     }
 }
 
+/// Each pool gives one address.
+fn has_static_address(vnic: &Vnic) -> bool {
+    vnic.address.as_ref().is_some_and(|it| it.len() > vnic.ip_pool.len())
+}
+
 /// Selects the fields to export. Each adapter has its identity if `identities` is set, and its pool otherwise.
 pub fn file_of(mut described: ClusterFile, identities: bool) -> ClusterFile {
-    for profile in described.profile.values_mut() {
+    for (name, profile) in &mut described.profile {
         let template = profile.template.as_ref().and_then(|name| described.template.get(name));
         let (vnic, vhba) =
-            (adapters::<Vnic>(profile, template, identities), adapters::<Vhba>(profile, template, identities));
+            (vnics(name, profile, template, identities), adapters::<Vhba>(profile, template, identities));
+        if let Some(template) = template.filter(|it| it.mode == TemplateMode::Updating) {
+            *profile = profile.clone().with_application(profile.application().without(&template.application()));
+        }
         // Keep an explicit empty list, because an absent list means "use the template's adapters".
         let none_at_all =
             vnic.is_empty() && vhba.is_empty() && template.is_some_and(|it| it.mode == TemplateMode::Initial);
@@ -59,6 +73,27 @@ pub fn file_of(mut described: ClusterFile, identities: bool) -> ClusterFile {
         described.san.values_mut().for_each(|san| san.mask.clear());
     }
     described
+}
+
+/// Like [`adapters`], with what a vNIC owns even under an updating template: its addresses and its device name.
+fn vnics(
+    profile_name: &Name,
+    profile: &Profile,
+    template: Option<&Template>,
+    identities: bool,
+) -> BTreeMap<Name, Vnic> {
+    let mut vnics = adapters::<Vnic>(profile, template, identities);
+    for (name, vnic) in profile.vnic.iter().flatten() {
+        let managed = template.filter(|it| it.mode == TemplateMode::Updating).and_then(|it| it.vnic.get(name));
+        let device = device_name(profile_name, name, vnic);
+        if managed.is_some_and(|it| device_name(profile_name, name, it) != device) {
+            vnics.entry(name.clone()).or_default().device_name = Some(device);
+        }
+        if let Some(shown) = vnics.get_mut(name) {
+            shown.address = vnic.address.clone().filter(|_| identities);
+        }
+    }
+    vnics
 }
 
 fn adapters<A: Adapter>(profile: &Profile, template: Option<&Template>, identities: bool) -> BTreeMap<Name, A> {

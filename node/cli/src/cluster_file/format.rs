@@ -50,9 +50,10 @@ fn write_field(text: &mut String, field: &str, value: Value) {
     };
 }
 
-/// Names need no quotes; a WWPN does.
+/// Names need no quotes. A WWPN does, and so does a label key with a dot.
 fn key(name: &str) -> String {
-    if name.contains(':') { inline(&name.into()) } else { name.to_owned() }
+    let is_bare = !name.is_empty() && name.bytes().all(|it| it.is_ascii_alphanumeric() || b"-_".contains(&it));
+    if is_bare { name.to_owned() } else { inline(&name.into()) }
 }
 
 /// A value on one line.

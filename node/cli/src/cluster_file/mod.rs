@@ -8,12 +8,16 @@
 //!
 //! * The same state gives the same text, byte for byte.
 //! * Applying a text twice changes nothing the second time.
-//! * A resource, adapter, uplink or disk that is not in the file stays. A section that is in the file is complete.
+//! * A resource, adapter, mount, uplink or disk that is not in the file stays. A section that is in the file is
+//!   complete.
 
 mod adapters;
+mod addresses;
+mod applications;
 mod apply;
 mod calls;
 mod check;
+mod context;
 mod entries;
 mod export;
 mod format;

@@ -13,10 +13,12 @@ use serde::Serialize;
 use twinrail_proto::domain::Name;
 
 use super::ClusterFile;
+use super::addresses::gives_address;
 use super::calls::Call;
+use super::context::{Context, Templates};
 use super::entries::{Lan, Pool, Profile, Qos, San, Secrets, Template};
 use super::present::Present;
-use super::profiles::{self, Templates};
+use super::profiles;
 use super::step::{Change, Step, differences};
 
 /// Returns all steps or all problems. `secrets` has the secrets of new CHAP users, by SAN.
@@ -26,18 +28,24 @@ pub fn plan(
     described: &ClusterFile,
     secrets: &BTreeMap<Name, Secrets>,
 ) -> Result<Vec<Step>, Vec<String>> {
-    let mut planner = Planner { present, described, steps: Vec::new(), problems: Vec::new() };
+    let mut pools = file.pool.clone();
+    keep(&mut pools, &described.pool);
+    let mut planner = Planner { present, described, pools, steps: Vec::new(), problems: Vec::new() };
     planner.networks(file, secrets);
     let templates = merged_templates(file, described);
     planner.templates(file, |name| !described.template.contains_key(name));
     let takes = |name: &Name, profile: &Profile| profiles::takes_identities(profile, described.profile.get(name));
-    let (with_identities, mut others): (Vec<_>, Vec<_>) = file.profile.iter().partition(|(name, profile)| {
-        let template = profile.template.as_ref().and_then(|it| Some([described.template.get(it)?, &templates[it]]));
+    let (mut with_identities, mut others): (Vec<_>, Vec<_>) = file.profile.iter().partition(|(name, profile)| {
+        let template = described.profile.get(*name).unwrap_or(profile).template.as_ref();
+        let template = template.and_then(|it| Some([described.template.get(it)?, &templates[it]]));
         let waits = template.is_some_and(|it| profiles::waits_for(profile, described.profile.get(*name), it));
         takes(name, profile) && !waits
     });
+    // A profile with a fixed MAC may still be allocated an IP address that the file gives to another profile.
+    let order = |(name, it): &(&Name, &Profile)| (!gives_address(it, described.profile.get(*name)), !takes(name, it));
+    with_identities.sort_by_key(order);
     planner.profiles(with_identities, &templates);
-    others.sort_by_key(|(name, profile)| !takes(name, profile));
+    others.sort_by_key(order);
     planner.templates(file, |name| described.template.contains_key(name));
     planner.profiles(others, &templates);
     if planner.problems.is_empty() { Ok(planner.steps) } else { Err(planner.problems) }
@@ -98,12 +106,15 @@ impl Section for Template {
     fn keep(&mut self, before: &Self) {
         keep(&mut self.vnic, &before.vnic);
         keep(&mut self.vhba, &before.vhba);
+        keep(&mut self.mount, &before.mount);
     }
 }
 
 struct Planner<'a> {
     present: &'a Present,
     described: &'a ClusterFile,
+    /// The pools as they will be after the file is applied.
+    pools: BTreeMap<Name, Pool>,
     steps: Vec<Step>,
     problems: Vec<String>,
 }
@@ -175,10 +186,17 @@ impl Planner<'_> {
 
     fn profiles(&mut self, profiles: Vec<(&Name, &Profile)>, templates: &Templates) {
         for (name, profile) in profiles {
-            let step = match (self.described.profile.get(name), self.present.profiles.get(name)) {
-                (Some(before), Some(message)) => profiles::update(name, profile, (before, message), templates),
-                _ => profiles::create(name, profile, templates),
+            let before = self.described.profile.get(name);
+            let template = before.unwrap_or(profile).template.as_ref();
+            let context = Context {
+                name,
+                wanted: profile,
+                before,
+                template: template.and_then(|it| templates.get(it)),
+                old_template: template.and_then(|it| self.described.template.get(it)),
+                pools: &self.pools,
             };
+            let step = profiles::step(&context, self.present.profiles.get(name));
             match step {
                 Ok(step) => self.steps.push(step),
                 Err(problems) => self.problems.extend(problems.iter().map(|it| format!("profile {name}: {it}"))),

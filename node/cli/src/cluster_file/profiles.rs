@@ -7,25 +7,49 @@ use twinrail_proto::grpc::v1;
 
 use super::adapters::Adapter;
 use super::calls::Call;
+use super::context::{Context, Edits};
 use super::entries::{Profile, Template, Vhba, Vnic};
 use super::format::{fields, inline};
 use super::step::{Change, Difference, Step, differences};
+use super::{addresses, applications};
 
-pub type Templates = BTreeMap<Name, Template>;
+/// `present` is the existing profile as an API message.
+pub fn step(context: &Context<'_>, present: Option<&v1::Profile>) -> Result<Step, Vec<String>> {
+    let (mut edits, mut later) = (Edits::default(), Edits::default());
+    let wanted = &addresses::resolve(context, &mut later);
+    match context.before.zip(present) {
+        Some(before) => update(context, wanted, before, &mut edits),
+        None => create(context, wanted, &mut edits),
+    }
+    applications::plan(context, &mut later);
+    let calls = [edits.calls, later.calls].concat();
+    let (change, differences) = match context.before {
+        None => (Change::Created, Vec::new()),
+        Some(_) if calls.is_empty() => (Change::Unchanged, Vec::new()),
+        Some(_) => (Change::Updated, [edits.differences, later.differences].concat()),
+    };
+    let step = Step { differences, ..Step::new(format!("profile {}", context.name), change, calls) };
+    let problems = [edits.problems, later.problems].concat();
+    if problems.is_empty() { Ok(step) } else { Err(problems) }
+}
 
 /// Whether the file assigns a new fixed identity to any of the profile's adapters.
 pub fn takes_identities(wanted: &Profile, before: Option<&Profile>) -> bool {
     given::<Vnic>(wanted, before).chain(given::<Vhba>(wanted, before)).next().is_some()
+        || addresses::gives_address(wanted, before)
 }
 
-/// Whether the template must be updated before the profile, because its mode changes or it gains an adapter whose
-/// identity the file sets.
+/// Whether the template must be updated before the profile, because its mode or its application changes, or it
+/// gains an adapter that the profile's entry needs.
 pub fn waits_for(wanted: &Profile, before: Option<&Profile>, [old, new]: [&Template; 2]) -> bool {
     let gained = |ruled: fn(&Template, &Name) -> bool, name: &Name| ruled(new, name) && !ruled(old, name);
     let vnic = |it: &Name| gained(|template, name| template.vnic.contains_key(name), it);
     let vhba = |it: &Name| gained(|template, name| template.vhba.contains_key(name), it);
     let gains = || given::<Vnic>(wanted, before).any(vnic) || given::<Vhba>(wanted, before).any(vhba);
-    old.mode != new.mode || new.mode == TemplateMode::Updating && gains()
+    let configures = wanted.vnic.iter().flatten().any(|(name, it)| vnic(name) && *it != it.identity());
+    let mounts = wanted.mount.values().any(|it| old.vhba.get(&it.vhba) != new.vhba.get(&it.vhba));
+    let needs_update = gains() || configures || mounts || old.application() != new.application();
+    old.mode != new.mode || (new.mode == TemplateMode::Updating && needs_update)
 }
 
 /// The adapters to which the file assigns a new fixed identity.
@@ -38,44 +62,29 @@ fn given<'a, A: Adapter>(wanted: &'a Profile, before: Option<&'a Profile>) -> im
     new.filter(move |(name, it)| !it.addresses().is_empty() && !has(name, it)).map(|(name, _)| name)
 }
 
-/// The profile's template, if it is an updating template.
-fn updating<'t>(profile: &Profile, templates: &'t Templates) -> Option<&'t Template> {
-    let template = profile.template.as_ref().and_then(|name| templates.get(name));
-    template.filter(|it| it.mode == TemplateMode::Updating)
-}
-
 /// From a copied template the profile gets the adapters that the file lists, or all if there is no list. An updating
 /// template gives its own adapters, with the file's identities.
-pub fn create(name: &Name, profile: &Profile, templates: &Templates) -> Result<Step, Vec<String>> {
-    let (mut own, mut ruled, mut problems) = (profile.clone(), Profile::default(), Vec::new());
-    let updating = updating(profile, templates);
-    if let Some(template) = updating {
-        part_ruled::<Vnic>(template, &mut own, &mut ruled, &mut problems);
-        part_ruled::<Vhba>(template, &mut own, &mut ruled, &mut problems);
+fn create(context: &Context<'_>, profile: &Profile, edits: &mut Edits) {
+    let (mut own, mut ruled) = (profile.clone(), Profile::default());
+    if let Some(template) = context.updating() {
+        part_ruled::<Vnic>(template, &mut own, &mut ruled, &mut edits.problems);
+        part_ruled::<Vhba>(template, &mut own, &mut ruled, &mut edits.problems);
     }
     let macs = ruled.vnic.iter().flatten().filter_map(|(name, it)| Some((name.to_string(), it.mac?.to_string())));
     let wwns = ruled.vhba.iter().flatten().filter_map(|(name, it)| {
         let (wwpn, wwnn) = (it.wwpn?.to_string(), it.wwnn?.to_string());
         Some((name.to_string(), v1::FixedWwns { wwpn, wwnn }))
     });
-    let lists = profile.vnic.is_some() || profile.vhba.is_some();
     match own.message() {
-        Ok(message) if problems.is_empty() => {
-            let request = v1::CreateProfileRequest {
-                profile_id: name.to_string(),
-                profile: Some(message),
-                listed_only: profile.template.is_some() && updating.is_none() && lists,
-                template_macs: macs.collect(),
-                template_wwns: wwns.collect(),
-                ..Default::default()
-            };
-            let call = Call::CreateProfile(Box::new(request));
-            Ok(Step::new(format!("profile {name}"), Change::Created, vec![call]))
-        }
-        message => {
-            problems.extend(message.err());
-            Err(problems)
-        }
+        Ok(message) => edits.calls.push(Call::CreateProfile(Box::new(v1::CreateProfileRequest {
+            profile_id: context.name.to_string(),
+            profile: Some(message),
+            listed_only: context.is_listed_only(),
+            template_macs: macs.collect(),
+            template_wwns: wwns.collect(),
+            ..Default::default()
+        }))),
+        Err(problem) => edits.problems.push(problem),
     }
 }
 
@@ -93,26 +102,16 @@ fn says_too_much<A: Adapter>(adapter: &Name, wanted: &A) -> Option<String> {
 }
 
 /// `before` is the existing profile, in the file's representation and as an API message.
-pub fn update(
-    name: &Name,
-    wanted: &Profile,
-    before: (&Profile, &v1::Profile),
-    templates: &Templates,
-) -> Result<Step, Vec<String>> {
-    let mut problems = Vec::new();
+fn update(context: &Context<'_>, wanted: &Profile, before: (&Profile, &v1::Profile), edits: &mut Edits) {
     if wanted.template.is_some() && wanted.template != before.0.template {
         let made = before.0.template.as_ref().map_or("no template".to_owned(), |it| format!("template '{it}'"));
-        problems
+        edits
+            .problems
             .push(format!("template: cannot be changed (the profile was created with {made}); create a new profile"));
     }
-    let template = updating(before.0, templates);
-    let mut update = Update { name, wanted, before, template, calls: Vec::new(), differences: Vec::new(), problems };
+    let mut update = Update { name: context.name, wanted, before, template: context.updating(), edits };
     update.compare::<Vnic>();
     update.compare::<Vhba>();
-    let Update { calls, differences, problems, .. } = update;
-    let change = if calls.is_empty() { Change::Unchanged } else { Change::Updated };
-    let step = Step { differences, ..Step::new(format!("profile {name}"), change, calls) };
-    if problems.is_empty() { Ok(step) } else { Err(problems) }
 }
 
 struct Update<'a> {
@@ -121,9 +120,7 @@ struct Update<'a> {
     before: (&'a Profile, &'a v1::Profile),
     /// The profile's updating template, if any.
     template: Option<&'a Template>,
-    calls: Vec<Call>,
-    differences: Vec<Difference>,
-    problems: Vec<String>,
+    edits: &'a mut Edits,
 }
 
 impl Update<'_> {
@@ -132,9 +129,11 @@ impl Update<'_> {
             let before = A::of_profile(self.before.0).as_ref().and_then(|it| it.get(adapter));
             let ruled = self.template.is_some_and(|it| A::of_template(it).contains_key(adapter));
             if ruled {
-                self.problems.extend(says_too_much(adapter, wanted).or_else(|| gets_another(adapter, wanted, before)));
+                self.edits
+                    .problems
+                    .extend(says_too_much(adapter, wanted).or_else(|| gets_another(adapter, wanted, before)));
             } else if let Err(problem) = self.change(adapter, wanted, before) {
-                self.problems.push(format!("{}.{adapter}: {problem}", A::NOUN));
+                self.edits.problems.push(format!("{}.{adapter}: {problem}", A::NOUN));
             }
         }
     }
@@ -143,15 +142,15 @@ impl Update<'_> {
         let field = format!("{}.{adapter}", A::NOUN);
         let Some(present) = before else {
             let value = fields(wanted).collect::<serde_json::Map<_, _>>().into();
-            self.differences.push(Difference { field, before: None, after: Some(inline(&value)) });
-            self.calls.push(wanted.create(self.name, adapter)?);
+            self.edits.differences.push(Difference { field, before: None, after: Some(inline(&value)) });
+            self.edits.calls.push(wanted.create(self.name, adapter)?);
             return Ok(());
         };
         let seen = present.in_words_of(wanted);
         if seen != *wanted {
             let kept = Some(self.before.1).filter(|_| wanted.keeps_identity_of(present));
-            self.differences.extend(differences(&field, &seen, wanted));
-            self.calls.push(wanted.update(self.name, adapter, kept)?);
+            self.edits.differences.extend(differences(&field, &seen, wanted));
+            self.edits.calls.push(wanted.update(self.name, adapter, kept)?);
         }
         Ok(())
     }

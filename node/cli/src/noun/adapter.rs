@@ -6,7 +6,7 @@ use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
-use super::settle::follow;
+use super::settle::{Change, follow};
 use super::verbs::{Content, Create};
 use crate::Precondition;
 use crate::failure::Failure;
@@ -89,7 +89,7 @@ pub struct Edit<C: Args> {
 }
 
 /// Number of retries after an etag conflict. Directors also change a profile's etag, when they assign homes.
-const ATTEMPTS: u32 = 5;
+pub const ATTEMPTS: u32 = 5;
 
 /// Splits `web-1/eth0`, or a full resource name, into the profile's resource name and the adapter's name.
 pub fn split(name: &str, collection: &str) -> Result<(String, String), Failure> {
@@ -123,7 +123,7 @@ macro_rules! adapter_command {
             // Follows the change and reads the adapter again. Returns `made` if the profile is not deployed.
             let followed = async |name: &str, made: Option<v1::$Message>, wait| {
                 let (parent, name) = (split(name, collection)?.0, resource(name)?);
-                if !follow(session, &parent, &name, wait).await? {
+                if !follow(session, &parent, Change::Adapter(&name), wait).await? {
                     return Ok::<_, Failure>(made);
                 }
                 let now = session.$many().$get(session.ask(v1::$GetRequest { name, stale_ok: false })).await;

@@ -9,7 +9,7 @@ use prost_types::FieldMask;
 use twinrail_proto::grpc::v1;
 
 use super::drain::{homes, moved};
-use super::server;
+use super::{server, spares};
 use crate::CaFile;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
@@ -113,28 +113,34 @@ pub struct Timing {
     /// this long for an unreachable director. Must be between ten times --director-lost-after and 60s.
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     lease: Option<Duration>,
+    /// Time for which all directors must have lost a server before its profiles move to a spare, 2s to 1h. It applies
+    /// to profiles with --on-server-loss spare.
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    server_lost_after: Option<Duration>,
 }
 
 impl Timing {
     /// Builds the update message and its field mask.
     fn read(self) -> Result<(v1::Cluster, FieldMask), Failure> {
-        let Self { hello_interval, missed_hellos, director_lost_after, lease } = self;
+        let Self { hello_interval, missed_hellos, director_lost_after, lease, server_lost_after } = self;
         let given = [
             ("timing.hello_interval", hello_interval.is_some()),
             ("timing.missed_hellos", missed_hellos.is_some()),
             ("timing.director_lost_after", director_lost_after.is_some()),
             ("timing.lease", lease.is_some()),
+            ("server_lost_after", server_lost_after.is_some()),
         ];
         let paths = given.into_iter().filter(|(_, given)| *given).map(|(path, _)| path.to_owned()).collect();
         let time = |it: Option<Duration>| it.map(prost_types::Duration::try_from).transpose();
-        let too_long = |_| Failure::Usage("a duration is out of range; the maximum is 60s".to_owned());
+        let too_long = |_| Failure::Usage("a duration is out of range; see --help for the limits".to_owned());
         let timing = v1::Timing {
             hello_interval: time(hello_interval).map_err(too_long)?,
             missed_hellos: missed_hellos.unwrap_or_default(),
             director_lost_after: time(director_lost_after).map_err(too_long)?,
             lease: time(lease).map_err(too_long)?,
         };
-        Ok((v1::Cluster { timing: Some(timing), ..Default::default() }, FieldMask { paths }))
+        let server_lost_after = time(server_lost_after).map_err(too_long)?;
+        Ok((v1::Cluster { timing: Some(timing), server_lost_after, ..Default::default() }, FieldMask { paths }))
     }
 }
 
@@ -333,6 +339,8 @@ impl Readable for v1::Cluster {
         let servers: Vec<String> =
             self.server_counts.iter().map(|it| format!("{} {}", it.servers, server::state(it.state()))).collect();
         facts.extend((!servers.is_empty()).then(|| ("servers", servers.join(", "))));
+        facts.extend(span(self.server_lost_after.as_ref()).map(|it| ("server lost", format!("after {it:?}"))));
+        facts.extend(self.spare_coverage.as_ref().map(spares::coverage_fact));
         facts.extend(carriers(&self.directors).map(|it| ("carrier", it)));
         facts.extend(security(&self.directors));
         for director in &self.directors {
@@ -389,6 +397,7 @@ impl Readable for v1::Cluster {
             let rows = self.unhealthy_servers.iter().map(row);
             parts.push(("unhealthy servers", table(&["SERVER", "STATE", "PATHS", "PROFILES"], rows)));
         }
+        parts.extend(self.spare_coverage.as_ref().and_then(spares::uncovered_part));
         parts
     }
 }

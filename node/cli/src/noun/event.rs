@@ -9,6 +9,8 @@ use twinrail_proto::grpc::json::to_json;
 use twinrail_proto::grpc::v1;
 use v1::watch_response::Content;
 
+use super::failover::{cause, profile_move};
+use super::vhba::milliseconds;
 use crate::Format;
 use crate::failure::Failure;
 use crate::output::say;
@@ -117,9 +119,18 @@ fn print(format: Format, response: &v1::WatchResponse) {
     }
 }
 
-fn line(event: &v1::Event) -> String {
+pub(super) fn line(event: &v1::Event) -> String {
     let change = word(event.change().as_str_name(), "CHANGE_TYPE_");
-    format!("{:>8}  {change:7}  {}", event.revision, event.resource)
+    format!("{:>8}  {change:7}  {}{}", event.revision, event.resource, move_text(event).unwrap_or_default())
+}
+
+/// The result of a profile's move, if the event is its receipt.
+fn move_text(event: &v1::Event) -> Option<String> {
+    let Some(v1::event::Content::Failover(failover)) = &event.content else { return None };
+    let v1::ProfileMove { steps, problem, .. } = profile_move(failover)?;
+    let steps = if steps.is_empty() { String::new() } else { format!(" (ms: {})", milliseconds(steps)) };
+    let problem = problem.as_ref().map(|it| format!(": {}", it.text)).unwrap_or_default();
+    Some(format!("  {}{steps}{problem}", cause(failover)))
 }
 
 #[cfg(test)]

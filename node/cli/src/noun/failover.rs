@@ -1,4 +1,4 @@
-//! `failover`: the records of past changes of home.
+//! `failover`: the records of past changes of home, and of moves of profiles between servers.
 
 use std::time::SystemTime;
 
@@ -7,6 +7,7 @@ use comfy_table::Table;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
 
+use super::profile_move::{step_table, summary};
 use super::vhba::milliseconds;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
@@ -21,7 +22,7 @@ pub enum FailoverCommand {
         #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(i32).range(1..=1000))]
         limit: i32,
     },
-    /// Show a failover's cause and the timing of each adapter's move.
+    /// Show a failover's cause and the timing of each adapter's move or each step of a profile's move.
     Show {
         /// Name of the failover, from `twinrail failover list`.
         name: String,
@@ -46,7 +47,11 @@ impl FailoverCommand {
     }
 }
 
-fn cause(failover: &v1::Failover) -> String {
+pub fn profile_move(failover: &v1::Failover) -> Option<&v1::ProfileMove> {
+    if let Some(v1::failover::Cause::ProfileMove(it)) = &failover.cause { Some(it) } else { None }
+}
+
+pub fn cause(failover: &v1::Failover) -> String {
     use v1::failover::Cause;
     match &failover.cause {
         Some(Cause::DirectorLost(name)) => format!("{} lost", short(name)),
@@ -59,6 +64,7 @@ fn cause(failover: &v1::Failover) -> String {
         Some(Cause::Rebalance(_)) => "rebalance".to_owned(),
         Some(Cause::Operator(_)) => "operator".to_owned(),
         Some(Cause::Homeless(_)) => "adapters without a home".to_owned(),
+        Some(Cause::ProfileMove(it)) => format!("profile {}, {}", short(&it.profile), summary(it)),
         None => or_nothing(""),
     }
 }
@@ -74,6 +80,12 @@ impl Readable for v1::Failover {
 
     fn row(&self, _now: SystemTime) -> Vec<String> {
         let start = self.last_seen_time.as_ref();
+        if profile_move(self).is_some() {
+            // The other columns are about adapters.
+            let mut row = vec![short(&self.name), cause(self), or_nothing(""), time(start)];
+            row.resize(Self::HEADINGS.len(), or_nothing(""));
+            return row;
+        }
         let carried = last(self.moves.iter().map(|it| it.carry_time.as_ref()));
         let announced = last(self.moves.iter().map(|it| it.announce_time.as_ref()));
         vec![
@@ -91,6 +103,13 @@ impl Readable for v1::Failover {
 
     fn facts(&self, _now: SystemTime) -> Vec<(&'static str, String)> {
         let start = self.last_seen_time.as_ref();
+        if let Some(record) = profile_move(self) {
+            let mut facts = vec![("name", short(&self.name)), ("cause", cause(self))];
+            facts.extend(record.server_lost.then(|| ("last seen", time(start))));
+            facts.push(("began", time(record.begin_time.as_ref())));
+            facts.extend(record.problem.as_ref().map(|it| ("problem", it.text.clone())));
+            return facts;
+        }
         vec![
             ("name", short(&self.name)),
             ("cause", cause(self)),
@@ -104,6 +123,9 @@ impl Readable for v1::Failover {
     }
 
     fn parts(&self, _now: SystemTime) -> Vec<(&'static str, Table)> {
+        if let Some(record) = profile_move(self) {
+            return Vec::from_iter(step_table(record).map(|it| ("steps", it)));
+        }
         let start = self.last_seen_time.as_ref();
         let rows = self.moves.iter().map(|it| {
             vec![

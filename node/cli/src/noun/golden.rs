@@ -70,10 +70,79 @@ fn a_profile() {
         etag: "42".into(),
         create_time: at(0),
         update_time: at(123),
+        ..Default::default()
     };
     insta::assert_snapshot!(describe(&profile, now()));
     insta::assert_snapshot!(describe(&profile.vnics["eth0"], now()));
     insta::assert_snapshot!(describe(&profile.vhbas["hba0"], now()));
+}
+
+fn problem(text: &str) -> Option<v1::Problem> {
+    Some(v1::Problem { text: text.into(), ..Default::default() })
+}
+
+fn failed_move() -> v1::ProfileMove {
+    v1::ProfileMove {
+        profile: "profiles/web-1".into(),
+        from: "servers/s1".into(),
+        to: "servers/s2".into(),
+        state: v1::MoveState::Failed.into(),
+        server_lost: false,
+        begin_time: at(0),
+        steps: [("stop", 120), ("release", 31)].map(|(phase, ms)| v1::PhaseTime { phase: phase.into(), ms }).into(),
+        problem: problem("nginx.service failed: port 80 is in use"),
+    }
+}
+
+#[test]
+fn an_application() {
+    let step = |name: &str, state: v1::StepState, ms, problem| v1::ApplicationStep {
+        name: name.into(),
+        state: state.into(),
+        ms,
+        problem,
+    };
+    let options = super::application::tests::options(
+        "--mount data,vhba=hba0,lun=1 --mount static,vhba=hba0,lun=2,partition=1,read-only --service nginx \
+         --on-server-loss spare --spare-label rack=r1",
+    );
+    let words: super::vnic::VnicWords =
+        "eth0,lan=prod,mac-pool=macs,ip-pool=ips,route=default@10.0.0.1,device-name=web0".parse().unwrap();
+    let vnic = v1::Vnic { addresses: vec!["10.0.0.5/24".into(), "2001:db8::5/64".into()], ..words.vnic().unwrap().1 };
+    let profile = v1::Profile {
+        name: "profiles/web-1".into(),
+        vnics: [("eth0".into(), vnic.clone())].into(),
+        application: Some(v1::ApplicationStatus {
+            state: v1::ApplicationState::Failed.into(),
+            steps: vec![
+                step("addresses", v1::StepState::Done, 3, None),
+                step("mounts", v1::StepState::Failed, 12, problem("LUN 1 has no file system")),
+                step("start", v1::StepState::Waiting, 0, None),
+            ],
+            mount_directory: "/mnt/twinrail/web-1".into(),
+        }),
+        last_move: Some(failed_move()),
+        ..Default::default()
+    };
+    let template = v1::Template { vnics: [words.template().unwrap()].into(), ..Default::default() };
+    let ranges = crate::ip::IpRange::message(&["10.0.0.100-10.0.0.199/24".parse().unwrap()]).unwrap();
+    let pool = v1::Pool { ranges: Some(v1::pool::Ranges::Ip(ranges)), ..Default::default() };
+    let shown = [
+        describe(&options.apply_to(profile).unwrap(), now()),
+        describe(&options.apply_to(template).unwrap(), now()),
+        describe(&vnic, now()),
+        describe(&pool, now()),
+    ];
+    insta::assert_snapshot!(shown.join("\n\n----\n"));
+}
+
+#[test]
+fn the_receipt_of_a_move() {
+    let (name, cause) = ("failovers/f-42".to_owned(), Some(v1::failover::Cause::ProfileMove(failed_move())));
+    let failover = v1::Failover { name: name.clone(), cause, ..Default::default() };
+    let content = Some(v1::event::Content::Failover(failover.clone()));
+    let event = v1::Event { revision: 42, change: v1::ChangeType::Created.into(), resource: name, content };
+    insta::assert_snapshot!(format!("{}\n\n{}", describe(&failover, now()), super::event::line(&event)));
 }
 
 #[test]
@@ -193,6 +262,17 @@ fn a_cluster() {
             paths: vec![v1::ServerPath::default(); 2],
             profiles: 1,
         }],
+        server_lost_after: Some(prost_types::Duration { seconds: 10, nanos: 0 }),
+        spare_coverage: Some(v1::SpareCoverage {
+            available_spares: 1,
+            protected_profiles: 320,
+            server_losses_covered: 0,
+            uncovered_profiles: Vec::from_iter((0..300).map(|number| v1::UncoveredProfile {
+                profile: format!("profiles/web-{number}"),
+                server: "servers/s1".into(),
+                problem: problem("no spare has the label rack=r1"),
+            })),
+        }),
     };
     insta::assert_snapshot!(describe(&cluster, now()));
 }

@@ -1,9 +1,11 @@
 //! The nouns. Each has its verbs for clap, their API requests, and the display of its resources.
 
 mod adapter;
+mod application;
 mod cluster;
 mod director;
 mod drain;
+mod evacuate;
 mod event;
 mod failover;
 #[cfg(test)]
@@ -11,11 +13,14 @@ mod golden;
 mod network;
 mod pool;
 mod profile;
+mod profile_edit;
+mod profile_move;
 mod qos;
 mod san;
 mod san_chap;
 mod server;
 pub mod settle;
+mod spares;
 mod template;
 mod token;
 mod user;
@@ -24,6 +29,7 @@ mod vhba;
 mod vnic;
 
 pub(crate) use adapter::run_vnic;
+pub use application::HasApplication;
 pub use cluster::ClusterCommand;
 pub use director::DirectorCommand;
 pub use event::EventCommand;
@@ -32,6 +38,7 @@ pub use profile::ProfileCommand;
 pub use san::{SanCommand, mask};
 pub use server::ServerCommand;
 pub(crate) use settle::follow_all;
+pub use template::template_changes;
 pub use token::TokenCommand;
 pub use user::{UserCommand, renew_if_due};
 pub use verbs::Verb;

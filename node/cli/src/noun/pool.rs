@@ -10,6 +10,7 @@ use v1::pool::Ranges;
 use super::stamp_facts;
 use super::verbs::{Change, Content, Noun};
 use crate::failure::Failure;
+use crate::ip::IpRange;
 use crate::output::{Readable, table};
 use crate::spec::range;
 use crate::text::{NOTHING, age, rough, short, span};
@@ -19,7 +20,7 @@ impl Noun for v1::Pool {
     type Update = Change<PoolContent>;
     const NOUN: &str = "pool";
     const ABOUT_LIST: &str = "List pools";
-    const ABOUT_CREATE: &str = "Create a pool of MAC addresses or WWNs";
+    const ABOUT_CREATE: &str = "Create a pool of MAC addresses, WWNs or IP addresses";
     const ABOUT_UPDATE: &str = "Change a pool's ranges or quarantine time\n\n\
         The given ranges replace all existing ranges. A range with an address in use cannot be removed.";
     const ABOUT_RENAME: &str = "Rename a pool and update all references to it";
@@ -34,7 +35,10 @@ pub struct PoolContent {
     /// Inclusive range of WWNs (repeatable).
     #[arg(long, value_name = "FIRST-LAST", value_parser = range)]
     wwn_range: Vec<(String, String)>,
-    /// Time before a released address can be allocated again [default for a new pool: 10m]
+    /// Inclusive range of IPv4 or IPv6 addresses, with the prefix length of their subnet (repeatable).
+    #[arg(long, value_name = "FIRST-LAST/LENGTH", conflicts_with_all = ["mac_range", "wwn_range", "quarantine"])]
+    ip_range: Vec<IpRange>,
+    /// Time before a released MAC address or WWN can be allocated again [default for a new pool: 10m]
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     quarantine: Option<Duration>,
 }
@@ -43,7 +47,7 @@ impl Content for PoolContent {
     type Message = v1::Pool;
 
     fn write_into(self, pool: &mut v1::Pool) -> Result<(), Failure> {
-        let Self { mac_range, wwn_range, quarantine } = self;
+        let Self { mac_range, wwn_range, ip_range, quarantine } = self;
         if !mac_range.is_empty() {
             let ranges = mac_range.into_iter().map(|(first, last)| v1::MacRange { first, last }).collect();
             pool.ranges = Some(Ranges::Mac(v1::MacRanges { ranges }));
@@ -51,6 +55,9 @@ impl Content for PoolContent {
         if !wwn_range.is_empty() {
             let ranges = wwn_range.into_iter().map(|(first, last)| v1::WwnRange { first, last }).collect();
             pool.ranges = Some(Ranges::Wwn(v1::WwnRanges { ranges }));
+        }
+        if !ip_range.is_empty() {
+            pool.ranges = Some(Ranges::Ip(IpRange::message(&ip_range).map_err(Failure::Usage)?));
         }
         if let Some(quarantine) = quarantine {
             let too_long = |_| Failure::Usage("--quarantine is too long".to_owned());
@@ -66,19 +73,25 @@ fn ranges(pool: &v1::Pool) -> (&'static str, Vec<(&str, &str)>) {
         None => (NOTHING, Vec::new()),
         Some(Ranges::Mac(it)) => ("MAC", it.ranges.iter().map(|it| (it.first.as_str(), it.last.as_str())).collect()),
         Some(Ranges::Wwn(it)) => ("WWN", it.ranges.iter().map(|it| (it.first.as_str(), it.last.as_str())).collect()),
+        Some(Ranges::Ip(it)) => ("IP", it.ranges.iter().map(|it| (it.first.as_str(), it.last.as_str())).collect()),
     }
 }
 
+/// `/24`, for an IP pool.
+fn prefix(pool: &v1::Pool) -> Option<String> {
+    if let Some(Ranges::Ip(it)) = &pool.ranges { Some(format!("/{}", it.prefix_length)) } else { None }
+}
+
 fn quarantine(pool: &v1::Pool) -> String {
-    span(pool.quarantine.as_ref()).map_or_else(|| NOTHING.to_owned(), rough)
+    span(pool.quarantine.as_ref()).filter(|_| prefix(pool).is_none()).map_or_else(|| NOTHING.to_owned(), rough)
 }
 
 impl Readable for v1::Pool {
     const HEADINGS: &'static [&'static str] = &["NAME", "HOLDS", "RANGES", "QUARANTINE", "AGE"];
 
     fn row(&self, now: SystemTime) -> Vec<String> {
-        let (kind, ranges) = ranges(self);
-        let ranges: Vec<String> = ranges.into_iter().map(|(first, last)| format!("{first}-{last}")).collect();
+        let ((kind, ranges), prefix) = (ranges(self), prefix(self).unwrap_or_default());
+        let ranges: Vec<String> = ranges.into_iter().map(|(first, last)| format!("{first}-{last}{prefix}")).collect();
         let age = age(self.create_time.as_ref(), now);
         vec![short(&self.name), kind.to_owned(), ranges.join("\n"), quarantine(self), age]
     }
@@ -86,6 +99,7 @@ impl Readable for v1::Pool {
     fn facts(&self, now: SystemTime) -> Vec<(&'static str, String)> {
         let mut facts =
             vec![("name", short(&self.name)), ("holds", ranges(self).0.to_owned()), ("quarantine", quarantine(self))];
+        facts.extend(prefix(self).map(|it| ("prefix length", it)));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts
     }

@@ -7,16 +7,18 @@ use comfy_table::Table;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
 
-use super::settle::{Goal, binding, get, pending_text, settle};
-use super::vhba::{VhbaWords, vhba_row};
-use super::vnic::{VnicWords, vnic_row};
+use super::application::{mount_part, setting_facts, state_text, step_part};
+use super::profile_edit::{NewProfile, ProfileChange};
+use super::profile_move::{is_unfinished, step_table, summary};
+use super::settle::{Change, Goal, binding, get, mark_done, pending_text, settle};
+use super::vhba::vhba_row;
+use super::vnic::vnic_row;
 use super::{server, stamp_facts};
 use crate::Precondition;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::{Session, act, change, list_all, send};
-use crate::spec::{by_name, each};
-use crate::text::{age, full, full_or_nothing, short};
+use crate::text::{age, full, full_or_nothing, short, time};
 
 #[derive(Subcommand, Debug)]
 pub enum ProfileCommand {
@@ -26,21 +28,18 @@ pub enum ProfileCommand {
         #[arg(long)]
         server: Option<String>,
     },
-    /// Show a profile and its adapters.
+    /// Show a profile, its adapters, its application and its last move.
     Show {
         /// Name of the profile.
         name: String,
     },
     /// Create a profile and allocate its MAC addresses and WWNs.
-    Create {
-        /// Name of the new profile.
-        name: String,
-        /// Template to create the profile from.
-        #[arg(long)]
-        template: Option<String>,
-        #[command(flatten)]
-        adapters: Adapters,
-    },
+    Create(NewProfile),
+    /// Change a profile's mounts, service or spare settings.
+    ///
+    /// Changing the mounts or the service of a deployed profile restarts its service. To change adapters, use
+    /// `twinrail vnic` and `twinrail vhba`.
+    Update(ProfileChange),
     /// Rename a profile.
     ///
     /// Its MAC addresses, WWNs and traffic are not affected.
@@ -59,7 +58,10 @@ pub enum ProfileCommand {
         #[command(flatten)]
         precondition: Precondition,
     },
-    /// Deploy a profile on a server and wait until its adapters are ready.
+    /// Deploy a profile on a server and wait until its adapters and application are ready.
+    ///
+    /// If the application fails to start, the command fails, but the profile stays deployed and the agent keeps
+    /// retrying.
     Deploy {
         /// Name of the profile.
         name: String,
@@ -72,7 +74,8 @@ pub enum ProfileCommand {
     /// Remove a profile from its server and wait until the server has released it.
     ///
     /// The profile keeps its MAC addresses and WWNs. While one of its disks is in use, the undeployment stays pending
-    /// unless you pass --force.
+    /// unless you pass --force. If its service does not stop or a mount is busy, the profile stays and the command
+    /// fails.
     Undeploy {
         /// Name of the profile.
         name: String,
@@ -88,10 +91,13 @@ pub enum ProfileCommand {
         #[command(flatten)]
         precondition: Precondition,
     },
-    /// Move a profile to another server and wait until its adapters are ready.
+    /// Move a profile to another server and wait until its adapters and application are ready.
     ///
     /// The profile keeps its MAC addresses and WWNs. While one of its disks is in use or the target server cannot run
     /// it, the move stays pending unless you pass --force.
+    ///
+    /// The old server first stops the service and unmounts the file systems. If that fails, the profile stays. If the
+    /// application does not start on the target, the profile returns. In both cases the command fails.
     Move {
         /// Name of the profile.
         name: String,
@@ -101,22 +107,6 @@ pub enum ProfileCommand {
         #[command(flatten)]
         how: Binding,
     },
-}
-
-#[derive(Args, Debug)]
-pub struct Adapters {
-    /// Add a vNIC, as NAME,lan=LAN,mac-pool=POOL (repeatable).
-    ///
-    /// The vNIC is in addition to those of the template. For a fixed address, replace mac-pool with mac=MAC. Optional
-    /// keys: vlan=ID or trunk=ID+ID, mtu=BYTES, qos=POLICY, allow-macs=MAC+MAC or allow-macs=any.
-    #[arg(long)]
-    vnic: Vec<VnicWords>,
-    /// Add a vHBA, as NAME,san=SAN,wwn-pool=POOL (repeatable).
-    ///
-    /// The vHBA is in addition to those of the template. For fixed WWNs, replace wwn-pool with wwpn=WWN,wwnn=WWN.
-    /// Optional keys: luns=LUN+LUN, boot-lun=LUN, qos=POLICY.
-    #[arg(long)]
-    vhba: Vec<VhbaWords>,
 }
 
 #[derive(Args, Debug)]
@@ -140,7 +130,8 @@ impl ProfileCommand {
             Self::Show { name } => {
                 session.print_one(&get(session, &full(ResourceKind::Profile, &name), session.stale_ok()).await?);
             }
-            Self::Create { name, template, adapters } => create(session, name, template.as_deref(), &adapters).await?,
+            Self::Create(new) => new.run(session).await?,
+            Self::Update(change) => change.run(session).await?,
             Self::Rename { name, new_name: new_id, precondition } => {
                 let (name, etag) = (full(ResourceKind::Profile, &name), precondition.etag());
                 change!(
@@ -166,29 +157,13 @@ impl ProfileCommand {
     }
 }
 
-async fn create(session: &Session, name: String, template: Option<&str>, adapters: &Adapters) -> Result<(), Failure> {
-    let (vnics, vhbas) = (each(&adapters.vnic, VnicWords::vnic)?, each(&adapters.vhba, VhbaWords::vhba)?);
-    let (vnics, vhbas) = (by_name("--vnic", vnics)?, by_name("--vhba", vhbas)?);
-    let template = full_or_nothing(ResourceKind::Template, template);
-    let request = v1::CreateProfileRequest {
-        profile_id: name,
-        profile: Some(v1::Profile { template, vnics, vhbas, ..Default::default() }),
-        request_id: session.request_id().to_owned(),
-        validate_only: session.dry_run(),
-        ..Default::default()
-    };
-    let response = session.profiles().create_profile(session.ask(request)).await?.into_inner();
-    session.print_changed(&response, response.profile.as_ref(), response.outcome.as_ref(), "created");
-    Ok(())
-}
-
 async fn deploy(session: &Session, name: &str, server: &str, how: Binding) -> Result<(), Failure> {
     let (name, server) = (full(ResourceKind::Profile, name), full(ResourceKind::Server, server));
     let (goal, etag) = (Goal::On(server.clone()), how.precondition.etag());
     let mut response =
         send!(session, profiles.deploy_profile(DeployProfileRequest { name: name.clone(), server, etag }));
     if !how.no_wait && !session.dry_run() {
-        response.profile = Some(settle(session, &name, &goal).await?);
+        response.profile = Some(settle(session, &name, Change::Deployment, &goal).await?);
     }
     session.print_changed(&response, response.profile.as_ref(), response.outcome.as_ref(), "deployed");
     Ok(())
@@ -216,7 +191,7 @@ async fn move_to(session: &Session, name: &str, server: &str, how: Binding) -> R
     Ok(())
 }
 
-/// Waits for a move or undeployment and updates its response. Returns false if it is still pending.
+/// Waits for a move or undeployment and updates its response. Returns false if it is pending or in progress.
 async fn follow_release(
     session: &Session,
     no_wait: bool,
@@ -232,12 +207,11 @@ async fn follow_release(
         if outcome.pending {
             eprintln!("warning: {}", pending_text(profile, blockers()));
         }
-        return Ok(!outcome.pending);
+        return Ok(!outcome.pending && !profile.last_move.as_ref().is_some_and(is_unfinished));
     }
     blockers().for_each(|it| eprintln!("waiting: {}", it.text));
-    *profile = settle(session, &profile.name, goal).await?;
-    outcome.disruptions.retain(|it| !it.blocking);
-    outcome.pending = false;
+    *profile = settle(session, &profile.name, Change::release_of(profile), goal).await?;
+    mark_done(outcome);
     Ok(true)
 }
 
@@ -246,7 +220,8 @@ fn server_state(profile: &v1::Profile) -> String {
 }
 
 impl Readable for v1::Profile {
-    const HEADINGS: &'static [&'static str] = &["NAME", "TEMPLATE", "SERVER", "VNICS", "VHBAS", "AGE", "SERVER STATE"];
+    const HEADINGS: &'static [&'static str] =
+        &["NAME", "TEMPLATE", "SERVER", "VNICS", "VHBAS", "AGE", "SERVER STATE", "APPLICATION"];
 
     fn row(&self, now: SystemTime) -> Vec<String> {
         vec![
@@ -257,6 +232,7 @@ impl Readable for v1::Profile {
             self.vhbas.len().to_string(),
             age(self.create_time.as_ref(), now),
             server_state(self),
+            state_text(self.application.as_ref()),
         ]
     }
 
@@ -265,6 +241,12 @@ impl Readable for v1::Profile {
             vec![("name", short(&self.name)), ("template", short(&self.template)), ("server", binding(self))];
         facts.extend(self.binding.as_ref().map(|_| ("server state", server_state(self))));
         facts.extend(self.binding.iter().flat_map(|it| &it.blockers).map(|it| ("WAITING", it.text.clone())));
+        facts.extend(setting_facts(self));
+        facts.extend(self.application.as_ref().map(|it| ("application", state_text(Some(it)))));
+        if let Some(record) = &self.last_move {
+            facts.push(("last move", format!("{}, began {}", summary(record), time(record.begin_time.as_ref()))));
+            facts.extend(record.problem.as_ref().map(|it| ("move problem", it.text.clone())));
+        }
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts
     }
@@ -279,6 +261,9 @@ impl Readable for v1::Profile {
         if !self.vhbas.is_empty() {
             parts.push(("vHBAs", table(v1::Vhba::HEADINGS, vhbas)));
         }
+        parts.extend(mount_part(&self.mounts, self.application.as_ref().map_or("", |it| &it.mount_directory)));
+        parts.extend(self.application.as_ref().and_then(step_part));
+        parts.extend(self.last_move.as_ref().and_then(step_table).map(|it| ("steps of the last move", it)));
         parts
     }
 }

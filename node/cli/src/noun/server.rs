@@ -2,26 +2,46 @@
 
 use std::time::{Duration, SystemTime};
 
-use clap::Args;
+use clap::{Args, Subcommand};
 use comfy_table::Table;
 use tokio::time::{Instant, sleep};
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
+use super::evacuate::Evacuate;
 use super::stamp_facts;
 use super::verbs::{self, Content, Noun, Update, Verb};
 use crate::Precondition;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::{PAGE_SIZE, Session, change, send, submit};
-use crate::text::{NOTHING, age, full, or_nothing, short, word, yes};
+use crate::spec::{edit_map, label};
+use crate::text::{NOTHING, age, full, labels, or_nothing, short, word, yes};
 
 /// Time allowed for a running agent to reconnect after a rename.
 const ATTACHES_WITHIN: Duration = Duration::from_secs(2);
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
-pub type ServerCommand = Verb<v1::Server>;
+#[derive(Subcommand, Debug)]
+pub enum ServerCommand {
+    #[command(flatten)]
+    Standard(Verb<v1::Server>),
+    /// Move all profiles off a server, for maintenance.
+    ///
+    /// Each profile moves as with `twinrail profile move`, and the command waits for all of them. If any profile does
+    /// not fit on its target, nothing moves. A blocked move stays pending unless you pass --force.
+    Evacuate(Evacuate),
+}
+
+impl ServerCommand {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        match self {
+            Self::Standard(command) => command.run(session).await,
+            Self::Evacuate(command) => command.run(session).await,
+        }
+    }
+}
 
 impl Noun for v1::Server {
     type Create = ServerContent;
@@ -81,16 +101,22 @@ pub struct ServerContent {
     /// Maximum number of adapters on the server [default for a new server: 256]
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     max_adapters: Option<u32>,
+    /// Set a label (repeatable). A spare takes over only the profiles whose --spare-label values it has.
+    #[arg(long, value_name = "KEY=VALUE", value_parser = label)]
+    label: Vec<(String, String)>,
+    /// Remove a label (repeatable).
+    #[arg(long, value_name = "KEY")]
+    remove_label: Vec<String>,
 }
 
 impl Content for ServerContent {
     type Message = v1::Server;
 
     fn write_into(self, server: &mut v1::Server) -> Result<(), Failure> {
-        let Self { spare, max_adapters } = self;
+        let Self { spare, max_adapters, label, remove_label } = self;
         server.spare = spare.unwrap_or(server.spare);
         server.max_adapters = max_adapters.unwrap_or(server.max_adapters);
-        Ok(())
+        edit_map("label", &mut server.labels, &label, &remove_label)
     }
 }
 
@@ -197,6 +223,8 @@ impl Readable for v1::Server {
             ("max adapters", self.max_adapters.to_string()),
             ("version", or_nothing(&self.version)),
         ];
+        facts.extend((!self.labels.is_empty()).then(|| ("labels", labels(&self.labels))));
+        facts.extend((!self.applications.is_empty()).then(|| ("applications", self.applications.join(", "))));
         facts.extend((!self.key.is_empty()).then(|| ("key", self.key.clone())));
         facts.extend(self.problems.iter().map(|it| ("problem", it.clone())));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));

@@ -7,7 +7,8 @@ use twinrail_proto::domain::{AdapterId, DirectorId, Epoch, Name, RailAddresses};
 use twinrail_proto::grpc::internal::v1::{DirectorPeer, HolderOrder, holder_order};
 use twinrail_storage::commands::initiator::Home;
 
-use crate::agent::convert::{WordError, director, mask};
+use crate::agent::convert::{director, mask};
+use crate::agent::message_error::MessageError;
 use crate::agent::vhba::{Assigned, Way};
 
 /// The vHBAs that this server has, and no others.
@@ -46,6 +47,7 @@ impl Order {
             rail_a_up: up[0],
             rail_b_up: up[1],
             bound_since: assigned.bound_since,
+            mounted: assigned.mounted,
         });
         let rail_key = self.rail_key.map(|it| it.0.to_vec()).unwrap_or_default();
         HolderOrder {
@@ -63,7 +65,7 @@ impl Order {
     }
 
     /// Also returns the server's addresses, unless the agent is too old to send them.
-    pub(super) fn read(message: HolderOrder) -> Result<(Self, Option<RailAddresses>), WordError> {
+    pub(super) fn read(message: HolderOrder) -> Result<(Self, Option<RailAddresses>), MessageError> {
         let HolderOrder {
             number: _,
             directors,
@@ -87,10 +89,25 @@ impl Order {
             order.directors.insert(id, (name, rails));
         }
         for vhba in vhbas {
-            let holder_order::Vhba { adapter, profile, name, lun_mask, home, epoch, rail_a_up, rail_b_up, bound_since } =
-                vhba;
-            let assigned =
-                Assigned { profile: Name::new(profile)?, name: Name::new(name)?, mask: mask(lun_mask)?, bound_since };
+            let holder_order::Vhba {
+                adapter,
+                profile,
+                name,
+                lun_mask,
+                home,
+                epoch,
+                rail_a_up,
+                rail_b_up,
+                bound_since,
+                mounted,
+            } = vhba;
+            let assigned = Assigned {
+                profile: Name::new(profile)?,
+                name: Name::new(name)?,
+                mask: mask(lun_mask)?,
+                bound_since,
+                mounted,
+            };
             let home = home.map(|it| Home { director: DirectorId(it), epoch: Epoch(epoch) });
             order.vhbas.insert(AdapterId(adapter), Wanted { assigned, home, up: [rail_a_up, rail_b_up] });
         }
@@ -114,7 +131,7 @@ mod tests {
     fn a_path_that_the_agent_does_not_know_stays_as_it_was_while_the_home_does() {
         let home = |director| Some(Home { director: DirectorId(director), epoch: Epoch(1) });
         let name = || Name::new("x").unwrap();
-        let assigned = Assigned { profile: name(), name: name(), mask: [].into(), bound_since: 1 };
+        let assigned = Assigned { profile: name(), name: name(), mask: [].into(), bound_since: 1, mounted: true };
         let wanted = Wanted { assigned, home: home(1), up: [None, Some(false)] };
         assert_eq!(wanted.way(Some(Way { home: home(1), up: [true; 2] })).up, [true, false]);
         assert_eq!(wanted.way(Some(Way { home: home(2), up: [true; 2] })).up, [false; 2]);

@@ -19,6 +19,7 @@ use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMe
 use twinrail_proto::grpc::v1::Problem;
 use twinrail_storage::commands::initiator::Home;
 
+use super::application::Applications;
 use super::attach::{Attacher, stay_attached};
 use super::carriers::Carriers;
 use super::convert::{self, Device};
@@ -86,6 +87,8 @@ struct Runner {
     assigned_vhbas: Option<BTreeMap<AdapterId, Assigned>>,
     /// Profiles to be released whose vHBAs have not gone yet.
     releasing: BTreeMap<Name, Revision>,
+    applications: Applications,
+    own_rails: RailAddresses,
 }
 
 /// Runs until a signal asks to stop. Devices and disks stay for the next agent. `text` is that of the configuration.
@@ -129,7 +132,9 @@ async fn run_until_told(
     let mut look_at_ways = tokio::time::interval(ways::LOOK_EVERY);
     let stopped = stop::signal();
     tokio::pin!(stopped);
+    let applications = runner.applications.shared.clone();
     loop {
+        runner.follow_applications(&config);
         let deadline = runner.agent.next_deadline();
         tokio::select! {
             Some(message) = heard.recv() => runner.hear(message),
@@ -165,6 +170,7 @@ async fn run_until_told(
                 runner.report_network();
             }
             Some(reply) = status_requests.recv() => drop(reply.send(runner.status(&config))),
+            () = applications.news.notified() => {}
             () = vhba_news.notified() => runner.look_at_vhbas(),
             () = clock::sleep_until(deadline) => {
                 let effects = runner.agent.tick(clock::now());
@@ -202,12 +208,14 @@ impl Runner {
         let (said, hears) = watch::channel(Arc::new(Vec::new()));
         let links = Links::new(paths, Rail::A, keys.dial.clone());
         let identity = Identity::agent(&config.cluster).ok_or(AgentError::ClusterName)?;
+        let applications = Applications::new(config, &machine_id);
         let request = AttachRequest {
             server: config.name.to_string(),
             machine_id,
             rail_a: rails.a.to_string(),
             rail_b: rails.b.to_string(),
             inspects: true,
+            applications: applications.defined(),
             version: crate::VERSION.to_owned(),
             ..AttachRequest::default()
         };
@@ -220,7 +228,7 @@ impl Runner {
             remembers: Arc::new(agent.memory().founded.into()),
             has: Arc::new(learnt.has.clone().into()),
             sessions: Arc::default(),
-            inspector: Arc::new(Inspector::new(hears.clone())),
+            inspector: Arc::new(Inspector::new(hears.clone(), applications.shared.clone())),
             followed: Arc::default(),
             refusals: Arc::default(),
             copy: Arc::new(CopyMark::open(config.state_dir.clone(), rails)),
@@ -255,6 +263,8 @@ impl Runner {
             director_ids: BTreeMap::new(),
             assigned_vhbas: None,
             releasing: BTreeMap::new(),
+            applications,
+            own_rails: rails,
         })
     }
 
@@ -292,6 +302,8 @@ impl Runner {
             if !heard.directors.is_empty() {
                 self.directors = heard.directors;
             }
+            let rails = self.directors.values().chain([&self.own_rails]).flat_map(|it| [it.a, it.b]);
+            self.applications.assign(heard.plans, rails.collect());
             if (&self.learnt.directors, &self.learnt.has) != (&self.directors, &has) {
                 (self.learnt.directors, self.learnt.has) = (self.directors.clone(), has);
                 self.keeper.persist(self.agent.memory(), &self.learnt);
@@ -303,6 +315,13 @@ impl Runner {
         }
         self.follow_vhbas();
         self.act(effects);
+    }
+
+    fn follow_applications(&mut self, config: &ServerConfig) {
+        if !self.applications.is_idle() {
+            self.applications.follow(&self.status(config));
+            self.say();
+        }
     }
 
     fn successors(&self) -> Vec<Vec<Name>> {

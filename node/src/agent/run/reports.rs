@@ -40,7 +40,12 @@ impl Runner {
             vhbas.iter_mut().for_each(|it| it.set_reason(Reason::DeviceDaemonHung));
         }
         let problems = self.machine_problems();
-        DeviceReport { devices: vnics.chain(vhbas).collect(), rails: texts(&problems), problems }
+        DeviceReport {
+            devices: vnics.chain(vhbas).collect(),
+            rails: texts(&problems),
+            problems,
+            applications: self.applications.reports(),
+        }
     }
 
     pub(super) fn status(&self, config: &ServerConfig) -> Status {

@@ -7,7 +7,7 @@ use clap::Args;
 use tokio::time::{Instant, sleep};
 use twinrail_cli::{Format, Options, render, say, table};
 
-use super::document::{Adapter, Director, Problem, Status};
+use super::document::{Adapter, Application, Director, Problem, Status};
 use super::fetch;
 
 const CHECK_EVERY: Duration = Duration::from_millis(100);
@@ -97,6 +97,10 @@ fn print(status: &Status, format: Format) {
         [] => say("no director has sent an assignment yet"),
         adapters => say(render(&table(&["ADAPTER", "HOME", "DISKS", "STATE"], adapters.iter().map(adapter_row)))),
     }
+    if !status.applications.is_empty() {
+        let rows = status.applications.iter().map(application_row);
+        say(format_args!("\n{}", render(&table(&["PROFILE", "APPLICATION"], rows))));
+    }
 }
 
 fn director_row(it: &Director) -> Vec<String> {
@@ -112,6 +116,12 @@ fn adapter_row(it: &Adapter) -> Vec<String> {
     let disks = if it.luns.is_empty() { "-".to_owned() } else { disks.collect::<Vec<_>>().join("\n") };
     let home = it.home.clone().unwrap_or_else(|| "-".to_owned());
     vec![format!("{}/{}", it.profile, it.name), home, disks, state(it.problem.as_ref(), "ready")]
+}
+
+fn application_row(it: &Application) -> Vec<String> {
+    let state = it.state.trim_start_matches("APPLICATION_STATE_").to_lowercase();
+    let problem = it.problem.as_ref().map(|it| format!(": {}", it.text)).unwrap_or_default();
+    vec![it.profile.clone(), format!("{state}{problem}")]
 }
 
 fn state(problem: Option<&Problem>, good: &str) -> String {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{AdapterId, Name, Rail};
 use twinrail_proto::grpc::internal::v1::device_report::Device;
-use twinrail_proto::grpc::internal::v1::{DeviceReport, HeldAdapter};
+use twinrail_proto::grpc::internal::v1::{ApplicationReport, DeviceReport, HeldAdapter};
 use twinrail_proto::grpc::v1::Reason;
 
 use crate::agent::memory::Directors;
@@ -40,6 +40,17 @@ pub struct Status {
     pub problems: Vec<Problem>,
     pub directors: Vec<Director>,
     pub adapters: Vec<Adapter>,
+    /// They do not affect `ready`: a profile's unit may itself be ordered after `server wait`.
+    pub applications: Vec<Application>,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Application {
+    pub profile: String,
+    /// The name of a `twinrail.v1.ApplicationState`.
+    pub state: String,
+    pub problem: Option<Problem>,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -63,6 +74,7 @@ pub struct Director {
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Adapter {
+    pub id: u32,
     pub profile: String,
     pub name: String,
     /// `vnic` or `vhba`.
@@ -94,6 +106,7 @@ impl Status {
             problems: facts.report.problems.iter().map(|it| problem(it.reason(), &it.text)).collect(),
             directors,
             adapters,
+            applications: facts.report.applications.iter().filter_map(application).collect(),
         }
     }
 }
@@ -115,6 +128,7 @@ impl Facts<'_> {
         let problem = self.adapter_problem(id, device);
         let luns = device.iter().flat_map(|it| &it.luns);
         Adapter {
+            id: held.adapter,
             profile: held.profile.clone(),
             name: held.name.clone(),
             kind: if held.mac.is_empty() { "vhba" } else { "vnic" }.to_owned(),
@@ -138,9 +152,18 @@ impl Facts<'_> {
             Some(home) if !self.up.iter().any(|(director, _)| director == home) => {
                 Some(problem(Reason::PathDown, &format!("no path to its home, director {home}")))
             }
-            Some(_) => disk_problem(device, &vhbas.get(&id)?.mask, self.config.vhba.device_nodes),
+            Some(_) => {
+                let vhba = vhbas.get(&id)?;
+                disk_problem(device, &vhba.mask, self.config.vhba.device_nodes || vhba.mounted)
+            }
         }
     }
+}
+
+fn application(report: &ApplicationReport) -> Option<Application> {
+    let status = report.status.as_ref()?;
+    let problem = status.steps.iter().find_map(|it| it.problem.as_ref()).map(|it| problem(it.reason(), &it.text));
+    Some(Application { profile: report.profile.clone(), state: status.state().as_str_name().to_owned(), problem })
 }
 
 /// A vHBA is ready when it has a disk, and every disk that it should have can be opened.

@@ -12,6 +12,8 @@ pub struct Assigned {
     pub mask: BTreeSet<u16>,
     /// The revision at which its profile came to this server; 0: not known.
     pub bound_since: u64,
+    /// Its profile mounts one of its LUNs, so it needs device nodes.
+    pub mounted: bool,
 }
 
 impl Assigned {

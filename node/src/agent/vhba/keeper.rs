@@ -110,7 +110,6 @@ impl Keeper {
         news: Arc<Notify>,
     ) -> std::io::Result<Self> {
         let folder = assigned.folder(&common.settings.run_dir);
-        let nodes = common.settings.device_nodes.then(|| Nodes::new(&common.machine_id, adapter, &folder));
         let mask = assigned.mask.clone();
         let shared = Arc::new(Shared { assigned: Mutex::new(assigned), told: Mutex::default() });
         let mut thread = Thread {
@@ -120,7 +119,7 @@ impl Keeper {
             vhba,
             mask,
             exports: Exports::default(),
-            nodes,
+            nodes: None,
             written: None,
             problem: String::new(),
             shared: Arc::clone(&shared),
@@ -180,6 +179,9 @@ impl Thread {
     /// Returns whether to look again after [`RETRY`].
     fn look(&mut self) -> bool {
         self.apply_mask();
+        if self.nodes.is_none() && (self.common.settings.device_nodes || self.shared.assigned.lock().mounted) {
+            self.nodes = Some(Nodes::new(&self.common.machine_id, self.adapter, &self.folder));
+        }
         let disks = self.vhba.disks();
         self.exports.follow(&disks, &self.vhba, &self.folder, self.common.settings.socket_mode.0);
         if let Some(nodes) = &mut self.nodes {

@@ -85,7 +85,7 @@ impl LunMemory {
 
     /// Durable when it returns.
     pub fn write(&self, adapter: AdapterId, remembered: &Remembered) -> Result<(), LunMemoryError> {
-        let Remembered { assigned: Assigned { profile, name, mask, bound_since }, units } = remembered;
+        let Remembered { assigned: Assigned { profile, name, mask, bound_since, mounted: _ }, units } = remembered;
         let luns = units.iter().map(|(&lun, unit)| (lun, unit.into())).collect();
         let stored = Stored {
             profile: profile.clone(),
@@ -126,7 +126,10 @@ fn read(path: &Path) -> Option<Remembered> {
         stored.map_err(|error| tracing::warn!(?path, %error, "cannot parse a vHBA's saved LUN list")).ok()?;
     let Stored { profile, name, mask, bound_since, luns } = stored;
     let units = luns.into_iter().filter_map(|(lun, unit)| Some((lun, unit.into_unit()?))).collect();
-    Some(Remembered { assigned: Assigned { profile, name, mask, bound_since: bound_since.unwrap_or(0) }, units })
+    Some(Remembered {
+        assigned: Assigned { profile, name, mask, bound_since: bound_since.unwrap_or(0), mounted: false },
+        units,
+    })
 }
 
 impl From<&Unit> for StoredUnit {
@@ -215,6 +218,7 @@ mod tests {
         };
         let unit = Unit { facts, identity: "naa.3".into(), serial: String::new(), product: "A B".into() };
         let assigned = Assigned {
+            mounted: false,
             profile: "web".parse().unwrap(),
             name: "fc0".parse().unwrap(),
             mask: [300].into(),

@@ -52,6 +52,7 @@ pub use common::Common;
 use keeper::Keeper;
 use memory::Remembered;
 pub use memory::{LunMemory, LunMemoryError};
+pub use procfs::is_mount_point;
 
 /// How long a vHBA that is being removed waits for its home to accept the kernel's last writes.
 const LAST_WRITES: Duration = Duration::from_secs(2);
@@ -260,7 +261,7 @@ impl Running {
     }
 
     fn adopt(&mut self, assigned: &Assigned, way: Way) {
-        if self.assigned.mask != assigned.mask {
+        if self.assigned != *assigned {
             self.keeper.assign(assigned.clone());
             self.assigned = assigned.clone();
         }

@@ -39,6 +39,13 @@ pub fn mounts(members: &[Member]) -> Vec<Mount> {
     mounts
 }
 
+/// Whether something is mounted on the path in the caller's namespace. It does not touch the file system, which may hang.
+pub fn is_mount_point(path: &Path) -> bool {
+    let resolved = path.parent().and_then(|it| Some(it.canonicalize().ok()?.join(path.file_name()?)));
+    let table = read(std::process::id(), "mountinfo");
+    table.lines().filter_map(|line| line.split(' ').nth(4)).any(|it| Some(unescape(it)) == resolved)
+}
+
 pub fn is_swap(members: &[Member]) -> bool {
     let table = std::fs::read_to_string("/proc/swaps").unwrap_or_default();
     let mut paths = table.lines().filter_map(|line| line.split_whitespace().next());

@@ -81,7 +81,8 @@ impl World {
             None,
             <_>::default(),
         );
-        let assigned = Assigned { profile: name("web"), name: name("fc0"), mask: BTreeSet::new(), bound_since: 1 };
+        let assigned =
+            Assigned { profile: name("web"), name: name("fc0"), mask: BTreeSet::new(), bound_since: 1, mounted: false };
         vhbas.set([(ADAPTER, (assigned, Way { home: Some(home), up: [true; 2] }))].into());
     }
 }

@@ -5,7 +5,7 @@ use std::sync::OnceLock;
 use tonic::{Request, Response};
 use twinrail_proto::domain::{ResourceKind, Revision, Timing};
 use twinrail_proto::grpc::convert::{
-    Path, Problems, parse_reference, read_timing, resource_name, timestamp, write_timing,
+    Path, Problems, duration, parse_reference, read_millis, read_timing, resource_name, timestamp, write_timing,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{AuditEntry, Operation, State};
@@ -38,14 +38,22 @@ impl v1::cluster_service_server::ClusterService for Api {
         let (head, applied) = loop {
             let before = OnceLock::new();
             let present = |state: &State| {
-                let _first = before.set(state.timing());
+                let _first = before.set((state.timing(), state.server_lost_after()));
                 Ok((what_is_set(state, of_files), Revision(0)))
             };
             let read = |cluster: v1::Cluster, _| {
                 let at = Path::Root("cluster");
                 let timing = cluster.timing.unwrap_or_default();
                 let timing = checked(|problems| read_timing(timing, &at.field("timing"), problems))?;
-                Ok(Operation::SetTiming { timing, if_unset: false, before: before.get().copied().flatten() })
+                let (before, lost_after) = before.get().copied().unwrap_or_default();
+                let read = |it| checked(|problems| read_millis(Some(it), &at.field("server_lost_after"), problems));
+                // An unchanged value is left out, so that directors of 0.2 can read the command.
+                let server_lost_after_ms = cluster
+                    .server_lost_after
+                    .map(read)
+                    .transpose()?
+                    .filter(|it| u128::from(*it) != lost_after.as_millis());
+                Ok(Operation::SetTiming { timing, if_unset: false, before, server_lost_after_ms })
             };
             let (head, operation) = self.merge(&head, &update, present, read).await?;
             match self.change(&head, Intent::Apply(operation)).await {
@@ -102,7 +110,11 @@ impl v1::cluster_service_server::ClusterService for Api {
 
 /// Of what [`ClusterService`](v1::cluster_service_server::ClusterService) changes. This director may not have put it into force yet.
 fn what_is_set(state: &State, of_files: Timing) -> v1::Cluster {
-    v1::Cluster { timing: Some(write_timing(&state.timing().unwrap_or(of_files))), ..Default::default() }
+    v1::Cluster {
+        timing: Some(write_timing(&state.timing().unwrap_or(of_files))),
+        server_lost_after: Some(duration(state.server_lost_after())),
+        ..Default::default()
+    }
 }
 
 fn check_peer(peer: &str, problems: &mut Problems) {
@@ -141,7 +153,7 @@ mod tests {
         let changed = Timing { lease_ms: 8_000, ..of_files };
         let operations = [
             Operation::Found { cluster: "lab".to_owned() },
-            Operation::SetTiming { timing: changed, if_unset: false, before: None },
+            Operation::SetTiming { timing: changed, if_unset: false, before: None, server_lost_after_ms: None },
         ];
         for (revision, operation) in (1..).map(Revision).zip(operations) {
             let command = Command { request_id: None, at: 1, actor: "test".to_owned(), intent: 0, rules: 0, operation };

@@ -22,6 +22,12 @@ standard_service! {
     delete_server, DeleteServerRequest, DeleteServerResponse;
     rename_server, RenameServerRequest, RenameServerResponse;
     also {
+        async fn evacuate_server(&self, request: Request<v1::EvacuateServerRequest>) -> Reply<v1::EvacuateServerResponse> {
+            let (head, v1::EvacuateServerRequest { name, target, request_id, validate_only, force }) = Head::split(request);
+            let head = head.change(request_id, validate_only).forced(force);
+            Ok(Response::new(v1::EvacuateServerResponse { moves: self.evacuate(&head, &name, &target).await? }))
+        }
+
         async fn forget_machine(&self, request: Request<v1::ForgetMachineRequest>) -> Reply<v1::ForgetMachineResponse> {
             let (head, v1::ForgetMachineRequest { name, etag, request_id, validate_only, force }) = Head::split(request);
             let head = head.change(request_id, validate_only).forced(force);

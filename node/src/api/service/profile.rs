@@ -78,6 +78,15 @@ impl v1::profile_service_server::ProfileService for Api {
         Ok(Response::new(v1::CreateProfileResponse { profile, outcome: Some(outcome) }))
     }
 
+    async fn update_profile(&self, request: Request<v1::UpdateProfileRequest>) -> Reply<v1::UpdateProfileResponse> {
+        let (head, v1::UpdateProfileRequest { profile, update_mask, request_id, validate_only, force }) =
+            Head::split(request);
+        let head = head.change(request_id, validate_only).forced(force);
+        let (mut profile, outcome) = self.update::<Profile>(&head, profile, update_mask.as_ref()).await?;
+        profile.iter_mut().for_each(|profile| self.add_devices(&self.cluster.local_state(), profile));
+        Ok(Response::new(v1::UpdateProfileResponse { profile, outcome: Some(outcome) }))
+    }
+
     async fn delete_profile(&self, request: Request<v1::DeleteProfileRequest>) -> Reply<v1::DeleteProfileResponse> {
         let (head, v1::DeleteProfileRequest { name, etag, request_id, validate_only }) = Head::split(request);
         let head = head.change(request_id, validate_only);

@@ -11,6 +11,7 @@ use crate::director::servers::claims::ClaimError;
 
 /// What a client wants. An operation is committed as it is; the others need a plan, which the leader makes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "nearly all intents are operations")]
 pub enum Intent {
     Apply(Operation),
     /// Moves one adapter to another director.

@@ -32,7 +32,13 @@ pub(crate) async fn store_timing(core: SharedCore) {
     loop {
         if core.leads() && core.founded() && core.state.read().timing().is_none() {
             let timing = core.config.timing.values();
-            core.propose_when_all_can_read(Operation::SetTiming { timing, if_unset: true, before: None }).await;
+            core.propose_when_all_can_read(Operation::SetTiming {
+                timing,
+                if_unset: true,
+                before: None,
+                server_lost_after_ms: None,
+            })
+            .await;
         }
         tokio::time::sleep(LOOK_EVERY).await;
     }

@@ -6,14 +6,15 @@ use std::time::Duration;
 use twinrail_control::{
     Admitted, CutOff, LeaseGrant, LeaseRequest, Path, Peer, Renewal, Report, ServerPath, Trouble, Troubles,
 };
-use twinrail_datapath::Machine;
+use twinrail_datapath::{Machine, PathState};
 use twinrail_failover::Moment;
+use twinrail_failover::spares::{Loss, Verdict};
 use twinrail_proto::domain::{
     AdapterId, Name, PhaseTime, Rail, ResourceKey, ResourceKind, Revision, UnixMillis, UplinkState,
 };
 use twinrail_proto::grpc::internal::v1::{
-    self as wire, AdapterPhases, AdapterTime, CutOffServer, DirectorUplinks, MoveReport, PathReport, RenewLeaseRequest,
-    RenewLeaseResponse, StoredChange, UplinkTrouble, path_report,
+    self as wire, AdapterPhases, AdapterTime, CutOffServer, DirectorUplinks, LostServer, MoveReport, PathReport,
+    RenewLeaseRequest, RenewLeaseResponse, StoredChange, UplinkTrouble, path_report,
 };
 use twinrail_raft_store::state::Operation;
 
@@ -25,8 +26,15 @@ pub fn paths(table: &PathTable) -> Vec<Path> {
         Machine::Director(name) => Peer::Director(name),
         Machine::Server(name) => Peer::Server(name),
     };
-    let paths = table.iter().map(|it| (it, Moment::from_nanos(it.last_heard_ns)));
-    paths.map(|(it, last_heard)| Path { peer: peer(&it.peer), rail: it.rail, up: it.up, last_heard }).collect()
+    let path = |it: &PathState| Path {
+        peer: peer(&it.peer),
+        rail: it.rail,
+        up: it.up,
+        last_heard: Moment::from_nanos(it.last_heard_ns),
+        goodbye: it.goodbye,
+        refused: it.refused_ns.map(Moment::from_nanos),
+    };
+    table.iter().map(path).collect()
 }
 
 pub fn admitted(vhbas: BTreeMap<AdapterId, vhba::Admitted>) -> BTreeMap<AdapterId, Admitted> {
@@ -43,7 +51,7 @@ pub fn server_paths(report: &PathReport) -> Vec<ServerPath> {
 }
 
 pub fn write_request(renewal: &Renewal, director_id: u64, newest: Option<StoredChange>) -> RenewLeaseRequest {
-    let LeaseRequest { director: _, enforced, troubles, cut_off } = &renewal.request;
+    let LeaseRequest { director: _, enforced, troubles, cut_off, lost_servers } = &renewal.request;
     let [uplinks, san_uplinks] = write_troubles(troubles);
     RenewLeaseRequest {
         director_id,
@@ -53,6 +61,7 @@ pub fn write_request(renewal: &Renewal, director_id: u64, newest: Option<StoredC
         uplinks,
         san_uplinks,
         cut_off: cut_off.iter().map(write_cut_off).collect(),
+        lost_servers: lost_servers.iter().map(write_loss).collect(),
         may_wait: renewal.may_wait,
     }
 }
@@ -63,7 +72,9 @@ pub fn read_request(director: Name, request: &RenewLeaseRequest) -> LeaseRequest
         Some(CutOff { server: Name::new(server).ok()?, paths, heard: *heard })
     });
     let troubles = read_troubles(&request.uplinks, &request.san_uplinks);
-    LeaseRequest { director, enforced: Revision(request.enforced_revision), troubles, cut_off: cut_off.collect() }
+    let (enforced, lost_servers) =
+        (Revision(request.enforced_revision), request.lost_servers.iter().filter_map(read_loss));
+    LeaseRequest { director, enforced, troubles, cut_off: cut_off.collect(), lost_servers: lost_servers.collect() }
 }
 
 pub fn write_grant(grant: LeaseGrant, newest: Option<StoredChange>) -> RenewLeaseResponse {
@@ -125,6 +136,26 @@ fn write_cut_off(CutOff { server, paths, heard }: &CutOff) -> CutOffServer {
     CutOffServer { server: server.to_string(), paths: Some(paths), heard: *heard }
 }
 
+fn write_loss((server, &Loss { verdict, silent, was_heard }): (&Name, &Loss)) -> LostServer {
+    let (confirmed, vanished, running) = match verdict {
+        Verdict::Unconfirmed => (false, 0, 0),
+        Verdict::Lost => (true, 0, 0),
+        Verdict::TooMany { vanished, running } => (true, vanished as u32, running as u32),
+    };
+    let (server, silent_ms) = (server.to_string(), silent.as_millis() as u64);
+    LostServer { server, silent_ms, was_heard, confirmed, vanished, running }
+}
+
+fn read_loss(lost: &LostServer) -> Option<(Name, Loss)> {
+    let &LostServer { ref server, silent_ms, was_heard, confirmed, vanished, running } = lost;
+    let verdict = match (confirmed, vanished) {
+        (false, _) => Verdict::Unconfirmed,
+        (true, 0) => Verdict::Lost,
+        (true, _) => Verdict::TooMany { vanished: vanished as usize, running: running as usize },
+    };
+    Some((Name::new(server).ok()?, Loss { verdict, silent: Duration::from_millis(silent_ms), was_heard }))
+}
+
 /// Those of LANs, and those of SANs.
 fn write_troubles(troubles: &Troubles) -> [Vec<UplinkTrouble>; 2] {
     let trouble = |(network, it): (&ResourceKey, &Trouble)| UplinkTrouble {
@@ -149,6 +180,15 @@ fn read_troubles(lans: &[UplinkTrouble], sans: &[UplinkTrouble]) -> Troubles {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn every_verdict_about_a_server_survives_the_wire() {
+        for verdict in [Verdict::Unconfirmed, Verdict::Lost, Verdict::TooMany { vanished: 6, running: 10 }] {
+            let (server, loss) =
+                (Name::new("s1").unwrap(), Loss { verdict, silent: Duration::from_secs(11), was_heard: true });
+            assert_eq!(read_loss(&write_loss((&server, &loss))), Some((server, loss)));
+        }
+    }
 
     #[test]
     fn troubles_keep_their_kinds_and_an_unknown_state_is_down() {

@@ -31,6 +31,7 @@ use crate::director::carrying::{lease, publish};
 use crate::director::core::{Core, SharedCore};
 use crate::director::placement::{jobs, ports};
 use crate::director::raft::peers::Vote;
+use crate::director::servers::spares;
 use crate::link::PathTable;
 
 /// Runs until the state machine, Raft or the datapath ends. `tables` gets the number of each table to publish.
@@ -126,6 +127,7 @@ impl Driver {
             Effect::Settled => core.vhbas.close_given_up(),
             Effect::NotifyAgents(servers) => core.agents.notify(servers.as_ref()),
             Effect::Carrying(carrying) => publish::trace(&core.own, &carrying),
+            Effect::CountTraffic => _ = self.tasks.spawn(spares::count_traffic(core.clone())),
             Effect::RenewLease(renewal) => _ = self.tasks.spawn(lease::renew(core.clone(), renewal)),
             Effect::ExtendLease(lease) => core.extend_lease(lease),
             Effect::AnswerLease { ticket, answer } => _ = self.answers.remove(&ticket).map(|it| it.send(answer)),

@@ -172,7 +172,15 @@ mod tests {
         let mut state = State::default();
         for (revision, operation) in [
             (1, Operation::Found { cluster: "lab".to_owned() }),
-            (2, Operation::SetTiming { timing: Default::default(), if_unset: false, before: None }),
+            (
+                2,
+                Operation::SetTiming {
+                    timing: Default::default(),
+                    if_unset: false,
+                    before: None,
+                    server_lost_after_ms: None,
+                },
+            ),
         ] {
             let command = Command { request_id: None, at: 1, actor: "root@a".into(), intent: 0, rules: 0, operation };
             state.apply(Revision(revision), &command).unwrap();

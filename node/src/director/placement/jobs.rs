@@ -7,6 +7,7 @@ use twinrail_proto::domain::FailoverCause;
 use twinrail_raft_store::state::Vocabulary;
 
 use crate::director::core::{Core, SharedCore, unix_millis};
+use crate::director::servers::spares;
 use crate::telemetry;
 
 pub(crate) async fn run(core: SharedCore, job: Job) {
@@ -14,6 +15,7 @@ pub(crate) async fn run(core: SharedCore, job: Job) {
     match job {
         Job::Place(world, losses) => left = place(&core, &world, losses).await,
         Job::HandOver(successor) => _ = core.hand_over(&successor).await,
+        Job::ReplaceServers(lost) => spares::replace(&core, &lost).await,
         Job::EndReleases(complete) => end_releases(&core, complete).await,
     }
     core.control.send(Event::JobDone(left)).await;

@@ -10,7 +10,7 @@ use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::internal::v1::{Finding, InspectServerResponse, Inspection};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
 
-use super::impact::{Impact, Move, OnServer, deployed};
+use super::impact::{Impact, Move, OnServer, Stop, deployed};
 use crate::director::calls::cluster::Cluster;
 
 #[derive(Clone, Copy, Debug)]
@@ -37,8 +37,18 @@ impl Cluster {
     /// Nothing runs on a server that is off, so nothing is disrupted there.
     async fn assess_server(&self, server: &Name, impact: &OnServer, mode: Mode) -> Vec<Disruption> {
         let Mode { flush, force, deadline } = mode;
-        let inspection = Inspection { disks: impact.disks.clone(), flush, force, ..Inspection::default() };
-        let answer = self.inspect_until(server, inspection, deadline).await;
+        let before_stop = impact.stops_first.is_some();
+        let inspection = Inspection {
+            disks: impact.disks.clone(),
+            flush: flush && !before_stop,
+            force,
+            before_stop,
+            ..Inspection::default()
+        };
+        let mut answer = self.inspect_until(server, inspection, deadline).await;
+        if impact.stops_first == Some(Stop::Service) {
+            answer.findings.retain(|it| !matches!(it.reason(), Reason::DiskMounted | Reason::DiskInUse));
+        }
         let vhbas = || impact.disks.iter().map(|it| AdapterId(it.adapter));
         let (unknown, blocking) = match answer.contact() {
             Contact::Inspected => (None, false),
@@ -51,6 +61,14 @@ impl Cluster {
             Contact::Off => return Vec::new(),
         };
         let mut all = Vec::new();
+        for (profile, text) in &impact.applications {
+            let cause = unknown.filter(|_| blocking && before_stop);
+            let text = cause.map_or(text.clone(), |it| format!("cannot stop its application: {it}"));
+            let (resource, text) =
+                (resource_name(ResourceKind::Profile, profile), format!("{profile} on server {server}: {text}"));
+            let reason = if cause.is_some() { Reason::AgentNotAttached } else { Reason::ApplicationStopped };
+            all.push(Disruption { resource, reason: reason.into(), text, blocking: cause.is_some() });
+        }
         for (adapter, reason, text) in &impact.stops {
             all.push(self.on_adapter(*adapter, server, *reason, text, false));
         }
@@ -59,6 +77,10 @@ impl Cluster {
             let text = format!("cannot check whether its disks are in use, or flush them: {cause}");
             all.extend(vhbas().map(|it| self.on_adapter(it, server, Reason::DiskUseUnknown, &text, blocking)));
         }
+        for service in &impact.new_services {
+            let inspection = Inspection { service: service.to_string(), ..Inspection::default() };
+            all.extend(self.findings(server, self.inspect_until(server, inspection, deadline).await.findings));
+        }
         if let Some(moves) = &impact.moves {
             all.extend(self.assess_target(moves, deadline).await);
         }
@@ -66,19 +88,24 @@ impl Cluster {
     }
 
     /// What keeps the target of a move from taking the profile.
-    pub(super) async fn assess_target(&self, Move { to, device_names }: &Move, deadline: Instant) -> Vec<Disruption> {
-        let inspection = Inspection { device_names: device_names.clone(), ..Inspection::default() };
+    pub(super) async fn assess_target(&self, planned: &Move, deadline: Instant) -> Vec<Disruption> {
+        let Move { to, device_names, service, has_application } = planned;
+        let service = service.as_ref().map(Name::to_string).unwrap_or_default();
+        let inspection = Inspection { device_names: device_names.clone(), service, ..Inspection::default() };
         let answer = self.inspect_until(to, inspection, deadline).await;
-        if answer.contact() >= Contact::OldAgent {
-            return self.findings(to, answer.findings);
-        }
-        let text = format!("the target, server {to}, is offline or its agent is not attached");
-        let resource = resource_name(ResourceKind::Server, to);
-        vec![Disruption { resource, reason: Reason::ServerOffline.into(), text, blocking: true }]
+        let (reason, cause) = match answer.contact() {
+            Contact::OldAgent if *has_application => {
+                (Reason::ApplicationUnknown, "needs version 0.3 for addresses, mounts and services")
+            }
+            Contact::OldAgent | Contact::Inspected => return self.findings(to, answer.findings),
+            _ => (Reason::ServerOffline, "is offline or its agent is not attached"),
+        };
+        let (resource, text) = (resource_name(ResourceKind::Server, to), format!("the target, server {to}, {cause}"));
+        vec![Disruption { resource, reason: reason.into(), text, blocking: true }]
     }
 
     async fn inspect_until(&self, server: &Name, inspection: Inspection, deadline: Instant) -> InspectServerResponse {
-        let late = InspectServerResponse { contact: Contact::NoAnswer.into(), findings: Vec::new() };
+        let late = InspectServerResponse { contact: Contact::NoAnswer.into(), ..Default::default() };
         timeout_at(deadline, self.inspect(server, inspection)).await.unwrap_or(late)
     }
 
@@ -154,11 +181,13 @@ impl Cluster {
     fn on_adapter(&self, id: AdapterId, server: &Name, reason: Reason, text: &str, blocking: bool) -> Disruption {
         let state = self.core().state.read();
         let (resource, short) = state.adapter(id).map_or_else(
-            || (resource_name(ResourceKind::Server, server), format!("adapter {id}")),
-            |(profile, it)| (adapter_name(&profile.name, it.kind, it.name), format!("{}/{}", profile.name, it.name)),
+            || (resource_name(ResourceKind::Server, server), String::new()),
+            |(profile, it)| {
+                (adapter_name(&profile.name, it.kind, it.name), format!("{}/{} on ", profile.name, it.name))
+            },
         );
         // Mount points and process names come from the server's users, and end up on an operator's terminal.
         let text = text.replace(char::is_control, "?");
-        Disruption { resource, reason: reason.into(), text: format!("{short} on server {server}: {text}"), blocking }
+        Disruption { resource, reason: reason.into(), text: format!("{short}server {server}: {text}"), blocking }
     }
 }

@@ -3,7 +3,7 @@
 use tokio::time::Instant;
 use twinrail_proto::domain::{PendingRelease, TemplateMode};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
-use twinrail_raft_store::state::{Applied, Operation};
+use twinrail_raft_store::state::{Applied, MoveStep, Operation};
 
 use super::assess::Mode;
 use super::impact::Impact;
@@ -37,8 +37,8 @@ impl Cluster {
             return Ok(Checked { applied: self.call(request, deadline).await?, ..Checked::default() });
         }
         let preview = self.call(LeaderRequest { validate_only: true, ..request.clone() }, deadline).await?;
-        let disruptions = match preview.replayed {
-            true => Vec::new(),
+        let (disruptions, stops_first) = match preview.replayed {
+            true => (Vec::new(), false),
             false => self.disruptions(&preview, !request.validate_only, force, deadline).await,
         };
         let blocking: Vec<Disruption> = disruptions.iter().filter(|it| it.blocking).cloned().collect();
@@ -51,14 +51,21 @@ impl Cluster {
                 answer => answer?,
             },
             None if request.validate_only => preview,
+            None if blocking.is_empty() && stops_first => self.call(stopping(request, force), deadline).await?,
             None if blocking.is_empty() => self.call(request, deadline).await?,
             None => return Err(blocking.into()),
         };
         Ok(Checked { applied, disruptions, pending })
     }
 
-    /// Waits for flushes, and leaves a quarter of the call's time for the commit.
-    async fn disruptions(&self, preview: &Applied, flush: bool, force: bool, deadline: Instant) -> Vec<Disruption> {
+    /// Waits for flushes, and leaves a quarter of the call's time for the commit. Also returns [`Impact::stops_first`].
+    async fn disruptions(
+        &self,
+        preview: &Applied,
+        flush: bool,
+        force: bool,
+        deadline: Instant,
+    ) -> (Vec<Disruption>, bool) {
         let mode = Mode { flush, force, deadline: deadline - deadline.saturating_duration_since(Instant::now()) / 4 };
         _ = tokio::time::timeout_at(mode.deadline, self.core().applied(preview.revision)).await;
         let impact = Impact::of(&self.core().state.read(), &preview.events);
@@ -71,7 +78,7 @@ impl Cluster {
             }
             disruptions = next;
         }
-        disruptions
+        (disruptions, impact.stops_first())
     }
 }
 
@@ -81,10 +88,19 @@ fn can_disrupt(operation: &Operation) -> bool {
     match operation {
         UpdateTemplate { template, .. } => template.mode == TemplateMode::Updating,
         ReleaseProfile { .. } | ForgetMachine { .. } | UpdateServer { .. } | UpdateDirector { .. } => true,
-        UpdateLan { .. } | UpdateSan { .. } => true,
+        UpdateLan { .. } | UpdateSan { .. } | UpdateProfile { .. } => true,
         UpdateVnic { .. } | DeleteVnic { .. } | UpdateVhba { .. } | DeleteVhba { .. } => true,
         _ => false,
     }
+}
+
+/// The request that stops the application before the release.
+fn stopping(request: LeaderRequest, force: bool) -> LeaderRequest {
+    let Intent::Apply(Operation::ReleaseProfile { profile, to, if_match }) = request.intent.clone() else {
+        return request;
+    };
+    let operation = Operation::AdvanceMove { profile, step: MoveStep::Stop { to, force }, if_match };
+    LeaderRequest { intent: Intent::Apply(operation), asked: Some(digest_of_intent(&request.intent)), ..request }
 }
 
 /// The request that records a release as pending. It has the digest of the original, so that a retry is recognised.
@@ -92,7 +108,8 @@ fn deferred(request: &LeaderRequest, force: bool) -> Option<LeaderRequest> {
     let Intent::Apply(Operation::ReleaseProfile { profile, to, if_match }) = request.intent.clone() else {
         return None;
     };
-    let operation = Operation::DeferRelease { profile, release: PendingRelease { to, force }, if_match };
+    let operation =
+        Operation::DeferRelease { profile, release: PendingRelease { to, force, stopping_since: None }, if_match };
     let asked = Some(digest_of_intent(&request.intent));
     Some(LeaderRequest { intent: Intent::Apply(operation), asked, ..request.clone() })
 }

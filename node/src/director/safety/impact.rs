@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, BindingPhase, Director, IscsiLogin, Lan, LunNumber, Name, Profile, Resource, San, SanFiles,
-    SanKind, Server, Vhba, VlanMode, Vnic,
+    AdapterId, AdapterKind, Application, BindingPhase, Director, IscsiLogin, Lan, LunNumber, Name, Profile, Resource,
+    San, SanFiles, SanKind, Server, Vhba, VlanMode, Vnic,
 };
 use twinrail_proto::grpc::internal::v1::inspection::Disks;
 use twinrail_proto::grpc::v1::Reason;
@@ -26,6 +26,20 @@ pub struct OnServer {
     /// The disks that leave the server.
     pub disks: Vec<Disks>,
     pub moves: Option<Move>,
+    /// The profiles whose applications are stopped or restarted, each with a description.
+    pub applications: Vec<(Name, String)>,
+    /// The services that the server must start for profiles that it already has.
+    pub new_services: BTreeSet<Name>,
+    /// The server stops an application before the disks leave.
+    pub stops_first: Option<Stop>,
+}
+
+/// Which uses of the disks end with the application.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Stop {
+    Mounts,
+    /// A service may use its disks in any way.
+    Service,
 }
 
 #[derive(Debug, PartialEq)]
@@ -33,6 +47,16 @@ pub struct Move {
     pub to: Name,
     /// The NICs that the target must create.
     pub device_names: BTreeMap<u32, String>,
+    pub service: Option<Name>,
+    pub has_application: bool,
+}
+
+impl Move {
+    pub fn of(profile: &Profile, to: &Name) -> Self {
+        let device_names = profile.vnics.values().map(|it| (it.id.0, it.device().to_string())).collect();
+        let (service, has_application) = (profile.application.service.clone(), profile.has_application());
+        Self { to: to.clone(), device_names, service, has_application }
+    }
 }
 
 impl Impact {
@@ -50,6 +74,17 @@ impl Impact {
         let mut impact = Self::default();
         impact.release(profile, to);
         impact
+    }
+
+    /// Whether a server must stop an application before this release can begin.
+    pub fn stops_first(&self) -> bool {
+        self.servers.values().any(|it| it.stops_first.is_some())
+    }
+
+    /// The same release, once the application has stopped.
+    pub fn after_stop(mut self) -> Self {
+        self.servers.values_mut().for_each(|it| it.stops_first = None);
+        self
     }
 
     fn add(&mut self, state: &State, event: &Event) -> Option<()> {
@@ -73,10 +108,17 @@ impl Impact {
 
     fn release(&mut self, profile: &Profile, to: Option<&Name>) {
         let Some(server) = self.on(profile) else { return };
+        let (stop, text) = match &profile.application.service {
+            Some(service) => (Stop::Service, format!("service {service} is stopped")),
+            None => (Stop::Mounts, "its file systems are unmounted".to_owned()),
+        };
+        if profile.application.needs_stop() {
+            server.stops_first = Some(stop);
+            server.applications.push((profile.name.clone(), text));
+        }
         let Some(to) = to else { return server.remove_all(profile) };
         server.disks.extend(profile.vhbas.values().map(|it| disks(it, [])));
-        let device_names = profile.vnics.values().map(|it| (it.id.0, it.name.to_string())).collect();
-        server.moves = Some(Move { to: to.clone(), device_names });
+        server.moves = Some(Move::of(profile, to));
     }
 
     fn profile(&mut self, before: &Profile, after: &Profile) {
@@ -84,6 +126,11 @@ impl Impact {
             return self.release(before, to.as_ref());
         }
         let Some(server) = self.on(before) else { return };
+        server
+            .applications
+            .extend(application_change(&before.application, &after.application).map(|it| (before.name.clone(), it)));
+        let service = after.application.service.clone();
+        server.new_services.extend(service.filter(|it| before.application.service.as_ref() != Some(it)));
         for vnic in before.vnics.values() {
             match after.vnics.values().find(|it| it.id == vnic.id) {
                 Some(after) => {
@@ -208,6 +255,15 @@ fn disks(vhba: &Vhba, kept: impl IntoIterator<Item = LunNumber>) -> Disks {
     Disks { adapter: vhba.id.0, kept_luns: kept.into_iter().map(|it| it.get().into()).collect() }
 }
 
+fn application_change(before: &Application, after: &Application) -> Option<String> {
+    let unmounts = before.mounts.iter().any(|(name, it)| after.mounts.get(name) != Some(it));
+    match &before.service {
+        Some(service) if after.service != before.service => Some(format!("service {service} is stopped")),
+        Some(service) if after.mounts != before.mounts => Some(format!("service {service} is restarted")),
+        _ => unmounts.then(|| "file systems are unmounted".to_owned()),
+    }
+}
+
 /// The changes that interrupt existing traffic, if there are any.
 fn vnic_change(before: &Vnic, after: &Vnic) -> Option<String> {
     let (old, new) = (&before.settings, &after.settings);
@@ -223,6 +279,8 @@ fn vnic_change(before: &Vnic, after: &Vnic) -> Option<String> {
         (!keeps_vlans).then(|| format!("the VLAN setting changes to {}", new.vlan)),
         (new.mtu.get() < old.mtu.get()).then(|| format!("the MTU drops to {}", new.mtu.get())),
         (!keeps_macs).then(|| "allowed MACs are removed".to_owned()),
+        before.addresses.iter().find(|it| !after.addresses.contains(it)).map(|it| format!("address {it} is removed")),
+        old.routes.iter().find(|it| !new.routes.contains(it)).map(|it| format!("route `{it}` is removed")),
     ];
     let changes: Vec<String> = changes.into_iter().flatten().collect();
     (!changes.is_empty()).then(|| format!("{}; existing connections may stop", changes.join(", ")))
@@ -254,7 +312,17 @@ mod tests {
         let mac = MacAddress::from_u64(0x0200_0000_0001).unwrap();
         let settings = VnicSettings { vlan: trunk(&[10]), ..VnicSettings::on(name("prod")) };
         let (mac_source, home) = (MacSource::Fixed(mac), Home::default());
-        let vnic = Vnic { name: name("eth0"), id: AdapterId(1), mac, mac_source, settings, home: home.clone() };
+        let (addresses, device_name) = Default::default();
+        let vnic = Vnic {
+            name: name("eth0"),
+            id: AdapterId(1),
+            mac,
+            mac_source,
+            settings,
+            home: home.clone(),
+            addresses,
+            device_name,
+        };
         let [wwpn, wwnn] = [1, 2].map(|it| Wwn::new(0x5001_4380_0000_0000 + it).unwrap());
         let (wwn_source, luns) =
             (WwnSource::Fixed { wwpn, wwnn }, LunChoice { mask: [lun(1), lun(2)].into(), boot: None });
@@ -273,6 +341,8 @@ mod tests {
         Profile {
             name: name("db"),
             template: None,
+            application: Default::default(),
+            last_move: None,
             vnics: [(name("eth0"), vnic)].into(),
             vhbas: [(name("hba0"), vhba)].into(),
             binding: Some(Binding { server: name("s1"), phase, renamed, since: None, pending: None }),
@@ -317,7 +387,8 @@ mod tests {
     fn a_move_stops_nothing_but_takes_the_disks_and_needs_the_device_names() {
         let server = &Impact::of_release(&running(), Some(&name("s2"))).servers[&name("s1")];
         assert_eq!(summary(server), (vec![], vec![vec![]]));
-        assert_eq!(server.moves, Some(Move { to: name("s2"), device_names: [(1, "eth0".to_owned())].into() }));
+        let device_names = [(1, "eth0".to_owned())].into();
+        assert_eq!(server.moves, Some(Move { to: name("s2"), device_names, service: None, has_application: false }));
         assert_eq!(Impact::of_release(&Profile { binding: None, ..running() }, None), Impact::default());
     }
 

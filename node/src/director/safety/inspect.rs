@@ -12,7 +12,7 @@ use twinrail_proto::grpc::internal::v1::inspection_service_client::InspectionSer
 use twinrail_proto::grpc::internal::v1::inspection_service_server::InspectionService;
 use twinrail_proto::grpc::internal::v1::{
     CountDropsRequest, CountDropsResponse, InspectPortRequest, InspectPortResponse, InspectServerRequest,
-    InspectServerResponse, Inspection,
+    InspectServerResponse, Inspection, InspectionResult,
 };
 
 use crate::agent::LONGEST_RETRY;
@@ -96,12 +96,12 @@ impl Core {
             () = falls_silent => Err(Contact::Recent),
             result = timeout(AGENT_TIMEOUT, self.agents.inspect(server, inspection)) => result.unwrap_or(Err(Contact::NoAnswer)),
         };
-        let (contact, findings) = match result {
-            Ok(result) => (Contact::Inspected, result.findings),
-            Err(Contact::Recent) if self.is_off(server) => (Contact::Off, Vec::new()),
-            Err(contact) => (contact, Vec::new()),
+        let (contact, InspectionResult { findings, applications, .. }) = match result {
+            Ok(result) => (Contact::Inspected, result),
+            Err(Contact::Recent) if self.is_off(server) => (Contact::Off, InspectionResult::default()),
+            Err(contact) => (contact, InspectionResult::default()),
         };
-        InspectServerResponse { contact: contact.into(), findings }
+        InspectServerResponse { contact: contact.into(), findings, applications }
     }
 
     fn is_off(&self, server: &Name) -> bool {

@@ -6,6 +6,8 @@
 //!                                                                         └─▶ another change is blocked: refuse it
 //! ```
 //!
+//! A profile with mounts or a service is checked twice: before its server stops the application, and afterwards (`moves`).
+//!
 //! The director that receives a call runs the check. It asks the agents each time instead of relying on their periodic
 //! reports, because a script mounts a disk and moves its profile within milliseconds.
 
@@ -13,8 +15,10 @@ mod assess;
 mod guard;
 mod impact;
 mod inspect;
+mod moves;
 mod pending;
 
 pub use guard::{Checked, GuardError};
 pub use inspect::InspectionEndpoint;
+pub(crate) use moves::follow_moves;
 pub(crate) use pending::release_when_safe;

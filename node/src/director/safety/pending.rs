@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use twinrail_proto::domain::{Name, PendingRelease, Profile, ResourceKind, Revision};
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::v1::{Disruption, Reason};
-use twinrail_raft_store::state::{Operation, Versioned};
+use twinrail_raft_store::state::{MoveStep, Operation, Versioned};
 
 use super::assess::Mode;
 use super::impact::Impact;
@@ -17,18 +17,18 @@ use crate::director::calls::cluster::Cluster;
 /// Each check makes a server look through its mounts and processes.
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 /// For one check, through every director if necessary.
-const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 
-struct Pending {
+pub(super) struct Pending {
     profile: Name,
     server: Name,
     revision: Revision,
-    release: PendingRelease,
-    impact: Impact,
+    pub release: PendingRelease,
+    pub impact: Impact,
 }
 
 impl Pending {
-    fn of(profile: &Versioned<Profile>) -> Option<Self> {
+    pub fn of(profile: &Versioned<Profile>) -> Option<Self> {
         let binding = profile.value.binding.as_ref()?;
         let release = binding.pending.clone()?;
         let impact = Impact::of_release(&profile.value, release.to.as_ref());
@@ -46,6 +46,7 @@ pub(crate) async fn release_when_safe(cluster: Cluster) {
             continue;
         }
         let mut pending: Vec<Pending> = core.state.read().profiles().values().filter_map(Pending::of).collect();
+        pending.retain(|it| it.release.stopping_since.is_none());
         // After an outage of the rails, a silent server may only be slower to come back than the directors.
         pending.retain(|it| core.hears(&it.server) || leads_since.elapsed() >= HEARS_ALL_WITHIN);
         join_all(pending.into_iter().map(|it| cluster.release_if_safe(it))).await;
@@ -71,16 +72,19 @@ impl Cluster {
         if !self.blockers(&pending, true, Instant::now() + CHECK_TIMEOUT).await.is_empty() {
             return;
         }
-        let Pending { profile, revision, release, .. } = pending;
+        let Pending { profile, revision, release: PendingRelease { to, force, .. }, impact, .. } = pending;
         // The revision keeps a release that was cancelled meanwhile from beginning.
-        let operation =
-            Operation::ReleaseProfile { profile: profile.clone(), to: release.to, if_match: Some(revision) };
+        let if_match = Some(revision);
+        let operation = match impact.stops_first() {
+            true => Operation::AdvanceMove { profile: profile.clone(), step: MoveStep::Stop { to, force }, if_match },
+            false => Operation::ReleaseProfile { profile: profile.clone(), to, if_match },
+        };
         if let Ok(Ok(_)) = self.core().propose(self.core().own_command(operation)).await {
             tracing::info!(%profile, "starting a pending release that is no longer blocked");
         }
     }
 
-    async fn blockers(&self, pending: &Pending, flush: bool, deadline: Instant) -> Vec<Disruption> {
+    pub(super) async fn blockers(&self, pending: &Pending, flush: bool, deadline: Instant) -> Vec<Disruption> {
         let force = pending.release.force;
         // The periodic check asks the target first: inspecting an idle disk opens it exclusively, which could make a `mount` fail.
         let moves = pending.impact.servers.values().find_map(|it| it.moves.as_ref());

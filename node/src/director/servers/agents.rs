@@ -174,6 +174,7 @@ impl AgentService for AgentEndpoint {
         let (sender, receiver) = mpsc::channel(OUTGOING);
         let (session, wake) = self.core.agents.attach(&server, attach.inspects.then(|| sender.downgrade()));
         self.core.agents.on_version(&server, session, &attach.version);
+        self.core.agents.on_defined(&server, session, &attach.applications);
         tracing::info!(%server, session, "an agent attached");
         let core = self.core.clone();
         let certified = core.security.keys.clone().zip(caller.certified());

@@ -1,9 +1,9 @@
 //! A server's assignment: its profiles, their adapters and the home of each, by the names that the server knows.
 
-use twinrail_proto::domain::{BindingPhase, Name, Profile, Revision, Timing, Vhba, VlanMode, Vnic};
+use twinrail_proto::domain::{Binding, BindingPhase, Mount, Name, Profile, Revision, Timing, Vhba, VlanMode, Vnic};
 use twinrail_proto::grpc::convert::write_luns;
 use twinrail_proto::grpc::internal::v1::{
-    self as wire, AssignedProfile, AssignedVhba, AssignedVnic, DirectorMessage, DirectorPeer,
+    self as wire, AssignedMount, AssignedProfile, AssignedVhba, AssignedVnic, DirectorMessage, DirectorPeer,
 };
 
 use crate::director::core::Core;
@@ -41,9 +41,17 @@ fn profile(core: &Core, profile: &Profile, revision: Revision) -> AssignedProfil
         revision: revision.0,
         releasing,
         bound_since: profile.binding.as_ref().and_then(|it| it.since).map_or(0, |it| it.0),
+        stopping_since: profile.binding.as_ref().and_then(Binding::stopping_since).map_or(0, |it| it.0),
+        mounts: profile.application.mounts.iter().filter_map(|(name, it)| mount(profile, name, it)).collect(),
+        service: profile.application.service.as_ref().map(Name::to_string).unwrap_or_default(),
         vnics: profile.vnics.values().map(|it| vnic(core, profile, it)).collect(),
         vhbas: profile.vhbas.values().map(|it| vhba(core, profile, it)).collect(),
     }
+}
+
+fn mount(profile: &Profile, name: &Name, Mount { vhba, lun, partition, read_only }: &Mount) -> Option<AssignedMount> {
+    let (adapter, partition) = (profile.vhbas.get(vhba)?.id.0, partition.map_or(0, u32::from));
+    Some(AssignedMount { name: name.to_string(), adapter, lun: lun.get().into(), partition, read_only: *read_only })
 }
 
 fn vnic(core: &Core, profile: &Profile, vnic: &Vnic) -> AssignedVnic {
@@ -53,10 +61,12 @@ fn vnic(core: &Core, profile: &Profile, vnic: &Vnic) -> AssignedVnic {
     };
     AssignedVnic {
         adapter: vnic.id.0,
-        name: profile.adapter_there(vnic.id, &vnic.name).to_string(),
+        name: profile.adapter_there(vnic.id, vnic.device()).to_string(),
         mac: vnic.mac.octets().to_vec(),
         mtu: u32::from(vnic.settings.mtu.get()),
         trunk_vlans,
+        addresses: vnic.addresses.iter().map(ToString::to_string).collect(),
+        routes: vnic.settings.routes.iter().map(ToString::to_string).collect(),
         further_macs: !vnic.settings.allowed_macs.is_empty(),
         epoch: vnic.home.epoch.0,
         home: vnic.home.director.as_ref().map(Name::to_string).unwrap_or_default(),

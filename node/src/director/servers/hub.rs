@@ -12,7 +12,8 @@ use twinrail_proto::domain::{AdapterId, Epoch, Name, Revision};
 use twinrail_proto::grpc::internal::v1::device_report::Device;
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::internal::v1::{
-    DeviceReport, DirectorMessage, Inspection, InspectionResult, Lun, PathReport, VhbaPath,
+    ApplicationReport, DefinedApplication, DeviceReport, DirectorMessage, Inspection, InspectionResult, Lun,
+    PathReport, VhbaPath,
 };
 use twinrail_proto::grpc::v1::{Carrier, Problem, Reason};
 use twinrail_security::Seconds;
@@ -44,6 +45,9 @@ struct Attached {
     paths: Vec<ServerPath>,
     problems: Vec<Problem>,
     version: String,
+    /// The applications that the server defines, and whether each is exclusive.
+    defined: BTreeMap<Name, bool>,
+    applications: Vec<ApplicationReport>,
     /// None: the agent is of a release that cannot inspect.
     outgoing: Option<Outgoing>,
     /// By the number of the inspection.
@@ -104,6 +108,21 @@ impl AgentHub {
     pub(super) fn on_version(&self, server: &Name, session: u64, version: &str) {
         let printable = version.chars().filter(char::is_ascii_graphic).take(LONGEST_VERSION);
         self.update(server, session, |agent| agent.version = printable.collect());
+    }
+
+    pub(super) fn on_defined(&self, server: &Name, session: u64, defined: &[DefinedApplication]) {
+        let defined = defined.iter().filter_map(|it| Some((it.name.parse().ok()?, it.exclusive)));
+        self.update(server, session, |agent| agent.defined = defined.collect());
+    }
+
+    /// The applications that the server defines, and whether only one profile can use each. None: it is not attached.
+    pub fn applications(&self, server: &Name) -> Option<BTreeMap<Name, bool>> {
+        self.agents.lock().get(server).map(|agent| agent.defined.clone())
+    }
+
+    /// The agent's last report on the application of the profile, by the name that the server knows.
+    pub fn application(&self, server: &Name, profile: &Name) -> Option<ApplicationReport> {
+        self.agents.lock().get(server)?.applications.iter().find(|it| it.profile == profile.as_str()).cloned()
     }
 
     pub(super) fn on_certificate(&self, server: &Name, session: u64, ends: Seconds) {
@@ -192,6 +211,7 @@ impl AgentHub {
     pub(super) fn on_devices(&self, server: &Name, session: u64, report: DeviceReport) {
         self.update(server, session, |agent| {
             (agent.devices, agent.vhbas, agent.carriers) = Default::default();
+            agent.applications = report.applications;
             agent.problems = match report.problems.is_empty() {
                 true => report.rails.into_iter().map(|text| problem(Reason::Unknown, text)).collect(),
                 false => report.problems,

@@ -7,6 +7,7 @@
 //!   held         identities that servers hold and a restored cluster does not know
 //!   reported     profiles that servers run and a restored cluster has elsewhere
 //!   condition    each server's state, paths and problems
+//!   spares       the replacement of lost servers
 //! ```
 
 pub mod agents;
@@ -17,3 +18,4 @@ pub mod held;
 pub mod hub;
 mod renewal;
 mod reported;
+pub mod spares;

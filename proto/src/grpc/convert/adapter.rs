@@ -1,3 +1,6 @@
+use std::fmt::Display;
+use std::str::FromStr;
+
 use crate::domain::{
     AdapterKind, AllowedMacs, Home, MacSource, Mtu, Name, ResourceKind, Revision, Vhba, VlanId, VlanMode, Vnic,
     VnicSettings, VnicTemplate, WwnSource,
@@ -10,7 +13,7 @@ use super::{
 
 /// `modified` is the revision that changed the profile last.
 pub fn write_vnic(profile: &Name, vnic: &Vnic, modified: Revision) -> v1::Vnic {
-    let Vnic { name, id, mac, mac_source, settings, home } = vnic;
+    let Vnic { name, id, mac, mac_source, settings, home, addresses, device_name } = vnic;
     let mac_source = match mac_source {
         MacSource::Pool(pool) => v1::vnic::MacSource::MacPool(resource_name(ResourceKind::Pool, pool)),
         MacSource::Fixed(mac) => v1::vnic::MacSource::FixedMac(mac.to_string()),
@@ -20,6 +23,8 @@ pub fn write_vnic(profile: &Name, vnic: &Vnic, modified: Revision) -> v1::Vnic {
         adapter_id: id.0,
         mac: mac.to_string(),
         home: Some(write_home(home)),
+        addresses: addresses.iter().map(ToString::to_string).collect(),
+        device_name: device_name.as_ref().map(Name::to_string).unwrap_or_default(),
         etag: etag(modified),
         // `device` is known to who answers the call; the record does not have it.
         ..vnic_like(write_settings(settings), Some(mac_source))
@@ -28,8 +33,20 @@ pub fn write_vnic(profile: &Name, vnic: &Vnic, modified: Revision) -> v1::Vnic {
 
 /// A vNIC with the settings of a template's one.
 pub fn vnic_like(template: v1::VnicTemplate, mac_source: Option<v1::vnic::MacSource>) -> v1::Vnic {
-    let v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, mac_pool: _ } = template;
-    v1::Vnic { mac_source, lan, vlan, mtu, qos_policy, allowed_macs, ..Default::default() }
+    let v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, ip_pools, routes, device_name, mac_pool: _ } =
+        template;
+    v1::Vnic {
+        mac_source,
+        lan,
+        vlan,
+        mtu,
+        qos_policy,
+        allowed_macs,
+        ip_pools,
+        routes,
+        device_name,
+        ..Default::default()
+    }
 }
 
 /// A vHBA with the settings of a template's one.
@@ -38,7 +55,7 @@ pub fn vhba_like(template: v1::VhbaTemplate, wwn_source: Option<v1::vhba::WwnSou
     v1::Vhba { wwn_source, san, qos_policy, lun_mask, boot_lun, ..Default::default() }
 }
 
-/// The settings of a vNIC, as a template has them. The pool is left out.
+/// The settings of a vNIC, as a template has them. The MAC pool and the addresses are left out.
 pub fn settings_of(vnic: v1::Vnic) -> v1::VnicTemplate {
     let v1::Vnic {
         name: _,
@@ -50,46 +67,85 @@ pub fn settings_of(vnic: v1::Vnic) -> v1::VnicTemplate {
         mtu,
         qos_policy,
         allowed_macs,
+        addresses: _,
+        ip_pools,
+        routes,
+        device_name,
         home: _,
         etag: _,
         device: _,
     } = vnic;
-    v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, mac_pool: String::new() }
+    v1::VnicTemplate {
+        lan,
+        vlan,
+        mtu,
+        qos_policy,
+        allowed_macs,
+        ip_pools,
+        routes,
+        device_name,
+        mac_pool: String::new(),
+    }
 }
 
-fn write_settings(VnicSettings { lan, vlan, mtu, qos, allowed_macs }: &VnicSettings) -> v1::VnicTemplate {
+fn write_settings(settings: &VnicSettings) -> v1::VnicTemplate {
+    let VnicSettings { lan, vlan, mtu, qos, allowed_macs, ip_pools, routes } = settings;
     v1::VnicTemplate {
         lan: resource_name(ResourceKind::Lan, lan),
         vlan: Some(write_vlan(vlan)),
         mtu: Some(u32::from(mtu.get())),
         qos_policy: reference(ResourceKind::QosPolicy, qos.as_ref()),
         allowed_macs: allowed_macs.words(),
+        ip_pools: ip_pools.iter().map(|it| resource_name(ResourceKind::Pool, it)).collect(),
+        routes: routes.iter().map(ToString::to_string).collect(),
+        device_name: String::new(),
         mac_pool: String::new(),
     }
 }
 
 fn read_settings(message: v1::VnicTemplate, at: &Path<'_>, problems: &mut Problems) -> Option<VnicSettings> {
-    let v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, mac_pool: _ } = message;
+    let v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, ip_pools, routes, device_name: _, mac_pool: _ } =
+        message;
     let lan = parse_reference(ResourceKind::Lan, &lan, &at.field("lan"), problems);
     let vlan = read_vlan(vlan, &at.field("vlan"), problems);
     let mtu = read_mtu(mtu, &at.field("mtu"), problems);
     let qos = parse_optional_reference(ResourceKind::QosPolicy, &qos_policy, &at.field("qos_policy"), problems);
     let allowed_macs = problems.check(&at.field("allowed_macs"), AllowedMacs::parse(&allowed_macs));
-    Some(VnicSettings { lan: lan?, vlan: vlan?, mtu: mtu?, qos: qos?, allowed_macs: allowed_macs? })
+    let pool = |it: &String| parse_reference(ResourceKind::Pool, it, &at.field("ip_pools"), problems);
+    let ip_pools: Option<_> = ip_pools.iter().map(pool).collect();
+    let routes = read_each(&routes, &at.field("routes"), problems);
+    Some(VnicSettings {
+        lan: lan?,
+        vlan: vlan?,
+        mtu: mtu?,
+        qos: qos?,
+        allowed_macs: allowed_macs?,
+        ip_pools: ip_pools?,
+        routes: routes?,
+    })
 }
 
-pub fn write_vnic_template(VnicTemplate { settings, mac_pool }: &VnicTemplate) -> v1::VnicTemplate {
-    v1::VnicTemplate { mac_pool: resource_name(ResourceKind::Pool, mac_pool), ..write_settings(settings) }
+/// Parses each text of a list.
+pub fn read_each<T: FromStr<Err: Display>>(texts: &[String], at: &Path<'_>, problems: &mut Problems) -> Option<Vec<T>> {
+    texts.iter().enumerate().map(|(i, it)| problems.check(&at.index(i), it.parse())).collect()
+}
+
+pub fn write_vnic_template(VnicTemplate { settings, mac_pool, device_name }: &VnicTemplate) -> v1::VnicTemplate {
+    v1::VnicTemplate {
+        mac_pool: resource_name(ResourceKind::Pool, mac_pool),
+        device_name: device_name.clone().unwrap_or_default(),
+        ..write_settings(settings)
+    }
 }
 
 pub fn read_vnic_template(message: v1::VnicTemplate, at: &Path<'_>, problems: &mut Problems) -> Option<VnicTemplate> {
-    let pool = message.mac_pool.clone();
+    let (pool, device_name) = (message.mac_pool.clone(), Some(message.device_name.clone()).filter(|it| !it.is_empty()));
     let settings = read_settings(message, at, problems);
     let mac_pool = parse_reference(ResourceKind::Pool, &pool, &at.field("mac_pool"), problems);
-    Some(VnicTemplate { settings: settings?, mac_pool: mac_pool? })
+    Some(VnicTemplate { settings: settings?, mac_pool: mac_pool?, device_name })
 }
 
-/// What a client says of a vNIC: identity, home and device are output.
+/// The settings and MAC source of a vNIC. The caller reads its addresses and device name.
 pub fn read_vnic(mut message: v1::Vnic, at: &Path<'_>, problems: &mut Problems) -> Option<(VnicSettings, MacSource)> {
     let mac = read_mac_source(message.mac_source.take(), at, problems);
     let settings = read_settings(settings_of(message), at, problems);

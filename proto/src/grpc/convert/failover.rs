@@ -1,14 +1,14 @@
 use crate::domain::{FailoverCause, FailoverReceipt, Name, PhaseTime, ReceiptMove, ResourceKind};
 use crate::grpc::v1;
 
-use super::{Stamp, etag, reference, resource_name, timestamp};
+use super::{Stamp, etag, reference, resource_name, timestamp, write_profile_move};
 
 pub fn write_failover(receipt: &FailoverReceipt, stamp: Stamp) -> v1::Failover {
     let FailoverReceipt { name, cause, decided_by, last_seen, detected, decided, committed, moves, trace_id } = receipt;
     v1::Failover {
         name: resource_name(ResourceKind::Failover, name),
         cause: Some(write_cause(cause)),
-        decided_by: director(decided_by),
+        decided_by: reference(ResourceKind::Director, decided_by.as_ref()),
         last_seen_time: Some(timestamp(*last_seen)),
         detect_time: Some(timestamp(*detected)),
         decide_time: Some(timestamp(*decided)),
@@ -47,6 +47,7 @@ fn write_cause(cause: &FailoverCause) -> v1::failover::Cause {
         FailoverCause::Rebalance => Cause::Rebalance(Rebalance {}),
         FailoverCause::Operator => Cause::Operator(Operator {}),
         FailoverCause::Homeless => Cause::Homeless(Homeless {}),
+        FailoverCause::ProfileMove { profile, record } => Cause::ProfileMove(write_profile_move(profile, record)),
     }
 }
 

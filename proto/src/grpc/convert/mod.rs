@@ -11,6 +11,7 @@
 //! * Only checks that need no state are made here; the state machine makes the rest.
 
 mod adapter;
+mod application;
 mod director;
 mod failover;
 mod name;
@@ -27,9 +28,10 @@ mod timing;
 mod user;
 
 pub use adapter::{
-    read_mtu, read_vlan, read_vnic, read_vnic_template, read_wwn_source, settings_of, vhba_like, vnic_like, write_vhba,
-    write_vnic, write_vnic_template,
+    read_each, read_mtu, read_vlan, read_vnic, read_vnic_template, read_wwn_source, settings_of, vhba_like, vnic_like,
+    write_vhba, write_vnic, write_vnic_template,
 };
+pub use application::{ApplicationFields, read_application, write_application, write_profile_move};
 pub use director::{read_director, write_admin_state, write_director, write_director_role};
 pub use failover::write_failover;
 pub use name::{
@@ -44,5 +46,5 @@ pub use san::{read_luns, read_san, write_luns, write_san};
 pub use server::{read_rail_addresses, read_server, write_rail, write_rail_addresses, write_server};
 pub use stamp::{Stamp, duration, etag, parse_etag, timestamp};
 pub use template::{read_map, read_template, write_template};
-pub use timing::{read_timing, write_timing};
+pub use timing::{read_millis, read_timing, write_timing};
 pub use user::{read_user, write_role, write_user};

@@ -1,9 +1,10 @@
 use std::fmt::Display;
+use std::net::IpAddr;
 use std::str::FromStr;
 
 use prost_types::Duration;
 
-use crate::domain::{MacAddress, Name, Pool, PoolRanges, ResourceKind, Wwn};
+use crate::domain::{HostAddress, MacAddress, Name, Pool, PoolRanges, ResourceKind, Wwn};
 use crate::grpc::v1;
 
 use super::{Path, Problems, Stamp, etag, resource_name, timestamp};
@@ -27,6 +28,7 @@ pub fn write_pool(pool: &Pool, stamp: Stamp) -> v1::Pool {
 pub fn read_pool(message: v1::Pool, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<Pool> {
     let v1::Pool { name: _, ranges, quarantine, etag: _, create_time: _, update_time: _ } = message;
     let ranges = read_ranges(ranges, at, problems);
+    let quarantine = quarantine.or(matches!(ranges, Some(PoolRanges::Ip(_))).then(Duration::default));
     let quarantine_seconds = read_quarantine(quarantine, &at.field("quarantine"), problems);
     Some(Pool { name, ranges: ranges?, quarantine_seconds: quarantine_seconds? })
 }
@@ -44,6 +46,14 @@ fn write_ranges(ranges: &PoolRanges) -> v1::pool::Ranges {
             let text = |(first, last): &(Wwn, Wwn)| v1::WwnRange { first: first.to_string(), last: last.to_string() };
             v1::pool::Ranges::Wwn(v1::WwnRanges { ranges: ranges.iter().map(text).collect() })
         }
+        PoolRanges::Ip(ranges) => {
+            let text = |(first, last): &(HostAddress, HostAddress)| v1::IpRange {
+                first: first.ip().to_string(),
+                last: last.ip().to_string(),
+            };
+            let prefix_length = ranges.first().map_or(0, |it| it.0.prefix_length().into());
+            v1::pool::Ranges::Ip(v1::IpRanges { ranges: ranges.iter().map(text).collect(), prefix_length })
+        }
     }
 }
 
@@ -57,11 +67,27 @@ fn read_ranges(ranges: Option<v1::pool::Ranges>, at: &Path<'_>, problems: &mut P
             let ends = ranges.into_iter().map(|v1::WwnRange { first, last }| (first, last));
             read_ends(ends, &at.field("wwn"), problems).map(PoolRanges::Wwn)
         }
+        Some(v1::pool::Ranges::Ip(ranges)) => read_ip_ranges(ranges, &at.field("ip"), problems).map(PoolRanges::Ip),
         None => {
-            problems.add(&at.field("mac"), "a pool needs either MAC ranges (mac) or WWN ranges (wwn)");
+            problems.add(&at.field("mac"), "a pool needs MAC ranges (mac), WWN ranges (wwn) or IP ranges (ip)");
             None
         }
     }
+}
+
+fn read_ip_ranges(
+    message: v1::IpRanges,
+    at: &Path<'_>,
+    problems: &mut Problems,
+) -> Option<Vec<(HostAddress, HostAddress)>> {
+    let v1::IpRanges { ranges, prefix_length } = message;
+    let ends = ranges.into_iter().map(|v1::IpRange { first, last }| (first, last));
+    let ranges: Vec<(IpAddr, IpAddr)> = read_ends(ends, at, problems)?;
+    let length = u8::try_from(prefix_length).ok().filter(|it| (1..=128).contains(it));
+    let length =
+        problems.check(&at.field("prefix_length"), length.ok_or("must be 1 to 32 for IPv4, or 1 to 128 for IPv6"))?;
+    let mut host = |ip| problems.check(&at.field("ranges"), HostAddress::new(ip, length));
+    ranges.into_iter().map(|(first, last)| host(first).zip(host(last))).collect()
 }
 
 fn read_ends<T>(

@@ -1,10 +1,14 @@
 use crate::domain::{AdapterId, Binding, BindingPhase, Profile, ResourceKind, Vhba, Vnic};
 use crate::grpc::v1;
 
-use super::{Stamp, etag, reference, resource_name, timestamp, write_vhba, write_vnic};
+use super::{
+    ApplicationFields, Stamp, etag, reference, resource_name, timestamp, write_application, write_profile_move,
+    write_vhba, write_vnic,
+};
 
 pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
-    let Profile { name, template, vnics, vhbas, binding } = profile;
+    let Profile { name, template, vnics, vhbas, binding, application, last_move } = profile;
+    let ApplicationFields { mounts, service, on_server_loss, spare_labels } = write_application(application);
     let modified = stamp.modified;
     let there = |id: &AdapterId| {
         let name = binding.as_ref()?.renamed.adapters.get(id)?.to_string();
@@ -18,6 +22,12 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         vnics: vnics.iter().map(|(key, vnic)| (key.to_string(), write_vnic(vnic))).collect(),
         vhbas: vhbas.iter().map(|(key, vhba)| (key.to_string(), write_vhba(vhba))).collect(),
         binding: binding.as_ref().map(write_binding),
+        mounts,
+        service,
+        on_server_loss,
+        spare_labels,
+        application: None,
+        last_move: last_move.as_ref().map(|it| write_profile_move(name, it)),
         etag: etag(modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
@@ -32,7 +42,7 @@ fn write_binding(binding: &Binding) -> v1::Binding {
         server: resource_name(ResourceKind::Server, server),
         state: if stays { v1::BindingState::Active } else { v1::BindingState::Releasing }.into(),
         target: reference(ResourceKind::Server, binding.target()),
-        pending: pending.is_some(),
+        pending: pending.as_ref().is_some_and(|it| it.stopping_since.is_none()),
         blockers: Vec::new(),
         server_state: v1::ServerState::Unspecified.into(),
     }

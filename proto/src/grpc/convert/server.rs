@@ -9,7 +9,8 @@ use super::{Path, Problems, Stamp, etag, resource_name, timestamp};
 const MAX_MACHINE_ID: usize = 128;
 
 pub fn write_server(server: &Server, stamp: Stamp) -> v1::Server {
-    let Server { name, machine_id, rails, spare, max_adapters, forgotten_machines: _, renamed_from: _, key } = server;
+    let Server { name, machine_id, rails, spare, max_adapters, forgotten_machines: _, renamed_from: _, key, labels } =
+        server;
     v1::Server {
         name: resource_name(ResourceKind::Server, name),
         machine_id: machine_id.clone().unwrap_or_default(),
@@ -24,6 +25,8 @@ pub fn write_server(server: &Server, stamp: Stamp) -> v1::Server {
         version: String::new(),
         state: v1::ServerState::Unspecified.into(),
         paths: Vec::new(),
+        labels: labels.clone(),
+        applications: Vec::new(),
         key: key.map(String::from).unwrap_or_default(),
     }
 }
@@ -44,6 +47,8 @@ pub fn read_server(message: v1::Server, name: Name, at: &Path<'_>, problems: &mu
         state: _,
         paths: _,
         key: _,
+        labels,
+        applications: _,
     } = message;
     let machine_id = read_machine_id(machine_id, &at.field("machine_id"), problems);
     let rails = match rails {
@@ -53,7 +58,7 @@ pub fn read_server(message: v1::Server, name: Name, at: &Path<'_>, problems: &mu
     let max_adapters = read_max_adapters(max_adapters, &at.field("max_adapters"), problems);
     let (machine_id, rails, max_adapters) = (machine_id?, rails?, max_adapters?);
     let (forgotten_machines, renamed_from) = Default::default();
-    Some(Server { name, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from, key: None })
+    Some(Server { name, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from, key: None, labels })
 }
 
 pub fn write_rail_addresses(rails: &RailAddresses) -> v1::RailAddresses {

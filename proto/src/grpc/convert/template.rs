@@ -4,12 +4,14 @@ use crate::domain::{Name, ResourceKind, Template, TemplateMode, VhbaTemplate};
 use crate::grpc::v1;
 
 use super::{
-    Path, Problems, Stamp, etag, parse_name, parse_optional_reference, parse_reference, read_luns, read_vnic_template,
-    reference, resource_name, timestamp, write_luns, write_vnic_template,
+    ApplicationFields, Path, Problems, Stamp, etag, parse_name, parse_optional_reference, parse_reference,
+    read_application, read_luns, read_vnic_template, reference, resource_name, timestamp, write_application,
+    write_luns, write_vnic_template,
 };
 
 pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
-    let Template { name, mode, vnics, vhbas } = template;
+    let Template { name, mode, vnics, vhbas, application } = template;
+    let ApplicationFields { mounts, service, on_server_loss, spare_labels } = write_application(application);
     let mode = match mode {
         TemplateMode::Initial => v1::TemplateMode::Initial,
         TemplateMode::Updating => v1::TemplateMode::Updating,
@@ -19,6 +21,10 @@ pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
         mode: mode.into(),
         vnics: vnics.iter().map(|(name, vnic)| (name.to_string(), write_vnic_template(vnic))).collect(),
         vhbas: vhbas.iter().map(|(name, vhba)| (name.to_string(), write_vhba(vhba))).collect(),
+        mounts,
+        service,
+        on_server_loss,
+        spare_labels,
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
@@ -26,11 +32,25 @@ pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
 }
 
 pub fn read_template(message: v1::Template, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<Template> {
-    let v1::Template { name: _, mode, vnics, vhbas, etag: _, create_time: _, update_time: _ } = message;
+    let v1::Template {
+        name: _,
+        mode,
+        vnics,
+        vhbas,
+        mounts,
+        service,
+        on_server_loss,
+        spare_labels,
+        etag: _,
+        create_time: _,
+        update_time: _,
+    } = message;
     let mode = read_mode(mode, &at.field("mode"), problems);
     let vnics = read_map(vnics, &at.field("vnics"), problems, read_vnic_template);
     let vhbas = read_map(vhbas, &at.field("vhbas"), problems, read_vhba);
-    Some(Template { name, mode: mode?, vnics: vnics?, vhbas: vhbas? })
+    let application =
+        read_application(ApplicationFields { mounts, service, on_server_loss, spare_labels }, at, problems);
+    Some(Template { name, mode: mode?, vnics: vnics?, vhbas: vhbas?, application: application? })
 }
 
 fn read_mode(mode: i32, at: &Path<'_>, problems: &mut Problems) -> Option<TemplateMode> {

@@ -17,9 +17,9 @@ pub fn write_timing(timing: &Timing) -> v1::Timing {
 /// Whether the values fit each other is checked where they are stored.
 pub fn read_timing(timing: v1::Timing, at: &Path<'_>, problems: &mut Problems) -> Option<Timing> {
     let v1::Timing { hello_interval, missed_hellos, director_lost_after, lease } = timing;
-    let hello_interval_ms = millis(hello_interval, &at.field("hello_interval"), problems);
-    let director_lost_after_ms = millis(director_lost_after, &at.field("director_lost_after"), problems);
-    let lease_ms = millis(lease, &at.field("lease"), problems);
+    let hello_interval_ms = read_millis(hello_interval, &at.field("hello_interval"), problems);
+    let director_lost_after_ms = read_millis(director_lost_after, &at.field("director_lost_after"), problems);
+    let lease_ms = read_millis(lease, &at.field("lease"), problems);
     Some(Timing {
         hello_interval_ms: hello_interval_ms?,
         missed_hellos,
@@ -28,7 +28,7 @@ pub fn read_timing(timing: v1::Timing, at: &Path<'_>, problems: &mut Problems) -
     })
 }
 
-fn millis(value: Option<prost_types::Duration>, at: &Path<'_>, problems: &mut Problems) -> Option<u64> {
+pub fn read_millis(value: Option<prost_types::Duration>, at: &Path<'_>, problems: &mut Problems) -> Option<u64> {
     let value = value.and_then(|it| Duration::try_from(it).ok());
     let whole = value.filter(|it| it.subsec_nanos() % 1_000_000 == 0).and_then(|it| u64::try_from(it.as_millis()).ok());
     problems.check(at, whole.ok_or("expected whole milliseconds, 1 or more"))

@@ -53,6 +53,11 @@ impl Draft<'_> {
             let before = self.record().timing.map(|it| it.now.to_string());
             effects.push(Effect { resource, change: Change::Updated, field, before, after: Some(timing.to_string()) });
         }
+        if let Some(ms) = self.extras.server_lost_after_ms.filter(|_| audience == Audience::People) {
+            let (resource, field) = ("cluster".to_owned(), Some("server_lost_after_ms".to_owned()));
+            let before = Some(self.base.server_lost_after().as_millis().to_string());
+            effects.push(Effect { resource, change: Change::Updated, field, before, after: Some(ms.to_string()) });
+        }
         if let Some((from, to)) = self.renamed.take().filter(|_| audience == Audience::People) {
             tell_as_renamed(&mut effects, from, to);
         }

@@ -56,6 +56,7 @@ pub(super) struct Extras {
     /// A name that the cluster gets with this command.
     pub cluster: Option<Name>,
     pub timing: Option<Timing>,
+    pub server_lost_after_ms: Option<u64>,
     /// Its id may not be given again.
     pub retired_director: Option<DirectorId>,
     pub revoked_key: Option<KeyId>,
@@ -116,6 +117,11 @@ impl<'a> Draft<'a> {
         let (table, overlay) = (T::table(self.record()), T::overlay(&self.overlays));
         let kept = table.iter().filter(|(name, _)| !overlay.contains_key(*name)).map(|(_, versioned)| &versioned.value);
         kept.chain(overlay.values().flatten())
+    }
+
+    /// Those of a kind that the command has created or edited so far.
+    pub fn edited<T: StoredResource>(&self) -> impl Iterator<Item = &T> {
+        T::overlay(&self.overlays).values().flatten()
     }
 
     pub fn count<T: StoredResource>(&self) -> usize {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use twinrail_proto::domain::{AdapterKind, Name, Profile, Server};
+use twinrail_proto::domain::{AdapterKind, Name, Profile, Server, Vnic};
 
 use super::Draft;
 use super::adapters::adapter_path;
@@ -28,7 +28,7 @@ impl Draft<'_> {
             return true;
         };
         before.binding != profile.binding
-            || !before.vnics.keys().eq(profile.vnics.keys())
+            || !before.vnics.values().map(Vnic::device).eq(profile.vnics.values().map(Vnic::device))
             || !before.vhbas.keys().eq(profile.vhbas.keys())
     }
 
@@ -70,7 +70,7 @@ fn check_device_names<'a>(server: &Name, profiles: &[&'a Profile]) -> Result<(),
         take("", &profile.name, profile.name_there(), &own)?;
         for vnic in profile.vnics.values() {
             let path = adapter_path(&profile.name, AdapterKind::Vnic, &vnic.name);
-            take("device", &vnic.name, profile.adapter_there(vnic.id, &vnic.name), &path)?;
+            take("device", vnic.device(), profile.adapter_there(vnic.id, vnic.device()), &path)?;
         }
         for vhba in profile.vhbas.values() {
             let path = adapter_path(&profile.name, AdapterKind::Vhba, &vhba.name);

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
-    AdminState, Binding, BindingPhase, Director, DirectorRole, Epoch, FailoverReceipt, Home, Lan, LunChoice, LunNumber,
-    MacSource, Name, Pool, PoolRanges, Profile, QosPolicy, RailAddresses, San, SanDisk, SanFence, SanSpec, Server,
-    Template, TemplateMode, User, Vhba, VhbaTemplate, Vnic, VnicTemplate, WwnSource,
+    AdminState, Application, Binding, BindingPhase, Director, DirectorRole, Epoch, FailoverReceipt, Home, Labels, Lan,
+    LunChoice, LunNumber, MacSource, Name, OnServerLoss, Pool, PoolRanges, Profile, QosPolicy, RailAddresses, San,
+    SanDisk, SanFence, SanSpec, Server, Template, TemplateMode, User, Vhba, VhbaTemplate, Vnic, VnicTemplate,
+    WwnSource,
 };
 
-use super::{Described, Effect, Field, compare_each, field, optional};
+use super::{Described, Effect, Field, compare_each, field, list, optional};
 
 impl Described for Director {
     fn fields(&self) -> Vec<Field> {
@@ -36,13 +37,30 @@ fn rail_fields(rails: &RailAddresses) -> [Field; 2] {
 
 impl Described for Server {
     fn fields(&self) -> Vec<Field> {
-        let Server { name: _, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from, key } = self;
+        let Server { name: _, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from, key, labels } =
+            self;
         let mut fields = Vec::from_iter(optional("machine_id", machine_id));
         fields.extend(rails.iter().flat_map(rail_fields));
         fields.extend([field("spare", spare), field("max_adapters", max_adapters)]);
         fields.extend(forgotten_machines.iter().map(|it| field(format!("forgotten_machines[{it}]"), "yes")));
         fields.extend(optional("renamed_from", renamed_from));
         fields.extend(optional("key", key));
+        fields.extend(label_fields("labels", labels));
+        fields
+    }
+}
+
+fn label_fields<'a>(name: &'a str, labels: &'a Labels) -> impl Iterator<Item = Field> + 'a {
+    labels.iter().map(move |(key, value)| field(format!("{name}[{key}]"), value))
+}
+
+impl Described for Application {
+    fn fields(&self) -> Vec<Field> {
+        let Application { mounts, service, on_server_loss, spare_labels } = self;
+        let mut fields: Vec<Field> = mounts.iter().map(|(name, it)| field(format!("mounts[{name}]"), it)).collect();
+        fields.extend(optional("service", service));
+        fields.extend((*on_server_loss == OnServerLoss::Spare).then(|| field("on_server_loss", "spare")));
+        fields.extend(label_fields("spare_labels", spare_labels));
         fields
     }
 }
@@ -104,6 +122,7 @@ impl Described for Pool {
         let ranges = match ranges {
             PoolRanges::Mac(ranges) => field("mac_ranges", range_text(ranges)),
             PoolRanges::Wwn(ranges) => field("wwn_ranges", range_text(ranges)),
+            PoolRanges::Ip(ranges) => field("ip_ranges", range_text(ranges)),
         };
         vec![ranges, field("quarantine_seconds", quarantine_seconds)]
     }
@@ -129,10 +148,11 @@ impl Described for QosPolicy {
 
 impl Described for Template {
     fn fields(&self) -> Vec<Field> {
-        match self.mode {
-            TemplateMode::Initial => vec![field("mode", "initial")],
-            TemplateMode::Updating => vec![field("mode", "updating")],
-        }
+        let mode = match self.mode {
+            TemplateMode::Initial => field("mode", "initial"),
+            TemplateMode::Updating => field("mode", "updating"),
+        };
+        std::iter::once(mode).chain(self.application.fields()).collect()
     }
 
     fn compare_adapters(resource: &str, before: Option<&Self>, after: Option<&Self>) -> Vec<Effect> {
@@ -144,9 +164,10 @@ impl Described for Template {
 
 impl Described for VnicTemplate {
     fn fields(&self) -> Vec<Field> {
-        let VnicTemplate { settings, mac_pool } = self;
+        let VnicTemplate { settings, mac_pool, device_name } = self;
         let mut fields = settings.fields();
         fields.push(field("mac_pool", mac_pool));
+        fields.extend(optional("device_name", device_name));
         fields
     }
 }
@@ -171,7 +192,7 @@ fn luns(LunChoice { mask, boot }: &LunChoice) -> Vec<Field> {
 impl Described for Profile {
     fn fields(&self) -> Vec<Field> {
         let server = self.binding.as_ref().map(|binding| field("server", binding_text(binding)));
-        optional("template", &self.template).into_iter().chain(server).collect()
+        optional("template", &self.template).into_iter().chain(server).chain(self.application.fields()).collect()
     }
 
     fn compare_adapters(resource: &str, before: Option<&Self>, after: Option<&Self>) -> Vec<Effect> {
@@ -183,10 +204,12 @@ impl Described for Profile {
 
 fn binding_text(Binding { server, phase, renamed: _, since: _, pending }: &Binding) -> String {
     match phase {
-        BindingPhase::Active => match pending.as_ref().map(|it| &it.to) {
+        BindingPhase::Active => match pending.as_ref().map(|it| (&it.to, it.stopping_since)) {
             None => server.to_string(),
-            Some(Some(to)) => format!("{server} (move to {to} pending)"),
-            Some(None) => format!("{server} (undeployment pending)"),
+            Some((Some(to), None)) => format!("{server} (move to {to} pending)"),
+            Some((None, None)) => format!("{server} (undeployment pending)"),
+            Some((Some(to), Some(_))) => format!("{server} (stopping, then {to})"),
+            Some((None, Some(_))) => format!("{server} (stopping)"),
         },
         BindingPhase::Releasing { to: Some(to) } => format!("{server} (releasing, then {to})"),
         BindingPhase::Releasing { to: None } => format!("{server} (releasing)"),
@@ -195,13 +218,15 @@ fn binding_text(Binding { server, phase, renamed: _, since: _, pending }: &Bindi
 
 impl Described for Vnic {
     fn fields(&self) -> Vec<Field> {
-        let Vnic { name: _, id, mac, mac_source, settings, home } = self;
+        let Vnic { name: _, id, mac, mac_source, settings, home, addresses, device_name } = self;
         let source = match mac_source {
             MacSource::Pool(pool) => format!("pool {pool}"),
             MacSource::Fixed(_) => "fixed".to_owned(),
         };
         let mut fields = vec![field("adapter_id", id), field("mac", mac), field("mac_source", source)];
         fields.extend(settings.fields());
+        fields.extend(list("addresses", addresses));
+        fields.extend(optional("device_name", device_name));
         fields.extend(home_fields(home));
         fields
     }
@@ -239,7 +264,8 @@ fn home_fields(Home { director, epoch, successors }: &Home) -> Vec<Field> {
 
 impl Described for FailoverReceipt {
     fn fields(&self) -> Vec<Field> {
-        let mut fields = vec![field("decided_by", &self.decided_by), field("moves", self.moves.len())];
+        let mut fields = Vec::from_iter(optional("decided_by", &self.decided_by));
+        fields.push(field("moves", self.moves.len()));
         fields.extend(self.committed.map(|at| field("committed", at)));
         for step in &self.moves {
             let times = [("carrying", step.carrying), ("announced", step.announced)];

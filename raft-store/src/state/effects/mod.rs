@@ -31,6 +31,10 @@ pub(super) fn optional(name: &'static str, value: &Option<impl ToString>) -> Opt
     value.as_ref().map(|value| field(name, value.to_string()))
 }
 
+pub(super) fn list(name: &'static str, values: &[impl ToString]) -> Option<Field> {
+    (!values.is_empty()).then(|| field(name, values.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")))
+}
+
 /// Compares two versions of one resource, of which one may be missing.
 pub(super) fn effects_of<T: Described>(resource: &str, before: Option<&T>, after: Option<&T>) -> Vec<Effect> {
     let mut effects = compare(resource, before, after);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use twinrail_proto::domain::{BindingPhase, Name};
+use twinrail_proto::domain::{BindingPhase, Name, Vnic};
 
 use crate::state::State;
 use crate::state::index::occupied;
@@ -14,12 +14,15 @@ pub(super) fn check(state: &State) -> Vec<String> {
     for profile in state.profiles().values().map(|versioned| &versioned.value) {
         for server in occupied(profile) {
             *used.entry(server).or_default() += profile.vnics.len() + profile.vhbas.len();
-            let clash = profile.vnics.keys().find(|name| !devices.insert((server, name)));
+            let clash = profile.vnics.values().map(Vnic::device).find(|name| !devices.insert((server, name)));
             problems.extend(clash.map(|name| format!("{server} has two devices {name}")));
         }
         let Some(binding) = &profile.binding else { continue };
         if binding.target() == Some(&binding.server) {
             problems.push(format!("{} moves to the server that it is on", profile.name));
+        }
+        if binding.stopping_since().is_some() && profile.unfinished_move().is_none() {
+            problems.push(format!("{} is being stopped without a move", profile.name));
         }
         if binding.pending.is_some() && binding.phase != BindingPhase::Active {
             problems.push(format!("{} has a pending release and one in progress", profile.name));

@@ -41,6 +41,7 @@ fn largest_pool(state: &State) -> usize {
     let pools = state.pools().values().map(|pool| match &pool.value.ranges {
         PoolRanges::Mac(ranges) => ranges.len(),
         PoolRanges::Wwn(ranges) => ranges.len(),
+        PoolRanges::Ip(ranges) => ranges.len(),
     });
     pools.max().unwrap_or(0)
 }

@@ -1,6 +1,7 @@
 //! The invariants of the state, one file each. A violation is a programming error: no client input can cause one.
 
 mod adapters;
+mod addresses;
 mod bindings;
 mod homes;
 mod identities;
@@ -25,8 +26,9 @@ pub struct Violation {
 
 type Check = fn(&State) -> Vec<String>;
 
-const ALL: [(&str, Check); 11] = [
+const ALL: [(&str, Check); 12] = [
     ("adapters", adapters::check),
+    ("addresses", addresses::check),
     ("bindings", bindings::check),
     ("homes", homes::check),
     ("identities", identities::check),

@@ -12,6 +12,7 @@ pub(super) fn check(state: &State) -> Vec<String> {
         let by = || Template::key(&template.name).to_string();
         for vnic in template.vnics.values() {
             named.extend([(by(), Lan::key(&vnic.settings.lan)), (by(), Pool::key(&vnic.mac_pool))]);
+            named.extend(vnic.settings.ip_pools.iter().map(|pool| (by(), Pool::key(pool))));
             named.extend(vnic.settings.qos.iter().map(|qos| (by(), QosPolicy::key(qos))));
         }
         for vhba in template.vhbas.values() {

@@ -21,5 +21,7 @@ fn differences(profile: &Profile, template: &Template) -> Vec<String> {
         profile.vhbas.get(*name).map(|vhba| (&vhba.san, &vhba.qos)) != Some((&wanted.san, &wanted.qos))
     });
     let names = vnics.map(|(name, _)| name).chain(vhbas.map(|(name, _)| name));
-    names.map(|name| format!("{name} of {} differs from template {}", profile.name, template.name)).collect()
+    let application = profile.application.clone().with(&template.application) != profile.application;
+    let parts = names.map(|it| it.as_str()).chain(application.then_some("the application"));
+    parts.map(|part| format!("{part} of {} differs from template {}", profile.name, template.name)).collect()
 }

@@ -66,8 +66,8 @@ pub(super) fn delete(
 }
 
 /// The spec that a client would send for this vNIC of a template.
-pub(super) fn vnic_spec(VnicTemplate { settings, mac_pool }: &VnicTemplate) -> VnicSpec {
-    VnicSpec { settings: settings.clone(), mac: MacSource::Pool(mac_pool.clone()) }
+pub(super) fn vnic_spec(VnicTemplate { settings, mac_pool, device_name }: &VnicTemplate) -> VnicSpec {
+    VnicSpec { device_name: device_name.clone(), ..VnicSpec::new(settings.clone(), MacSource::Pool(mac_pool.clone())) }
 }
 
 pub(super) fn vhba_spec(VhbaTemplate { san, qos, wwn_pool, luns }: &VhbaTemplate) -> VhbaSpec {

@@ -5,6 +5,7 @@ use twinrail_proto::domain::{
 };
 
 use super::homes::{arrive, leave};
+use super::move_records;
 use crate::state::draft::{Draft, adapter_path};
 use crate::state::{Rejection, rules};
 
@@ -41,6 +42,10 @@ pub(super) fn release(
 ) -> Result<(), Rejection> {
     let binding = releasable(draft, profile, to, if_match)?;
     (binding.phase, binding.pending) = (BindingPhase::Releasing { to: to.cloned() }, None);
+    let released = draft.require::<Profile>(profile)?;
+    if released.application.needs_stop() || released.unfinished_move().is_some() {
+        move_records::begin(draft, profile, to)?;
+    }
     Ok(())
 }
 
@@ -51,15 +56,15 @@ pub(super) fn defer(
     if_match: Option<Revision>,
 ) -> Result<(), Rejection> {
     let binding = releasable(draft, profile, release.to.as_ref(), if_match)?;
-    match &mut binding.phase {
-        BindingPhase::Active => binding.pending = Some(release.clone()),
-        BindingPhase::Releasing { to } => to.clone_from(&release.to),
+    if binding.phase != BindingPhase::Active {
+        return self::release(draft, profile, release.to.as_ref(), if_match);
     }
-    Ok(())
+    binding.pending = Some(PendingRelease { stopping_since: None, ..release.clone() });
+    move_records::supersede(draft, profile, "another move was requested")
 }
 
 /// The binding of a profile that may be released to `to`.
-fn releasable<'d>(
+pub(super) fn releasable<'d>(
     draft: &'d mut Draft<'_>,
     profile: &Name,
     to: Option<&Name>,
@@ -81,7 +86,8 @@ fn releasable<'d>(
 pub(super) fn cancel(draft: &mut Draft<'_>, profile: &Name, if_match: Option<Revision>) -> Result<(), Rejection> {
     draft.check_etag::<Profile>(profile, if_match)?;
     let pending = draft.edit::<Profile>(profile)?.binding.as_mut().and_then(|it| it.pending.take());
-    pending.map(drop).ok_or_else(|| Rejection::NothingPending { profile: profile.clone() })
+    pending.ok_or_else(|| Rejection::NothingPending { profile: profile.clone() })?;
+    move_records::supersede(draft, profile, "the move was cancelled")
 }
 
 /// The binding keeps the revision and the names that the server knows, so that the server closes no disk and no NIC.
@@ -100,7 +106,8 @@ pub(super) fn keep(
     }
     // A profile with one of the same device names must have left this server before this one came.
     let is_older = |it: &Profile| it.binding.as_ref().is_some_and(|it| it.since < Some(since));
-    let clashes = |it: &Profile| it.name != *profile && it.vnics.keys().any(|name| kept.vnics.contains_key(name));
+    let is_kept = |device: &Name| kept.vnics.values().any(|it| it.device() == device);
+    let clashes = |it: &Profile| it.name != *profile && it.vnics.values().any(|it| is_kept(it.device()));
     let displaced = draft.base.profiles_on(server).filter(|it| is_older(it) && clashes(it));
     for name in displaced.map(|it| it.name.clone()).collect::<Vec<_>>() {
         let displaced = draft.edit::<Profile>(&name)?;
@@ -124,12 +131,13 @@ pub(super) fn complete_release(
     let target = check_release(draft, profile, from, revision)?;
     let Some(server) = target else {
         check_no_homes(draft, profile, homes)?;
-        let profile = draft.edit::<Profile>(profile)?;
-        profile.binding = None;
-        leave(profile);
-        return Ok(());
+        let released = draft.edit::<Profile>(profile)?;
+        released.binding = None;
+        leave(released);
+        return move_records::on_released(draft, profile);
     };
-    begin(draft, profile, server, homes)
+    begin(draft, profile, server, homes)?;
+    move_records::on_released(draft, profile)
 }
 
 /// Where the profile goes, if this is the release that was proposed.
@@ -199,12 +207,12 @@ mod tests {
         }
         for (number, profile, server) in [(1, name("a"), name("s1")), (2, name("b"), name("s2"))] {
             let mac = MacSource::Fixed(MacAddress::from_u64(0x0200_0000_0000 + number).unwrap());
-            let vnics = [(name("eth0"), VnicSpec { settings: VnicSettings::on(name("prod")), mac })].into();
+            let vnics = [(name("eth0"), VnicSpec::new(VnicSettings::on(name("prod")), mac))].into();
             let spec = ProfileSpec { vnics, ..Default::default() };
             apply(&mut state, Operation::CreateProfile { name: profile.clone(), spec });
             apply(&mut state, Operation::BindProfile { profile, server, homes: Vec::new(), if_match: None });
         }
-        let release = PendingRelease { to: Some(name("s3")), force: false };
+        let release = PendingRelease { to: Some(name("s3")), force: false, stopping_since: None };
         apply(&mut state, Operation::DeferRelease { profile: name("a"), release, if_match: None });
         state.branch_off(&name("d1"), "store", 1, 0);
         state

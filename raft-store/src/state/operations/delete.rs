@@ -45,7 +45,7 @@ fn template_users(template: &Template, kind: ResourceKind, name: &Name) -> Vec<S
     let key = Template::key(&template.name);
     let vnics = template.vnics.iter().filter(|(_, vnic)| match kind {
         ResourceKind::Lan => vnic.settings.lan == *name,
-        ResourceKind::Pool => vnic.mac_pool == *name,
+        ResourceKind::Pool => vnic.mac_pool == *name || vnic.settings.ip_pools.contains(name),
         ResourceKind::QosPolicy => vnic.settings.qos.as_ref() == Some(name),
         _ => false,
     });
@@ -66,7 +66,9 @@ fn profile_users(profile: &Profile, kind: ResourceKind, name: &Name) -> Vec<Stri
     }
     let vnics = profile.vnics.values().filter(|vnic| match kind {
         ResourceKind::Lan => vnic.settings.lan == *name,
-        ResourceKind::Pool => matches!(&vnic.mac_source, MacSource::Pool(pool) if pool == name),
+        ResourceKind::Pool => {
+            matches!(&vnic.mac_source, MacSource::Pool(pool) if pool == name) || vnic.settings.ip_pools.contains(name)
+        }
         ResourceKind::QosPolicy => vnic.settings.qos.as_ref() == Some(name),
         _ => false,
     });

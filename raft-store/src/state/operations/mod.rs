@@ -1,11 +1,15 @@
 //! The operations on a draft, one file for each kind of resource. The files share only the draft and the common checks.
 
 mod adapters;
+pub(super) mod addresses;
+mod applications;
 mod bindings;
 mod checks;
 mod delete;
 mod directors;
 mod homes;
+mod move_records;
+mod moves;
 mod networks;
 mod pools;
 mod profiles;
@@ -23,6 +27,7 @@ use twinrail_proto::domain::{AdapterKind, Director, Name, Timing};
 
 use super::answers::not_remembered;
 use super::draft::Draft;
+use super::limits::SERVER_LOST_AFTER_MS;
 use super::{Command, Operation, Rejection, rules};
 
 pub(super) use homes::unfitness;
@@ -39,7 +44,8 @@ pub(super) fn run<'a>(draft: &mut Draft<'a>, command: &'a Command) -> Result<(),
     if command.rules >= rules::FORGET_DELETED_DEVICES {
         draft.forget_devices_of_deleted_adapters();
     }
-    Ok(())
+    addresses::settle(draft)?;
+    applications::check_edited(draft)
 }
 
 fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), Rejection> {
@@ -55,7 +61,10 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
             draft.rest(macs, wwns);
             Ok(())
         }
-        SetTiming { timing, if_unset, before } => set_timing(draft, *timing, *if_unset, *before),
+        SetTiming { timing, if_unset, before, server_lost_after_ms } => {
+            set_timing(draft, *timing, *if_unset, *before)?;
+            server_lost_after_ms.map_or(Ok(()), |it| set_server_lost_after(draft, it))
+        }
         CreateDirector(director) => directors::create(draft, director),
         UpdateDirector { director, if_match } => directors::update(draft, director, *if_match),
         SetAdminState { director, admin_state, if_match } => {
@@ -97,6 +106,7 @@ fn run_on_profiles(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
     use Operation::*;
     match operation {
         CreateProfile { name, spec } => profiles::create(draft, name, spec),
+        UpdateProfile { name, application, if_match } => applications::update(draft, name, application, *if_match),
         DeleteProfile { name, if_match } => profiles::delete(draft, name, *if_match),
         CreateVnic { profile, name, spec, if_match } => {
             adapters::check_addable(draft, profile, *if_match)?;
@@ -118,6 +128,7 @@ fn run_on_profiles(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         ReleaseProfile { profile, to, if_match } => bindings::release(draft, profile, to.as_ref(), *if_match),
         DeferRelease { profile, release, if_match } => bindings::defer(draft, profile, release, *if_match),
         CancelRelease { profile, if_match } => bindings::cancel(draft, profile, *if_match),
+        AdvanceMove { profile, step, if_match } => moves::advance(draft, profile, step, *if_match),
         KeepBinding { profile, server, since, renamed } => bindings::keep(draft, profile, server, *since, renamed),
         // `State::commit` does it: the set of awaited servers is not a resource.
         StopAwaiting { .. } => Ok(()),
@@ -144,6 +155,15 @@ fn set_timing(draft: &mut Draft<'_>, timing: Timing, if_unset: bool, before: Opt
     if !stays {
         draft.extras.timing = Some(timing);
     }
+    Ok(())
+}
+
+fn set_server_lost_after(draft: &mut Draft<'_>, ms: u64) -> Result<(), Rejection> {
+    if !SERVER_LOST_AFTER_MS.contains(&ms) {
+        return Err(checks::invalid("cluster.server_lost_after", "must be 2 seconds to 1 hour"));
+    }
+    draft.extras.server_lost_after_ms =
+        Some(ms).filter(|_| u128::from(ms) != draft.base.server_lost_after().as_millis());
     Ok(())
 }
 

@@ -4,6 +4,7 @@ use std::mem::discriminant;
 
 use twinrail_proto::domain::{AdapterKind, MacSource, Name, Pool, PoolRanges, Profile, Revision, WwnSource};
 
+use super::addresses::{IpRanges, is_in, ranges_of};
 use super::checks::invalid;
 use crate::state::draft::{Draft, adapter_path};
 use crate::state::identity::Identity;
@@ -21,11 +22,16 @@ pub(super) fn update(draft: &mut Draft<'_>, pool: &Pool, if_match: Option<Revisi
     check(draft, pool)?;
     let present = &draft.require::<Pool>(&pool.name)?.ranges;
     if discriminant(present) != discriminant(&pool.ranges) {
-        let present = if matches!(present, PoolRanges::Mac(_)) { "of MACs" } else { "of WWNs" };
+        let present = match present {
+            PoolRanges::Mac(_) => "of MACs",
+            PoolRanges::Wwn(_) => "of WWNs",
+            PoolRanges::Ip(_) => "of IP addresses",
+        };
         let (field, present) = ("pool.ranges".to_owned(), present.to_owned());
         return Err(Rejection::Immutable { field, key: Pool::key(&pool.name), present });
     }
-    draft.all::<Profile>().try_for_each(|profile| check_drawn_kept(pool, profile))?;
+    let before = draft.require::<Pool>(&pool.name)?;
+    draft.all::<Profile>().try_for_each(|profile| check_drawn_kept(before, pool, profile))?;
     draft.put(pool.clone());
     Ok(())
 }
@@ -39,7 +45,36 @@ fn check(draft: &Draft<'_>, pool: &Pool) -> Result<(), Rejection> {
     match &pool.ranges {
         PoolRanges::Mac(ranges) => check_ranges(ranges).and_then(|()| check_apart(draft, &pool.name, ranges)),
         PoolRanges::Wwn(ranges) => check_ranges(ranges).and_then(|()| check_apart(draft, &pool.name, ranges)),
+        PoolRanges::Ip(_) if pool.quarantine_seconds != 0 => {
+            Err(invalid("pool.quarantine", "IP pools have no quarantine"))
+        }
+        PoolRanges::Ip(ranges) => check_ip_ranges(draft, &pool.name, ranges),
     }
+}
+
+fn check_ip_ranges(draft: &Draft<'_>, pool: &Name, ranges: &IpRanges) -> Result<(), Rejection> {
+    if !(1..=MAX_RANGES_PER_POOL).contains(&ranges.len()) {
+        return Err(invalid("pool.ip.ranges", format!("a pool needs 1 to {MAX_RANGES_PER_POOL} ranges")));
+    }
+    let subnet = ranges[0].0.subnet();
+    for (position, &(first, last)) in ranges.iter().enumerate() {
+        let (field, range) = (format!("pool.ip.ranges[{position}]"), format!("{}-{}", first.ip(), last.ip()));
+        let overlaps =
+            |others: &IpRanges| others.iter().any(|it| overlap((it.0.ip(), it.1.ip()), (first.ip(), last.ip())));
+        if first.subnet() != subnet || last.subnet() != subnet || first.ip() > last.ip() {
+            return Err(invalid(
+                &field,
+                format!("{range} is not an ascending range within {subnet}; a pool has one subnet"),
+            ));
+        }
+        if overlaps(&ranges[..position]) {
+            return Err(invalid(&field, format!("{range} overlaps an earlier range")));
+        }
+        if let Some(other) = draft.all::<Pool>().find(|it| it.name != *pool && ranges_of(it).is_some_and(overlaps)) {
+            return Err(Rejection::PoolsOverlap { field, range, other: other.name.clone() });
+        }
+    }
+    Ok(())
 }
 
 fn check_ranges<I: Identity>(ranges: &[(I, I)]) -> Result<(), Rejection> {
@@ -112,7 +147,7 @@ pub(super) fn check_of_pool(
 }
 
 /// The pool still holds every identity that this profile has drawn from it.
-fn check_drawn_kept(pool: &Pool, profile: &Profile) -> Result<(), Rejection> {
+fn check_drawn_kept(before: &Pool, pool: &Pool, profile: &Profile) -> Result<(), Rejection> {
     let in_use = |identity: String, kind, name: &Name| {
         let holder = adapter_path(&profile.name, kind, name);
         Err(Rejection::RangeInUse { pool: pool.name.clone(), identity, holder })
@@ -120,6 +155,12 @@ fn check_drawn_kept(pool: &Pool, profile: &Profile) -> Result<(), Rejection> {
     for vnic in profile.vnics.values() {
         if matches!(&vnic.mac_source, MacSource::Pool(from) if *from == pool.name) && !vnic.mac.is_in(pool) {
             return in_use(vnic.mac.to_string(), AdapterKind::Vnic, &vnic.name);
+        }
+        if let (Some(old), Some(new)) = (ranges_of(before), ranges_of(pool))
+            && vnic.settings.ip_pools.contains(&pool.name)
+            && let Some(address) = vnic.addresses.iter().find(|it| is_in(old, **it) && !is_in(new, **it))
+        {
+            return in_use(address.ip().to_string(), AdapterKind::Vnic, &vnic.name);
         }
     }
     for vhba in profile.vhbas.values() {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use twinrail_proto::domain::{Name, Profile, Revision, Template, TemplateMode};
 
 use super::checks::{check_adapter_count, invalid};
-use super::{vhbas, vnics};
+use super::{applications, vhbas, vnics};
 use crate::state::draft::Draft;
 use crate::state::stored_resource::StoredResource;
 use crate::state::{ProfileSpec, Rejection};
@@ -19,12 +19,16 @@ pub(super) fn create(draft: &mut Draft<'_>, name: &Name, spec: &ProfileSpec) -> 
     let from_template = template.as_ref().map_or(0, |it| it.vnics.len() + it.vhbas.len());
     let count = from_template + spec.vnics.len() + spec.vhbas.len();
     check_adapter_count(|| Profile::key(name).to_string(), count)?;
+    let application = template.as_ref().map(|it| it.application.clone()).unwrap_or_default().with(&spec.application);
+    template.as_ref().map_or(Ok(()), |it| applications::check_conforms(&application, it))?;
     draft.create(Profile {
         name: name.clone(),
         template: spec.template.clone(),
         vnics: BTreeMap::new(),
         vhbas: BTreeMap::new(),
         binding: None,
+        application,
+        last_move: None,
     })?;
     for (adapter, vnic) in template.iter().flat_map(|template| &template.vnics) {
         vnics::add_from_template(draft, name, adapter, vnic, spec.template_macs.get(adapter).copied())?;

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use twinrail_proto::domain::{AdapterId, FailoverReceipt, Home, Name, PhaseTime, ReceiptMove, UnixMillis};
+use twinrail_proto::domain::{
+    AdapterId, FailoverCause, FailoverReceipt, Home, Name, PhaseTime, ProfileMove, ReceiptMove, UnixMillis,
+};
 
 use crate::state::Rejection;
 use crate::state::draft::Draft;
@@ -35,9 +37,29 @@ pub(super) fn create(
         })
     });
     let moves = moves.collect::<Result<Vec<_>, Rejection>>()?;
-    let name = Name::new(format!("f-{}", draft.revision)).expect("a letter, a hyphen and digits are a name");
     drop_oldest(draft);
-    draft.create(FailoverReceipt { name, committed: None, moves, ..receipt.clone() })
+    draft.create(FailoverReceipt { name: name(draft), committed: None, moves, ..receipt.clone() })
+}
+
+/// Files the receipt of a profile's move, which has ended.
+pub(super) fn create_for_move(draft: &mut Draft<'_>, cause: FailoverCause, record: &ProfileMove) {
+    let silent = record.steps.first().filter(|_| record.server_lost).map_or(0, |it| it.ms);
+    drop_oldest(draft);
+    draft.put(FailoverReceipt {
+        name: name(draft),
+        cause,
+        decided_by: None,
+        last_seen: record.began.saturating_sub(silent),
+        detected: record.began,
+        decided: record.began,
+        committed: Some(record.began),
+        moves: Vec::new(),
+        trace_id: None,
+    });
+}
+
+fn name(draft: &Draft<'_>) -> Name {
+    Name::new(format!("f-{}", draft.revision)).expect("a letter, a hyphen and digits are a name")
 }
 
 fn drop_oldest(draft: &mut Draft<'_>) {
@@ -64,7 +86,7 @@ pub(super) fn complete(
     committed: Option<UnixMillis>,
 ) -> Result<(), Rejection> {
     let receipt = draft.edit::<FailoverReceipt>(failover)?;
-    if *director == receipt.decided_by {
+    if receipt.decided_by.as_ref() == Some(director) {
         receipt.committed = receipt.committed.or(committed);
     }
     let mut steps: BTreeMap<AdapterId, &mut ReceiptMove> =

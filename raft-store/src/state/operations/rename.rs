@@ -104,6 +104,7 @@ pub(super) fn adapter(
     }
     draft.renamed = Some((adapter_path(profile, kind, from), adapter_path(profile, kind, to)));
     let edited = draft.edit::<Profile>(profile)?;
+    let device = edited.vnics.get(from).filter(|_| kind == AdapterKind::Vnic).map_or(from, Vnic::device).clone();
     match kind {
         AdapterKind::Vnic => {
             let vnic = edited.vnics.remove(from);
@@ -112,10 +113,11 @@ pub(super) fn adapter(
         AdapterKind::Vhba => {
             let vhba = edited.vhbas.remove(from);
             edited.vhbas.extend(vhba.map(|it| (to.clone(), Vhba { name: to.clone(), ..it })));
+            edited.application.mounts.values_mut().filter(|it| it.vhba == *from).for_each(|it| it.vhba = to.clone());
         }
     }
     if let Some(binding) = &mut edited.binding {
-        binding.renamed.adapters.entry(id).or_insert_with(|| from.clone());
+        binding.renamed.adapters.entry(id).or_insert(device);
     }
     Ok(())
 }
@@ -141,7 +143,11 @@ fn visit_profile(profile: &mut Profile, visit: impl Fn(ResourceKind, &mut Name))
         }
         binding.pending.iter_mut().flat_map(|it| &mut it.to).for_each(|it| visit(ResourceKind::Server, it));
     }
+    if let Some(record) = &mut profile.last_move {
+        std::iter::once(&mut record.from).chain(&mut record.to).for_each(|it| visit(ResourceKind::Server, it));
+    }
     for vnic in profile.vnics.values_mut() {
+        vnic.settings.ip_pools.iter_mut().for_each(|it| visit(ResourceKind::Pool, it));
         visit(ResourceKind::Lan, &mut vnic.settings.lan);
         vnic.settings.qos.iter_mut().for_each(|it| visit(ResourceKind::QosPolicy, it));
         if let MacSource::Pool(pool) = &mut vnic.mac_source {
@@ -163,6 +169,7 @@ fn visit_template(template: &mut Template, visit: impl Fn(ResourceKind, &mut Nam
         visit(ResourceKind::Lan, &mut vnic.settings.lan);
         vnic.settings.qos.iter_mut().for_each(|it| visit(ResourceKind::QosPolicy, it));
         visit(ResourceKind::Pool, &mut vnic.mac_pool);
+        vnic.settings.ip_pools.iter_mut().for_each(|it| visit(ResourceKind::Pool, it));
     }
     for vhba in template.vhbas.values_mut() {
         visit(ResourceKind::San, &mut vhba.san);

@@ -2,6 +2,7 @@
 
 use twinrail_proto::domain::{KeyId, MAX_ADAPTERS_PER_SERVER, Name, Profile, RailAddresses, Revision, Server};
 
+use super::applications::check_labels;
 use super::checks::{check_machine_text, check_rails, check_text, invalid, other_rails};
 use crate::state::Rejection;
 use crate::state::draft::Draft;
@@ -133,9 +134,9 @@ fn find(draft: &Draft<'_>, called: &Name) -> Option<Server> {
 }
 
 fn unknown(name: Name) -> Server {
-    let (machine_id, rails, forgotten_machines, renamed_from, key) = Default::default();
+    let (machine_id, rails, forgotten_machines, renamed_from, key, labels) = Default::default();
     let (spare, max_adapters) = (false, MAX_ADAPTERS_PER_SERVER as u32);
-    Server { name, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from, key }
+    Server { name, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from, key, labels }
 }
 
 /// A server has one key, and a key is of one server, once.
@@ -151,6 +152,7 @@ fn check_key(draft: &Draft<'_>, name: &Name, key: KeyId) -> Result<(), Rejection
 
 fn check(draft: &Draft<'_>, server: &Server) -> Result<(), Rejection> {
     check_machine_text("server.machine_id", &server.machine_id)?;
+    check_labels("server.labels", &server.labels)?;
     if let Some(rails) = &server.rails {
         check_rails("server.rails", rails, other_rails(draft, &Server::key(&server.name), *rails))?;
     }

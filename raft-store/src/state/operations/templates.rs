@@ -7,7 +7,7 @@ use twinrail_proto::domain::{
 use super::adapters::{field, vhba_spec, vnic_spec};
 use super::checks::{check_adapter_count, check_vhba};
 use super::homes::reset;
-use super::vnic_settings::check_vnic;
+use super::vnic_settings::{check_vnic, device_name};
 use super::{vhbas, vnics};
 use crate::state::Rejection;
 use crate::state::draft::{Draft, adapter_path};
@@ -42,6 +42,7 @@ fn check(draft: &Draft<'_>, template: &Template) -> Result<(), Rejection> {
     for (name, vnic) in &template.vnics {
         let field = field(AdapterKind::Vnic, name);
         check_vnic(draft, &field, name, &vnic_spec(vnic))?;
+        device_name(&vnic_spec(vnic), &"p".parse().expect("the shortest name of a profile"), &field)?;
         draft.pool_ranges::<MacAddress>(&vnic.mac_pool, &format!("{field}.mac_pool"))?;
     }
     for (name, vhba) in &template.vhbas {
@@ -58,6 +59,7 @@ fn conform(draft: &mut Draft<'_>, profile: &Name, before: &Template, after: &Tem
     let edited = draft.edit::<Profile>(profile)?;
     edited.vnics.retain(|name, _| after.vnics.contains_key(name) || !before.vnics.contains_key(name));
     edited.vhbas.retain(|name, _| after.vhbas.contains_key(name) || !before.vhbas.contains_key(name));
+    edited.application = edited.application.clone().without(&before.application).with(&after.application);
     for (name, vnic) in &after.vnics {
         conform_vnic(draft, profile, name, vnic, after, before.vnics.contains_key(name))?;
     }

@@ -6,26 +6,47 @@
 
 use twinrail_proto::domain::{Lan, Name, VnicSettings};
 
+use super::addresses::ip_pool;
 use super::checks::{check_device_name, check_qos, invalid};
 use crate::state::draft::Draft;
-use crate::state::effects::{Described, Field, field, optional};
+use crate::state::effects::{Described, Field, field, list, optional};
+use crate::state::limits::{MAX_IP_ENTRIES, MAX_IP_POOLS};
 use crate::state::{Rejection, VnicSpec};
 
 /// `path` is where the request describes the vNIC.
 pub(super) fn check_vnic(draft: &Draft<'_>, path: &str, name: &Name, spec: &VnicSpec) -> Result<(), Rejection> {
     check_device_name(&format!("{path}.name"), name)?;
-    let VnicSettings { lan, vlan, mtu: _, qos, allowed_macs: _ } = &spec.settings;
+    let VnicSettings { lan, vlan, mtu: _, qos, allowed_macs: _, ip_pools, routes } = &spec.settings;
     draft.refer::<Lan>(lan, || format!("{path}.lan"))?;
     vlan.check().map_err(|error| invalid(&format!("{path}.vlan"), error))?;
+    let lists = [
+        ("addresses", spec.addresses.len(), MAX_IP_ENTRIES),
+        ("routes", routes.len(), MAX_IP_ENTRIES),
+        ("ip_pools", ip_pools.len(), MAX_IP_POOLS),
+    ];
+    if let Some((list, count, limit)) = lists.into_iter().find(|(_, count, limit)| count > limit) {
+        return Err(invalid(&format!("{path}.{list}"), format!("has {count} entries; at most {limit} are allowed")));
+    }
+    ip_pools.iter().try_for_each(|it| ip_pool(draft, it, &format!("{path}.ip_pools")).map(drop))?;
     check_qos(draft, path, qos.as_ref())
+}
+
+/// The device name of the vNIC in this profile.
+pub(super) fn device_name(spec: &VnicSpec, profile: &Name, path: &str) -> Result<Option<Name>, Rejection> {
+    let Some(pattern) = &spec.device_name else { return Ok(None) };
+    let field = format!("{path}.device_name");
+    let name = Name::new(pattern.replace("{profile}", profile.as_str())).map_err(|error| invalid(&field, error))?;
+    check_device_name(&field, &name).map(|()| Some(name))
 }
 
 impl Described for VnicSettings {
     fn fields(&self) -> Vec<Field> {
-        let VnicSettings { lan, vlan, mtu, qos, allowed_macs } = self;
+        let VnicSettings { lan, vlan, mtu, qos, allowed_macs, ip_pools, routes } = self;
         let mut fields = vec![field("lan", lan), field("vlan", vlan), field("mtu", mtu)];
         fields.extend(optional("qos", qos));
         fields.extend((!allowed_macs.is_empty()).then(|| field("allowed_macs", allowed_macs)));
+        fields.extend(list("ip_pools", ip_pools));
+        fields.extend(list("routes", routes));
         fields
     }
 }

@@ -5,7 +5,7 @@ use twinrail_proto::domain::{AdapterKind, MacAddress, MacSource, Name, Profile, 
 use super::adapters::{check_changeable, field, vnic_spec};
 use super::homes::reset;
 use super::pools::{check_of_pool, pool_holding};
-use super::vnic_settings::check_vnic;
+use super::vnic_settings::{check_vnic, device_name};
 use crate::state::draft::{Draft, Taker, adapter_path};
 use crate::state::{Rejection, VnicSpec};
 
@@ -18,7 +18,11 @@ pub(super) fn update(
     spec: &VnicSpec,
     if_match: Option<Revision>,
 ) -> Result<(), Rejection> {
-    check_changeable(draft, profile, (KIND, name), if_match)?;
+    match check_changeable(draft, profile, (KIND, name), if_match) {
+        Err(Rejection::RuledByTemplate { .. })
+            if sets_only_its_own(&draft.require::<Profile>(profile)?.vnics[name], spec) => {}
+        checked => drop(checked?),
+    }
     let before = draft.require::<Profile>(profile)?.vnics[name].clone();
     check_vnic(draft, "vnic", name, spec)?;
     let path = adapter_path(profile, KIND, name);
@@ -27,14 +31,26 @@ pub(super) fn update(
         MacSource::Fixed(mac) if *mac == before.mac => before.mac,
         other => obtain(draft, other, "vnic", &path)?,
     };
-    let mut home = before.home;
+    let mut home = before.home.clone();
     if spec.settings.lan != before.settings.lan {
         reset(&mut home);
     }
-    let VnicSpec { settings, mac: mac_source } = spec.clone();
-    let vnic = Vnic { name: name.clone(), id: before.id, mac, mac_source, settings, home };
-    draft.edit::<Profile>(profile)?.vnics.insert(name.clone(), vnic);
+    let device_name = device_name(spec, profile, "vnic")?;
+    let VnicSpec { settings, mac: mac_source, addresses, device_name: _ } = spec.clone();
+    let vnic = Vnic { name: name.clone(), id: before.id, mac, mac_source, settings, home, addresses, device_name };
+    let edited = draft.edit::<Profile>(profile)?;
+    if let Some(binding) = edited.binding.as_mut().filter(|_| vnic.device() != before.device()) {
+        binding.renamed.adapters.entry(vnic.id).or_insert_with(|| before.device().clone());
+    }
+    edited.vnics.insert(name.clone(), vnic);
     Ok(())
+}
+
+/// Addresses and the device name belong to the profile, even if an updating template defines the vNIC. A command
+/// that involves neither is rejected as in 0.2, whose logs must replay with the same result.
+fn sets_only_its_own(before: &Vnic, spec: &VnicSpec) -> bool {
+    let is_involved = spec.has_host_settings() || !before.addresses.is_empty() || before.device_name.is_some();
+    is_involved && spec.settings == before.settings && spec.mac == before.mac_source
 }
 
 pub(super) fn add_from_template(
@@ -62,7 +78,8 @@ pub(super) fn add(
         return Err(Rejection::AdapterExists { field: field.to_owned(), adapter: path });
     }
     check_vnic(draft, field, name, spec)?;
-    let VnicSpec { settings, mac: mut mac_source } = spec.clone();
+    let device_name = device_name(spec, profile, field)?;
+    let VnicSpec { settings, mac: mut mac_source, addresses, device_name: _ } = spec.clone();
     let mac = match (wanted, &mut mac_source) {
         (Some(mac), MacSource::Pool(pool)) => {
             let field = &format!("template_macs[{name}]");
@@ -73,7 +90,7 @@ pub(super) fn add(
         (_, source) => obtain(draft, source, field, &path)?,
     };
     let (id, home) = draft.start_adapter(draft.former_of_mac(mac))?;
-    let vnic = Vnic { name: name.clone(), id, mac, mac_source, settings, home };
+    let vnic = Vnic { name: name.clone(), id, mac, mac_source, settings, home, addresses, device_name };
     draft.edit::<Profile>(profile)?.vnics.insert(name.clone(), vnic);
     Ok(())
 }

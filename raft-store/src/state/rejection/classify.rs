@@ -49,6 +49,8 @@ impl Rejection {
             Self::TimingChanged => (Aborted, "TIMING_CHANGED"),
             Self::StaleEpoch { .. } => (Aborted, "STALE_EPOCH"),
             Self::StaleRelease { .. } => (Aborted, "STALE_RELEASE"),
+            Self::StaleMove { .. } => (Aborted, "STALE_MOVE"),
+            Self::SetByTemplate { .. } => (FailedPrecondition, "SET_BY_TEMPLATE"),
             Self::IdentityInUse { .. } => (AlreadyExists, "IDENTITY_IN_USE"),
             Self::IdentityResting { .. } => (FailedPrecondition, "IDENTITY_IN_QUARANTINE"),
             Self::PoolExhausted { .. } => (ResourceExhausted, "POOL_EXHAUSTED"),
@@ -148,12 +150,15 @@ impl Rejection {
                 Some((ResourceKind::Pool, pool))
             }
             Self::PoolsOverlap { other, .. } => Some((ResourceKind::Pool, other)),
-            Self::ModeFixed { template, .. } => Some((ResourceKind::Template, template)),
+            Self::ModeFixed { template, .. } | Self::SetByTemplate { template, .. } => {
+                Some((ResourceKind::Template, template))
+            }
             Self::StaleRelease { profile, .. }
             | Self::AlreadyBound { profile, .. }
             | Self::StillBound { profile, .. }
             | Self::NotBound { profile }
             | Self::NothingPending { profile }
+            | Self::StaleMove { profile }
             | Self::SameServer { profile, .. } => Some((ResourceKind::Profile, profile)),
             Self::ServerIsSpare { server, .. }
             | Self::ServerFull { server, .. }

@@ -98,6 +98,10 @@ pub enum Rejection {
     NotBound { profile: Name },
     #[error("profile '{profile}' has no pending move or undeployment; a release that has begun cannot be cancelled")]
     NothingPending { profile: Name },
+    #[error("profile '{profile}' is not at this step of a move; read the current state and retry")]
+    StaleMove { profile: Name },
+    #[error("{field} is set by the updating template '{template}'; change the template instead")]
+    SetByTemplate { field: String, template: Name },
     #[error("profile '{profile}' is already on server '{server}'; choose another server")]
     SameServer { profile: Name, server: Name },
     #[error(
@@ -111,9 +115,9 @@ pub enum Rejection {
     )]
     ServerFull { server: Name, needed: usize, limit: usize },
     #[error(
-        "server '{server}' would have two devices named '{name}': {first} and {second}; rename one, or choose another \
-         server. A renamed adapter keeps its device name until its profile is undeployed, and an updating template \
-         sets the names of its adapters"
+        "server '{server}' would have two devices named '{name}': {first} and {second}; choose another server, or give \
+         one another device name with `twinrail vnic update --device-name`. A deployed adapter keeps its device name \
+         until its profile is moved or undeployed"
     )]
     DeviceNameTaken { server: Name, name: Name, first: String, second: String },
     #[error(

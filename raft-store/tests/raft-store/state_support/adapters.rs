@@ -8,7 +8,8 @@ use twinrail_raft_store::state::{State, VhbaSpec, VnicSpec};
 
 use super::line::{name, parse};
 
-/// `prod,macs,mtu=9000,vlan=10,qos=gold`; the MAC's source is a pool, or a MAC.
+/// `prod,macs,mtu=9000,vlan=10,qos=gold,address=10.0.0.5/24,ip-pool=ips,route=default@10.0.0.1,device={profile}`;
+/// the MAC's source is a pool, or a MAC.
 pub fn vnic(text: &str) -> VnicSpec {
     let mut parts = text.split(',');
     let (lan, source) = (name(parts.next().unwrap()), parts.next().expect("a source of the MAC"));
@@ -16,17 +17,21 @@ pub fn vnic(text: &str) -> VnicSpec {
         true => MacSource::Fixed(parse(source)),
         false => MacSource::Pool(name(source)),
     };
-    let mut settings = VnicSettings::on(lan);
+    let (mut settings, mut addresses, mut device_name) = (VnicSettings::on(lan), Vec::new(), None);
     for (key, value) in parts.map(|part| part.split_once('=').expect("key=value")) {
         match key {
             "mtu" => settings.mtu = Mtu::new(parse(value)).unwrap(),
             "vlan" => settings.vlan = VlanMode::Access(VlanId::new(parse(value)).unwrap()),
             "trunk" => settings.vlan = trunk(value),
             "qos" => settings.qos = Some(name(value)),
+            "address" => addresses.push(parse(value)),
+            "ip-pool" => settings.ip_pools.push(name(value)),
+            "route" => settings.routes.push(parse(&value.replace('@', " via "))),
+            "device" => device_name = Some(value.to_owned()),
             _ => panic!("{key} of a vNIC"),
         }
     }
-    VnicSpec { settings, mac }
+    VnicSpec { settings, mac, addresses, device_name }
 }
 
 /// `10+20`; `-` is the empty list.
@@ -48,9 +53,9 @@ pub fn vhba(text: &str) -> VhbaSpec {
 }
 
 pub fn vnic_template(text: &str) -> VnicTemplate {
-    let VnicSpec { settings, mac } = vnic(text);
+    let VnicSpec { settings, mac, device_name, .. } = vnic(text);
     let MacSource::Pool(mac_pool) = mac else { panic!("a template draws from a pool") };
-    VnicTemplate { settings, mac_pool }
+    VnicTemplate { settings, mac_pool, device_name }
 }
 
 pub fn vhba_template(text: &str) -> VhbaTemplate {
@@ -104,7 +109,7 @@ pub fn receipt(decided_by: &str, moves: &[HomeMove]) -> FailoverReceipt {
     FailoverReceipt {
         name: name("unnamed"),
         cause: FailoverCause::Operator,
-        decided_by: name(decided_by),
+        decided_by: Some(name(decided_by)),
         last_seen: 1,
         detected: 2,
         decided: 3,

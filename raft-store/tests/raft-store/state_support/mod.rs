@@ -11,6 +11,8 @@
 //!   bind web-1 s1 eth0=d1>d2>d3   release web-1 s2   complete web-1 s1 eth0=d2   homes web-1/eth0=d2>d3 receipt=d1
 //!   carried f-12 d2 carrying=web-1/eth0:500 announced=web-1/eth0:510           delete lans/prod
 //!   rename profiles/web-1 web-2   rename-vnic web-2/eth0 eth5   rename-vhba web-2/hba0 hba5
+//!   update-profile web-1 mount=data:hba0:1 service=web spare label=rack:a       (also on `profile` and `template`)
+//!   move web-1 stop s2    move web-1 release    move web-1 return    move web-1 finish    move web-1 replace s3
 //! ```
 //!
 //! Any line takes `at=` (milliseconds), `request=`, `intent=`, `actor=`, `etag=`, and `back`: adapters may take back what rests, as
@@ -19,6 +21,7 @@
 //! profile; `complete web-1 .` is of the server that it is on.
 
 mod adapters;
+mod applications;
 mod line;
 mod operations;
 pub mod random;

@@ -11,6 +11,7 @@ use twinrail_proto::domain::{
 use twinrail_raft_store::state::{Former, Operation, ProfileSpec, State};
 
 use super::adapters::{adapter_id, home_move, receipt, vhba, vhba_template, vnic, vnic_template};
+use super::applications::{application, labels, move_step};
 use super::line::{Line, name, parse};
 
 pub fn parse_operation(verb: &str, words: &mut Line<'_>, state: &State) -> Operation {
@@ -20,9 +21,12 @@ pub fn parse_operation(verb: &str, words: &mut Line<'_>, state: &State) -> Opera
         "outrun" => Operation::Outrun { revision: Revision(parse(words.next())), epoch: Epoch(parse(words.next())) },
         "rests" => rests(words),
         "correct-time" => Operation::CorrectTime,
-        "timing" => Operation::SetTiming { timing: timing(words), if_unset: false, before: None },
-        "first-timing" => Operation::SetTiming { timing: timing(words), if_unset: true, before: None },
-        "timing-after" => Operation::SetTiming { before: Some(timing(words)), timing: timing(words), if_unset: false },
+        "timing" | "first-timing" | "timing-after" => Operation::SetTiming {
+            before: (verb == "timing-after").then(|| timing(words)),
+            timing: timing(words),
+            if_unset: verb == "first-timing",
+            server_lost_after_ms: words.number("server-lost-after"),
+        },
         "found" => Operation::Found { cluster: words.next().to_owned() },
         "director" => Operation::CreateDirector(director(words)),
         "update-director" => Operation::UpdateDirector { director: director(words), if_match },
@@ -135,9 +139,11 @@ fn parse_profiles(verb: &str, words: &mut Line<'_>, state: &State, if_match: Opt
         }
         "defer" => {
             let profile = words.name();
-            let release = PendingRelease { to: words.next_plain().map(name), force: false };
+            let release = PendingRelease { to: words.next_plain().map(name), force: false, stopping_since: None };
             Operation::DeferRelease { profile, release, if_match }
         }
+        "update-profile" => Operation::UpdateProfile { name: words.name(), application: application(words), if_match },
+        "move" => Operation::AdvanceMove { profile: words.name(), step: move_step(words), if_match },
         "cancel" => Operation::CancelRelease { profile: words.name(), if_match },
         "complete" => {
             let (profile, from) = (words.name(), words.next());
@@ -244,6 +250,7 @@ fn server(words: &mut Line<'_>) -> Server {
         forgotten_machines: Vec::new(),
         key: None,
         renamed_from: None,
+        labels: labels(words),
     }
 }
 
@@ -263,7 +270,7 @@ fn pool(words: &mut Line<'_>) -> Pool {
     let ranges = match (words.option("mac"), words.option("wwn")) {
         (Some(ranges), None) => PoolRanges::Mac(list(&ranges)),
         (None, Some(ranges)) => PoolRanges::Wwn(list(&ranges)),
-        _ => panic!("mac= or wwn="),
+        _ => PoolRanges::Ip(list(&words.option("ip").expect("mac=, wwn= or ip="))),
     };
     Pool { name, ranges, quarantine_seconds }
 }
@@ -287,7 +294,8 @@ fn template(words: &mut Line<'_>) -> Template {
     let name = words.name();
     let mode = if words.flag("updating") { TemplateMode::Updating } else { TemplateMode::Initial };
     words.flag("initial");
-    let mut template = Template { name, mode, vnics: BTreeMap::new(), vhbas: BTreeMap::new() };
+    let application = application(words);
+    let mut template = Template { name, mode, vnics: BTreeMap::new(), vhbas: BTreeMap::new(), application };
     for (adapter, text) in words.pairs() {
         match adapter.split_once(':').expect("vnic:name or vhba:name") {
             ("vnic", adapter) => drop(template.vnics.insert(self::name(adapter), vnic_template(text))),
@@ -299,7 +307,8 @@ fn template(words: &mut Line<'_>) -> Template {
 
 fn profile(words: &mut Line<'_>) -> ProfileSpec {
     let template = words.option("template").map(|template| name(&template));
-    let mut spec = ProfileSpec { template, listed_only: words.flag("listed-only"), ..ProfileSpec::default() };
+    let (listed_only, application) = (words.flag("listed-only"), application(words));
+    let mut spec = ProfileSpec { template, listed_only, application, ..ProfileSpec::default() };
     for (adapter, text) in words.pairs() {
         match adapter.split_once(':').expect("vnic:name or vhba:name") {
             ("vnic", adapter) => drop(spec.vnics.insert(name(adapter), vnic(text))),

@@ -8,6 +8,7 @@ use proptest::sample::select;
 pub const AT_WORK: &str = "
     server s4 max=5
     pool more mac=02:00:00:00:01:00-02:00:00:00:01:03
+    pool ips ip=10.0.0.1/24-10.0.0.3/24
     template once vnic:eth0=prod,macs
     profile p1 template=web
     profile p3 template=web
@@ -23,6 +24,7 @@ pub fn line() -> BoxedStrategy<String> {
         8 => adapters(),
         12 => bindings(),
         12 => homes(),
+        6 => applications(),
         3 => templates(),
         1 => names(),
         2 => networks(),
@@ -60,7 +62,18 @@ fn adapter() -> impl Strategy<Value = &'static str> {
 fn vnic() -> impl Strategy<Value = String> {
     let fixed = (1u8..10).prop_map(|last| format!("02:00:00:00:00:{last:02x}"));
     let source = prop_oneof![4 => Just("macs".to_owned()), 1 => Just("more".to_owned()), 2 => fixed];
-    let rest = select(vec!["", ",mtu=9000", ",vlan=10", ",trunk=10+20", ",qos=gold", ",qos=gold", ",qos=none"]);
+    let rest = select(vec![
+        "",
+        ",mtu=9000",
+        ",vlan=10",
+        ",trunk=10+20",
+        ",qos=gold",
+        ",qos=gold",
+        ",qos=none",
+        ",ip-pool=ips",
+        ",address=10.0.0.2/24",
+        ",device={profile}",
+    ]);
     (select(vec!["prod", "prod", "prod", "dev", "dev", "dev", "lost"]), source, rest)
         .prop_map(|(lan, mac, rest)| format!("{lan},{mac}{rest}"))
 }
@@ -116,6 +129,16 @@ fn bindings() -> impl Strategy<Value = String> {
         1 => (profile(), server()).prop_map(|(profile, server)| format!("defer {profile} {server}")),
         1 => profile().prop_map(|profile| format!("cancel {profile}")),
         5 => (profile(), select(vec![".", ".", ".", "s1"]), homes()).prop_map(|(profile, server, homes)| format!("complete {profile} {server}{homes}")),
+    ]
+}
+
+fn applications() -> impl Strategy<Value = String> {
+    let settings = select(vec!["", " service=web spare", " service=web mount=data:hba0:1"]);
+    let steps = select(vec!["stop", "release", "release", "return", "finish", "fail", "stay"]);
+    prop_oneof![
+        2 => (profile(), settings).prop_map(|(profile, settings)| format!("update-profile {profile}{settings}")),
+        2 => (profile(), select(vec!["stop", "stop", "replace"]), server()).prop_map(|(profile, step, to)| format!("move {profile} {step} {to}")),
+        4 => (profile(), steps).prop_map(|(profile, step)| format!("move {profile} {step}")),
     ]
 }
 

@@ -155,6 +155,7 @@ fn create_server(name: &Name) -> Command {
         forgotten_machines: Vec::new(),
         key: None,
         renamed_from: None,
+        labels: Default::default(),
     };
     let request_id = Some(RequestId(format!("create-{name}")));
     let operation = Operation::CreateServer(server);

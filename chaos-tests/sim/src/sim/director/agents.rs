@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use twinrail_control::{AgentEvent, Event};
 use twinrail_failover::agent::{AssignedAdapter, AssignedProfile, Assignment, Phase, Route};
+use twinrail_failover::spares;
 use twinrail_proto::domain::{Adapter, BindingPhase, Name, Profile, Revision};
 
 use super::Director;
@@ -54,6 +55,11 @@ impl Director {
             }
             self.on_agent(server, AgentEvent::Detached, ctx);
         }
+    }
+
+    /// Simulated servers define no applications.
+    pub(super) fn running_agents(&self, ctx: &Context) -> spares::Agents {
+        self.agents.attached.keys().map(|it| (ctx.names.servers[usize::from(*it)].clone(), BTreeMap::new())).collect()
     }
 
     pub(super) fn notify_agents(&mut self, servers: Option<&BTreeSet<Name>>, ctx: &mut Context) {

@@ -2,10 +2,12 @@
 
 use std::collections::VecDeque;
 
-use twinrail_control::{Change, Control, Effect, Event, Job, Leadership, Losses, Member, Now, Path, Peer, Store};
+use twinrail_control::{
+    Change, Control, Effect, Event, Job, Leadership, Losses, LostServers, Member, Now, Path, Peer, Store,
+};
 use twinrail_failover::release::{Complete, Releasing};
 use twinrail_proto::domain::{Name, Rail, ResourceKind, Timing, UplinkState};
-use twinrail_raft_store::state::{Operation, State};
+use twinrail_raft_store::state::{MoveStep, Operation, State};
 
 use super::Director;
 use crate::sim::bugs::Bug;
@@ -70,6 +72,8 @@ impl Director {
                 self.control(Event::Published(vnics), ctx);
                 self.control(Event::Adopted(table), ctx);
             }
+            Effect::CountTraffic if ctx.has(Bug::TrafficIgnored) => {}
+            Effect::CountTraffic => self.control(Event::Traffic(self.frames.forwarded.clone()), ctx),
             Effect::NotifyAgents(servers) => self.notify_agents(servers.as_ref(), ctx),
             Effect::RenewLease(renewal) => self.renew(renewal, ctx),
             Effect::ExtendLease(lease) => self.extend_lease(lease, ctx),
@@ -117,7 +121,7 @@ impl Director {
                 Node::Director(it) => Peer::Director(ctx.names.directors[usize::from(it)].clone()),
                 Node::Server(it) | Node::Client(it) => Peer::Server(ctx.names.servers[usize::from(it)].clone()),
             };
-            Path { peer, rail, up, last_heard: self.clock.moment(since) }
+            Path { peer, rail, up, last_heard: self.clock.moment(since), goodbye: false, refused: None }
         });
         self.control(Event::Paths(paths.collect()), ctx);
     }
@@ -151,6 +155,7 @@ impl Director {
                 self.raft.hand_over(ctx.names.director(&successor).expect("a director of this world"));
                 (Vec::new(), None)
             }
+            Job::ReplaceServers(lost) => (self.replace_servers(&lost, ctx), None),
             Job::EndReleases(complete) => {
                 let world = self.driver.core.world(self.now(ctx));
                 (complete.into_iter().map(|it| world.end_release(&self.state, it)).collect(), None)
@@ -158,6 +163,19 @@ impl Director {
         };
         self.driver.job = Some(Committing { operations: operations.into(), left, term: self.raft.term(), index: 0 });
         self.continue_job(ctx);
+    }
+
+    fn replace_servers(&self, lost: &LostServers, ctx: &mut Context) -> Vec<Operation> {
+        let operations = lost.operations(&self.state, &self.running_agents(ctx));
+        for operation in &operations {
+            if let Operation::AdvanceMove { profile, step: MoveStep::Replace { .. }, .. } = operation
+                && let Some(binding) = &self.state.profiles()[profile].value.binding
+                && let Some(server) = ctx.names.server(&binding.server)
+            {
+                ctx.observe(&Observation::Replaced { server });
+            }
+        }
+        operations
     }
 
     /// Proposes the job's next operation when the one before is applied, or ends the job.

@@ -22,6 +22,8 @@ const HELD: usize = 16;
 pub(super) struct Frames {
     pub rows: BTreeMap<AdapterId, Row>,
     pub announcer: Announcer,
+    /// The number of frames that each vNIC has sent to the LAN.
+    pub forwarded: BTreeMap<AdapterId, u64>,
 }
 
 /// The server said that it follows this epoch.
@@ -71,6 +73,7 @@ impl Director {
                 row.held = before.held;
             }
             self.frames.rows.insert(adapter, row);
+            self.frames.forwarded.entry(adapter).or_default();
         }
         self.frames.announcer.adopt(&self.frames.rows, ctx.has(Bug::AnnounceOnce));
         self.frames.rows.iter().filter(|(_, it)| it.home && it.carry).map(|(id, it)| (*id, it.epoch)).collect()
@@ -109,6 +112,7 @@ impl Director {
         ctx.observe(&Observation::Acted { director: self.me });
         let (director, Frame { adapter, epoch, mac, sent, .. }) = (self.me, frame);
         ctx.observe(&Observation::ToLan { director, adapter, epoch, mac, server: Some(server), sent });
+        *self.frames.forwarded.entry(adapter).or_default() += 1;
         ctx.enter_switch(self.me, adapter, mac, Some(frame));
     }
 

@@ -12,7 +12,9 @@ mod lan_follows;
 mod lan_order;
 mod lease;
 mod linearizable;
+mod needless_replacement;
 mod one_home;
+mod one_server;
 mod san_admission;
 mod san_order;
 mod server_order;
@@ -27,6 +29,7 @@ use super::queue::Nanos;
 /// That everything serves again after faults have ended, and that a failover ends in time: asked by the run, not observed.
 pub const SERVES: &str = "serves";
 pub const FAILOVER_BOUND: &str = "failover-bound";
+pub const REPLACEMENT_BOUND: &str = "replacement-bound";
 
 pub trait Invariant {
     fn observe(&mut self, at: Nanos, observation: &Observation<'_>) -> Result<(), String>;
@@ -44,7 +47,7 @@ pub trait Invariant {
 
 type Make = fn() -> Box<dyn Invariant>;
 
-pub const ALL: [(&str, Make); 18] = [
+pub const ALL: [(&str, Make); 20] = [
     ("unique-identity", boxed::<unique_identity::UniqueIdentity>),
     ("one-home", boxed::<one_home::OneHome>),
     ("candidates", boxed::<candidates::Candidates>),
@@ -63,6 +66,8 @@ pub const ALL: [(&str, Make); 18] = [
     ("committed-log", boxed::<committed_log::CommittedLog>),
     ("convergence", boxed::<convergence::Convergence>),
     ("watch", boxed::<watch::Watch>),
+    ("one-server", boxed::<one_server::OneServer>),
+    ("needless-replacement", boxed::<needless_replacement::NeedlessReplacement>),
 ];
 
 fn boxed<T: Invariant + Default + 'static>() -> Box<dyn Invariant> {
@@ -70,6 +75,7 @@ fn boxed<T: Invariant + Default + 'static>() -> Box<dyn Invariant> {
 }
 
 pub fn named(name: &str) -> anyhow::Result<&'static str> {
-    let names: Vec<&'static str> = ALL.iter().map(|it| it.0).chain([SERVES, FAILOVER_BOUND]).collect();
+    let names: Vec<&'static str> =
+        ALL.iter().map(|it| it.0).chain([SERVES, FAILOVER_BOUND, REPLACEMENT_BOUND]).collect();
     harness::find("invariant", name, &names, |it| it)
 }

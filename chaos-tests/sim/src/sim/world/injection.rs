@@ -80,6 +80,7 @@ impl World {
             Kind::Power => self.stop(nodes[0], true),
             Kind::PowerAll => self.all_directors(|world, node| world.stop(node, true)),
             Kind::Pause => self.pause(nodes[0], now + fault.for_ms * MILLI),
+            Kind::Freeze => self.freeze(nodes[0], now + fault.for_ms * MILLI),
             Kind::Storm => {
                 let [lost, doubled, delay_ms] = [0, 1, 2].map(|it| numbers[it] as u64);
                 self.ctx.network.weather = Weather { lost, doubled, delay: delay_ms * MILLI };
@@ -110,7 +111,7 @@ impl World {
                 self.start(nodes[0]);
             }
             Kind::PowerAll => self.all_directors(Self::start),
-            Kind::Pause => self.resume(nodes[0]),
+            Kind::Pause | Kind::Freeze => self.resume(nodes[0]),
             Kind::Storm => self.ctx.network.weather = Weather::default(),
             Kind::StallDisk => self.with_director(nodes[0], |it| it.disk.stalled_until = now),
             Kind::Jump => self.with_director(nodes[0], |it| it.clock.jump(-numbers[0])),
@@ -176,6 +177,7 @@ impl World {
 
     /// The process, or its machine, stops, if it runs.
     pub fn stop(&mut self, node: Node, power_lost: bool) {
+        self.frozen.remove(&node);
         if power_lost {
             self.end_kernel(node);
         }
@@ -229,10 +231,21 @@ impl World {
         self.ctx.queue.push(until, Event::Resumes { node });
     }
 
+    fn freeze(&mut self, node: Node, until: Nanos) {
+        if matches!(node, Node::Server(it) if self.servers.get(usize::from(it)).is_some_and(|it| it.runs)) {
+            self.frozen.entry(node).and_modify(|it| *it = until.max(*it)).or_insert(until);
+            self.ctx.network.set_running(node, false, self.ctx.now);
+        }
+    }
+
     /// When its pause is over, or the world is calm.
     pub(super) fn resume(&mut self, node: Node) {
         let now = self.ctx.now;
         let calm = self.calm;
+        if self.frozen.get(&node).is_some_and(|until| now >= *until || calm) {
+            self.frozen.remove(&node);
+            self.ctx.network.set_running(node, true, now);
+        }
         let Node::Director(it) = node else { return };
         let Some(director) = self.directors.get_mut(usize::from(it)) else { return };
         if director.paused_until.is_some_and(|until| now >= until || calm) {

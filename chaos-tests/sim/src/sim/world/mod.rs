@@ -4,6 +4,8 @@
 mod injection;
 mod setup;
 
+use std::collections::BTreeMap;
+
 use super::bugs::Bug;
 use super::client::Client;
 use super::clock::Clock;
@@ -47,13 +49,16 @@ pub struct World {
     calm: bool,
     remains: Vec<(Node, Remains)>,
     paused_at: Vec<Nanos>,
+    /// The frozen servers, each with the end of its freeze.
+    frozen: BTreeMap<Node, Nanos>,
     pub events: u64,
 }
 
 impl World {
     pub fn new(seed: u64, bug: Option<Bug>, schedule: Vec<Fault>, judge: Judge) -> Self {
         let mut rng = Rng::new(seed, Stream::World);
-        let params = Params::draw(&mut rng, bug != Some(Bug::MacReusedAtOnce)).with_kernels(seed);
+        let params =
+            Params::draw(&mut rng, bug != Some(Bug::MacReusedAtOnce)).with_kernels(seed).with_spare_servers(seed);
         let name = |letter: char, number: u8| format!("{letter}{}", number + 1).parse().expect("a name");
         let names = Names {
             directors: (0..params.directors).map(|it| name('d', it)).collect(),
@@ -86,6 +91,7 @@ impl World {
             calm: false,
             remains: Vec::new(),
             paused_at,
+            frozen: BTreeMap::new(),
             events: 0,
         };
         world.start_all(durable);
@@ -197,6 +203,7 @@ impl World {
         let stale = matches!(message, Message::Frame(_) | Message::Ready { .. } | Message::Word(_));
         match self.awake(to) {
             Awake::Yes => {}
+            _ if stale && self.frozen.contains_key(&to) => return,
             // Kernels pass frames without their processes.
             _ if matches!(message, Message::Frame(_))
                 && [from, to].iter().all(|it| self.ctx.params.has_kernel(*it)) => {}
@@ -274,7 +281,7 @@ impl World {
                 }
             }
             Node::Server(it) if !self.servers[usize::from(it)].runs => Awake::No,
-            Node::Server(_) | Node::Client(_) => Awake::Yes,
+            Node::Server(_) | Node::Client(_) => self.frozen.get(&node).map_or(Awake::Yes, |it| Awake::NotBefore(*it)),
         }
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
-    AdminState, Director, DirectorId, DirectorRole, Lan, LunChoice, MacAddress, Name, Pool, PoolRanges, RailAddresses,
-    Revision, SanPort, SanSpec, Server, Wwn, WwnSource,
+    AdminState, Application, Director, DirectorId, DirectorRole, Lan, LunChoice, MacAddress, Name, OnServerLoss, Pool,
+    PoolRanges, RailAddresses, Revision, SanPort, SanSpec, Server, Timing, Wwn, WwnSource,
 };
 use twinrail_raft_store::state::{Command, Operation, ProfileSpec, State, VhbaSpec};
 
@@ -12,7 +12,8 @@ use crate::sim::client::{REGISTERS, register, vnic_name, vnic_spec};
 use crate::sim::consensus::{Durable, Log, Snapshot};
 use crate::sim::context::Names;
 use crate::sim::director::encode;
-use crate::sim::params::Params;
+use crate::sim::params::{Params, SERVER_LOST_AFTER};
+use crate::sim::queue::MILLI;
 
 /// So many MACs beyond those that the profiles need: few, so that they are soon used again.
 const SPARE_MACS: u64 = 2;
@@ -46,7 +47,7 @@ fn operations(params: &Params, names: &Names) -> Vec<Operation> {
     let mut operations = vec![Operation::Found { cluster: "sim".to_owned() }];
     operations
         .extend((0u8..).zip(&names.directors).map(|(it, name)| Operation::CreateDirector(director(it, name, params))));
-    operations.extend((0u8..).zip(&names.servers).map(|(it, name)| Operation::CreateServer(server(it, name))));
+    operations.extend((0u8..).zip(&names.servers).map(|(it, name)| Operation::CreateServer(server(it, name, params))));
     let uplinks: BTreeMap<Name, String> = names.directors.iter().map(|it| (it.clone(), "lan0".to_owned())).collect();
     operations.push(Operation::CreateLan(Lan { name: name("prod"), uplinks }));
     let port: SanPort = "iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array".parse().expect("a port");
@@ -59,9 +60,13 @@ fn operations(params: &Params, names: &Names) -> Vec<Operation> {
     operations.extend((0..REGISTERS).map(|it| Operation::CreateQosPolicy(register(it, 1))));
     for number in 0..params.profiles {
         let profile = name(&format!("p{number}"));
-        let server = names.servers[usize::from(number % params.servers)].clone();
-        operations.push(Operation::CreateProfile { name: profile.clone(), spec: profile_spec(number) });
+        let server = names.servers[usize::from(number % params.ordinary_servers())].clone();
+        operations.push(Operation::CreateProfile { name: profile.clone(), spec: profile_spec(number, params) });
         operations.push(Operation::BindProfile { profile, server, homes: Vec::new(), if_match: None });
+    }
+    if params.spare_servers > 0 {
+        let (timing, server_lost_after_ms) = (Timing::default(), Some(SERVER_LOST_AFTER / MILLI));
+        operations.push(Operation::SetTiming { timing, if_unset: false, before: None, server_lost_after_ms });
     }
     operations
 }
@@ -84,18 +89,19 @@ fn director(number: u8, name: &Name, params: &Params) -> Director {
     }
 }
 
-fn server(number: u8, name: &Name) -> Server {
+fn server(number: u8, name: &Name, params: &Params) -> Server {
     let (machine_id, rails) = (Some(format!("machine-{name}")), Some(rails(number + 101)));
     let (forgotten_machines, renamed_from) = Default::default();
     Server {
         name: name.clone(),
         machine_id,
         rails,
-        spare: false,
+        spare: number >= params.ordinary_servers(),
         max_adapters: 64,
         forgotten_machines,
         renamed_from,
         key: None,
+        labels: Default::default(),
     }
 }
 
@@ -115,10 +121,17 @@ fn pool(params: &Params, of: &str, ranges: PoolRanges) -> Operation {
     Operation::CreatePool(Pool { name: name(of), ranges, quarantine_seconds: params.quarantine_seconds })
 }
 
-/// The first two have a disk, too.
-fn profile_spec(number: u8) -> ProfileSpec {
+/// The first two have a disk, too. All but the third ask for a spare, if the world has any.
+fn profile_spec(number: u8, params: &Params) -> ProfileSpec {
     let vhba =
         VhbaSpec { san: name("array"), qos: None, wwn: WwnSource::Pool(name("wwns")), luns: LunChoice::default() };
     let vhbas = if number < 2 { BTreeMap::from([(name(&format!("h{number}")), vhba)]) } else { BTreeMap::new() };
-    ProfileSpec { vnics: BTreeMap::from([(vnic_name(number.into()), vnic_spec())]), vhbas, ..ProfileSpec::default() }
+    let on_server_loss = if params.spare_servers > 0 && number != 2 { OnServerLoss::Spare } else { OnServerLoss::Stay };
+    let application = Application { on_server_loss, ..Application::default() };
+    ProfileSpec {
+        vnics: BTreeMap::from([(vnic_name(number.into()), vnic_spec())]),
+        vhbas,
+        application,
+        ..ProfileSpec::default()
+    }
 }

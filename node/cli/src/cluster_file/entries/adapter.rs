@@ -4,16 +4,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{AllowedMacs, LunNumber, MacAddress, Mtu, Name, ResourceKind, VlanId, Wwn};
+use twinrail_proto::domain::{AllowedMacs, HostAddress, LunNumber, MacAddress, Mtu, Name, ResourceKind, VlanId, Wwn};
 use twinrail_proto::grpc::convert::{reference, settings_of, vhba_like, vnic_like};
 use twinrail_proto::grpc::v1;
 
-use super::{Pool, each, is_default, own_or_none, read, strange};
+use super::{Pool, each, is_default, own, own_or_none, read, strange};
 use crate::cluster_file::values::Range;
 use crate::failure::Failure;
+use crate::ip::Route;
 use crate::spec::{mac_source, vlan, wwn_source};
 
-/// A vNIC of a template or profile. If an updating template manages it, the profile's entry has only the identity.
+/// A vNIC of a template or profile. If an updating template manages it, the profile's entry has only the MAC,
+/// the addresses and the device name.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Vnic {
@@ -33,6 +35,20 @@ pub struct Vnic {
     pub qos: Option<Name>,
     #[serde(skip_serializing_if = "is_default")]
     pub allow_macs: AllowedMacs,
+    /// `None`: an existing vNIC keeps its addresses.
+    #[serde(skip_serializing_if = "is_default")]
+    pub address: Option<BTreeSet<HostAddress>>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub ip_pool: Vec<Name>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub route: Vec<Route>,
+    #[serde(skip_serializing_if = "is_default")]
+    #[serde(deserialize_with = "not_empty")]
+    pub device_name: Option<String>,
+}
+
+fn not_empty<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+    Ok(Some(String::deserialize(deserializer)?).filter(|it| !it.is_empty()))
 }
 
 impl Vnic {
@@ -45,6 +61,9 @@ impl Vnic {
             mtu: Some(self.mtu.get().into()),
             qos_policy: reference(ResourceKind::QosPolicy, self.qos.as_ref()),
             allowed_macs: self.allow_macs.words(),
+            ip_pools: self.ip_pool.iter().map(|it| reference(ResourceKind::Pool, Some(it))).collect(),
+            routes: self.route.iter().map(ToString::to_string).collect(),
+            device_name: self.device_name.clone().unwrap_or_default(),
             mac_pool: reference(ResourceKind::Pool, self.mac_pool.as_ref()),
         })
     }
@@ -53,17 +72,22 @@ impl Vnic {
         if self.mac.is_some() {
             return Err("a template cannot have a fixed MAC address; use mac_pool".to_owned());
         }
+        if self.address.is_some() {
+            return Err("a template cannot have a static IP address; use ip_pool".to_owned());
+        }
         self.settings()
     }
 
     pub fn message(&self) -> Result<v1::Vnic, String> {
         let source = mac_source(text(self.mac).as_deref(), self.mac_pool.as_ref().map(Name::as_str));
         let source = source.map_err(in_words_of_the_file)?;
-        Ok(vnic_like(self.settings()?, source))
+        let addresses = self.address.iter().flatten().map(ToString::to_string).collect();
+        Ok(v1::Vnic { addresses, ..vnic_like(self.settings()?, source) })
     }
 
     pub fn describe_template(template: &v1::VnicTemplate) -> Result<Self, Failure> {
-        let v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, mac_pool } = template;
+        let v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, ip_pools, routes, device_name, mac_pool } =
+            template;
         let mac_pool = own_or_none(mac_pool)?;
         let id = |vlan: &u32| VlanId::try_from(*vlan).map_err(strange);
         let (vlan, trunk) = match vlan.as_ref().and_then(|it| it.mode.as_ref()) {
@@ -74,13 +98,29 @@ impl Vnic {
         let (lan, qos) = (own_or_none(lan)?, own_or_none(qos_policy)?);
         let mtu = mtu.map_or(Ok(Mtu::DEFAULT), Mtu::try_from).map_err(strange)?;
         let allow_macs = AllowedMacs::parse(allowed_macs).map_err(strange)?;
-        Ok(Self { mac: None, mac_pool, lan, vlan, trunk, mtu, qos, allow_macs })
+        let (ip_pool, route) = (each(ip_pools, |it| own(it))?, each(routes, |it| read(it))?);
+        let device_name = Some(device_name.clone()).filter(|it| !it.is_empty());
+        Ok(Self {
+            mac: None,
+            mac_pool,
+            lan,
+            vlan,
+            trunk,
+            mtu,
+            qos,
+            allow_macs,
+            address: None,
+            ip_pool,
+            route,
+            device_name,
+        })
     }
 
     pub fn describe(vnic: &v1::Vnic, pools: &BTreeMap<Name, Pool>) -> Result<Self, Failure> {
         let mac: MacAddress = read(&vnic.mac)?;
         let mac_pool = pool_of(mac, pools, |pool| &pool.mac_range);
-        Ok(Self { mac: Some(mac), mac_pool, ..Self::describe_template(&settings_of(vnic.clone()))? })
+        let address = (!vnic.addresses.is_empty()).then(|| each(&vnic.addresses, |it| read(it))).transpose()?;
+        Ok(Self { mac: Some(mac), mac_pool, address, ..Self::describe_template(&settings_of(vnic.clone()))? })
     }
 }
 

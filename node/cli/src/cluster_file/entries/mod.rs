@@ -3,6 +3,7 @@
 //! Each entry has two conversions: `message` makes what the API takes, and `describe` reads what the API gives.
 
 mod adapter;
+mod application;
 mod network;
 mod pool;
 mod profile;

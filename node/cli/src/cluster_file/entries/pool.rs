@@ -1,13 +1,16 @@
 //! `[pool.NAME]` and `[qos.NAME]`.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{MacAddress, Wwn};
+use twinrail_proto::domain::{HostAddress, MacAddress, Wwn};
 use twinrail_proto::grpc::v1;
 use v1::pool::Ranges;
 
 use super::{each, is_default, read};
 use crate::cluster_file::values::{Quarantine, Range};
 use crate::failure::Failure;
+use crate::ip::IpRange;
 use crate::text::span;
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -18,21 +21,33 @@ pub struct Pool {
     #[serde(skip_serializing_if = "is_default")]
     pub wwn_range: Vec<Range<Wwn>>,
     #[serde(skip_serializing_if = "is_default")]
+    pub ip_range: Vec<IpRange>,
+    #[serde(skip_serializing_if = "is_default")]
     pub quarantine: Quarantine,
 }
 
 impl Pool {
+    pub fn contains(&self, address: HostAddress) -> bool {
+        self.ip_range.iter().any(|it| it.contains(address))
+    }
+
     pub fn message(&self) -> Result<v1::Pool, String> {
-        let Self { mac_range, wwn_range, quarantine } = self;
+        let Self { mac_range, wwn_range, ip_range, quarantine } = self;
         let macs = mac_range.iter().map(|it| v1::MacRange { first: it.0.to_string(), last: it.1.to_string() });
         let wwns = wwn_range.iter().map(|it| v1::WwnRange { first: it.0.to_string(), last: it.1.to_string() });
-        let ranges = match (mac_range.is_empty(), wwn_range.is_empty()) {
-            (true, true) => return Err("a pool needs a range; set mac_range or wwn_range".to_owned()),
-            (false, false) => return Err("specify either mac_range or wwn_range, not both".to_owned()),
-            (false, true) => Ranges::Mac(v1::MacRanges { ranges: macs.collect() }),
-            (true, false) => Ranges::Wwn(v1::WwnRanges { ranges: wwns.collect() }),
+        let (ranges, quarantine) = match (mac_range.is_empty(), wwn_range.is_empty(), ip_range.is_empty()) {
+            (true, true, true) => return Err("a pool needs a range; set mac_range, wwn_range or ip_range".to_owned()),
+            (false, true, true) => (Ranges::Mac(v1::MacRanges { ranges: macs.collect() }), quarantine.0),
+            (true, false, true) => (Ranges::Wwn(v1::WwnRanges { ranges: wwns.collect() }), quarantine.0),
+            (true, true, false) if !is_default(quarantine) => {
+                return Err("quarantine: IP pools have no quarantine; remove the key".to_owned());
+            }
+            (true, true, false) => {
+                (Ranges::Ip(IpRange::message(ip_range).map_err(|it| format!("ip_range: {it}"))?), Duration::ZERO)
+            }
+            _ => return Err("specify only one of mac_range, wwn_range and ip_range".to_owned()),
         };
-        let quarantine = quarantine.0.try_into().map_err(|_| "quarantine is too long".to_owned())?;
+        let quarantine = quarantine.try_into().map_err(|_| "quarantine is too long".to_owned())?;
         Ok(v1::Pool { ranges: Some(ranges), quarantine: Some(quarantine), ..Default::default() })
     }
 
@@ -40,9 +55,14 @@ impl Pool {
         let (macs, wwns) = match &pool.ranges {
             Some(Ranges::Mac(it)) => (&it.ranges[..], &[][..]),
             Some(Ranges::Wwn(it)) => (&[][..], &it.ranges[..]),
+            Some(Ranges::Ip(v1::IpRanges { ranges, prefix_length })) => {
+                let ip_range = each(ranges, |it| read(&format!("{}-{}/{prefix_length}", it.first, it.last)))?;
+                return Ok(Self { ip_range, ..Default::default() });
+            }
             None => Default::default(),
         };
         Ok(Self {
+            ip_range: Vec::new(),
             mac_range: each(macs, |it| Ok(Range(read(&it.first)?, read(&it.last)?)))?,
             wwn_range: each(wwns, |it| Ok(Range(read(&it.first)?, read(&it.last)?)))?,
             quarantine: span(pool.quarantine.as_ref()).map(Quarantine).unwrap_or_default(),

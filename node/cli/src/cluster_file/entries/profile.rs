@@ -3,12 +3,14 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{Name, ResourceKind, TemplateMode};
-use twinrail_proto::grpc::convert::reference;
+use twinrail_proto::domain::{Application, Labels, Name, OnServerLoss, ResourceKind, TemplateMode};
+use twinrail_proto::grpc::convert::{reference, write_application};
 use twinrail_proto::grpc::v1;
 
+use super::application::{self, Mount, read_mounts, write_mounts};
 use super::{Pool, Vhba, Vnic, each, is_default, own_or_none, read};
 use crate::failure::Failure;
+use crate::noun::HasApplication;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -19,6 +21,14 @@ pub struct Template {
     pub vnic: BTreeMap<Name, Vnic>,
     #[serde(skip_serializing_if = "is_default")]
     pub vhba: BTreeMap<Name, Vhba>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub mount: BTreeMap<Name, Mount>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub service: Option<Name>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub on_server_loss: OnServerLoss,
+    #[serde(skip_serializing_if = "is_default")]
+    pub spare_label: Labels,
 }
 
 fn is_initial(mode: &TemplateMode) -> bool {
@@ -27,11 +37,17 @@ fn is_initial(mode: &TemplateMode) -> bool {
 
 impl Default for Template {
     fn default() -> Self {
-        Self { mode: TemplateMode::Initial, vnic: BTreeMap::new(), vhba: BTreeMap::new() }
+        let (vnic, vhba, mount, service, on_server_loss, spare_label) = Default::default();
+        Self { mode: TemplateMode::Initial, vnic, vhba, mount, service, on_server_loss, spare_label }
     }
 }
 
 impl Template {
+    pub fn application(&self) -> Application {
+        let (service, spare_labels) = (self.service.clone(), self.spare_label.clone());
+        Application { mounts: read_mounts(&self.mount), service, on_server_loss: self.on_server_loss, spare_labels }
+    }
+
     pub fn message(&self) -> Result<v1::Template, String> {
         let mode = match self.mode {
             TemplateMode::Initial => v1::TemplateMode::Initial,
@@ -39,15 +55,21 @@ impl Template {
         };
         let vnics = messages("vnic", &self.vnic, Vnic::template)?;
         let vhbas = messages("vhba", &self.vhba, Vhba::template)?;
-        Ok(v1::Template { mode: mode.into(), vnics, vhbas, ..Default::default() })
+        let template = v1::Template { mode: mode.into(), vnics, vhbas, ..Default::default() };
+        Ok(template.with_application(write_application(&self.application())))
     }
 
     pub fn describe(template: &v1::Template) -> Result<Self, Failure> {
         let updating = template.mode() == v1::TemplateMode::Updating;
+        let Application { mounts, service, on_server_loss, spare_labels } = application::describe(template)?;
         Ok(Self {
             mode: if updating { TemplateMode::Updating } else { TemplateMode::Initial },
             vnic: each(&template.vnics, |(name, it)| Ok((read(name)?, Vnic::describe_template(it)?)))?,
             vhba: each(&template.vhbas, |(name, it)| Ok((read(name)?, Vhba::describe_template(it)?)))?,
+            mount: write_mounts(mounts),
+            service,
+            on_server_loss,
+            spare_label: spare_labels,
         })
     }
 }
@@ -62,22 +84,45 @@ pub struct Profile {
     pub vnic: Option<BTreeMap<Name, Vnic>>,
     #[serde(skip_serializing_if = "is_default")]
     pub vhba: Option<BTreeMap<Name, Vhba>>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub mount: BTreeMap<Name, Mount>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub service: Option<Name>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub on_server_loss: Option<OnServerLoss>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub spare_label: Labels,
 }
 
 impl Profile {
+    pub fn application(&self) -> Application {
+        let (service, spare_labels) = (self.service.clone(), self.spare_label.clone());
+        let on_server_loss = self.on_server_loss.unwrap_or_default();
+        Application { mounts: read_mounts(&self.mount), service, on_server_loss, spare_labels }
+    }
+
+    pub fn with_application(self, application: Application) -> Self {
+        let Application { mounts, service, on_server_loss, spare_labels } = application;
+        let on_server_loss = Some(on_server_loss).filter(|it| !is_default(it));
+        Self { mount: write_mounts(mounts), service, on_server_loss, spare_label: spare_labels, ..self }
+    }
+
     pub fn message(&self) -> Result<v1::Profile, String> {
         let template = reference(ResourceKind::Template, self.template.as_ref());
         let vnics = messages("vnic", self.vnic.iter().flatten(), Vnic::message)?;
         let vhbas = messages("vhba", self.vhba.iter().flatten(), Vhba::message)?;
-        Ok(v1::Profile { template, vnics, vhbas, ..Default::default() })
+        let profile = v1::Profile { template, vnics, vhbas, ..Default::default() };
+        Ok(profile.with_application(write_application(&self.application())))
     }
 
     pub fn describe(profile: &v1::Profile, pools: &BTreeMap<Name, Pool>) -> Result<Self, Failure> {
-        Ok(Self {
+        let entry = Self {
             template: own_or_none(&profile.template)?,
             vnic: Some(each(&profile.vnics, |(name, it)| Ok((read(name)?, Vnic::describe(it, pools)?)))?),
             vhba: Some(each(&profile.vhbas, |(name, it)| Ok((read(name)?, Vhba::describe(it, pools)?)))?),
-        })
+            ..Default::default()
+        };
+        Ok(entry.with_application(application::describe(profile)?))
     }
 }
 

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 use proptest::collection::{btree_map, btree_set, vec};
 use proptest::option::of;
 use proptest::prelude::*;
-use twinrail_proto::domain::{LunNumber, MacAddress, Mtu, Name, SanFence, TemplateMode, VlanId, Wwn};
+use twinrail_proto::domain::{
+    Application, LunNumber, MacAddress, Mount, Mtu, Name, OnServerLoss, SanFence, TemplateMode, VlanId, Wwn,
+};
 
 use crate::cluster_file::ClusterFile;
 use crate::cluster_file::entries::{Chap, Disk, Lan, Pool, Profile, Qos, San, Template, Vhba, Vnic};
@@ -48,7 +50,23 @@ fn vnic() -> impl Strategy<Value = Vnic> {
         qos,
         ..Default::default()
     };
-    parts.prop_map(vnic)
+    let address = of(btree_set((1u8..255).prop_map(|it| format!("10.0.0.{it}/24").parse().unwrap()), 0..3));
+    let route = vec((0u8..).prop_map(|it| format!("10.{it}.0.0/16@10.0.0.1").parse().unwrap()), 0..3);
+    (parts.prop_map(vnic), address, vec(name(), 0..3), route, of(".{1,9}"))
+        .prop_map(|(vnic, address, ip_pool, route, device_name)| Vnic { address, ip_pool, route, device_name, ..vnic })
+}
+
+/// A profile without adapters.
+fn application() -> impl Strategy<Value = Profile> {
+    let mount = (name(), lun(), of(1u8..=128), any::<bool>());
+    let mount = mount.prop_map(|(vhba, lun, partition, read_only)| Mount { vhba, lun, partition, read_only });
+    let on_loss = prop_oneof![Just(OnServerLoss::Stay), Just(OnServerLoss::Spare)];
+    let labels = btree_map("[a-zA-Z0-9._-]{1,5}", "[a-z0-9.]{1,5}", 0..3);
+    (btree_map(name(), mount, 0..3), of(name()), on_loss, labels).prop_map(
+        |(mounts, service, on_server_loss, spare_labels)| {
+            Profile::default().with_application(Application { mounts, service, on_server_loss, spare_labels })
+        },
+    )
 }
 
 fn vhba() -> impl Strategy<Value = Vhba> {
@@ -97,7 +115,8 @@ fn pool() -> impl Strategy<Value = Pool> {
     let wwns = vec((wwn(), wwn()).prop_map(|(first, last)| Range(first, last)), 0..3);
     (macs, wwns, any::<u32>()).prop_map(|(mac_range, wwn_range, seconds)| {
         let quarantine = Quarantine(std::time::Duration::from_secs(seconds.into()));
-        Pool { mac_range, wwn_range, quarantine }
+        let ip_range = (0..seconds % 3).map(|it| format!("2001:db8::{it}:1-2001:db8::{it}:ff/64").parse().unwrap());
+        Pool { mac_range, wwn_range, ip_range: ip_range.collect(), quarantine }
     })
 }
 
@@ -112,9 +131,13 @@ pub fn file() -> impl Strategy<Value = ClusterFile> {
     });
     let (vnics, vhbas) = (|| btree_map(name(), vnic(), 0..3), || btree_map(name(), vhba(), 0..3));
     let mode = prop_oneof![Just(TemplateMode::Initial), Just(TemplateMode::Updating)];
-    let template = (mode, vnics(), vhbas()).prop_map(|(mode, vnic, vhba)| Template { mode, vnic, vhba });
-    let profile = (of(name()), of(vnics()), of(vhbas()));
-    let profile = profile.prop_map(|(template, vnic, vhba)| Profile { template, vnic, vhba });
+    let template = (mode, vnics(), vhbas(), application()).prop_map(|(mode, vnic, vhba, it)| {
+        let (Profile { mount, service, spare_label, .. }, on_server_loss) =
+            (it.clone(), it.application().on_server_loss);
+        Template { mode, vnic, vhba, mount, service, on_server_loss, spare_label }
+    });
+    let profile = (of(name()), of(vnics()), of(vhbas()), application());
+    let profile = profile.prop_map(|(template, vnic, vhba, it)| Profile { template, vnic, vhba, ..it });
     let networks = (btree_map(name(), lan, 0..3), btree_map(name(), san(), 0..3), btree_map(name(), pool(), 0..3));
     let others = (btree_map(name(), qos, 0..3), btree_map(name(), template, 0..3), btree_map(name(), profile, 0..3));
     (networks, others).prop_map(|((lan, san, pool), (qos, template, profile))| ClusterFile {
@@ -143,7 +166,7 @@ pub fn cluster() -> impl Strategy<Value = ClusterFile> {
             let vnics: BTreeMap<_, _> =
                 adapters.into_iter().map(|(it, vlan)| (named("eth", it), vnic(vlan, macs.next(), None))).collect();
             let listed = !vnics.is_empty() || template.is_some();
-            Profile { template: template.map(|it| named("t", it)), vnic: listed.then_some(vnics), vhba: None }
+            Profile { template: template.map(|it| named("t", it)), vnic: listed.then_some(vnics), ..Default::default() }
         };
         let profile: BTreeMap<_, _> = (0u8..).map(|it| named("p", it)).zip(profiles.into_iter().map(profile)).collect();
         let first = MacAddress::from_u64(0x02_00_00_00_00_00).unwrap();
@@ -158,5 +181,29 @@ pub fn cluster() -> impl Strategy<Value = ClusterFile> {
             profile,
             ..Default::default()
         }
+    })
+}
+
+/// Profiles of an updating template with an IP pool. They have the pool's addresses in any order, and their own
+/// settings.
+pub fn applications() -> impl Strategy<Value = ClusterFile> {
+    let own = vec((application(), of(Just("own0".to_owned()))), 0..6);
+    (own, Just(Vec::from_iter(100..108)).prop_shuffle()).prop_map(|(own, hosts)| {
+        let mut file = super::read(
+            r#"lan.prod = {}
+            pool.macs.mac_range = ["02:00:00:00:00:00-02:00:00:00:00:ff"]
+            pool.ips.ip_range = ["10.0.0.100-10.0.0.199/24"]
+            template.t.mode = "updating"
+            template.t.spare_label.inherited = "yes"
+            template.t.vnic.eth0 = { lan = "prod", mac_pool = "macs", ip_pool = ["ips"], device_name = "{profile}-0" }"#,
+        );
+        for (number, ((profile, device_name), host)) in own.into_iter().zip(hosts).enumerate() {
+            let mac = MacAddress::from_u64(0x02_00_00_00_00_00 + number as u64).ok();
+            let address = Some([format!("10.0.0.{host}/24").parse().unwrap()].into());
+            let vnic = Some([("eth0".parse().unwrap(), Vnic { mac, address, device_name, ..Default::default() })].into());
+            let profile = Profile { template: "t".parse().ok(), vnic, mount: BTreeMap::new(), ..profile };
+            file.profile.insert(format!("p{number}").parse().unwrap(), profile);
+        }
+        file
     })
 }

@@ -2,13 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use twinrail_proto::domain::{MacAddress, Name, Wwn};
-use twinrail_proto::grpc::convert::{vhba_like, vnic_like};
+use twinrail_proto::domain::{Application, HostAddress, MacAddress, Name, Wwn};
+use twinrail_proto::grpc::convert::{Problems, vhba_like, vnic_like, write_application};
+use twinrail_proto::grpc::update::Scope;
 use twinrail_proto::grpc::v1;
 
 use crate::cluster_file::calls::Call;
+use crate::cluster_file::entries::{Pool, Profile, Template};
 use crate::cluster_file::present::Present;
 use crate::cluster_file::step::Step;
+use crate::noun::HasApplication;
 use crate::text::short;
 
 pub struct Fake {
@@ -53,16 +56,24 @@ impl Fake {
             Call::CreateTemplate(id, it) => {
                 created(templates, &id, v1::Template { name: format!("templates/{id}"), ..it });
             }
-            Call::UpdateTemplate(it) => updated(templates, &it.name.clone(), it),
+            Call::UpdateTemplate(it) => self.update_template(it),
             Call::CreateProfile(request) => self.create_profile(*request),
+            Call::UpdateProfile(it) => self.set_application(&it.name, &application(&it)),
+            Call::UpdateVnicFields(it, mask) => {
+                let (parent, id) = adapter(&it.name);
+                let scope = Scope::read::<v1::Vnic>(Some(&mask), &mut Problems::default()).expect("a valid mask");
+                let before = self.profile(&parent).vnics.remove(&id).expect("the vNIC is there");
+                let it = self.with_addresses(&parent, scope.merge(&before, &it), Some(&before));
+                self.profile(&parent).vnics.insert(id, it);
+            }
             Call::CreateVnic(parent, id, it) => {
-                let it = self.with_mac(it, None);
+                let it = self.with_addresses(&parent, self.with_mac(it, None), None);
                 created_in(&mut self.profile(&parent).vnics, id, it);
             }
             Call::UpdateVnic(it) => {
                 let (parent, id) = adapter(&it.name);
                 let before = self.profile(&parent).vnics.remove(&id).expect("the vNIC is there");
-                let it = self.with_mac(it, Some(&before));
+                let it = self.with_addresses(&parent, self.with_mac(it, Some(&before)), Some(&before));
                 self.profile(&parent).vnics.insert(id, it);
             }
             Call::CreateVhba(parent, id, it) => {
@@ -85,7 +96,9 @@ impl Fake {
     fn create_profile(&mut self, request: v1::CreateProfileRequest) {
         let v1::CreateProfileRequest { profile_id, profile, listed_only, template_macs, template_wwns, .. } = request;
         let id = profile_id.as_str();
-        let v1::Profile { template, vnics, vhbas, .. } = profile.expect("a profile");
+        let profile = profile.expect("a profile");
+        let mut settings = application(&profile);
+        let v1::Profile { template, vnics, vhbas, .. } = profile;
         let full = format!("profiles/{id}");
         created(
             &mut self.present.profiles,
@@ -93,6 +106,8 @@ impl Fake {
             v1::Profile { name: full.clone(), template: template.clone(), ..Default::default() },
         );
         if !template.is_empty() && !listed_only {
+            settings =
+                Template::describe(&self.present.templates[&name(&template)]).unwrap().application().with(&settings);
             let v1::Template { vnics, vhbas, .. } = self.present.templates[&name(&template)].clone();
             for (id, it) in vnics {
                 let source = Some(v1::vnic::MacSource::MacPool(it.mac_pool.clone()));
@@ -100,7 +115,8 @@ impl Fake {
                 match template_macs.get(&id).cloned() {
                     Some(mac) => {
                         assert!(!self.taken().contains(&mac), "{mac} is taken");
-                        created_in(&mut self.profile(&full).vnics, id, v1::Vnic { mac, ..vnic });
+                        let vnic = self.with_addresses(&full, v1::Vnic { mac, ..vnic }, None);
+                        created_in(&mut self.profile(&full).vnics, id, vnic);
                     }
                     None => self.call(Call::CreateVnic(full.clone(), id, vnic)),
                 }
@@ -119,6 +135,52 @@ impl Fake {
         }
         vnics.into_iter().for_each(|(id, it)| self.call(Call::CreateVnic(full.clone(), id, it)));
         vhbas.into_iter().for_each(|(id, it)| self.call(Call::CreateVhba(full.clone(), id, it)));
+        self.set_application(&full, &settings);
+    }
+
+    /// Only the application of an updating template reaches its profiles.
+    fn update_template(&mut self, template: v1::Template) {
+        let old = Template::describe(&self.present.templates[&name(&template.name)]).unwrap().application();
+        let new = Template::describe(&template).unwrap().application();
+        updated(&mut self.present.templates, &template.name, template.clone());
+        for it in self.present.profiles.clone().into_values() {
+            if it.template == template.name && template.mode() == v1::TemplateMode::Updating {
+                self.set_application(&it.name, &application(&it).without(&old).with(&new));
+            }
+        }
+    }
+
+    fn set_application(&mut self, full: &str, application: &Application) {
+        let profile = self.profile(full).clone();
+        assert!(application.mounts.values().all(|it| profile.vhbas.contains_key(it.vhba.as_str())), "no vHBA");
+        let template = self.present.templates.values().find(|it| it.name == profile.template);
+        if let Some(template) = template.filter(|it| it.mode() == v1::TemplateMode::Updating) {
+            let template = Template::describe(template).unwrap().application();
+            assert_eq!(application.clone().with(&template), *application, "set by the template");
+        }
+        *self.profile(full) = profile.with_application(write_application(application));
+    }
+
+    /// Releases and allocates IP addresses, and expands the device name. All vNICs count as being in one LAN.
+    fn with_addresses(&self, profile: &str, vnic: v1::Vnic, before: Option<&v1::Vnic>) -> v1::Vnic {
+        let addresses =
+            |it: &v1::Vnic| Vec::from_iter(it.addresses.iter().map(|it| it.parse::<HostAddress>().unwrap()));
+        let range = |pool: &String| Pool::describe(&self.present.pools[&name(pool)]).unwrap().ip_range[0];
+        let used: Vec<_> =
+            self.present.profiles.values().flat_map(|it| it.vnics.values()).flat_map(addresses).collect();
+        let (mut all, old) = (addresses(&vnic), before.map(addresses).unwrap_or_default());
+        for pool in before.iter().flat_map(|it| &it.ip_pools).filter(|it| !vnic.ip_pools.contains(it)) {
+            all.retain(|it| !(range(pool).contains(*it) && old.contains(it)));
+        }
+        for range in vnic.ip_pools.iter().map(range) {
+            let free = (1..255).map(|it| format!("10.0.0.{it}/24").parse().unwrap()).filter(|it| !used.contains(it));
+            if !all.iter().any(|it| range.contains(*it)) {
+                all.extend(old.iter().copied().chain(free).find(|it| range.contains(*it)));
+            }
+        }
+        assert!(!all.iter().any(|it| used.contains(it)), "one of {all:?} is taken");
+        let device_name = vnic.device_name.replace("{profile}", &short(profile));
+        v1::Vnic { addresses: all.iter().map(ToString::to_string).collect(), device_name, ..vnic }
     }
 
     fn with_mac(&self, vnic: v1::Vnic, before: Option<&v1::Vnic>) -> v1::Vnic {
@@ -163,12 +225,18 @@ impl Fake {
                 let first = it.ranges[0].first.parse::<MacAddress>().unwrap().to_u64();
                 (first..).map(|it| MacAddress::from_u64(it).unwrap().to_string()).find(free).unwrap()
             }
+            v1::pool::Ranges::Ip(_) => panic!("{pool} is an IP pool"),
             v1::pool::Ranges::Wwn(it) => {
                 let first = it.ranges[0].first.parse::<Wwn>().unwrap().to_u64();
                 (first..).map(|it| Wwn::new(it).unwrap().to_string()).find(free).unwrap()
             }
         }
     }
+}
+
+fn application(profile: &v1::Profile) -> Application {
+    let without_adapters = v1::Profile::default().with_application(profile.application_fields());
+    Profile::describe(&without_adapters, &BTreeMap::new()).unwrap().application()
 }
 
 fn created_in<T>(adapters: &mut BTreeMap<String, T>, id: String, adapter: T) {

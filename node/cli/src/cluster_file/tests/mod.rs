@@ -1,5 +1,6 @@
 //! Tests of the file's text, of its error messages, and of applying it to a cluster.
 
+mod applications;
 mod arbitrary;
 mod fake;
 
@@ -175,7 +176,7 @@ proptest! {
 
     /// Whatever adapters and identities the profiles have, and whatever their templates would give them.
     #[test]
-    fn every_cluster_comes_back_from_its_file(file in arbitrary::cluster()) {
+    fn every_cluster_comes_back_from_its_file(file in prop_oneof![arbitrary::cluster(), arbitrary::applications()]) {
         let mut fake = Fake::new(&["d1"]);
         fake.run(&planned(&file, &fake));
         let text = exported(&fake, true);

@@ -1,19 +1,29 @@
-//! Waits until a profile is ready: every adapter has a home and a device on the server. The API responds earlier, as
-//! soon as the request is committed.
+//! Waits until a profile is ready: every adapter has a home and a device on the server, and the application is running.
+//! The API responds earlier, as soon as the request is committed.
+
+mod application;
+mod deadline;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use prost_types::Timestamp;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 use twinrail_proto::grpc::v1;
 
+use super::application::current_step;
 use crate::failure::Failure;
 use crate::session::{Session, list_all};
 use crate::text::{NOTHING, short};
 
+pub use deadline::Deadline;
+
 /// Polling interval. A move takes tens of milliseconds.
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+const LOOK_AGAIN: Duration = Duration::from_millis(25);
+
+/// Time within which directors and agents normally notice a change.
+const NOTICED_WITHIN: Duration = Duration::from_millis(150);
 
 /// Polling interval for a pending release. Each poll makes the server inspect its disks.
 const LOOK_AT_PENDING: Duration = Duration::from_millis(500);
@@ -82,20 +92,69 @@ enum Progress {
     Missing(String),
     /// Another command has changed the profile's destination.
     Overtaken(String),
+    /// The application or its move has failed.
+    Failed(String),
 }
 
-/// Waits until the profile reaches the goal or the timeout expires.
-pub(crate) async fn settle(session: &Session, name: &str, goal: &Goal) -> Result<v1::Profile, Failure> {
-    settle_adapter(session, name, None, goal).await
+/// What a command has changed.
+#[derive(Clone, Copy, Debug)]
+pub enum Change<'a> {
+    Deployment,
+    /// A move or undeployment. `earlier` is when the previous move began, whose record the profile may still have.
+    Release {
+        earlier: Option<Timestamp>,
+    },
+    /// The profile's mounts, service or spare settings.
+    Settings,
+    Adapter(&'a str),
 }
 
-/// Reads a profile. If `adapter` is given, omits the other adapters.
-async fn look(session: &Session, profile: &str, adapter: Option<&str>) -> Result<v1::Profile, Failure> {
+impl Change<'_> {
+    /// `profile` was read after the release was committed.
+    pub fn release_of(profile: &v1::Profile) -> Self {
+        Self::Release { earlier: application::earlier_move(profile) }
+    }
+
+    /// Whether the profile's status may still be that of the time before the change.
+    fn is_in_place(self) -> bool {
+        matches!(self, Self::Settings | Self::Adapter(_))
+    }
+
+    fn progress(self, profile: &v1::Profile, goal: &Goal) -> Progress {
+        let setback =
+            if let Self::Release { earlier } = self { application::setback(profile, goal, earlier) } else { None };
+        setback.unwrap_or_else(|| progress(profile, goal))
+    }
+}
+
+/// Updates the outcome of a release that has completed.
+pub fn mark_done(outcome: &mut v1::Outcome) {
+    outcome.disruptions.retain(|it| !it.blocking);
+    outcome.pending = false;
+}
+
+/// Waits until the profile reaches the goal, its application fails, or the timeout expires.
+pub(crate) async fn settle(
+    session: &Session,
+    name: &str,
+    change: Change<'_>,
+    goal: &Goal,
+) -> Result<v1::Profile, Failure> {
+    settle_until(session, name, change, goal, &mut Deadline::new(session)).await
+}
+
+/// Reads a profile, and omits what the change does not affect.
+async fn look(session: &Session, profile: &str, change: Change<'_>) -> Result<v1::Profile, Failure> {
     let mut profile = get(session, profile, false).await?;
-    if let Some(adapter) = adapter {
+    if change.is_in_place() {
         ignore_pending(&mut profile);
+    }
+    if let Change::Adapter(adapter) = change {
         profile.vnics.retain(|_, it| it.name == adapter);
         profile.vhbas.retain(|_, it| it.name == adapter);
+        let has_addresses = profile.vnics.values().any(|it| !it.addresses.is_empty());
+        profile.application.take_if(|it| !has_addresses || current_step(it).is_none_or(|it| it.name != "addresses"));
+        profile.last_move = None;
     }
     Ok(profile)
 }
@@ -111,55 +170,71 @@ fn ignore_pending(profile: &mut v1::Profile) {
     }
 }
 
-async fn settle_adapter(
+pub(crate) async fn settle_until(
     session: &Session,
     name: &str,
-    adapter: Option<&str>,
+    change: Change<'_>,
     goal: &Goal,
+    deadline: &mut Deadline,
 ) -> Result<v1::Profile, Failure> {
-    let mut end = Instant::now() + session.timeout();
-    let mut sure = matches!(goal, Goal::Nowhere);
+    let (start, mut sure, mut reported) = (Instant::now(), matches!(goal, Goal::Nowhere), None);
     loop {
-        let profile = look(session, name, adapter).await?;
-        match progress(&profile, goal) {
-            Progress::There if sure => return Ok(profile),
+        let (profile, now) = (look(session, name, change).await?, Instant::now());
+        let is_busy = application::is_busy(&profile);
+        if is_busy {
+            deadline.extend_for_application(now);
+        }
+        match change.progress(&profile, goal) {
+            Progress::There if sure || profile.application.is_some() && !change.is_in_place() => return Ok(profile),
             // Check twice: directors may not yet have noticed that a new LAN's port is missing.
             Progress::There => {
                 sure = true;
-                sleep(3 * LOOK_AGAIN).await;
+                sleep(NOTICED_WITHIN).await;
             }
             Progress::Overtaken(problem) => return Err(Failure::NotInForce(problem)),
+            // The change may be the fix for this failure.
+            Progress::Failed(_) if change.is_in_place() && now < start + MOMENT => sleep(LOOK_AGAIN).await,
+            Progress::Failed(problem) => return Err(Failure::Stopped(problem)),
             // A flush that makes progress may take longer than the timeout; the server gives up on one that stalls.
             Progress::Missing(_) if profile.binding.as_ref().is_some_and(|it| is_flushing(it.blockers.iter())) => {
                 sleep(LOOK_AT_PENDING).await;
-                end = Instant::now() + session.timeout();
+                deadline.restart(Instant::now());
             }
-            Progress::Missing(_) if is_pending(&profile) && Instant::now() >= end => {
-                let blockers = profile.binding.iter().flat_map(|it| &it.blockers);
-                return Err(Failure::NotInForce(pending_text(&profile, blockers)));
-            }
+            Progress::Missing(what) if deadline.has_passed(now) => return Err(timed_out(&profile, deadline, &what)),
             Progress::Missing(_) if is_pending(&profile) => sleep(LOOK_AT_PENDING).await,
-            Progress::Missing(what) if Instant::now() >= end => {
-                let waited = humantime::format_duration(session.timeout());
-                return Err(Failure::NotInForce(format!("the change is committed, but after {waited} {what}")));
+            Progress::Missing(what) => {
+                if is_busy && now >= start + 2 * MOMENT && reported.as_ref() != Some(&what) {
+                    eprintln!("waiting: {}", reported.insert(what));
+                }
+                sleep(LOOK_AGAIN).await;
             }
-            Progress::Missing(_) => sleep(LOOK_AGAIN).await,
         }
     }
 }
 
-/// Follows a change to one adapter. With `wait`, returns when the adapter is ready. Otherwise warns if it is not ready
-/// after [`MOMENT`]. Returns false if the profile is not deployed or its state is unknown.
-pub(crate) async fn follow(session: &Session, profile: &str, adapter: &str, wait: bool) -> Result<bool, Failure> {
+fn timed_out(profile: &v1::Profile, deadline: &Deadline, missing: &str) -> Failure {
+    Failure::NotInForce(if is_pending(profile) {
+        pending_text(profile, profile.binding.iter().flat_map(|it| &it.blockers))
+    } else if profile.application.is_some() {
+        let (expired, name) = (deadline.expired(missing), short(&profile.name));
+        format!("{expired}\nThe change continues in the background. Follow it with `twinrail profile show {name}`.")
+    } else {
+        deadline.expired(missing)
+    })
+}
+
+/// Follows a change to a profile's settings or to one adapter. With `wait`, returns when it is ready. Otherwise warns
+/// if it is not ready after [`MOMENT`]. Returns false if the profile is not deployed or its state is unknown.
+pub(crate) async fn follow(session: &Session, profile: &str, change: Change<'_>, wait: bool) -> Result<bool, Failure> {
     if session.dry_run() {
         return Ok(false);
     }
     if !wait {
         // The change is committed, so a failed status query is not an error.
-        return Ok(matches!(timeout(2 * MOMENT, say_what_waits(session, profile, adapter)).await, Ok(Ok(true))));
+        return Ok(matches!(timeout(2 * MOMENT, say_what_waits(session, profile, change)).await, Ok(Ok(true))));
     }
-    match goal(&look(session, profile, Some(adapter)).await?) {
-        Some(goal) => settle_adapter(session, profile, Some(adapter), &goal).await.map(|_| true),
+    match goal(&look(session, profile, change).await?) {
+        Some(goal) => settle(session, profile, change, &goal).await.map(|_| true),
         None => Ok(false),
     }
 }
@@ -183,30 +258,30 @@ pub(crate) async fn follow_all(
     }
     if !wait {
         // The change is committed, so a failed status query is not an error.
-        if let Ok(Ok(told)) = timeout(3 * MOMENT, who_waits(session, MOMENT, concerns)).await {
+        if let Ok(Ok(told)) = timeout(3 * MOMENT, who_waits(session, &mut Deadline::after(MOMENT), concerns)).await {
             told.iter().for_each(|it| eprintln!("not ready yet: {it}"));
         }
         return Ok(());
     }
-    let told = who_waits(session, session.timeout(), concerns).await?;
+    let mut deadline = Deadline::new(session);
+    let told = who_waits(session, &mut deadline, concerns).await?;
     if told.is_empty() {
         return Ok(());
     }
-    let waited = humantime::format_duration(session.timeout());
-    Err(Failure::NotInForce(format!("the change is committed, but after {waited} {}", told.join("\n  "))))
+    Err(Failure::NotInForce(deadline.expired(&told.join("\n  "))))
 }
 
-/// Polls until all affected profiles are ready or `within` has passed. Returns the remaining problems.
+/// Polls until all affected profiles are ready or the deadline has passed. Returns the remaining problems.
 async fn who_waits(
     session: &Session,
-    within: Duration,
+    deadline: &mut Deadline,
     concerns: impl Fn(&v1::Profile) -> bool,
 ) -> Result<Vec<String>, Failure> {
     let waits = |it: &v1::Profile| {
         let mut profile = it.clone();
         ignore_pending(&mut profile);
         match goal(&profile).map(|goal| progress(&profile, &goal)) {
-            Some(Progress::Missing(what)) => Some(what),
+            Some(Progress::Missing(what) | Progress::Failed(what)) => Some(what),
             _ => None,
         }
     };
@@ -218,8 +293,13 @@ async fn who_waits(
             return Ok(Vec::new());
         }
         profiles.retain(|it| waits(it).is_some());
+        if profiles.iter().any(application::is_busy) {
+            deadline.extend_for_application(Instant::now());
+        }
         // Directors take a moment to notice a missing port.
-        if start.elapsed() < if profiles.is_empty() { MOMENT / 2 } else { within } {
+        let keeps_waiting =
+            if profiles.is_empty() { start.elapsed() < MOMENT / 2 } else { !deadline.has_passed(Instant::now()) };
+        if keeps_waiting {
             sleep(MOMENT / 4).await;
             continue;
         }
@@ -241,15 +321,15 @@ async fn who_waits(
     }
 }
 
-async fn say_what_waits(session: &Session, name: &str, adapter: &str) -> Result<bool, Failure> {
+async fn say_what_waits(session: &Session, name: &str, change: Change<'_>) -> Result<bool, Failure> {
     let end = Instant::now() + MOMENT;
     loop {
-        let profile = look(session, name, Some(adapter)).await?;
+        let profile = look(session, name, change).await?;
         match goal(&profile).map(|goal| progress(&profile, &goal)) {
-            Some(Progress::Missing(_)) if Instant::now() < end => sleep(LOOK_AGAIN).await,
+            Some(Progress::Missing(_) | Progress::Failed(_)) if Instant::now() < end => sleep(LOOK_AGAIN).await,
             // The server may not have noticed the change yet.
-            Some(Progress::There) if Instant::now() + MOMENT < end + 3 * LOOK_AGAIN => sleep(LOOK_AGAIN).await,
-            Some(Progress::Missing(what)) => {
+            Some(Progress::There) if Instant::now() + MOMENT < end + NOTICED_WITHIN => sleep(LOOK_AGAIN).await,
+            Some(Progress::Missing(what) | Progress::Failed(what)) => {
                 eprintln!("not ready yet (use --wait to wait for it): {what}");
                 return Ok(true);
             }
@@ -263,13 +343,16 @@ fn progress(profile: &v1::Profile, goal: &Goal) -> Progress {
     match (&profile.binding, goal) {
         (None, Goal::Nowhere) => Progress::There,
         (Some(it), Goal::Nowhere) if releasing(it) && it.target.is_empty() => {
-            Progress::Missing(format!("server {} has not released the profile yet", short(&it.server)))
+            Progress::Missing(application::departure(profile, &short(&it.server)))
         }
         (Some(it), Goal::On(server)) if releasing(it) && it.target == *server => {
-            Progress::Missing(format!("server {} has not released the profile yet", short(&it.server)))
+            Progress::Missing(application::departure(profile, &short(&it.server)))
         }
         (Some(it), Goal::On(server)) if !releasing(it) && it.server == *server => {
-            devices(profile, &short(server)).or_else(|| homes(profile)).map_or(Progress::There, Progress::Missing)
+            let server = short(server);
+            let missing = devices(profile, &server).or_else(|| homes(profile));
+            let missing = missing.or_else(|| application::arrival(profile, &server)).map(Progress::Missing);
+            application::failure(profile, &server).map(Progress::Failed).or(missing).unwrap_or(Progress::There)
         }
         _ => Progress::Overtaken(format!(
             "another command has cancelled or replaced this change; profile {} is now at: {}",

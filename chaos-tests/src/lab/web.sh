@@ -1,0 +1,28 @@
+#!/bin/sh
+# The lab's application `web`: BusyBox httpd serves the profile's mount `data` on its first address.
+# Each start appends the server's name to the page `starts` on that disk. The files `fail-start` and `fail-stop` in the
+# server's directory make that step fail.
+set -eu
+server=${TWINRAIL_MOUNTS%/mnt/*}
+data=$TWINRAIL_MOUNTS/data
+pid_file=$server/disks/$TWINRAIL_PROFILE.pid
+
+if [ -e "$server/fail-$1" ]; then
+    echo "httpd refuses to $1" >&2
+    exit 1
+fi
+
+case $1 in
+start)
+    if [ -e "$pid_file" ]; then exit 0; fi
+    basename "$server" >> "$data/starts"
+    sync "$data/starts"
+    busybox httpd -f -p "${TWINRAIL_ADDRESSES%% *}:80" -h "$data" &
+    echo $! > "$pid_file"
+    ;;
+stop)
+    if [ ! -e "$pid_file" ]; then exit 0; fi
+    kill "$(cat "$pid_file")"
+    rm "$pid_file"
+    ;;
+esac

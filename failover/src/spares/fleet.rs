@@ -1,0 +1,153 @@
+//! The choice of spares for the profiles of lost or evacuated servers.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use twinrail_proto::domain::{BindingPhase, MoveProblem, Name, OnServerLoss, Profile, Server};
+
+use super::host::{Agents, Host, server_of};
+use super::matching::{Group, assign};
+use super::{Report, Verdict};
+
+/// Names of `twinrail.v1.Reason`.
+pub const NO_SPARE: &str = "REASON_NO_SPARE";
+pub const TOO_MANY_SERVERS_LOST: &str = "REASON_TOO_MANY_SERVERS_LOST";
+
+/// The number of spares that a problem's text explains. The others are only counted.
+const MAX_EXPLAINED: usize = 4;
+
+/// All servers with their profiles.
+#[derive(Debug)]
+pub struct Fleet<'a> {
+    pub(super) hosts: BTreeMap<&'a Name, Host<'a>>,
+    pub(super) spares: Vec<Host<'a>>,
+}
+
+#[derive(Debug, PartialEq)]
+pub struct Decision<'a> {
+    pub profile: &'a Profile,
+    /// The profile's new server, or the reason why it stays.
+    pub target: Result<&'a Name, MoveProblem>,
+}
+
+/// Whether the profile is deployed and asks for a spare.
+pub fn is_protected(profile: &Profile) -> bool {
+    profile.binding.is_some() && profile.application.on_server_loss == OnServerLoss::Spare
+}
+
+impl<'a> Fleet<'a> {
+    pub fn new(
+        servers: impl Iterator<Item = &'a Server>,
+        profiles: impl Iterator<Item = &'a Profile>,
+        agents: &'a Agents,
+    ) -> Self {
+        let host = |server: &'a Server| Host { server, applications: agents.get(&server.name), occupants: Vec::new() };
+        let mut hosts: BTreeMap<&Name, Host<'a>> = servers.map(|it| (&it.name, host(it))).collect();
+        for profile in profiles {
+            for server in profile.binding.iter().flat_map(|it| [Some(&it.server), it.target()]).flatten() {
+                hosts.entry(server).and_modify(|it| it.occupants.push(profile));
+            }
+        }
+        Self { spares: hosts.values().filter(|it| it.server.spare).cloned().collect(), hosts }
+    }
+
+    /// Decides for each protected profile of the `lost` servers. The `silent` servers may be lost next: servers that
+    /// fail together are never detected at exactly the same time.
+    pub fn decide(&self, lost: &Report, silent: &BTreeSet<Name>) -> Vec<Decision<'a>> {
+        let (mut decisions, mut urgent) = (Vec::new(), Vec::new());
+        for (server, loss) in lost {
+            match loss.verdict {
+                Verdict::Lost => urgent.push(self.protected_on(server)),
+                Verdict::TooMany { vanished, running } => {
+                    let stay = |profile| Decision { profile, target: Err(too_many(vanished, running)) };
+                    decisions.extend(self.protected_on(server).into_iter().map(stay));
+                }
+                Verdict::Unconfirmed => {}
+            }
+        }
+        let expected = silent.iter().filter(|it| !lost.contains_key(*it)).map(|it| self.protected_on(it));
+        decisions.extend(self.place(urgent, &expected.collect::<Vec<_>>()));
+        decisions
+    }
+
+    /// Decides for each of these profiles of one server. The `target` can be any server. Without it, spares take the
+    /// profiles, except those that are already moving to a running server.
+    pub fn evacuate(&self, profiles: &[&'a Profile], target: Option<&Name>) -> Vec<Decision<'a>> {
+        if let Some(host) = target.and_then(|it| self.hosts.get(it)) {
+            let mut host = host.clone();
+            return profiles.iter().map(|it| place_on(&mut host, it)).collect();
+        }
+        let moving = |&profile| Some(Decision { profile, target: Ok(self.running_target(profile)?) });
+        let others = profiles.iter().copied().filter(|it| self.running_target(it).is_none());
+        profiles.iter().filter_map(moving).chain(self.place(vec![others.collect()], &[])).collect()
+    }
+
+    /// The profiles that need a spare if the server is lost. An operator's move or undeployment takes precedence.
+    pub(super) fn protected_on(&self, server: &Name) -> Group<'a> {
+        let is_leaving = |profile: &'a Profile| {
+            let is_undeploying =
+                profile.binding.as_ref().and_then(|it| it.pending.as_ref()).is_some_and(|it| it.to.is_none());
+            let is_releasing = profile.binding.as_ref().is_some_and(|it| it.phase != BindingPhase::Active);
+            is_undeploying || is_releasing || self.running_target(profile).is_some()
+        };
+        let occupants = self.hosts.get(server).into_iter().flat_map(|it| it.occupants.iter().copied());
+        occupants.filter(|it| server_of(it) == Some(server) && is_protected(it) && !is_leaving(it)).collect()
+    }
+
+    /// Each round gives every group one more spare, until no profile fits any more.
+    pub(super) fn place(&self, mut urgent: Vec<Group<'a>>, expected: &[Group<'a>]) -> Vec<Decision<'a>> {
+        let (mut spares, mut decisions) = (self.spares.clone(), Vec::new());
+        while urgent.iter().any(|it| !it.is_empty()) {
+            let assigned = assign(&spares, &urgent, expected);
+            if assigned.is_empty() {
+                break;
+            }
+            for (spare, group) in assigned {
+                let (server, taken) = (spares[spare].server, spares[spare].take(&urgent[group]));
+                urgent[group].retain(|left| taken.iter().all(|it| it.name != left.name));
+                decisions.extend(taken.into_iter().map(|profile| Decision { profile, target: Ok(&server.name) }));
+            }
+        }
+        let stay = |profile| Decision { profile, target: Err(no_spare(&spares, profile)) };
+        decisions.extend(urgent.into_iter().flatten().map(stay));
+        decisions
+    }
+
+    fn running_target(&self, profile: &'a Profile) -> Option<&'a Name> {
+        let target = profile.binding.as_ref()?.target()?;
+        self.hosts.get(target)?.applications.map(|_| target)
+    }
+}
+
+fn place_on<'a>(host: &mut Host<'a>, profile: &'a Profile) -> Decision<'a> {
+    let server = &host.server.name;
+    let target = host.check(profile).map(|()| server).map_err(|it| problem(NO_SPARE, format!("{server} {it}")));
+    if target.is_ok() && host.occupants.iter().all(|it| it.name != profile.name) {
+        host.occupants.push(profile);
+    }
+    Decision { profile, target }
+}
+
+fn no_spare<'a>(spares: &[Host<'a>], profile: &'a Profile) -> MoveProblem {
+    if spares.is_empty() {
+        return problem(NO_SPARE, "the cluster has no spare server".to_owned());
+    }
+    // The reasons of free spares are the ones that an operator can act on.
+    let mut spares: Vec<&Host<'a>> = spares.iter().collect();
+    spares.sort_by_key(|it| !it.occupants.is_empty());
+    let explain = |it: &&Host<'a>| Some(format!("{} {}", it.server.name, it.check_as_spare(profile).err()?));
+    let mut reasons: Vec<String> = spares.iter().take(MAX_EXPLAINED).filter_map(explain).collect();
+    reasons.extend((spares.len() > MAX_EXPLAINED).then(|| format!("and {} more", spares.len() - MAX_EXPLAINED)));
+    problem(NO_SPARE, format!("no spare server fits: {}", reasons.join("; ")))
+}
+
+fn too_many(vanished: usize, running: usize) -> MoveProblem {
+    let text = format!(
+        "{vanished} of {running} servers vanished together, which suggests a network or power fault. Repair it, or \
+         move the profile with `twinrail profile move`"
+    );
+    problem(TOO_MANY_SERVERS_LOST, text)
+}
+
+fn problem(reason: &str, text: String) -> MoveProblem {
+    MoveProblem { reason: reason.to_owned(), text }
+}

@@ -1,0 +1,41 @@
+//! Spare servers: when a server is lost, and which spare takes each of its profiles.
+//!
+//! ```text
+//!   every director                           the leader
+//!
+//!   hellos, traffic ──▶ Watch ──▶ Report ──▶ agree ──▶ Fleet::decide ──▶ a spare, or the reason to stay
+//!   quorum ───────────────┘
+//! ```
+//!
+//! These decisions may be wrong without harm to data: every move passes through the ordinary
+//! [release](crate::release), which fences the old server. A wrong decision restarts a healthy application, so every
+//! doubt is resolved by waiting.
+
+mod coverage;
+mod fleet;
+mod host;
+mod matching;
+#[cfg(test)]
+mod tests;
+mod watch;
+
+pub use coverage::Coverage;
+pub use fleet::{Decision, Fleet, NO_SPARE, TOO_MANY_SERVERS_LOST, is_protected};
+pub use host::{Agents, Applications};
+pub use watch::{LONG_GRACE, Loss, Report, Signs, Verdict, Watch};
+
+/// The servers that the cluster has lost. `running` has the report of every director that has not failed, and whether
+/// that director votes.
+///
+/// A server is lost if all of them have lost it, and they are a majority of the `voters`. The verdict comes from the
+/// director that heard the server last: the others lost it earlier, for a reason of their own.
+pub fn agree(running: &[(&Report, bool)], voters: usize) -> Report {
+    let has_majority = running.iter().filter(|(_, votes)| *votes).count() * 2 > voters;
+    let Some((first, _)) = running.first().filter(|_| has_majority) else { return Report::new() };
+    let agreed = first.keys().filter_map(|server| {
+        let losses: Vec<&Loss> = running.iter().map(|(report, _)| report.get(server)).collect::<Option<_>>()?;
+        let decided = losses.into_iter().filter(|it| it.verdict != Verdict::Unconfirmed);
+        Some((server.clone(), *decided.min_by_key(|it| (!it.was_heard, it.silent))?))
+    });
+    agreed.collect()
+}

@@ -1,0 +1,221 @@
+//! Clusters are written as `NAME OPTION…`, separated by commas. Servers s1 to s3 always exist. Names that begin with
+//! `x` are spares; all others are profiles, with their server as the first option.
+
+use std::time::Duration;
+
+use twinrail_proto::domain::{
+    AdapterId, Application, Binding, BindingPhase, MacAddress, MacSource, MoveState, OnServerLoss, PendingRelease,
+    Profile, ProfileMove, Server, Vnic, VnicSettings,
+};
+
+use crate::spares::{Agents, Decision, Fleet, Loss, NO_SPARE, Report, TOO_MANY_SERVERS_LOST, Verdict};
+use crate::testing::name;
+
+#[derive(Default)]
+struct Cluster {
+    servers: Vec<Server>,
+    profiles: Vec<Profile>,
+    agents: Agents,
+}
+
+impl Cluster {
+    fn parse(text: &str) -> Self {
+        let mut cluster = Self::default();
+        for item in ["s1", "s2", "s3"].into_iter().chain(text.split(", ")) {
+            match item.split(' ').collect::<Vec<_>>()[..] {
+                [server, ref options @ ..] if server.starts_with(['s', 'x']) => cluster.add_server(server, options),
+                [called, server, ref options @ ..] => cluster.profiles.push(profile(called, server, options)),
+                _ => panic!("{item}"),
+            }
+        }
+        cluster
+    }
+
+    fn add_server(&mut self, called: &str, options: &[&str]) {
+        let (machine_id, rails, forgotten_machines, renamed_from, key, labels) = Default::default();
+        let (name_, spare, max_adapters) = (name(called), called.starts_with('x'), 8);
+        let mut server = Server {
+            name: name_,
+            machine_id,
+            rails,
+            spare,
+            max_adapters,
+            forgotten_machines,
+            renamed_from,
+            key,
+            labels,
+        };
+        let applications = self.agents.entry(name(called)).or_default();
+        for (key, value) in options.iter().filter_map(|it| it.split_once('=')) {
+            match key {
+                "room" => server.max_adapters = value.parse().unwrap(),
+                "app" | "exclusive" => _ = applications.insert(name(value), key == "exclusive"),
+                _ => _ = server.labels.insert(key.to_owned(), value.to_owned()),
+            }
+        }
+        self.agents.retain(|it, _| *it != server.name || !options.contains(&"off"));
+        self.servers.push(server);
+    }
+
+    fn fleet(&self) -> Fleet<'_> {
+        Fleet::new(self.servers.iter(), self.profiles.iter(), &self.agents)
+    }
+}
+
+/// A protected profile with one vNIC, which is named like the profile.
+fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
+    let (mac, settings) = (MacAddress::from_u64(2 << 40).unwrap(), VnicSettings::on(name("prod")));
+    let (home, addresses, device_name, renamed, since, pending, mut last_move) = Default::default();
+    let (id, mac_source) = (AdapterId(1), MacSource::Fixed(mac));
+    let mut vnic = Vnic { name: name(called), id, mac, mac_source, settings, home, addresses, device_name };
+    let mut binding = Binding { server: name(server), phase: BindingPhase::Active, renamed, since, pending };
+    let mut application = Application { on_server_loss: OnServerLoss::Spare, ..Application::default() };
+    for (key, value) in options.iter().map(|it| it.split_once('=').unwrap_or((it, ""))) {
+        let to = value.parse().ok();
+        match key {
+            "unprotected" => application.on_server_loss = OnServerLoss::Stay,
+            "app" => application.service = to,
+            "device" => vnic.device_name = to,
+            "releasing" => binding.phase = BindingPhase::Releasing { to },
+            "pending" => binding.pending = Some(PendingRelease { to, force: false, stopping_since: None }),
+            "from" => {
+                let (from, to, state) = (name(value), Some(name(server)), MoveState::Done);
+                let (server_lost, began, steps, problem) = Default::default();
+                last_move = Some(Box::new(ProfileMove { from, to, state, server_lost, began, steps, problem }));
+            }
+            _ => _ = application.spare_labels.insert(key.to_owned(), value.to_owned()),
+        }
+    }
+    let (vnics, binding) = ([(name(called), vnic)].into(), Some(binding));
+    Profile { name: name(called), template: None, vnics, vhbas: [].into(), binding, application, last_move }
+}
+
+fn lost(servers: &str, verdict: Verdict) -> Report {
+    servers.split(' ').map(|it| (name(it), Loss { verdict, silent: Duration::ZERO, was_heard: true })).collect()
+}
+
+fn show(mut decisions: Vec<Decision<'_>>) -> String {
+    decisions.sort_by_key(|it| &it.profile.name);
+    let line = |Decision { profile, target }: Decision<'_>| match target {
+        Ok(target) => format!("{} {target}", profile.name),
+        Err(problem) => {
+            assert_eq!(problem.reason, NO_SPARE);
+            format!("{}: {}", profile.name, problem.text.trim_start_matches("no spare server fits: "))
+        }
+    };
+    decisions.into_iter().map(line).collect::<Vec<_>>().join(", ")
+}
+
+#[test]
+fn a_profile_goes_only_to_a_spare_that_fits() {
+    for (cluster, expected) in [
+        ("x1, a s1, b s2", "a x1"),
+        ("a s1", "a: the cluster has no spare server"),
+        ("x1 off, a s1", "a: x1 is offline, or its agent is not attached"),
+        ("x1 rack=r1, x2, a s1 rack=r2", "a: x1 lacks the label rack=r2; x2 lacks the label rack=r2"),
+        ("x1 rack=r1, x2, a s1", "a x2"),
+        ("x1 app=db, a s1 app=web", "a: x1 does not define the application web"),
+        ("x1 app=web, a s1 app=web, b s1 app=web", "a x1, b x1"),
+        ("x1 exclusive=db, a s1 app=db, b s1 app=db", "a x1, b: x1 already runs the application db for profile a"),
+        ("x1 room=1, a s1, b s1", "a x1, b: x1 would have 2 adapters, but allows 1"),
+        ("x1, a x1 from=s1, b s1 device=a", "b: x1 already has a device named a"),
+        ("x1, a s1, b x1 from=s2", "a: x1 is in use by profile b"),
+        ("x1, a s1, b x1 unprotected", "a: x1 is in use by profile b"),
+        ("x1, a s1, b s2 releasing=x1", "a: x1 is in use by profile b"),
+        ("x1, x2, a s1, b x2 from=s1", "a x2"),
+        ("x1, x2, a s1, b s1 releasing=x2", "a x2"),
+        ("x1 room=1, x2, a s1, b s1", "a x2, b x2"),
+        ("x1 room=1, x2 room=1, a s1, b s1", "a x1, b x2"),
+        ("x1, a s1 unprotected, b s1 pending=s2, c s1 pending, d s1 releasing=s2", ""),
+        ("x1 off, x2, a s1 pending=x1", "a x2"),
+    ] {
+        assert_eq!(
+            show(Cluster::parse(cluster).fleet().decide(&lost("s1", Verdict::Lost), &[].into())),
+            expected,
+            "{cluster}"
+        );
+    }
+}
+
+#[test]
+fn servers_that_are_lost_together_get_a_maximum_matching() {
+    for (cluster, servers, silent, expected) in [
+        ("x1 app=db, x2, a s1, b s2 app=db", "s1 s2", "s3", "a x2, b x1"),
+        ("x1 app=db, x2, a s1, b s2 app=db", "s1", "s2", "a x2"),
+        ("x1 app=db, a s1, b s2 app=db", "s1", "s2", "a x1"),
+        ("x1 room=1, x2 room=1, a s1, b s1, c s2", "s1", "s2", "a x1, b x2"),
+        ("x1, a s1, b s2", "s1 s2", "s3", "a x1, b: x1 is in use by profile a"),
+        (
+            "x1 app=db room=1, x2, a s1, b s2 app=db, c s2 app=db",
+            "s1 s2",
+            "s3",
+            "a x2, b x1, c: x1 would have 2 adapters, but allows 1; x2 is in use by profile a",
+        ),
+        (
+            "x1 app=k app=l, x2 app=l app=m, x3 app=m, a s1 app=l, b s2 app=m, c s3 app=k",
+            "s1 s2 s3",
+            "s3",
+            "a x2, b x3, c x1",
+        ),
+        ("x1 off, x2, a x1 from=s1", "x1", "s3", "a x2"),
+    ] {
+        let parsed = Cluster::parse(cluster);
+        assert_eq!(
+            show(parsed.fleet().decide(&lost(servers, Verdict::Lost), &[name(silent)].into())),
+            expected,
+            "{cluster}"
+        );
+    }
+}
+
+#[test]
+fn a_profile_that_stays_has_a_reason_of_bounded_length() {
+    let problem = |cluster: &str, verdict| {
+        Cluster::parse(cluster).fleet().decide(&lost("s1", verdict), &[].into()).remove(0).target.unwrap_err()
+    };
+    let too_many = problem("x1, a s1", Verdict::TooMany { vanished: 6, running: 10 });
+    assert!(too_many.reason == TOO_MANY_SERVERS_LOST && too_many.text.starts_with("6 of 10 servers"), "{too_many:?}");
+    let spares: String = (1..=50).map(|it| format!("x{it} off, ")).collect();
+    assert!(problem(&(spares + "a s1"), Verdict::Lost).text.ends_with("attached; and 46 more"));
+}
+
+#[test]
+fn an_evacuation_takes_all_profiles_to_a_spare_or_to_any_given_server() {
+    for (cluster, target, expected) in [
+        ("x1, a s1 unprotected, b s1", None, "a x1, b x1"),
+        ("x1, a s1 pending=s2, b s1 pending", None, "a s2, b x1"),
+        ("x1, a s1 rack=r1, b s1 pending=x1, c s2", Some("s2"), "a s2, b s2"),
+        ("a s1, b s1 app=db", Some("s2"), "a s2, b: s2 does not define the application db"),
+        ("x1 room=2, a s1 pending=x1, b s1, c s1", Some("x1"), "a x1, b x1, c: x1 would have 3 adapters, but allows 2"),
+        ("a s1", Some("s1"), "a: s1 is the profile's current server"),
+    ] {
+        let parsed = Cluster::parse(cluster);
+        let profiles = parsed.profiles.iter().filter(|it| it.binding.as_ref().unwrap().server == name("s1"));
+        let decisions = parsed.fleet().evacuate(&profiles.collect::<Vec<_>>(), target.map(name).as_ref());
+        assert_eq!(show(decisions), expected, "{cluster}");
+    }
+}
+
+#[test]
+fn coverage_counts_the_losses_that_are_certainly_covered() {
+    // Available spares, protected profiles, losses covered, and the uncovered profiles.
+    for (cluster, expected) in [
+        ("a s1 unprotected", None),
+        ("x1, a s1 unprotected", Some((1, 0, 0, ""))),
+        ("x1, x2, a s1, b s2, c s3", Some((2, 3, 2, ""))),
+        ("x1, x2 off, a s1, b s2", Some((1, 2, 1, ""))),
+        ("x1, x2, a x1 from=s1, b s2, c s3", Some((1, 3, 1, ""))),
+        ("x1 app=db, x2, a s1 app=db, b s2, c s3", Some((2, 3, 2, ""))),
+        ("x1 app=db, x2, a s1 app=db, b s2 app=db, c s3", Some((2, 3, 1, ""))),
+        ("x1 room=1, x2 room=1, a s1, b s1", Some((2, 2, 1, ""))),
+        ("x1, a s1, b s2 app=db", Some((1, 2, 0, "b"))),
+        ("x1, a x1 from=s1", Some((0, 1, 0, "a"))),
+    ] {
+        let parsed = Cluster::parse(cluster);
+        let found = parsed.fleet().coverage().map(|it| {
+            let uncovered = it.uncovered.first().map_or("", |(profile, _)| profile.name.as_str());
+            (it.available_spares, it.protected_profiles, it.losses_covered, uncovered)
+        });
+        assert_eq!(found, expected, "{cluster}");
+    }
+}

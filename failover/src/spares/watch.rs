@@ -1,0 +1,144 @@
+//! One director's view of which servers are lost.
+//!
+//! | the server | is lost after |
+//! |---|---|
+//! | fell silent | `lost_after` |
+//! | said goodbye | `lost_after` + [`LONG_GRACE`] |
+//! | refuses hellos: its kernel runs, but its agent does not | the same, or `lost_after` after the last refusal |
+//! | was not heard since this director started or regained quorum | the same, unless another director confirms the loss |
+//! | vanished together with too many others | `lost_after` after enough of them have returned |
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use twinrail_proto::domain::Name;
+
+use crate::Moment;
+
+/// The additional wait for a server that is probably rebooting or restarting its agent.
+pub const LONG_GRACE: Duration = Duration::from_secs(300);
+
+/// A shorter interruption of the quorum is an election or a stall, and does not restart the wait.
+const QUORUM_GAP: Duration = Duration::from_millis(1500);
+
+/// A busy server misses some hellos. After this silence it counts as vanished.
+const VANISHED_AFTER: Duration = Duration::from_secs(1);
+
+/// This many servers can vanish together in a cluster of any size. In a larger cluster the limit is a third.
+const ALWAYS_PLAUSIBLE: usize = 2;
+
+/// A server's signs of life.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Signs {
+    /// The last hello, frame or SCSI command. `None`: nothing since this director started.
+    pub heard: Option<Moment>,
+    /// The agent's last hello announced an orderly stop.
+    pub goodbye: bool,
+    /// When the server's kernel last reported that no process listens for hellos.
+    pub refused: Option<Moment>,
+}
+
+/// The servers for which a director has waited long enough.
+pub type Report = BTreeMap<Name, Loss>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Loss {
+    pub verdict: Verdict,
+    /// The time since the last sign of life or, without `was_heard`, since the wait began.
+    pub silent: Duration,
+    pub was_heard: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    Lost,
+    /// The director did not see the server vanish, so the server may be booting. Another director can confirm the loss.
+    Unconfirmed,
+    /// It is one of `vanished` servers, out of `running`, that vanished together.
+    TooMany {
+        vanished: usize,
+        running: usize,
+    },
+}
+
+#[derive(Debug, Default)]
+pub struct Watch {
+    /// The first and the last moment of the current period with a quorum.
+    quorum: Option<(Moment, Moment)>,
+    /// When judging began. Traffic is not observed before that.
+    began: Option<Moment>,
+    held: BTreeMap<Name, Held>,
+}
+
+/// A server that was recently one of too many.
+#[derive(Clone, Copy, Debug)]
+struct Held {
+    /// Kept across a short return, so that flapping servers remain in their group.
+    vanished_at: Option<Moment>,
+    at: Moment,
+    verdict: Verdict,
+}
+
+impl Watch {
+    /// Call this at least once a second while the director is part of a quorum.
+    pub fn on_quorum(&mut self, now: Moment) {
+        self.quorum = Some((self.quorum_since(now).unwrap_or(now), now));
+    }
+
+    /// No profile asks for a spare, so [`Self::judge`] is not called for a while.
+    pub fn pause(&mut self) {
+        self.began = None;
+    }
+
+    /// `servers` has every server that a machine has claimed.
+    pub fn judge(&mut self, servers: &[(&Name, Signs)], lost_after: Duration, now: Moment) -> Report {
+        let began = *self.began.get_or_insert(now);
+        let Some(quorum_since) = self.quorum_since(now) else { return Report::new() };
+        self.hold_large_groups(servers, lost_after, now);
+        let losses = servers.iter().filter_map(|&(server, signs)| {
+            let silent_since = signs.heard.unwrap_or_default().max(quorum_since).max(began);
+            let is_grace_over = now >= silent_since + lost_after + LONG_GRACE;
+            let is_rebooting = signs.goodbye || signs.refused.is_some_and(|it| now < it + lost_after);
+            if now < silent_since + lost_after || is_rebooting && !is_grace_over {
+                return None;
+            }
+            let verdict = match self.held.get(server) {
+                _ if signs.heard < Some(quorum_since) && !is_grace_over => Verdict::Unconfirmed,
+                Some(held) if held.at == now => held.verdict,
+                Some(_) => return None,
+                None => Verdict::Lost,
+            };
+            let silent = now.since(signs.heard.unwrap_or(silent_since));
+            Some((server.clone(), Loss { verdict, silent, was_heard: signs.heard.is_some() }))
+        });
+        losses.collect()
+    }
+
+    fn quorum_since(&self, now: Moment) -> Option<Moment> {
+        self.quorum.filter(|(_, last)| now.since(*last) <= QUORUM_GAP).map(|(since, _)| since)
+    }
+
+    /// Servers vanish together if each follows the previous one within `lost_after`. Servers that vanished before a
+    /// group were not running, and count neither for nor against it. The passing of time changes no group.
+    fn hold_large_groups(&mut self, servers: &[(&Name, Signs)], lost_after: Duration, now: Moment) {
+        let silent = servers.iter().filter(|(_, it)| it.heard.is_none_or(|at| now.since(at) >= VANISHED_AFTER));
+        let vanished_at = |server, signs: &Signs| self.held.get(server).map_or(signs.heard, |it| it.vanished_at);
+        let mut silent: Vec<_> = silent.map(|(server, signs)| (vanished_at(*server, signs), *server)).collect();
+        silent.sort();
+        let together = |one: Option<Moment>, next: Option<Moment>| match one.zip(next) {
+            Some((one, next)) => next.since(one) <= lost_after,
+            None => one == next,
+        };
+        let mut running = servers.len();
+        for group in silent.chunk_by(|one, next| together(one.0, next.0)) {
+            let vanished = group.len();
+            if vanished > ALWAYS_PLAUSIBLE && vanished * 3 > running {
+                let verdict = Verdict::TooMany { vanished, running };
+                let held = |vanished_at| Held { vanished_at, at: now, verdict };
+                self.held.extend(group.iter().map(|&(at, server)| (server.clone(), held(at))));
+            }
+            running -= vanished;
+        }
+        self.held.retain(|_, it| now < it.at + lost_after);
+    }
+}

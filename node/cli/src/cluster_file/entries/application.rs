@@ -1,0 +1,51 @@
+//! `mount.NAME`, `service`, `on_server_loss` and `spare_label.KEY`, in a template or a profile.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use twinrail_proto::domain::{self, Application, LunNumber, Name};
+use twinrail_proto::grpc::convert::{Path, Problems, read_application};
+
+use super::{is_default, strange};
+use crate::failure::Failure;
+use crate::noun::HasApplication;
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Mount {
+    pub vhba: Name,
+    pub lun: LunNumber,
+    /// 0 for the whole LUN.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub partition: u8,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub read_only: bool,
+}
+
+pub fn read_mounts(mounts: &BTreeMap<Name, Mount>) -> BTreeMap<Name, domain::Mount> {
+    let mount = |Mount { vhba, lun, partition, read_only }| domain::Mount {
+        vhba,
+        lun,
+        partition: Some(partition).filter(|it| *it > 0),
+        read_only,
+    };
+    mounts.iter().map(|(name, it)| (name.clone(), mount(it.clone()))).collect()
+}
+
+pub fn write_mounts(mounts: BTreeMap<Name, domain::Mount>) -> BTreeMap<Name, Mount> {
+    let mount = |domain::Mount { vhba, lun, partition, read_only }| Mount {
+        vhba,
+        lun,
+        partition: partition.unwrap_or_default(),
+        read_only,
+    };
+    mounts.into_iter().map(|(name, it)| (name, mount(it))).collect()
+}
+
+pub fn describe(message: &impl HasApplication) -> Result<Application, Failure> {
+    let mut problems = Problems::default();
+    let application = read_application(message.application_fields(), &Path::Root("response"), &mut problems);
+    problems
+        .finish(application)
+        .map_err(|errors| strange(Vec::from_iter(errors.iter().map(ToString::to_string)).join("; ")))
+}

@@ -1,0 +1,208 @@
+//! The mounts, service and spare settings that profiles and templates share: their options and their display.
+
+use std::collections::BTreeMap;
+
+use clap::builder::NonEmptyStringValueParser;
+use clap::{Args, ValueEnum};
+use comfy_table::Table;
+use twinrail_proto::grpc::convert::ApplicationFields;
+use twinrail_proto::grpc::v1;
+
+use crate::failure::Failure;
+use crate::output::table;
+use crate::spec::{Words, edit_map, label};
+use crate::text::{NOTHING, labels, or_none, word};
+
+/// A message with the fields of [`ApplicationFields`].
+pub trait HasApplication {
+    fn application_fields(&self) -> ApplicationFields;
+    fn with_application(self, fields: ApplicationFields) -> Self;
+}
+
+macro_rules! has_application {
+    ($($Message:ident),*) => {$(
+        impl HasApplication for v1::$Message {
+            fn application_fields(&self) -> ApplicationFields {
+                let Self { mounts, service, on_server_loss, spare_labels, .. } = self.clone();
+                ApplicationFields { mounts, service, on_server_loss, spare_labels }
+            }
+
+            fn with_application(self, fields: ApplicationFields) -> Self {
+                let ApplicationFields { mounts, service, on_server_loss, spare_labels } = fields;
+                Self { mounts, service, on_server_loss, spare_labels, ..self }
+            }
+        }
+    )*};
+}
+
+has_application!(Profile, Template);
+
+#[derive(Args, Clone, Debug)]
+pub struct ApplicationOptions {
+    /// Mount a file system, as NAME,vhba=VHBA,lun=LUN (repeatable).
+    ///
+    /// The server mounts it on /mnt/twinrail/PROFILE/NAME. It replaces an existing mount with that name. Optional keys:
+    /// partition=NUMBER, read-only. Twinrail never formats a disk.
+    #[arg(long, value_parser = mount)]
+    mount: Vec<(String, v1::Mount)>,
+    /// Remove a mount (repeatable). The data on the disk is kept.
+    #[arg(long, value_name = "NAME")]
+    remove_mount: Vec<String>,
+    /// Application to start after the mounts. The server's configuration file must define it.
+    #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
+    service: Option<String>,
+    /// Remove the service.
+    #[arg(long, conflicts_with = "service")]
+    no_service: bool,
+    /// What happens to a profile when all directors have lost its server [default for a new profile or template: stay]
+    #[arg(long, value_enum, value_name = "ACTION")]
+    on_server_loss: Option<OnServerLoss>,
+    /// Label that a spare server must have to take over (repeatable).
+    #[arg(long, value_name = "KEY=VALUE", value_parser = label)]
+    spare_label: Vec<(String, String)>,
+    /// Stop requiring a label of spare servers (repeatable).
+    #[arg(long, value_name = "KEY")]
+    remove_spare_label: Vec<String>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
+enum OnServerLoss {
+    /// The profile stays until an operator moves it.
+    Stay,
+    /// The profile moves to a spare server.
+    Spare,
+}
+
+impl ApplicationOptions {
+    /// Sets the given fields and keeps the others.
+    pub fn apply_to<M: HasApplication>(&self, message: M) -> Result<M, Failure> {
+        let mut fields = message.application_fields();
+        edit_map("mount", &mut fields.mounts, &self.mount, &self.remove_mount)?;
+        edit_map("spare-label", &mut fields.spare_labels, &self.spare_label, &self.remove_spare_label)?;
+        if self.no_service || self.service.is_some() {
+            fields.service = self.service.clone().unwrap_or_default();
+        }
+        fields.on_server_loss = match self.on_server_loss {
+            Some(OnServerLoss::Stay) => v1::OnServerLoss::Stay.into(),
+            Some(OnServerLoss::Spare) => v1::OnServerLoss::Spare.into(),
+            None => fields.on_server_loss,
+        };
+        Ok(message.with_application(fields))
+    }
+
+    /// Whether an option undoes a setting, such as one that a new profile would inherit from its template.
+    pub fn removes_settings(&self) -> bool {
+        self.no_service
+            || self.on_server_loss == Some(OnServerLoss::Stay)
+            || !(self.remove_mount.is_empty() && self.remove_spare_label.is_empty())
+    }
+}
+
+/// `data,vhba=hba0,lun=1,partition=2,read-only`, for clap.
+fn mount(text: &str) -> Result<(String, v1::Mount), String> {
+    const EXPECTED: &str = "expected NAME,vhba=VHBA,lun=LUN[,partition=NUMBER][,read-only]";
+    let mut parts = text.split(',').map(str::trim);
+    let name = parts.next().filter(|it| !it.is_empty() && !it.contains('=')).ok_or(EXPECTED)?;
+    let (flags, pairs): (Vec<_>, Vec<_>) = parts.partition(|it| *it == "read-only");
+    let words = Words::new(name, pairs.into_iter(), &["vhba", "lun", "partition"]);
+    let words = words.map_err(|problem| format!("{problem}; {EXPECTED}"))?;
+    let (vhba, lun) = words.get("vhba").zip(words.number("lun")?).ok_or(EXPECTED)?;
+    let partition = words.number("partition")?.unwrap_or_default();
+    Ok((name.to_owned(), v1::Mount { vhba: vhba.to_owned(), lun, partition, read_only: !flags.is_empty() }))
+}
+
+/// The lines of `show`. A profile or template without an application has none.
+pub fn setting_facts(message: &impl HasApplication) -> Vec<(&'static str, String)> {
+    let ApplicationFields { mounts, service, on_server_loss, spare_labels } = message.application_fields();
+    let to_spare = on_server_loss == i32::from(v1::OnServerLoss::Spare);
+    let mut facts = Vec::from_iter((!service.is_empty()).then_some(("service", service)));
+    if to_spare || !(facts.is_empty() && mounts.is_empty() && spare_labels.is_empty()) {
+        facts.push(("on server loss", if to_spare { "spare" } else { "stay" }.to_owned()));
+    }
+    facts.extend((!spare_labels.is_empty()).then(|| ("spare labels", labels(&spare_labels))));
+    facts
+}
+
+/// `directory` contains the mounts on the server. It is empty if unknown.
+pub fn mount_part(mounts: &BTreeMap<String, v1::Mount>, directory: &str) -> Option<(&'static str, Table)> {
+    let rows = mounts.iter().map(|(name, v1::Mount { vhba, lun, partition, read_only })| {
+        let mode = if *read_only { "read-only" } else { "read-write" };
+        let path = if directory.is_empty() { NOTHING.to_owned() } else { format!("{directory}/{name}") };
+        vec![name.clone(), vhba.clone(), lun.to_string(), or_none(*partition), mode.to_owned(), path]
+    });
+    (!mounts.is_empty()).then(|| ("mounts", table(&["NAME", "VHBA", "LUN", "PARTITION", "MODE", "PATH"], rows)))
+}
+
+/// The step that has failed, or else the first one that is not done.
+pub fn current_step(status: &v1::ApplicationStatus) -> Option<&v1::ApplicationStep> {
+    let failed = status.steps.iter().find(|it| it.state() == v1::StepState::Failed);
+    failed.or_else(|| status.steps.iter().find(|it| it.state() != v1::StepState::Done))
+}
+
+/// `running`, `starting (mounts)`, `FAILED (start)`.
+pub fn state_text(status: Option<&v1::ApplicationStatus>) -> String {
+    let Some(status) = status else { return NOTHING.to_owned() };
+    let state = match status.state() {
+        v1::ApplicationState::Unspecified => "unknown".to_owned(),
+        v1::ApplicationState::Failed => "FAILED".to_owned(),
+        state => word(state.as_str_name(), "APPLICATION_STATE_"),
+    };
+    current_step(status).map_or(state.clone(), |step| format!("{state} ({})", step.name))
+}
+
+pub fn step_part(status: &v1::ApplicationStatus) -> Option<(&'static str, Table)> {
+    let rows = status.steps.iter().map(|step| {
+        let (state, time) = match step.state() {
+            v1::StepState::Done => ("done".to_owned(), format!("{} ms", step.ms)),
+            v1::StepState::Failed => ("FAILED".to_owned(), format!("{} ms", step.ms)),
+            state => (word(state.as_str_name(), "STEP_STATE_").replace('_', " "), NOTHING.to_owned()),
+        };
+        vec![step.name.clone(), state, time, step.problem.as_ref().map_or(NOTHING, |it| &it.text).to_owned()]
+    });
+    (!status.steps.is_empty()).then(|| ("application steps", table(&["STEP", "STATE", "TIME", "PROBLEM"], rows)))
+}
+
+#[cfg(test)]
+pub mod tests {
+    use clap::Parser;
+
+    use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        options: ApplicationOptions,
+    }
+
+    pub fn options(line: &str) -> ApplicationOptions {
+        Line::parse_from(["twinrail"].into_iter().chain(line.split_whitespace())).options
+    }
+
+    #[test]
+    fn a_mount_needs_a_name_a_vhba_and_a_lun() {
+        let expected = v1::Mount { vhba: "hba0".into(), lun: 1, partition: 2, read_only: true };
+        assert_eq!(mount("data,read-only,vhba=hba0,lun=1,partition=2"), Ok(("data".into(), expected)));
+        for (text, part) in [
+            ("vhba=hba0,lun=1", "expected NAME"),
+            ("data,vhba=hba0", "lun=LUN"),
+            ("data,vhba=hba0,lun=x", "lun=x is not a number"),
+            ("data,vhba=hba0,lun=1,ro", "[,read-only]"),
+        ] {
+            assert!(mount(text).unwrap_err().contains(part), "{text}");
+        }
+    }
+
+    #[test]
+    fn options_change_only_what_they_name() {
+        let all =
+            "--mount a,vhba=h,lun=1 --mount b,vhba=h,lun=2 --service web --on-server-loss spare --spare-label r=1";
+        let full = options(all).apply_to(v1::Template::default()).unwrap();
+        let after = |line| options(line).apply_to(full.clone());
+        assert_eq!(after("").unwrap(), full);
+        let replaced = after("--mount a,vhba=h,lun=3").unwrap();
+        assert_eq!((replaced.mounts["a"].lun, replaced.mounts["b"].lun), (3, 2));
+        let none = "--remove-mount a --remove-mount b --no-service --on-server-loss stay --remove-spare-label r";
+        assert_eq!(setting_facts(&after(none).unwrap()), []);
+        assert!(matches!(after("--remove-mount c"), Err(Failure::Usage(text)) if text.contains("no such mount")));
+    }
+}

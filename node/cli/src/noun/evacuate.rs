@@ -1,0 +1,136 @@
+//! `server evacuate`: moves all profiles of a server, and waits for each.
+
+use clap::Args;
+use twinrail_proto::domain::ResourceKind;
+use twinrail_proto::grpc::v1;
+
+use super::settle::{Change, Deadline, Goal, get, mark_done, pending_text, settle_until};
+use crate::Format;
+use crate::failure::Failure;
+use crate::output::{render, say, table};
+use crate::session::Session;
+use crate::text::{full, full_or_nothing, short};
+
+type Move = v1::evacuate_server_response::Move;
+
+#[derive(Args, Debug)]
+pub struct Evacuate {
+    /// Name of the server to empty.
+    name: String,
+    /// Server to move the profiles to [default: a spare that the cluster chooses]
+    #[arg(long, value_name = "SERVER")]
+    to: Option<String>,
+    /// Return as soon as the request is committed.
+    #[arg(long)]
+    no_wait: bool,
+}
+
+impl Evacuate {
+    pub async fn run(self, session: &Session) -> Result<(), Failure> {
+        let mut response = self.send(session).await?;
+        match (session.dry_run(), self.no_wait) {
+            (true, _) => {}
+            (false, true) => warn_of_pending(session, &response.moves).await,
+            (false, false) => wait_for_all(session, &mut response.moves).await?,
+        }
+        if session.format() == Format::Table && !response.moves.is_empty() {
+            let rows = response.moves.iter().map(|it| vec![short(&it.profile), short(&it.target)]);
+            say(format_args!("{}\n", render(&table(&["PROFILE", "TARGET"], rows))));
+        }
+        let done = match (response.moves.is_empty(), self.no_wait) {
+            (true, _) => "the server has no profiles",
+            (false, true) => "evacuation recorded",
+            (false, false) => "evacuated",
+        };
+        session.print_done(&response, Some(&combined(&response.moves)), done);
+        Ok(())
+    }
+
+    /// Like `submit!`, for a response with one outcome per profile.
+    async fn send(&self, session: &Session) -> Result<v1::EvacuateServerResponse, Failure> {
+        let call = async |validate_only| {
+            let request = v1::EvacuateServerRequest {
+                name: full(ResourceKind::Server, &self.name),
+                target: full_or_nothing(ResourceKind::Server, self.to.as_deref()),
+                request_id: session.request_id().to_owned(),
+                validate_only,
+                force: session.force(),
+            };
+            session.servers().evacuate_server(session.ask(request)).await.map(tonic::Response::into_inner)
+        };
+        if session.is_interactive() {
+            session.confirm(&combined(&call(true).await?.moves))?;
+        }
+        let response = call(session.dry_run()).await?;
+        session.warn(&combined(&response.moves));
+        Ok(response)
+    }
+}
+
+fn combined(moves: &[Move]) -> v1::Outcome {
+    let outcomes = || moves.iter().filter_map(|it| it.outcome.as_ref());
+    v1::Outcome {
+        revision: outcomes().map(|it| it.revision).max().unwrap_or_default(),
+        validate_only: outcomes().any(|it| it.validate_only),
+        replayed: !moves.is_empty() && outcomes().all(|it| it.replayed),
+        effects: outcomes().flat_map(|it| it.effects.clone()).collect(),
+        disruptions: outcomes().flat_map(|it| it.disruptions.clone()).collect(),
+        pending: outcomes().any(|it| it.pending),
+    }
+}
+
+async fn warn_of_pending(session: &Session, moves: &[Move]) {
+    for Move { profile, outcome, .. } in moves {
+        // The change is committed, so a failed status query is not an error.
+        if let Some(outcome) = outcome.as_ref().filter(|it| it.pending)
+            && let Ok(profile) = get(session, profile, false).await
+        {
+            eprintln!("warning: {}", pending_text(&profile, outcome.disruptions.iter().filter(|it| it.blocking)));
+        }
+    }
+}
+
+/// The moves run concurrently in the cluster, so they share one deadline.
+async fn wait_for_all(session: &Session, moves: &mut [Move]) -> Result<(), Failure> {
+    combined(moves).disruptions.iter().filter(|it| it.blocking).for_each(|it| eprintln!("waiting: {}", it.text));
+    let mut changes = Vec::new();
+    for it in moves.iter() {
+        changes.push(Change::release_of(&get(session, &it.profile, false).await?));
+    }
+    let (mut deadline, mut problems, mut has_failed) = (Deadline::new(session), Vec::new(), false);
+    for (it, change) in moves.iter_mut().zip(changes) {
+        let result = settle_until(session, &it.profile, change, &Goal::On(it.target.clone()), &mut deadline).await;
+        has_failed |= matches!(result, Err(Failure::Stopped(_)));
+        match result {
+            Ok(_) => it.outcome.iter_mut().for_each(mark_done),
+            Err(Failure::Stopped(text) | Failure::NotInForce(text)) => {
+                problems.push(format!("\n{}: {text}", short(&it.profile)));
+            }
+            Err(failure) => return Err(failure),
+        }
+    }
+    if problems.is_empty() {
+        return Ok(());
+    }
+    let text = format!("{} of {} moves did not complete{}", problems.len(), moves.len(), problems.concat());
+    Err(if has_failed { Failure::Stopped(text) } else { Failure::NotInForce(text) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_pending_move_makes_the_evacuation_pending() {
+        let one = |revision, pending| {
+            let disruptions = vec![v1::Disruption { blocking: pending, ..Default::default() }];
+            Move {
+                outcome: Some(v1::Outcome { revision, pending, disruptions, ..Default::default() }),
+                ..Default::default()
+            }
+        };
+        let all = combined(&[one(8, true), one(7, false)]);
+        assert_eq!((all.revision, all.pending, all.replayed, all.disruptions.len()), (8, true, false, 2));
+        assert_eq!(combined(&[]), v1::Outcome::default());
+    }
+}

@@ -1,0 +1,220 @@
+//! Lost servers and their replacement by spares.
+//!
+//! [`twinrail_failover::spares`] decides. This module collects its inputs, and turns its decisions into operations. If no
+//! profile asks for a spare, it only keeps track of the quorum.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use twinrail_failover::Moment;
+use twinrail_failover::spares::{Agents, Decision, Fleet, Report, Signs, Watch, agree, is_protected};
+use twinrail_proto::domain::{AdapterId, MoveProblem, MoveState, Name, Profile, ProfileMove, Revision};
+use twinrail_raft_store::state::{MoveStep, Operation, State};
+
+use crate::{Path, Peer};
+
+/// The interval at which servers are judged. It adds to the time that a replacement takes.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
+
+#[derive(Debug, Default)]
+pub struct Spares {
+    pub watch: Watch,
+    look_at: Moment,
+    /// The state's revision at the last scan for `protected` and `stayed`.
+    scanned: Option<Revision>,
+    /// The servers with a protected profile.
+    protected: BTreeSet<Name>,
+    /// The protected profiles whose last move record says that they stayed on a lost server.
+    stayed: BTreeSet<Name>,
+    /// Those of their records that are about an earlier loss: the server has been reachable since.
+    outdated: BTreeMap<Name, ProfileMove>,
+    /// The signs of life on paths that are down.
+    hellos: BTreeMap<Name, Signs>,
+    /// For each adapter of an unreachable server: its counter, and when that last grew.
+    traffic: BTreeMap<AdapterId, (Option<u64>, Option<Moment>)>,
+    /// The servers without a path to this director.
+    silent: BTreeSet<Name>,
+    own: Report,
+    /// The other directors' newest reports, with the times of their arrival.
+    reports: BTreeMap<Name, (Moment, Report)>,
+}
+
+/// The servers that the cluster has lost, and what else a plan for their profiles needs.
+#[derive(Debug, PartialEq)]
+pub struct LostServers {
+    lost: Report,
+    silent: BTreeSet<Name>,
+    outdated: BTreeMap<Name, ProfileMove>,
+}
+
+pub fn fleet<'a>(state: &'a State, agents: &'a Agents) -> Fleet<'a> {
+    Fleet::new(state.servers().values().map(|it| &it.value), state.profiles().values().map(|it| &it.value), agents)
+}
+
+impl Spares {
+    pub fn on_paths(&mut self, paths: &[Path]) {
+        self.hellos.clear();
+        for path in paths.iter().filter(|it| !it.up) {
+            let Peer::Server(server) = &path.peer else { continue };
+            let signs = self.hellos.entry(server.clone()).or_default();
+            signs.heard = signs.heard.max(Some(path.last_heard).filter(|it| *it != Moment::default()));
+            (signs.goodbye, signs.refused) = (signs.goodbye || path.goodbye, signs.refused.max(path.refused));
+        }
+        self.look_at = Moment::default();
+    }
+
+    /// The first reading of a counter is only the baseline.
+    pub fn on_traffic(&mut self, counters: &BTreeMap<AdapterId, u64>, now: Moment) {
+        for (adapter, (known, grew)) in &mut self.traffic {
+            let count = counters.get(adapter).copied();
+            if std::mem::replace(known, count).is_some_and(|before| Some(before) < count) {
+                *grew = Some(now);
+            }
+        }
+    }
+
+    /// Takes another director's report. Returns whether its verdicts have changed.
+    pub fn hear(&mut self, director: &Name, report: Report, now: Moment) -> bool {
+        let before = self.reports.remove(director).unwrap_or_default().1;
+        let is_news = differ(&before, &report);
+        self.reports.extend((!report.is_empty()).then(|| (director.clone(), (now, report))));
+        is_news
+    }
+
+    pub fn next_deadline(&self) -> Option<Moment> {
+        (!self.protected.is_empty()).then_some(self.look_at)
+    }
+
+    /// Judges the servers if that is due. Returns whether this director's verdicts have changed.
+    pub fn look(
+        &mut self,
+        state: &State,
+        is_up: impl Fn(&Name) -> bool,
+        now: Moment,
+        count_traffic: impl FnOnce(),
+    ) -> bool {
+        if now < self.look_at {
+            return false;
+        }
+        self.look_at = now + LOOK_EVERY;
+        self.scan(state);
+        if self.protected.is_empty() {
+            self.watch.pause();
+            self.traffic.clear();
+            return !std::mem::take(&mut self.own).is_empty();
+        }
+        self.silent = state.servers().keys().filter(|it| !is_up(it)).cloned().collect();
+        self.note_outdated(state);
+        self.follow_adapters(state);
+        if !self.traffic.is_empty() {
+            count_traffic();
+        }
+        let report = self.judge(state, now);
+        differ(&std::mem::replace(&mut self.own, report), &self.own)
+    }
+
+    /// The servers with protected profiles that this director has lost.
+    pub fn report(&self) -> &Report {
+        &self.own
+    }
+
+    /// For the leader. `others` has the other running directors, and whether each one votes. A director without a
+    /// recent report, such as one of release 0.2, has lost no server.
+    pub fn lost(&self, others: &[(&Name, bool)], voters: usize, recent: Duration, now: Moment) -> Option<LostServers> {
+        let report = |&(director, votes): &(&Name, bool)| {
+            let (came, mut report) = self.reports.get(director).filter(|(came, _)| now.since(*came) <= recent)?.clone();
+            report.values_mut().for_each(|it| it.silent += now.since(came));
+            Some((report, votes))
+        };
+        let others: Vec<(Report, bool)> = others.iter().map(report).collect::<Option<_>>()?;
+        let all = [(&self.own, true)].into_iter().chain(others.iter().map(|(report, votes)| (report, *votes)));
+        let lost = agree(&all.collect::<Vec<_>>(), voters);
+        (!lost.is_empty()).then(|| LostServers { lost, silent: self.silent.clone(), outdated: self.outdated.clone() })
+    }
+
+    fn scan(&mut self, state: &State) {
+        if self.scanned.replace(state.revision()) == Some(state.revision()) {
+            return;
+        }
+        let protected = state.profiles().values().map(|it| &it.value).filter(|it| is_protected(it));
+        let servers: BTreeSet<&Name> = protected.clone().flat_map(|it| &it.binding).map(|it| &it.server).collect();
+        self.protected = servers.into_iter().cloned().collect();
+        self.stayed = protected.filter(|it| stay_of(it).is_some()).map(|it| it.name.clone()).collect();
+        self.outdated.retain(|profile, _| self.stayed.contains(profile));
+    }
+
+    fn note_outdated(&mut self, state: &State) {
+        let records = self.stayed.iter().filter_map(|it| Some((it, stay_of(&state.profiles().get(it)?.value)?)));
+        let outdated = records.filter(|(_, it)| !self.silent.contains(&it.from));
+        self.outdated.extend(outdated.map(|(profile, it)| (profile.clone(), it.clone())));
+    }
+
+    /// Traffic is observed only for the adapters of silent servers that have a protected profile.
+    fn follow_adapters(&mut self, state: &State) {
+        let profiles = self.silent.intersection(&self.protected).flat_map(|it| state.profiles_on(it));
+        let known = |adapter| (adapter, self.traffic.get(&adapter).copied().unwrap_or_default());
+        self.traffic = profiles.flat_map(Profile::adapters).map(|it| known(it.id)).collect();
+    }
+
+    fn judge(&mut self, state: &State, now: Moment) -> Report {
+        let claimed = state.servers().values().map(|it| &it.value).filter(|it| it.machine_id.is_some());
+        let servers: Vec<(&Name, Signs)> = claimed.map(|it| (&it.name, self.signs(state, &it.name, now))).collect();
+        let mut report = self.watch.judge(&servers, state.server_lost_after(), now);
+        // After a restore, a profile may be running on another server than the state says.
+        report.retain(|server, _| self.protected.contains(server) && state.awaited_servers().is_empty());
+        report
+    }
+
+    fn signs(&self, state: &State, server: &Name, now: Moment) -> Signs {
+        if !self.silent.contains(server) {
+            return Signs { heard: Some(now), ..Signs::default() };
+        }
+        let hellos = self.hellos.get(server).copied().unwrap_or_default();
+        let adapters = state.profiles_on(server).flat_map(Profile::adapters);
+        let traffic = adapters.filter_map(|it| self.traffic.get(&it.id)?.1).max();
+        Signs { heard: hellos.heard.max(traffic), ..hellos }
+    }
+}
+
+impl LostServers {
+    /// The operations to commit. A profile that stays is recorded once for each loss and reason.
+    pub fn operations(&self, state: &State, agents: &Agents) -> Vec<Operation> {
+        let operation = |Decision { profile, target }: Decision<'_>| {
+            let silent_ms = self.lost.get(&profile.binding.as_ref()?.server)?.silent.as_millis() as u64;
+            let step = match target {
+                Ok(spare) => MoveStep::Replace { spare: spare.clone(), silent_ms },
+                // The record of an unfinished move cannot be replaced until that move has ended.
+                Err(problem) if profile.unfinished_move().is_some() || self.is_recorded(profile, &problem) => {
+                    return None;
+                }
+                Err(problem) => MoveStep::Stay { problem, silent_ms },
+            };
+            let if_match = Some(state.profiles().get(&profile.name)?.modified);
+            Some(Operation::AdvanceMove { profile: profile.name.clone(), step, if_match })
+        };
+        fleet(state, agents).decide(&self.lost, &self.silent).into_iter().filter_map(operation).collect()
+    }
+
+    /// The number of protected profiles that cannot leave their lost servers.
+    pub fn stranded(&self, state: &State, agents: &Agents) -> usize {
+        fleet(state, agents).decide(&self.lost, &self.silent).iter().filter(|it| it.target.is_err()).count()
+    }
+
+    fn is_recorded(&self, profile: &Profile, problem: &MoveProblem) -> bool {
+        let record = stay_of(profile).filter(|it| self.outdated.get(&profile.name) != Some(it));
+        record.and_then(|it| it.problem.as_ref()).is_some_and(|it| it.reason == problem.reason)
+    }
+}
+
+/// The record that the profile stayed on its present server.
+fn stay_of(profile: &Profile) -> Option<&ProfileMove> {
+    let server = &profile.binding.as_ref()?.server;
+    profile.last_move.as_deref().filter(|it| it.state == MoveState::Stayed && it.from == *server)
+}
+
+fn differ(one: &Report, other: &Report) -> bool {
+    !one.iter().map(|(server, it)| (server, it.verdict)).eq(other.iter().map(|(server, it)| (server, it.verdict)))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,125 @@
+//! A leader that is the only director, with the server s1 and its protected profile, in steps of 250 ms.
+
+use twinrail_proto::domain::{Application, Lan, MacSource, OnServerLoss, Rail, RailAddresses, VnicSettings};
+use twinrail_raft_store::state::{Command, ProfileSpec, VnicSpec};
+
+use super::*;
+use crate::tests::{founded, name};
+
+struct Bench {
+    spares: Spares,
+    state: State,
+    now: Moment,
+    is_up: bool,
+    frames: u64,
+    agents: Agents,
+}
+
+impl Bench {
+    fn new(on_server_loss: OnServerLoss) -> Self {
+        let (spares, now, agents) = Default::default();
+        let mut bench = Self { spares, state: founded(1), now, is_up: true, frames: 0, agents };
+        for host in [1, 2] {
+            let rails = RailAddresses { a: [10, 1, 0, host].into(), b: [10, 2, 0, host].into() };
+            let (name, machine_id) = (name(&format!("s{host}")), host.to_string());
+            bench.apply(Operation::AttachServer { name, machine_id, rails, key: None });
+        }
+        let mut server = bench.state.servers()[&name("s2")].value.clone();
+        server.spare = true;
+        bench.apply(Operation::UpdateServer { server, if_match: None });
+        bench.apply(Operation::CreateLan(Lan { name: name("prod"), uplinks: [].into() }));
+        let vnic =
+            VnicSpec::new(VnicSettings::on(name("prod")), MacSource::Fixed("02:00:00:00:00:01".parse().unwrap()));
+        let application = Application { on_server_loss, ..Application::default() };
+        let spec = ProfileSpec { vnics: [(name("eth0"), vnic)].into(), application, ..ProfileSpec::default() };
+        bench.apply(Operation::CreateProfile { name: name("web"), spec });
+        bench.apply(Operation::BindProfile { profile: name("web"), server: name("s1"), homes: vec![], if_match: None });
+        bench.run(1, 0);
+        bench
+    }
+
+    fn apply(&mut self, operation: Operation) {
+        let (actor, rules) = ("test".to_owned(), Command::NEWEST_RULES);
+        let command =
+            Command { request_id: None, at: 1 + self.now.as_nanos() / 1_000_000, actor, intent: 0, rules, operation };
+        self.state.apply(Revision(self.state.revision().0 + 1), &command).unwrap();
+    }
+
+    fn set_up(&mut self, up: bool) {
+        let (peer, last_heard) = (Peer::Server(name("s1")), self.now);
+        self.spares.on_paths(&[Path { peer, rail: Rail::A, up, last_heard, goodbye: false, refused: None }]);
+        self.is_up = up;
+    }
+
+    /// Runs while s1 sends `frames` in each step. Returns the committed steps, each with the silence in seconds.
+    fn run(&mut self, seconds: u64, frames: u64) -> Vec<String> {
+        let mut steps = Vec::new();
+        for _ in 0..4 * seconds {
+            (self.now, self.frames) = (self.now + LOOK_EVERY, self.frames + frames);
+            let mut counts = false;
+            self.spares.watch.on_quorum(self.now);
+            self.spares.look(&self.state, |it| self.is_up || *it != name("s1"), self.now, || counts = true);
+            if counts {
+                let adapter = self.state.profiles()[&name("web")].value.adapters().next().unwrap().id;
+                self.spares.on_traffic(&[(adapter, self.frames)].into(), self.now);
+            }
+            let lost = self.spares.lost(&[], 1, Duration::ZERO, self.now);
+            for operation in lost.map(|it| it.operations(&self.state, &self.agents)).unwrap_or_default() {
+                steps.push(match &operation {
+                    Operation::AdvanceMove { step: MoveStep::Replace { spare, silent_ms }, .. } => {
+                        format!("{spare} {}", silent_ms / 1_000)
+                    }
+                    Operation::AdvanceMove { step: MoveStep::Stay { silent_ms, .. }, .. } => {
+                        format!("stay {}", silent_ms / 1_000)
+                    }
+                    other => panic!("{other:?}"),
+                });
+                self.apply(operation);
+            }
+        }
+        steps
+    }
+}
+
+#[test]
+fn a_profile_stays_once_for_each_loss_and_moves_when_a_spare_appears() {
+    let mut bench = Bench::new(OnServerLoss::Spare);
+    for _ in 0..2 {
+        bench.set_up(true);
+        assert!(bench.run(1, 0).is_empty());
+        bench.set_up(false);
+        assert_eq!(bench.run(30, 0), ["stay 10"]);
+    }
+    bench.agents.insert(name("s2"), [].into());
+    assert_eq!(bench.run(5, 0), ["s2 30"]);
+}
+
+#[test]
+fn a_server_whose_frames_still_pass_is_not_lost() {
+    let mut bench = Bench::new(OnServerLoss::Spare);
+    bench.agents.insert(name("s2"), [].into());
+    bench.set_up(false);
+    assert!(bench.run(400, 1).is_empty() && bench.run(9, 0).is_empty());
+    assert_eq!(bench.run(1, 0), ["s2 10"]);
+}
+
+#[test]
+fn another_directors_report_counts_only_while_it_is_recent() {
+    let mut bench = Bench::new(OnServerLoss::Spare);
+    bench.set_up(false);
+    bench.run(10, 0);
+    let (d2, second) = (name("d2"), Duration::from_secs(1));
+    let is_lost = |bench: &Bench| bench.spares.lost(&[(&d2, true)], 3, second, bench.now).is_some();
+    assert!(!is_lost(&bench), "d2 reports nothing");
+    assert!(bench.spares.hear(&d2, bench.spares.report().clone(), bench.now) && is_lost(&bench));
+    bench.run(2, 0);
+    assert!(!is_lost(&bench));
+}
+
+#[test]
+fn without_protected_profiles_nothing_is_scheduled_or_reported() {
+    let mut bench = Bench::new(OnServerLoss::Stay);
+    bench.set_up(false);
+    assert!(bench.run(20, 0).is_empty() && bench.spares.report().is_empty());
+    assert_eq!((bench.spares.next_deadline(), bench.spares.traffic.len()), (None, 0));
+}

@@ -1,0 +1,138 @@
+//! The addresses and routes of a vNIC, configured with iproute2.
+//!
+//! Each vNIC has its own routing table, selected by source address, so that replies leave through the vNIC even if the
+//! server or another profile has its own default route. The main table gets the same routes with a high metric: they
+//! never replace one of the server's.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use tokio::process::Command;
+use twinrail_datapath::announce_addresses;
+use twinrail_proto::domain::{IpNet, IpRoute};
+
+use super::command::tool;
+use super::plan::Nic;
+
+/// The priority of the routing rules. Added to the adapter ID, it is also the metric.
+const PRIORITY: u32 = 7405;
+/// Added to the adapter ID, this is the number of the vNIC's routing table.
+const FIRST_TABLE: u32 = 740_500_000;
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// One object of the kernel's configuration, in the words of `ip`.
+#[derive(Debug, PartialEq)]
+struct Object {
+    is_ipv4: bool,
+    /// `address`, `route` or `rule`.
+    kind: &'static str,
+    arguments: String,
+}
+
+/// Changes the configuration from `before` to `after`.
+pub async fn configure(before: Option<&Nic>, after: &Nic) -> Result<(), String> {
+    // By default Linux answers ARP for any of its addresses on every NIC, with that NIC's MAC.
+    for (setting, value) in [("arp_ignore", "1"), ("arp_announce", "2")] {
+        let path = format!("/proc/sys/net/ipv4/conf/{}/{setting}", after.device);
+        std::fs::write(&path, value).map_err(|error| format!("cannot write {path}: {error}"))?;
+    }
+    // A rule cannot be replaced, so it is deleted and added.
+    let wanted = objects(after);
+    let old = before.map(objects).unwrap_or_default();
+    _ = apply(old.iter().filter(|it| it.kind == "rule" || !wanted.contains(it)), |_| "delete").await;
+    apply(wanted.iter(), |it| if it.kind == "rule" { "add" } else { "replace" }).await
+}
+
+/// Errors are ignored: whatever belonged to a deleted device has gone with it.
+pub async fn remove(nic: &Nic) {
+    _ = apply(objects(nic).iter(), |_| "delete").await;
+}
+
+/// Announces the addresses three times in two seconds, in the background.
+pub fn announce(nic: Nic) {
+    tokio::spawn(async move {
+        for _ in 0..3 {
+            let (device, addresses) = (nic.device.clone(), nic.addresses.clone());
+            let send = move || announce_addresses(device.as_str(), addresses.iter().map(|it| it.ip()));
+            if let Ok(Err(error)) = tokio::task::spawn_blocking(send).await {
+                // Usually the profile has just left again.
+                return tracing::debug!(device = %nic.device, %error, "cannot announce a vNIC's addresses");
+            }
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
+    });
+}
+
+/// A mistake in a profile must not cut the server off from its directors, since only they could undo it.
+pub fn check(nic: &Nic, rails: &[IpAddr]) -> Result<(), String> {
+    let routes = nic.routes.iter().filter(|it| !it.is_default()).map(|it| it.destination());
+    for network in nic.addresses.iter().map(|it| it.subnet()).chain(routes) {
+        if let Some(rail) = rails.iter().find(|it| network.contains(*it)) {
+            return Err(format!(
+                "{network} contains the rail address {rail}; use a network that is separate from the rails"
+            ));
+        }
+    }
+    Ok(())
+}
+
+fn objects(Nic { adapter, device, addresses, routes }: &Nic) -> Vec<Object> {
+    let (table, metric) = (FIRST_TABLE.saturating_add(*adapter), PRIORITY.saturating_add(*adapter));
+    let mut objects = Vec::new();
+    let mut add =
+        |network: IpNet, kind, arguments| objects.push(Object { is_ipv4: network.addr().is_ipv4(), kind, arguments });
+    for address in addresses {
+        // The cluster keeps addresses unique, and detecting duplicates would delay a move by a second.
+        let (subnet, flags) = (address.subnet(), if address.ip().is_ipv6() { " nodad" } else { "" });
+        add(subnet, "address", format!("{address} dev {device}{flags}"));
+        add(subnet, "route", format!("{subnet} dev {device} table {table}"));
+        add(subnet, "rule", format!("from {} lookup {table} priority {PRIORITY}", address.ip()));
+    }
+    // A gateway may be reachable only by a route on the link.
+    let (on_link, others): (Vec<&IpRoute>, Vec<&IpRoute>) = routes.iter().partition(|it| it.gateway().is_none());
+    for route in on_link.into_iter().chain(others) {
+        let (to, via) = (route.destination(), route.gateway().map(|it| format!(" via {it}")).unwrap_or_default());
+        add(to, "route", format!("{to}{via} dev {device} metric {metric}"));
+        add(to, "route", format!("{to}{via} dev {device} table {table}"));
+    }
+    objects
+}
+
+async fn apply<'a>(objects: impl Iterator<Item = &'a Object>, verb: fn(&Object) -> &'static str) -> Result<(), String> {
+    let (ipv4, ipv6): (Vec<&Object>, Vec<&Object>) = objects.partition(|it| it.is_ipv4);
+    let mut result = Ok(());
+    for (family, objects) in [("-4", ipv4), ("-6", ipv6)].into_iter().filter(|it| !it.1.is_empty()) {
+        let lines: Vec<String> =
+            objects.iter().map(|it| format!("{} {} {}\n", it.kind, verb(it), it.arguments)).collect();
+        let done = tool(Command::new("ip").args([family, "-force", "-batch", "-"]), &lines.concat(), TIMEOUT).await;
+        result = result.and(done.map(drop).map_err(|error| with_command(&error, &lines)));
+    }
+    result
+}
+
+/// `ip` names a failed command only by its line number.
+fn with_command(error: &str, lines: &[String]) -> String {
+    let found = error.split_once(" Command failed -:").and_then(|(cause, rest)| {
+        let number: usize = rest.split(' ').next()?.parse().ok()?;
+        Some(format!("`ip {}`: {cause}", lines.get(number.checked_sub(1)?)?.trim_end()))
+    });
+    found.unwrap_or_else(|| error.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn nic(address: &str, route: &str) -> Nic {
+        let (addresses, routes) = (vec![address.parse().unwrap()], vec![route.parse().unwrap()]);
+        Nic { adapter: 7, device: "eth0".parse().unwrap(), addresses, routes }
+    }
+
+    #[test]
+    fn nothing_may_divert_the_rails() {
+        let rails = ["10.71.1.1".parse().unwrap()];
+        assert_eq!(check(&nic("10.0.0.5/24", "default via 10.0.0.1"), &rails), Ok(()));
+        assert!(check(&nic("10.71.1.9/25", "default via 10.71.1.2"), &rails).is_err());
+        assert!(check(&nic("10.0.0.5/24", "10.71.1.1/32 via 10.0.0.1"), &rails).is_err());
+    }
+}

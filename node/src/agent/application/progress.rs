@@ -1,0 +1,83 @@
+//! The steps of an arrival or departure, with their states and durations.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStep, Problem, StepState};
+
+use super::plan::Plan;
+
+pub const DEVICES: &str = "devices";
+pub const ADDRESSES: &str = "addresses";
+pub const MOUNTS: &str = "mounts";
+pub const START: &str = "start";
+pub const STOP: &str = "stop";
+pub const UNMOUNT: &str = "unmount";
+
+#[derive(Clone, Debug)]
+pub struct Progress {
+    pub plan: Plan,
+    pub steps: Vec<ApplicationStep>,
+    /// When the current step began.
+    began: Instant,
+}
+
+impl Progress {
+    /// The steps that the plan needs, all waiting.
+    pub fn new(plan: Plan) -> Self {
+        let (nics, mounts, service) = (!plan.nics.is_empty(), !plan.mounts.is_empty(), plan.service.is_some());
+        let needed = match plan.stopping_since {
+            0 => vec![(DEVICES, true), (ADDRESSES, nics), (MOUNTS, mounts), (START, service)],
+            _ => vec![(STOP, service), (UNMOUNT, mounts)],
+        };
+        let waiting = |name: &str| ApplicationStep {
+            name: name.to_owned(),
+            state: StepState::Waiting.into(),
+            ..Default::default()
+        };
+        let steps = needed.into_iter().filter(|it| it.1).map(|it| waiting(it.0)).collect();
+        Self { plan, steps, began: Instant::now() }
+    }
+
+    pub fn state(&self) -> ApplicationState {
+        let is_done = self.steps.iter().all(|it| it.state() == StepState::Done);
+        match (is_done, self.plan.stopping_since) {
+            _ if self.steps.iter().any(|it| it.state() == StepState::Failed) => ApplicationState::Failed,
+            (false, 0) => ApplicationState::Starting,
+            (true, 0) => ApplicationState::Running,
+            (false, _) => ApplicationState::Stopping,
+            (true, _) => ApplicationState::Stopped,
+        }
+    }
+
+    /// A failed step stays failed while it is retried, so that the failure cannot be missed between two looks.
+    pub fn begin(&mut self, name: &str) {
+        let Some(step) = self.steps.iter_mut().find(|it| it.name == name) else { return };
+        if step.state() != StepState::InProgress {
+            self.began = Instant::now();
+        }
+        if step.state() != StepState::Failed {
+            step.set_state(StepState::InProgress);
+        }
+    }
+
+    /// Notes what the step is waiting for. It fails when it has waited for longer than `timeout`.
+    pub fn wait(&mut self, name: &str, problem: Problem, timeout: Duration) {
+        self.begin(name);
+        match self.steps.iter_mut().find(|it| it.name == name) {
+            Some(step) if self.began.elapsed() < timeout => step.problem = Some(problem),
+            _ => self.end(name, Err(problem)),
+        }
+    }
+
+    /// A step that needed no work keeps its duration. A problem of a step that the plan lacks goes to the first one.
+    pub fn end(&mut self, name: &str, result: Result<(), Problem>) {
+        let found = self.steps.iter().position(|it| it.name == name).or(result.is_err().then_some(0));
+        let Some(step) = found.and_then(|it| self.steps.get_mut(it)) else { return };
+        if step.state() == StepState::InProgress {
+            step.ms = self.began.elapsed().as_millis() as u64;
+        }
+        step.set_state(if result.is_ok() { StepState::Done } else { StepState::Failed });
+        step.problem = result.err();
+    }
+}

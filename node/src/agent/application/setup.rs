@@ -1,0 +1,197 @@
+//! What this server has set up for one profile, and the steps that change it.
+//!
+//! The record is a file in `run_dir`, so it outlives the agent but not a reboot. An entry is written before its action
+//! begins: the next agent, or `server leave`, then knows everything that may have to be undone.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+use twinrail_datapath::interface_index;
+use twinrail_proto::domain::Name;
+use twinrail_proto::grpc::v1::{Problem, Reason};
+
+use super::addresses;
+use super::mounts::Mounted;
+use super::plan::{Devices, Nic, Plan};
+use super::service::Service;
+use crate::reason::problem;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Setup {
+    #[serde(skip)]
+    file: PathBuf,
+    pub bound_since: u64,
+    /// By adapter, each with the index of its device once it is completely configured.
+    nics: BTreeMap<u32, (Nic, Option<i32>)>,
+    mounts: BTreeMap<Name, Mounted>,
+    /// The service that may be running.
+    pub service: Option<Service>,
+    /// Its last start succeeded, and no stop has been tried since.
+    pub started: bool,
+}
+
+impl Setup {
+    /// The record in `directory`, or an empty one.
+    pub fn load(directory: &Path, profile: &Name) -> Self {
+        let file = directory.join(format!("{profile}.json"));
+        let read = std::fs::read(&file).ok().and_then(|text| {
+            let damaged = |error: &_| tracing::warn!(?file, %error, "ignoring a damaged record of an application");
+            serde_json::from_slice(&text).inspect_err(damaged).ok()
+        });
+        Self { file, ..read.unwrap_or_default() }
+    }
+
+    /// The profiles that have a record in `directory`.
+    pub fn profiles(directory: &Path) -> Vec<Name> {
+        let files = std::fs::read_dir(directory).into_iter().flatten().flatten();
+        files.filter_map(|it| it.file_name().to_str()?.strip_suffix(".json")?.parse().ok()).collect()
+    }
+
+    pub fn has_addresses(&self, plan: &Plan) -> bool {
+        self.nics.len() == plan.nics.len() && plan.nics.iter().all(|it| self.has_nic(it))
+    }
+
+    pub fn has_mounts(&self, plan: &Plan) -> bool {
+        self.mounts.keys().eq(plan.mounts.keys())
+    }
+
+    /// Whether the service must stop first: its mounts differ from the plan's, or it is another service.
+    pub fn is_outdated(&self, plan: &Plan, devices: &Devices) -> bool {
+        let other_service = |it: &Service| Some(&it.config.name) != plan.service.as_ref() || !self.has_mounts(plan);
+        self.service.as_ref().is_some_and(other_service) || self.mounts.iter().any(|it| !is_current(it, plan, devices))
+    }
+
+    /// The first file system that is recorded but not mounted.
+    pub fn lost_mount(&self) -> Option<&Path> {
+        self.mounts.values().find(|it| !it.is_mounted()).map(|it| it.path.as_path())
+    }
+
+    pub async fn configure_addresses(&mut self, plan: &Plan, rails: &[IpAddr]) -> Result<(), Problem> {
+        let removed: Vec<_> = self.nics.extract_if(.., |id, _| plan.nics.iter().all(|it| it.adapter != *id)).collect();
+        for (_, (nic, _)) in removed {
+            addresses::remove(&nic).await;
+        }
+        for nic in &plan.nics {
+            if self.has_nic(nic) {
+                continue;
+            }
+            let failed = |cause| problem(Reason::AddressFailed, format!("cannot configure {}: {cause}", nic.device));
+            addresses::check(nic, rails).map_err(failed)?;
+            let before = self.nics.insert(nic.adapter, (nic.clone(), None)).map(|it| it.0);
+            self.save()?;
+            let index = interface_index(nic.device.as_str()).map_err(|error| failed(error.to_string()))?;
+            addresses::configure(before.as_ref(), nic).await.map_err(failed)?;
+            addresses::announce(nic.clone());
+            self.nics.insert(nic.adapter, (nic.clone(), Some(index)));
+        }
+        self.save()
+    }
+
+    /// Makes the next arrival configure the addresses again. Linux drops routes when a device goes down.
+    pub fn forget_addresses(&mut self) {
+        self.nics.values_mut().for_each(|it| it.1 = None);
+    }
+
+    pub async fn mount(&mut self, plan: &Plan, devices: &Devices, directory: &Path) -> Result<(), Problem> {
+        for (name, &disk) in &plan.mounts {
+            let Some(node) = devices.nodes.get(name).filter(|_| !self.mounts.contains_key(name)) else { continue };
+            let mounted = Mounted { disk, node: node.clone(), path: directory.join(name.as_str()) };
+            self.mounts.insert(name.clone(), mounted.clone());
+            let done = match self.save() {
+                Ok(()) => mounted.mount().await,
+                failed => failed,
+            };
+            if let Err(problem) = done {
+                // A mount that timed out may have succeeded after all.
+                mounted.drop_mount().await;
+                self.mounts.remove(name);
+                return self.save().and(Err(problem));
+            }
+        }
+        Ok(())
+    }
+
+    pub async fn start(&mut self, service: Service) -> Result<(), Problem> {
+        self.service = Some(service.clone());
+        self.save()?;
+        service.start(self.directory()).await?;
+        self.started = true;
+        self.save()
+    }
+
+    pub async fn stop(&mut self) -> Result<(), Problem> {
+        let Some(service) = self.service.clone() else { return Ok(()) };
+        self.started = false;
+        self.save_or_warn();
+        service.stop(self.directory()).await?;
+        self.service = None;
+        self.save_or_warn();
+        Ok(())
+    }
+
+    pub async fn unmount(&mut self) -> Result<(), Problem> {
+        while let Some((_, mounted)) = self.mounts.last_key_value() {
+            mounted.unmount().await?;
+            self.mounts.pop_last();
+            self.save_or_warn();
+        }
+        Ok(())
+    }
+
+    /// Drops the mounts that differ from the plan, or are not mounted any more.
+    pub async fn drop_outdated_mounts(&mut self, plan: &Plan, devices: &Devices) {
+        let is_outdated = |name: &Name, it: &mut Mounted| !is_current((name, it), plan, devices) || !it.is_mounted();
+        for (_, mounted) in self.mounts.extract_if(.., is_outdated).collect::<Vec<_>>() {
+            mounted.drop_mount().await;
+        }
+        self.save_or_warn();
+    }
+
+    /// Undoes everything, whatever fails. Returns the error of the stop.
+    pub async fn remove(&mut self) -> Result<(), Problem> {
+        let stopped = self.stop().await;
+        for mounted in self.mounts.values() {
+            mounted.drop_mount().await;
+        }
+        for (nic, _) in self.nics.values() {
+            addresses::remove(nic).await;
+        }
+        *self = Self { file: self.file.clone(), ..Self::default() };
+        for extension in ["json", "start.log", "stop.log"] {
+            _ = std::fs::remove_file(self.file.with_extension(extension));
+        }
+        stopped
+    }
+
+    /// A device that was moved to a container, or renamed, is left alone.
+    fn has_nic(&self, nic: &Nic) -> bool {
+        let is_same_device = |index| interface_index(nic.device.as_str()).map_or(true, |it| it == index);
+        self.nics.get(&nic.adapter).is_some_and(|(it, index)| it == nic && index.is_some_and(is_same_device))
+    }
+
+    fn directory(&self) -> &Path {
+        self.file.parent().expect("the file is in a directory")
+    }
+
+    fn save(&self) -> Result<(), Problem> {
+        let (text, new) =
+            (serde_json::to_vec(self).expect("all keys are names or numbers"), self.file.with_extension("new"));
+        let saved = std::fs::create_dir_all(self.directory()).and_then(|()| std::fs::write(&new, text));
+        let failed =
+            |error| problem(Reason::StateDirUnwritable, format!("cannot write {}: {error}", self.file.display()));
+        saved.and_then(|()| std::fs::rename(&new, &self.file)).map_err(failed)
+    }
+
+    /// A full disk must not prevent a stop.
+    fn save_or_warn(&self) {
+        self.save().unwrap_or_else(|problem| tracing::warn!("{}", problem.text));
+    }
+}
+
+/// A LUN whose device is not reported just now is taken to be the same. Another device means that the mount is dead.
+fn is_current((name, mounted): (&Name, &Mounted), plan: &Plan, devices: &Devices) -> bool {
+    plan.mounts.get(name) == Some(&mounted.disk) && devices.nodes.get(name).is_none_or(|it| *it == mounted.node)
+}

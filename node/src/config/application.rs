@@ -1,0 +1,101 @@
+//! The applications that profiles may name. Only this file, on the server, says what an application runs.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+use twinrail_proto::domain::Name;
+
+use super::Problem;
+
+/// Longer than the 90 s after which systemd kills a unit that does not stop.
+const TIMEOUT_S: u64 = 120;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ApplicationConfig {
+    pub name: Name,
+    /// A systemd unit. A template, such as `web@.service`, gets the profile's name as its instance.
+    pub unit: Option<String>,
+    /// A program that takes the argument `start` or `stop`.
+    pub script: Option<PathBuf>,
+    #[serde(default = "timeout_s")]
+    pub timeout_s: u64,
+}
+
+fn timeout_s() -> u64 {
+    TIMEOUT_S
+}
+
+impl ApplicationConfig {
+    /// Whether all profiles would share one process, so that only one of them can use it.
+    pub fn is_exclusive(&self) -> bool {
+        self.unit.as_ref().is_some_and(|it| !it.contains("@."))
+    }
+
+    pub fn unit_for(&self, profile: &Name) -> Option<String> {
+        Some(self.unit.as_ref()?.replace("@.", &format!("@{profile}.")))
+    }
+
+    fn problem(&self) -> Option<String> {
+        let is_unit_name =
+            |it: &str| !it.is_empty() && it.bytes().all(|it| it.is_ascii_alphanumeric() || b":_.-@\\".contains(&it));
+        match (&self.unit, &self.script) {
+            (None, None) | (Some(_), Some(_)) => Some("set either `unit` or `script`".to_owned()),
+            (Some(unit), _) if !is_unit_name(unit) => Some(format!("{unit:?} is not the name of a systemd unit")),
+            (Some(unit), _) if unit.ends_with('@') => {
+                Some(format!("a template unit needs its suffix: \"{unit}.service\""))
+            }
+            (_, Some(script)) if !script.is_absolute() => {
+                Some(format!("the script {script:?} is not an absolute path"))
+            }
+            _ => (!(1..=3600).contains(&self.timeout_s)).then(|| "`timeout_s` must be 1 to 3600".to_owned()),
+        }
+    }
+}
+
+pub(super) fn check_applications(applications: &[ApplicationConfig]) -> Result<(), Problem> {
+    let (mut names, mut units) = (BTreeSet::new(), BTreeSet::new());
+    for it in applications {
+        let is_new = names.insert(&it.name) && it.unit.as_ref().is_none_or(|unit| units.insert(unit));
+        if let Some(problem) = it.problem().or((!is_new).then(|| "another entry has this name or unit".to_owned())) {
+            return Err(Problem::new("applications", format!("application '{}': {problem}", it.name)));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parsed(keys: &str) -> ApplicationConfig {
+        toml::from_str(&format!("name = 'web'\n{keys}")).unwrap()
+    }
+
+    #[test]
+    fn a_template_unit_gets_the_profile_as_its_instance() {
+        let (template, plain, profile) =
+            (parsed("unit = 'web@.service'"), parsed("unit = 'nginx'"), "web-1".parse().unwrap());
+        assert_eq!(
+            (template.unit_for(&profile).unwrap().as_str(), template.is_exclusive()),
+            ("web@web-1.service", false)
+        );
+        assert_eq!((plain.unit_for(&profile).unwrap().as_str(), plain.is_exclusive()), ("nginx", true));
+    }
+
+    #[test]
+    fn mistakes_are_named() {
+        for (keys, words) in [
+            ("", "either"),
+            ("unit = 'a'\nscript = '/a'", "either"),
+            ("unit = 'a b'", "not the name"),
+            ("unit = 'web@'", "suffix"),
+            ("script = 'web.sh'", "absolute"),
+            ("script = '/a'\ntimeout_s = 0", "1 to 3600"),
+        ] {
+            assert!(parsed(keys).problem().is_some_and(|it| it.contains(words)), "{keys}");
+        }
+        assert!(check_applications(&[parsed("script = '/a'"), parsed("script = '/b'")]).is_err());
+    }
+}

@@ -1,0 +1,124 @@
+//! What a profile runs on its server, and the record of its move to another one.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use super::{LunNumber, Name, PhaseTime, UnixMillis};
+
+/// Labels of a server, or those that a profile requires of a spare.
+pub type Labels = BTreeMap<String, String>;
+
+/// The settings of a profile or template other than its adapters. They hold only names: the server defines what a
+/// service runs and where mounts go (rule 13).
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Application {
+    pub mounts: BTreeMap<Name, Mount>,
+    pub service: Option<Name>,
+    pub on_server_loss: OnServerLoss,
+    pub spare_labels: Labels,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Mount {
+    pub vhba: Name,
+    pub lun: LunNumber,
+    /// `None`: the whole LUN.
+    pub partition: Option<u8>,
+    pub read_only: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum OnServerLoss {
+    #[default]
+    Stay,
+    Spare,
+}
+
+impl Application {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Whether the server has something to stop before the profile leaves.
+    pub fn needs_stop(&self) -> bool {
+        self.service.is_some() || !self.mounts.is_empty()
+    }
+
+    /// These settings, overridden by all that `other` sets.
+    pub fn with(mut self, other: &Self) -> Self {
+        let Self { mounts, service, on_server_loss, spare_labels } = other.clone();
+        self.mounts.extend(mounts);
+        self.spare_labels.extend(spare_labels);
+        self.service = service.or(self.service);
+        if on_server_loss != OnServerLoss::default() {
+            self.on_server_loss = on_server_loss;
+        }
+        self
+    }
+
+    /// These settings, without those that `other` sets.
+    pub fn without(mut self, other: &Self) -> Self {
+        let Self { mounts, service, on_server_loss, spare_labels } = other;
+        self.mounts.retain(|name, _| !mounts.contains_key(name));
+        self.spare_labels.retain(|key, _| !spare_labels.contains_key(key));
+        self.service.take_if(|_| service.is_some());
+        if *on_server_loss != OnServerLoss::default() {
+            self.on_server_loss = OnServerLoss::default();
+        }
+        self
+    }
+}
+
+impl fmt::Display for Mount {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let partition = self.partition.map(|it| format!(" partition {it}")).unwrap_or_default();
+        write!(f, "{} LUN {}{partition}{}", self.vhba, self.lun, if self.read_only { ", read-only" } else { "" })
+    }
+}
+
+/// A move or undeployment of a profile with an application, or the handling of a lost server's profile.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProfileMove {
+    pub from: Name,
+    /// `None`: an undeployment, or the profile stayed.
+    pub to: Option<Name>,
+    pub state: MoveState,
+    pub server_lost: bool,
+    pub began: UnixMillis,
+    /// The completed steps, in order.
+    pub steps: Vec<PhaseTime>,
+    pub problem: Option<MoveProblem>,
+}
+
+/// ```text
+///   InProgress ──▶ Done
+///       ├────────▶ Failed      the stop failed, the move was cancelled, or the start failed with no way back
+///       └────────▶ Returning ──▶ Failed
+///   Stayed                     the server is lost, and the profile cannot move
+/// ```
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum MoveState {
+    InProgress,
+    Returning,
+    Done,
+    Failed,
+    Stayed,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MoveProblem {
+    /// The name of a `twinrail.v1.Reason`, such as `REASON_NO_SPARE`.
+    pub reason: String,
+    pub text: String,
+}
+
+impl ProfileMove {
+    pub fn is_unfinished(&self) -> bool {
+        matches!(self.state, MoveState::InProgress | MoveState::Returning)
+    }
+}

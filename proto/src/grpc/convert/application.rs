@@ -1,0 +1,87 @@
+use std::collections::BTreeMap;
+
+use crate::domain::{
+    Application, LunNumber, Mount, MoveProblem, MoveState, Name, OnServerLoss, PhaseTime, ProfileMove, ResourceKind,
+};
+use crate::grpc::v1;
+
+use super::{Path, Problems, parse_name, read_map, reference, resource_name, timestamp};
+
+/// A GPT has this many partition entries by default.
+const MAX_PARTITION: u8 = 128;
+
+/// The fields of an [`Application`], which `Profile` and `Template` both have.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ApplicationFields {
+    pub mounts: BTreeMap<String, v1::Mount>,
+    pub service: String,
+    pub on_server_loss: i32,
+    pub spare_labels: BTreeMap<String, String>,
+}
+
+pub fn write_application(application: &Application) -> ApplicationFields {
+    let Application { mounts, service, on_server_loss, spare_labels } = application;
+    let on_server_loss = match on_server_loss {
+        OnServerLoss::Stay => v1::OnServerLoss::Stay,
+        OnServerLoss::Spare => v1::OnServerLoss::Spare,
+    };
+    ApplicationFields {
+        mounts: mounts.iter().map(|(name, it)| (name.to_string(), write_mount(it))).collect(),
+        service: service.as_ref().map(Name::to_string).unwrap_or_default(),
+        on_server_loss: on_server_loss.into(),
+        spare_labels: spare_labels.clone(),
+    }
+}
+
+pub fn read_application(fields: ApplicationFields, at: &Path<'_>, problems: &mut Problems) -> Option<Application> {
+    let ApplicationFields { mounts, service, on_server_loss, spare_labels } = fields;
+    let mounts = read_map(mounts, &at.field("mounts"), problems, read_mount);
+    let service =
+        if service.is_empty() { Some(None) } else { parse_name(&service, &at.field("service"), problems).map(Some) };
+    let on_server_loss = match v1::OnServerLoss::try_from(on_server_loss) {
+        Ok(v1::OnServerLoss::Unspecified | v1::OnServerLoss::Stay) => Ok(OnServerLoss::Stay),
+        Ok(v1::OnServerLoss::Spare) => Ok(OnServerLoss::Spare),
+        Err(_) => Err("must be ON_SERVER_LOSS_STAY or ON_SERVER_LOSS_SPARE"),
+    };
+    let on_server_loss = problems.check(&at.field("on_server_loss"), on_server_loss);
+    Some(Application { mounts: mounts?, service: service?, on_server_loss: on_server_loss?, spare_labels })
+}
+
+fn write_mount(Mount { vhba, lun, partition, read_only }: &Mount) -> v1::Mount {
+    let partition = partition.map_or(0, u32::from);
+    v1::Mount { vhba: vhba.to_string(), lun: lun.get().into(), partition, read_only: *read_only }
+}
+
+fn read_mount(message: v1::Mount, at: &Path<'_>, problems: &mut Problems) -> Option<Mount> {
+    let v1::Mount { vhba, lun, partition, read_only } = message;
+    let vhba = parse_name(&vhba, &at.field("vhba"), problems);
+    let lun = problems.check(&at.field("lun"), LunNumber::new(lun));
+    let number = u8::try_from(partition).ok().filter(|it| *it <= MAX_PARTITION);
+    let out_of_range = || format!("{partition} is out of range; use 1 to {MAX_PARTITION}, or 0 for the whole LUN");
+    let number = problems.check(&at.field("partition"), number.ok_or_else(out_of_range));
+    Some(Mount { vhba: vhba?, lun: lun?, partition: Some(number?).filter(|it| *it > 0), read_only })
+}
+
+pub fn write_profile_move(profile: &Name, record: &ProfileMove) -> v1::ProfileMove {
+    let ProfileMove { from, to, state, server_lost, began, steps, problem } = record;
+    let state = match state {
+        MoveState::InProgress => v1::MoveState::InProgress,
+        MoveState::Returning => v1::MoveState::Returning,
+        MoveState::Done => v1::MoveState::Done,
+        MoveState::Failed => v1::MoveState::Failed,
+        MoveState::Stayed => v1::MoveState::Stayed,
+    };
+    v1::ProfileMove {
+        profile: resource_name(ResourceKind::Profile, profile),
+        from: resource_name(ResourceKind::Server, from),
+        to: reference(ResourceKind::Server, to.as_ref()),
+        state: state.into(),
+        server_lost: *server_lost,
+        begin_time: Some(timestamp(*began)),
+        steps: steps.iter().map(|PhaseTime { phase, ms }| v1::PhaseTime { phase: phase.clone(), ms: *ms }).collect(),
+        problem: problem.as_ref().map(|MoveProblem { reason, text }| v1::Problem {
+            reason: v1::Reason::from_str_name(reason).unwrap_or(v1::Reason::Unknown).into(),
+            text: text.clone(),
+        }),
+    }
+}

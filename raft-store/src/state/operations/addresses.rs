@@ -1,0 +1,151 @@
+//! IP addresses of vNICs. They are allocated and checked once, after the operation, whichever one it was.
+//!
+//! An address is unique within its LAN and VLAN. A pool allocates the lowest address that no vNIC has on any LAN.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use twinrail_proto::domain::{
+    AdapterKind, HostAddress, Name, Pool, PoolRanges, Profile, VlanId, VlanMode, Vnic, addresses_in,
+};
+
+use super::checks::invalid;
+use crate::state::Rejection;
+use crate::state::draft::{Draft, adapter_path};
+use crate::state::limits::MAX_IP_ENTRIES;
+
+pub(in crate::state) type IpRanges = [(HostAddress, HostAddress)];
+
+pub(super) fn settle(draft: &mut Draft<'_>) -> Result<(), Rejection> {
+    let changed: Vec<(Name, Name)> = draft.edited::<Profile>().flat_map(|it| changed_vnics(draft, it)).collect();
+    if changed.is_empty() {
+        return Ok(());
+    }
+    let vnics = draft.all::<Profile>().flat_map(|it| it.vnics.values());
+    let mut used: BTreeSet<IpAddr> = vnics.flat_map(|it| &it.addresses).map(|it| it.ip()).collect();
+    for (profile, name) in &changed {
+        let path = adapter_path(profile, AdapterKind::Vnic, name);
+        let mut vnic = draft.require::<Profile>(profile)?.vnics[name].clone();
+        allocate(draft, &mut vnic, &mut used, &path)?;
+        check(&vnic, &path)?;
+        draft.edit::<Profile>(profile)?.vnics.insert(name.clone(), vnic);
+    }
+    check_unique(draft, &changed)
+}
+
+/// The vNICs with IP settings that are new or differ from before. Homes change far more often, and cost nothing here.
+fn changed_vnics(draft: &Draft<'_>, profile: &Profile) -> Vec<(Name, Name)> {
+    let has_ip =
+        |it: &Vnic| !(it.addresses.is_empty() && it.settings.ip_pools.is_empty() && it.settings.routes.is_empty());
+    let is_same =
+        |it: &Vnic| before(draft, it).is_some_and(|old| old.addresses == it.addresses && old.settings == it.settings);
+    let changed = profile.vnics.values().filter(|it| has_ip(it) && !is_same(it));
+    changed.map(|it| (profile.name.clone(), it.name.clone())).collect()
+}
+
+fn before<'a>(draft: &Draft<'a>, vnic: &Vnic) -> Option<&'a Vnic> {
+    draft.base.adapter(vnic.id)?.0.vnics.values().find(|it| it.id == vnic.id)
+}
+
+fn allocate(draft: &Draft<'_>, vnic: &mut Vnic, used: &mut BTreeSet<IpAddr>, path: &str) -> Result<(), Rejection> {
+    let (old_addresses, old_pools) =
+        before(draft, vnic).map(|it| (&it.addresses[..], &it.settings.ip_pools[..])).unwrap_or_default();
+    let removed = old_pools.iter().filter(|it| !vnic.settings.ip_pools.contains(it));
+    // A pool that this command renames is no longer found, and releases nothing.
+    for ranges in removed.filter_map(|it| ranges_of(draft.get(it)?)) {
+        vnic.addresses.retain(|it| !(is_in(ranges, *it) && old_addresses.contains(it)));
+    }
+    for pool in &vnic.settings.ip_pools {
+        let ranges = ip_pool(draft, pool, path)?;
+        if vnic.addresses.iter().any(|it| is_in(ranges, *it)) {
+            continue;
+        }
+        let kept = old_addresses.iter().copied().find(|it| is_in(ranges, *it));
+        let free = || ranges.iter().copied().flat_map(addresses_in).find(|it| !used.contains(&it.ip()));
+        let Some(address) = kept.or_else(free) else {
+            let (field, pool) = (path.to_owned(), pool.clone());
+            return Err(Rejection::PoolExhausted { field, pool, resting: 0, first_returns_in: None });
+        };
+        used.insert(address.ip());
+        vnic.addresses.push(address);
+    }
+    vnic.addresses.sort();
+    Ok(())
+}
+
+fn check(vnic: &Vnic, path: &str) -> Result<(), Rejection> {
+    if vnic.addresses.len() > MAX_IP_ENTRIES {
+        return Err(Rejection::LimitReached {
+            field: None,
+            what: format!("addresses of {path}"),
+            limit: MAX_IP_ENTRIES,
+        });
+    }
+    if matches!(vnic.settings.vlan, VlanMode::Trunk(_)) {
+        return Err(invalid(
+            path,
+            "a trunk drops untagged frames, so it cannot have addresses or routes; use an access VLAN",
+        ));
+    }
+    for route in &vnic.settings.routes {
+        if !vnic.addresses.iter().any(|it| it.ip().is_ipv4() == route.destination().addr().is_ipv4()) {
+            return Err(invalid(path, format!("the route `{route}` needs an address of the same IP version")));
+        }
+        if let Some(gateway) = route.gateway().filter(|it| !is_on_link(vnic, *it)) {
+            let problem =
+                format!("the gateway {gateway} is not in a subnet of this vNIC, nor in a route without a gateway");
+            return Err(invalid(path, problem));
+        }
+    }
+    Ok(())
+}
+
+fn is_on_link(vnic: &Vnic, gateway: IpAddr) -> bool {
+    let routes = vnic.settings.routes.iter().filter(|it| it.gateway().is_none()).map(|it| it.destination());
+    matches!(gateway, IpAddr::V6(it) if it.is_unicast_link_local())
+        || vnic.addresses.iter().map(|it| it.subnet()).chain(routes).any(|it| it.contains(&gateway))
+}
+
+fn check_unique(draft: &Draft<'_>, changed: &[(Name, Name)]) -> Result<(), Rejection> {
+    let changed: BTreeSet<(&Name, &Name)> = changed.iter().map(|(profile, vnic)| (profile, vnic)).collect();
+    let all = draft.all::<Profile>().flat_map(|profile| profile.vnics.values().map(|it| (&profile.name, it)));
+    // The unchanged vNICs come first, so that they are named as the owners.
+    let (new, old): (Vec<_>, Vec<_>) = all.partition(|(profile, it)| changed.contains(&(*profile, &it.name)));
+    let path = |(profile, vnic): (&Name, &Vnic)| adapter_path(profile, AdapterKind::Vnic, &vnic.name);
+    let mut owners = BTreeMap::new();
+    for user in old.into_iter().chain(new) {
+        for address in scoped(user.1) {
+            if let Some(owner) = owners.insert(address, user) {
+                return Err(Rejection::IdentityInUse {
+                    field: path(user),
+                    identity: address.2.to_string(),
+                    holder: path(owner),
+                });
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Each address with the LAN and VLAN in which it must be unique.
+pub(in crate::state) fn scoped(vnic: &Vnic) -> impl Iterator<Item = (&Name, Option<VlanId>, IpAddr)> {
+    let vlan = if let VlanMode::Access(vlan) = vnic.settings.vlan { Some(vlan) } else { None };
+    vnic.addresses.iter().map(move |it| (&vnic.settings.lan, vlan, it.ip()))
+}
+
+pub(super) fn ip_pool<'d>(draft: &'d Draft<'_>, pool: &Name, field: &str) -> Result<&'d IpRanges, Rejection> {
+    ranges_of(draft.refer(pool, || field.to_owned())?).ok_or_else(|| Rejection::WrongPoolKind {
+        field: field.to_owned(),
+        pool: pool.clone(),
+        wanted: "IP addresses".to_owned(),
+    })
+}
+
+/// `None`: it is not an IP pool.
+pub(in crate::state) fn ranges_of(pool: &Pool) -> Option<&IpRanges> {
+    if let PoolRanges::Ip(ranges) = &pool.ranges { Some(ranges) } else { None }
+}
+
+pub(in crate::state) fn is_in(ranges: &IpRanges, address: HostAddress) -> bool {
+    ranges.iter().any(|(first, last)| (first.ip()..=last.ip()).contains(&address.ip()))
+}

@@ -1,0 +1,154 @@
+//! Addresses, mounts, services and moves.
+
+use twinrail_proto::domain::{MoveState, Profile};
+use twinrail_raft_store::state::Vocabulary;
+
+use super::state_support::{CLUSTER, Cluster};
+
+const SITE: &str = "
+    pool ips ip=10.0.0.1/24-10.0.0.3/24
+    profile a vnic:eth0=prod,macs,ip-pool=ips vhba:hba0=fast,wwns mount=data:hba0:1 service=web spare
+    bind a s1 *=d1
+";
+
+fn site() -> Cluster {
+    Cluster::new(&format!("{CLUSTER}{SITE}"))
+}
+
+fn profile<'a>(cluster: &'a Cluster, name: &str) -> &'a Profile {
+    &cluster.state.profiles()[&name.parse::<twinrail_proto::domain::Name>().unwrap()].value
+}
+
+fn addresses(cluster: &Cluster, name: &str) -> Vec<String> {
+    profile(cluster, name).vnics.values().flat_map(|it| &it.addresses).map(ToString::to_string).collect()
+}
+
+#[track_caller]
+fn refused(cluster: &mut Cluster, line: &str, words: &str) {
+    let rejection = cluster.tell(line).expect_err(line).to_string();
+    assert!(rejection.contains(words), "{line}: {rejection}");
+}
+
+/// The server, the state of the last move, and its steps.
+fn outcome(cluster: &Cluster) -> (&str, MoveState, String) {
+    let Profile { binding: Some(binding), last_move: Some(record), .. } = profile(cluster, "a") else { panic!() };
+    let steps: Vec<&str> = record.steps.iter().map(|it| it.phase.as_str()).collect();
+    (binding.server.as_str(), record.state, steps.join(" "))
+}
+
+#[test]
+fn a_pool_gives_the_lowest_free_address_and_a_vnic_keeps_it() {
+    let mut cluster = site();
+    cluster.run("profile b vnic:eth0=dev,macs,address=10.0.0.2/24\nprofile c vnic:eth0=prod,macs,ip-pool=ips");
+    assert_eq!([addresses(&cluster, "a"), addresses(&cluster, "c")].concat(), ["10.0.0.1/24", "10.0.0.3/24"]);
+    refused(&mut cluster, "profile d vnic:eth0=prod,macs,ip-pool=ips", "ips");
+    cluster.run("delete-profile b\nupdate-vnic c/eth0 prod,macs,ip-pool=ips,mtu=9000\nrename pools/ips web");
+    assert_eq!(addresses(&cluster, "c"), ["10.0.0.3/24"]);
+    refused(&mut cluster, "update-pool web ip=10.0.0.1/24-10.0.0.2/24", "10.0.0.3");
+    refused(&mut cluster, "delete pools/web", "profiles/a");
+}
+
+#[test]
+fn an_address_is_unique_within_its_lan_and_vlan() {
+    let mut cluster = site();
+    refused(&mut cluster, "profile b vnic:eth0=prod,macs,address=10.0.0.1/16", "profiles/a/vnics/eth0");
+    cluster.run("profile b vnic:eth0=prod,macs,vlan=10,address=10.0.0.1/24 vnic:eth1=dev,macs,address=10.0.0.1/24");
+    refused(&mut cluster, "update-vnic b/eth0 prod,macs,address=10.0.0.1/24", "profiles/a/vnics/eth0");
+}
+
+#[test]
+fn settings_that_cannot_work_are_refused() {
+    let mut cluster = site();
+    for (line, words) in [
+        ("profile b vnic:eth0=prod,macs,trunk=10,address=10.0.0.9/24", "a trunk"),
+        ("profile b vnic:eth0=prod,macs,address=fd00::9/64,route=default@10.0.0.1", "same IP version"),
+        ("profile b vnic:eth0=prod,macs,ip-pool=ips,route=default@10.9.9.9", "the gateway 10.9.9.9"),
+        ("profile b vnic:eth0=prod,macs,ip-pool=macs", "IP addresses"),
+        ("profile a-name-that-is-long vnic:eth0=prod,macs,device={profile}", "15"),
+        ("pool more ip=10.0.0.3/24-10.0.0.9/24", "ips"),
+        ("pool more ip=10.0.1.9/24-10.0.2.9/24", "one subnet"),
+        ("update-profile a mount=data:hba1:1", "needs a vHBA named 'hba1'"),
+        ("update-profile a mount=data:hba0:1 mount=logs:hba0:1", "the same disk"),
+        ("delete-vhba a/hba0", "needs a vHBA named 'hba0'"),
+        ("update-profile a label=rack:a/b", "not valid in a label"),
+        ("timing 10 3 80 1500 server-lost-after=100", "2 seconds to 1 hour"),
+    ] {
+        refused(&mut cluster, line, words);
+    }
+    cluster.run("profile b vnic:eth0=prod,macs,address=10.5.0.9/32,route=10.9.9.9/32,route=default@10.9.9.9");
+    cluster.run("profile c vnic:eth0=prod,macs,address=fd00::9/64,route=default@fe80::1");
+}
+
+#[test]
+fn profiles_of_one_template_share_a_server_and_follow_the_template() {
+    let mut cluster = site();
+    cluster.run(
+        "template site updating vnic:www=prod,macs,ip-pool=ips,device={profile}-0 service=web
+         profile b template=site
+         profile c template=site label=rack:a
+         bind b s1
+         bind c s1
+         update-template site updating vnic:www=prod,macs,ip-pool=ips,device={profile}-0 service=shop",
+    );
+    let c = profile(&cluster, "c");
+    assert_eq!(c.vnics.values().map(|it| it.device().as_str()).collect::<Vec<_>>(), ["c-0"]);
+    assert_eq!((c.application.service.as_ref().unwrap().as_str(), c.application.spare_labels.len()), ("shop", 1));
+    assert_eq!(addresses(&cluster, "c"), ["10.0.0.3/24"]);
+    refused(&mut cluster, "update-profile c service=web", "site");
+}
+
+#[test]
+fn a_planned_move_keeps_the_binding_until_the_application_has_stopped() {
+    let mut cluster = site();
+    cluster.run("move a stop s2");
+    refused(&mut cluster, "complete a s1", "active");
+    cluster.run("move a release\ncomplete a s1 *=d2");
+    assert_eq!(outcome(&cluster), ("s2", MoveState::InProgress, "stop release".to_owned()));
+    cluster.run("move a finish");
+    assert_eq!(outcome(&cluster), ("s2", MoveState::Done, "stop release start".to_owned()));
+    assert_eq!(cluster.state.failovers().len(), 1);
+}
+
+#[test]
+fn a_failed_stop_leaves_the_profile_and_a_failed_start_returns_it_once() {
+    let mut cluster = site();
+    cluster.run("move a stop s2\nmove a fail");
+    assert_eq!(outcome(&cluster), ("s1", MoveState::Failed, String::new()));
+    assert_eq!(profile(&cluster, "a").binding.as_ref().unwrap().pending, None);
+    cluster.run("move a stop s2\nmove a release\ncomplete a s1\nmove a return\nmove a release\ncomplete a s2");
+    refused(&mut cluster, "move a return", "not at this step");
+    cluster.run("move a finish");
+    assert_eq!(outcome(&cluster), ("s1", MoveState::Failed, "stop release mounts stop release start".to_owned()));
+}
+
+#[test]
+fn a_spare_gets_the_profile_only_through_a_release() {
+    let mut cluster = site();
+    cluster.run("move a stay");
+    assert_eq!(outcome(&cluster), ("s1", MoveState::Stayed, "detection".to_owned()));
+    cluster.run("move a replace s3");
+    assert_eq!(outcome(&cluster), ("s1", MoveState::InProgress, "detection".to_owned()));
+    cluster.run("complete a s1 *=d1\nmove a finish");
+    assert_eq!(outcome(&cluster), ("s3", MoveState::Done, "detection release start".to_owned()));
+}
+
+#[test]
+fn older_directors_are_never_sent_the_new_settings() {
+    let cluster = site();
+    let is_new = |line| cluster.command(line).operation.vocabulary() == Vocabulary::RELEASE_0_3;
+    for line in [
+        "pool more ip=10.0.1.1/24-10.0.1.9/24",
+        "profile b service=web",
+        "profile b vnic:eth0=prod,macs,address=10.0.0.9/24",
+        "vnic a/eth1 prod,macs,device=x",
+        "template t vnic:eth0=prod,macs,ip-pool=ips",
+        "template t spare",
+        "server s9 label=rack:a",
+        "timing 10 3 80 1500 server-lost-after=5000",
+        "update-profile a",
+        "move a stop",
+    ] {
+        assert!(is_new(line), "{line}");
+    }
+    assert!(!is_new("profile b vnic:eth0=prod,macs") && !is_new("server s9"));
+}

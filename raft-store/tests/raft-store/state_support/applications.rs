@@ -1,0 +1,43 @@
+//! Mounts, services and the steps of a move.
+
+use twinrail_proto::domain::{Application, Labels, LunNumber, Mount, MoveProblem, OnServerLoss, PhaseTime};
+use twinrail_raft_store::state::MoveStep;
+
+use super::line::{Line, name, parse};
+
+/// `mount=data:hba0:1 service=web spare label=rack:a`
+pub fn application(words: &mut Line<'_>) -> Application {
+    let mount = |text: String| {
+        let [mount, vhba, lun] = text.split(':').collect::<Vec<_>>()[..] else { panic!("name:vhba:lun") };
+        (
+            name(mount),
+            Mount { vhba: name(vhba), lun: LunNumber::new(parse(lun)).unwrap(), partition: None, read_only: false },
+        )
+    };
+    Application {
+        mounts: std::iter::from_fn(|| words.option("mount")).map(mount).collect(),
+        service: words.option("service").map(|it| name(&it)),
+        on_server_loss: if words.flag("spare") { OnServerLoss::Spare } else { OnServerLoss::Stay },
+        spare_labels: labels(words),
+    }
+}
+
+pub fn labels(words: &mut Line<'_>) -> Labels {
+    let pair = |text: String| text.split_once(':').map(|(key, value)| (key.to_owned(), value.to_owned()));
+    std::iter::from_fn(|| words.option("label")).map(|it| pair(it).expect("key:value")).collect()
+}
+
+pub fn move_step(words: &mut Line<'_>) -> MoveStep {
+    let problem = |text: &str| MoveProblem { reason: "REASON_SERVICE_FAILED".to_owned(), text: text.to_owned() };
+    let steps = |phase: &str| vec![PhaseTime { phase: phase.to_owned(), ms: 7 }];
+    match words.next() {
+        "stop" => MoveStep::Stop { force: words.flag("force"), to: words.next_plain().map(name) },
+        "release" => MoveStep::Release { steps: steps("stop") },
+        "return" => MoveStep::Return { steps: steps("mounts"), problem: problem("it did not start") },
+        "finish" => MoveStep::Finish { steps: steps("start"), problem: None },
+        "fail" => MoveStep::Finish { steps: Vec::new(), problem: Some(problem("it failed")) },
+        "replace" => MoveStep::Replace { spare: words.name(), silent_ms: 10_000 },
+        "stay" => MoveStep::Stay { problem: problem("no spare"), silent_ms: 10_000 },
+        other => panic!("unknown step {other}"),
+    }
+}
