@@ -1,9 +1,13 @@
 //! The start of Raft on this store, with the settings that safety needs.
 
+mod boxed;
+
 use std::sync::Arc;
 
+use futures::future::BoxFuture;
 use openraft::Config;
-use openraft::network::{NetSnapshot, RaftNetworkFactory};
+use openraft::network::RaftNetworkFactory;
+use openraft::network::v2::RaftNetworkV2;
 
 use crate::store::{LogStore, StateMachine};
 pub use crate::types::{Entry, LogId, LogState, Peer, Snapshot, SnapshotMeta, StoredMembership, TypeConfig, Vote};
@@ -21,10 +25,24 @@ pub async fn start<N>(
 ) -> Result<Raft, StartError>
 where
     N: RaftNetworkFactory<TypeConfig>,
-    N::Network: NetSnapshot<TypeConfig, SnapshotData = Vec<u8>>,
+    N::Network: RaftNetworkV2<TypeConfig, SnapshotData = Vec<u8>>,
 {
-    let config = Arc::new(safe(config).validate()?);
-    Raft::new(id, config, network, log, machine).await.map_err(StartError::Fatal)
+    start_boxed(id, config, boxed::Network::new(network), log, machine).await
+}
+
+/// An `async fn` would be compiled in its caller's crate: see [`boxed`].
+#[inline(never)]
+fn start_boxed(
+    id: u64,
+    config: Config,
+    network: boxed::Network,
+    log: LogStore,
+    machine: StateMachine,
+) -> BoxFuture<'static, Result<Raft, StartError>> {
+    Box::pin(async move {
+        let config = Arc::new(safe(config).validate()?);
+        Raft::new(id, config, network, log, machine).await.map_err(StartError::Fatal)
+    })
 }
 
 /// * *A restarted leader must be elected anew.* openraft lets it lead on in its old term by default. But a leader commits
