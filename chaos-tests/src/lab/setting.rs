@@ -28,7 +28,7 @@ pub(super) const FORGIVING: [(&str, i64); 4] =
     [("hello_interval_ms", 100), ("missed_hellos", 8), ("director_lost_after_ms", 800), ("lease_ms", 8_000)];
 
 /// The same for clusters beside others, in a smaller measure: most of what an idle cluster does are hellos and heartbeats.
-const UNHURRIED: [(&str, i64); 3] = [("hello_interval_ms", 20), ("director_lost_after_ms", 160), ("lease_ms", 2_400)];
+const UNHURRIED: [(&str, i64); 3] = [("hello_interval_ms", 60), ("director_lost_after_ms", 240), ("lease_ms", 2_400)];
 /// The product's own.
 const LEASE_MS: i64 = 1_500;
 const DIRECTOR_LOST_AFTER_MS: i64 = 80;

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, ensure};
 use twinrail_chaos_tests::lab::api::Api;
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
 use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_chaos_tests::lab::{Lab, Layout, setting};
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::server_service_client::ServerServiceClient;
 
@@ -22,8 +22,6 @@ const MOST_WRITES: usize = 700;
 const ENOUGH_WRITES: usize = 30;
 const WRITERS: usize = 8;
 const PAUSES: usize = 8;
-/// Longer than until another one leads.
-const PAUSE: Duration = Duration::from_millis(350);
 const BETWEEN_PAUSES: Duration = Duration::from_millis(700);
 
 #[test]
@@ -153,7 +151,8 @@ fn pause_leaders(lab: &Lab) -> Result<BTreeSet<String>> {
     for _ in 0..PAUSES {
         let leader = lab.any_cli()?.leader()?;
         lab.pause(&leader)?;
-        std::thread::sleep(PAUSE);
+        // Long enough for another director to be elected.
+        std::thread::sleep(4 * setting::longest_pause());
         lab.resume(&leader)?;
         std::thread::sleep(BETWEEN_PAUSES);
         leaders.insert(leader);

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
-use twinrail_chaos_tests::lab::Layout;
 use twinrail_chaos_tests::lab::cluster::{APPEARS_WITHIN, ELECTS_WITHIN};
 use twinrail_chaos_tests::lab::scenario::{AFTERMATH, RETURNS_WITHIN, flowed_on};
+use twinrail_chaos_tests::lab::{Layout, setting};
 use twinrail_chaos_tests::measure::clock;
 
 use crate::harness::with_traffic;
@@ -53,7 +53,9 @@ fn the_timing_changes_for_all_while_traffic_flows() -> Result<()> {
     with_traffic(Layout::with_servers(1), &["s1"], |scenario| {
         let (cli, homes) = (scenario.cli()?, scenario.homes()?);
         let from = clock::now();
-        for (hello, lost, lease) in [("0.100s", "0.800s", "8s"), ("0.020s", "0.160s", "2.400s")] {
+        let in_files = |key| format!("0.{:03}s", setting::timing()[key].as_integer().expect("milliseconds"));
+        let (hello, lost) = (in_files("hello_interval_ms"), in_files("director_lost_after_ms"));
+        for (hello, lost, lease) in [("0.100s", "0.800s", "8s"), (&hello, &lost, "2.400s")] {
             // What was before is heeded for ten seconds: the second change comes when the first holds alone.
             std::thread::sleep(Duration::from_secs(if lease == "8s" { 0 } else { 12 }));
             cli.run(&format!("cluster update --hello-interval {hello} --director-lost-after {lost} --lease {lease}"))?;
