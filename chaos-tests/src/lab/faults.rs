@@ -27,8 +27,9 @@ impl Lab {
     pub fn power_cut(&mut self, name: &str) -> Result<Nanos> {
         let at = self.cut_off(name)?;
         self.kill(name)?;
-        self.kill_holder(name)?;
-        if self.machine(name)?.init.is_some() {
+        if self.machine(name)?.init.is_none() {
+            self.kill_holder(name)?;
+        } else {
             remnants::kill_all(self.namespace(name)?.name())?;
             self.machine_mut(name)?.init = None;
             // On a real server this is a tmpfs.

@@ -223,6 +223,18 @@ pub(super) fn is_holder(pid: &Pid) -> bool {
     fs::read(format!("/proc/{pid}/comm")).is_ok_and(|it| it == b"twinrail-disks\n")
 }
 
+/// A process leaves the list of its namespace with its first thread, while the others may still hold the mounts.
+fn kill_with_threads(pid: Pid) {
+    kill_process(pid, Signal::KILL).ok();
+    let runs =
+        |thread: fs::DirEntry| fs::read_to_string(thread.path().join("stat")).is_ok_and(|it| !it.contains(") Z "));
+    let remains = || fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten().any(runs);
+    let end = Instant::now() + GONE_WITHIN;
+    while remains() && Instant::now() < end {
+        std::thread::sleep(Duration::from_millis(2));
+    }
+}
+
 /// The device daemon goes first. As the last process of a mount namespace, it would wait for itself to write out the mounts.
 pub(super) fn kill_all(namespace: &str) -> Result<()> {
     let end = Instant::now() + setting::patience(GONE_WITHIN);
@@ -234,8 +246,8 @@ pub(super) fn kill_all(namespace: &str) -> Result<()> {
         if Instant::now() > end {
             bail!("processes in namespace {namespace} survived SIGKILL: {pids:?}");
         }
-        let has_holder = pids.iter().any(is_holder);
-        for pid in pids.iter().filter(|it| !has_holder || is_holder(it)) {
+        pids.iter().copied().filter(is_holder).for_each(kill_with_threads);
+        for pid in &pids {
             // One that ended by itself since it was listed is as good as killed.
             kill_process(*pid, Signal::KILL).ok();
         }
