@@ -40,7 +40,7 @@ pub struct Policy {
 pub enum Proof {
     /// It has a seal, or this machine demands none.
     Trusted,
-    /// Anybody on the rail may have sent it: only its frames count.
+    /// It is not authenticated, or it was delayed for long: only its frames count.
     FramesOnly,
 }
 
@@ -144,10 +144,7 @@ impl Keyring {
     pub(crate) fn open_records(&self, from: IpAddr, message: &[u8], is_sealed: bool) -> Result<Proof, Cause> {
         if is_sealed {
             let (header, sealed) = message.split_at(HEADER_LENGTH);
-            return self
-                .with(from, |path| path.open_records(header, sealed))
-                .ok_or(Cause::Forged)?
-                .map(|()| Proof::Trusted);
+            return self.with(from, |path| path.open_records(header, sealed)).ok_or(Cause::Forged)?;
         }
         match self.demands() {
             Demands::Nothing => Ok(Proof::Trusted),

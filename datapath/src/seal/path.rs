@@ -21,7 +21,7 @@ use twinrail_proto::rail::SEAL_LENGTH;
 
 use super::esp::{Agreement, Progress, Round, Stage};
 use super::key::{Cipher, RailKey, TAG_LENGTH, Tag, TagKey};
-use super::keyring::{Demands, Policy};
+use super::keyring::{Demands, Policy, Proof};
 use super::window::Window;
 use crate::Cause;
 
@@ -159,11 +159,15 @@ impl PathSeal {
         seal
     }
 
-    pub(super) fn open_records(&self, header: &[u8], sealed: &[u8]) -> Result<(), Cause> {
+    pub(super) fn open_records(&self, header: &[u8], sealed: &[u8]) -> Result<Proof, Cause> {
         let (counter, rest) = sealed.split_first_chunk().ok_or(Cause::CutShort)?;
         let (tag, records) = rest.split_first_chunk().ok_or(Cause::CutShort)?;
         let (counter, mut received) = (u64::from_be_bytes(*counter), self.received());
-        received.session.as_mut().ok_or(Cause::OtherSession)?.admit(counter, &[header, records], tag)
+        let session = received.session.as_mut().ok_or(Cause::OtherSession)?;
+        match session.admit(counter, &[header, records], tag) {
+            Err(Cause::Replayed) if session.window.admit_late(counter) => Ok(Proof::FramesOnly),
+            admitted => admitted.map(|()| Proof::Trusted),
+        }
     }
 
     /// None: no greeting of the peer was taken yet.

@@ -187,3 +187,18 @@ fn a_stream_takes_each_message_once_unaltered_and_in_its_place() {
     assert!(first.finish(&opening).is_none(), "sent back");
     assert!(begin(&Machine::start(2, Demands::Control, &[(1, 8)]), &server).finish(&opening).is_none(), "another key");
 }
+
+#[test]
+fn frames_of_a_delayed_class_are_accepted_once_but_a_delayed_hello_is_not() {
+    let (server, director) =
+        (Machine::start(1, Demands::Frames, &[(2, 7)]), Machine::start(2, Demands::Frames, &[(1, 7)]));
+    server.meet(&director);
+    let frames = || server.records(&director, false).unwrap();
+    let (delayed, hello) = (frames(), server.hello(&director));
+    for _ in 0..100_000 {
+        assert_eq!(director.take(server.address, &frames(), false), Ok(Proof::Trusted));
+    }
+    assert_eq!(director.take(server.address, &delayed, false), Ok(Proof::FramesOnly));
+    assert_eq!(director.take(server.address, &delayed, false), Err(Cause::Replayed));
+    assert_eq!(director.take(server.address, &hello, true), Err(Cause::Replayed));
+}
