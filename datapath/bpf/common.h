@@ -20,6 +20,7 @@
 #define RAILS 3
 #define TAG_LENGTH 4
 #define VLAN_ID 0x0fff
+#define VLAN_PRIORITY 0xe000
 
 enum direction { FROM_SERVER, TO_SERVER };
 enum recorded { TO_LAN = 1, TO_DEVICE = 3 };
@@ -55,6 +56,11 @@ struct cell {
 enum { LEASE_END, BYPASS };
 // The control word of a peer with the longest frame that fits one tunnel packet. The times of its beacons come before it.
 enum { ROOM = 4 };
+// The control word of a peer or vNIC whose low half is its traffic class: see src/qos/classes.rs.
+enum { QOS = 5 };
+#define ONE_RAIL (1ull << 32)
+#define PEER_CLASS (1ull << 33)
+#define TAG_PRIORITY(qos) ((__u32)((qos) >> 48))
 
 // Addresses as `struct bpf_tunnel_key` has them.
 struct address {
@@ -220,13 +226,15 @@ static __always_inline bool arrived(struct __sk_buff *skb, struct arrival *arriv
 struct departure {
 	__u32 adapter, peer, rails;
 	__u16 epoch;
+	bool flooded;
 };
 
 // Prepares a frame that fits the tunnel, and counts it. The frames of one flow share a rail, so they stay in order.
 static __always_inline bool address(struct __sk_buff *skb, struct cell *vnic, enum direction direction,
 				    struct departure to)
 {
-	__u32 rail = to.rails == RAILS ? bpf_get_hash_recalc(skb) & 1 : to.rails >> 1;
+	__u64 qos = vnic->control[QOS];
+	__u32 rail = to.rails != RAILS ? to.rails >> 1 : (qos & ONE_RAIL ? to.adapter : bpf_get_hash_recalc(skb)) & 1;
 	__u32 number = to.peer * 2 + rail, policy = to.epoch;
 	struct path *path = bpf_map_lookup_elem(&paths, &number);
 	struct bpf_tunnel_key key = { .tunnel_id = to.adapter % FIRST_BEACON, .tunnel_ttl = 64 };
@@ -239,6 +247,8 @@ static __always_inline bool address(struct __sk_buff *skb, struct cell *vnic, en
 		goto refused;
 	// A mark of the sender must not choose the route of the tunnel's packet.
 	skb->mark = 0;
+	struct cell *peer = to.flooded || qos & PEER_CLASS ? cell_at(to.peer) : 0;
+	skb->priority = peer ? peer->control[QOS] : qos;
 	count(vnic, direction, frame_length(skb));
 	return true;
 refused:

@@ -166,11 +166,11 @@ static __always_inline bool is_announcement(struct __sk_buff *skb)
 	       mark == twinrail;
 }
 
-static __always_inline bool address_server(struct __sk_buff *skb, struct found *it)
+static __always_inline bool address_server(struct __sk_buff *skb, struct found *it, bool flooded)
 {
 	__u64 followed = FOLLOWED_EPOCH(it->following), left_in = it->cell->control[LEFT_IN];
 	struct departure to = { it->vnic->adapter, it->vnic->server, it->following & RAILS,
-				left_in > followed ? left_in : followed };
+				left_in > followed ? left_in : followed, flooded };
 	return address(skb, it->cell, TO_SERVER, to);
 }
 
@@ -182,7 +182,7 @@ static __always_inline int deliver(struct __sk_buff *skb, struct found *it)
 	if (!(it->vnic->flags & TRUNK) && skb->vlan_present && bpf_skb_vlan_pop(skb))
 		return drop(it->cell, RAIL_REFUSED);
 	clamp_mss(skb, room_to(it->vnic->server));
-	return address_server(skb, it) ? bpf_redirect(tunnel, 0) : TC_ACT_SHOT;
+	return address_server(skb, it, false) ? bpf_redirect(tunnel, 0) : TC_ACT_SHOT;
 }
 
 static __always_inline void copy_with_mark(struct __sk_buff *skb, __u32 device, __u32 mark)
@@ -238,7 +238,7 @@ static long flood_member(__u32 index, struct flood *flood)
 		return 0;
 	}
 	set_tag(flood, it.vnic->flags & TRUNK);
-	if (address_server(flood->skb, &it))
+	if (address_server(flood->skb, &it, true))
 		bpf_clone_redirect(flood->skb, tunnel, 0);
 	return 0;
 }
@@ -328,15 +328,17 @@ static __always_inline enum cause check(struct __sk_buff *skb, struct ethhdr *et
 	return is_member(it, it->vnic->port, vlan) ? CAUSES : WRONG_VLAN;
 }
 
-// Gives a server's frame the tag that it has on the LAN, with the priority that it came with.
-static __always_inline bool tag_for_lan(struct __sk_buff *skb, struct vnic *vnic)
+// Gives a server's frame the tag that it has on the LAN, with the priority of its policy or else its own.
+static __always_inline bool tag_for_lan(struct __sk_buff *skb, struct vnic *vnic, __u32 priority)
 {
-	if (vnic->flags & TRUNK)
+	if (vnic->flags & TRUNK && !priority)
 		return true;
-	__u32 priority = skb->vlan_present ? skb->vlan_tci & ~VLAN_ID : 0;
+	__u32 tag = (skb->vlan_present ? skb->vlan_tci : 0) | vnic->vlan;
+	if (priority)
+		tag = (tag & ~VLAN_PRIORITY) | priority;
 	if (skb->vlan_present && bpf_skb_vlan_pop(skb))
 		return false;
-	return !vnic->vlan || !bpf_skb_vlan_push(skb, bpf_htons(ETH_P_8021Q), priority | vnic->vlan);
+	return !(tag & VLAN_ID) || !bpf_skb_vlan_push(skb, bpf_htons(ETH_P_8021Q), tag);
 }
 
 // A redirect does not look at the port's MTU, and some drivers reset their queue at a longer frame.
@@ -370,7 +372,7 @@ SEC("classifier") int from_tunnel(struct __sk_buff *skb)
 	__u64 epoch = whole_epoch(&it, &arrival);
 	follow(&it, epoch);
 	count(it.cell, FROM_SERVER, frame_length(skb));
-	if (!tag_for_lan(skb, it.vnic))
+	if (!tag_for_lan(skb, it.vnic, TAG_PRIORITY(it.cell->control[QOS])))
 		return drop(it.cell, WRONG_VLAN);
 	__u32 port = it.vnic->port;
 	bool learns = it.vnic->flags & LEARNS;
@@ -387,6 +389,7 @@ SEC("classifier") int from_tunnel(struct __sk_buff *skb)
 		return drop(it.cell, UPLINK_REFUSED);
 	record(it.vnic->adapter, TO_LAN, epoch, now);
 	skb->mark = 0;
+	skb->priority = it.cell->control[QOS];
 	return bpf_redirect(port, 0);
 }
 

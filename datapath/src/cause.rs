@@ -90,6 +90,8 @@ causes! {
     RailRefused => "rail_refused",
     /// The rail's queue is full.
     RailFull => "rail_full",
+    /// The adapter exceeds its bandwidth limit on an RDMA rail, and its queue is full.
+    OverLimit => "over_limit",
     /// The kernel refused the frame at the adapter's device.
     DeviceRefused => "device_refused",
     /// The buffer for frames that wait for a server is full: the oldest goes.

@@ -79,6 +79,14 @@ impl FrameView {
         self.ethernet.tag.map_or(0, VlanTag::vlan)
     }
 
+    /// Overrides the 802.1Q priority of a frame on this VLAN, unless `priority` is 0.
+    pub fn with_priority(mut self, vlan: u16, priority: u8) -> Self {
+        if vlan != 0 && priority != 0 {
+            self.ethernet.tag = Some(VlanTag(self.tag_for(vlan).0 & 0x1fff | u16::from(priority) << 13));
+        }
+        self
+    }
+
     /// A tag for this VLAN, with the priority that the frame came with.
     pub fn tag_for(&self, vlan: u16) -> VlanTag {
         VlanTag(self.ethernet.tag.map_or(0, |tag| tag.0 & 0xf000) | vlan)

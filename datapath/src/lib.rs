@@ -13,6 +13,7 @@
 //! * Decisions are separate from I/O: [`liveness`], `lease`, `director::switch`, `director::hold` and [`Pace`] use no
 //!   socket and no clock.
 //! * In a secure cluster messages have [`seal`]s.
+//! * `qos` enforces bandwidth guarantees and limits.
 //! * Every drop has a [`Cause`], and is counted.
 //!
 //! Disks have their own crate, `twinrail-storage`, which takes time, priorities and RDMA rails from this one.
@@ -49,6 +50,7 @@ mod peer;
 mod periodic;
 mod priority;
 mod prober;
+mod qos;
 pub mod rail;
 mod rail_side;
 mod recorder;
@@ -78,12 +80,16 @@ pub use path_mtu::LowMtu;
 pub use peer::{Machine, PathState, Peer};
 pub use priority::Priority;
 pub use prober::DORMANT_HELLO_INTERVAL;
+pub use qos::{
+    AdapterQos, Bottleneck, NotEnforced, Pacer, QosClass, QosLink, QosProblem, QosStatus, QosTable, QueueStatus,
+};
 pub use rail::Nanos;
 pub use recorder::{FlightRecord, RECORDS, Recorded, keep_flight_records, read_flight_records};
 pub use server::{Carried, ServerAdapter, ServerDatapath, ServerTable, SteppedServer};
 pub use tempo::Tempo;
 pub use twinrail_datapath_sys::{
-    InterfaceAddress, device_of_address, interface_addresses, interface_index, mark_control_stream, monotonic_ns,
+    InterfaceAddress, LinkTraffic, device_of_address, interface_addresses, interface_index, link_speed, link_traffic,
+    mark_control_stream, monotonic_ns,
 };
 pub use waiter::{Bell, Waiter};
 pub use way::{Detour, detour};

@@ -17,7 +17,9 @@ use crate::Cause;
 use crate::arena::{Arena, Piece, Slot};
 use crate::counters::MachineTally;
 use crate::head::Head;
+use crate::parts::Shared;
 use crate::peer::PeerTable;
+use crate::qos::{Class, Classes, Delayed, DelayedRecord};
 use crate::rail::{Nanos, Outgoing, RailSender, SendReport};
 use crate::seal::Keyring;
 use crate::segments::{is_udp_super_frame, split_udp};
@@ -41,8 +43,15 @@ pub(crate) struct Outbox {
     tally: Arc<MachineTally>,
     /// The record that is being segmented.
     scratch: Vec<u8>,
-    flushed_at: Nanos,
+    /// When the turn began.
+    now: Nanos,
+    /// Limits are enforced here on RDMA rails.
+    rdma: [bool; 2],
+    delayed: Delayed,
 }
+
+/// A peer's place in the table, a rail and a QoS class.
+type Destination = (u32, Rail, u32);
 
 #[derive(Clone, Copy)]
 struct OpenMessage {
@@ -50,24 +59,27 @@ struct OpenMessage {
     length: usize,
     to: IpAddr,
     limit: u32,
+    class: u32,
     /// Its records have no frames: they are a server's choices.
     control: bool,
 }
 
 impl Outbox {
-    /// `header`: as every message of this machine starts.
-    pub fn new(header: Header, senders: [Box<dyn RailSender>; 2], tally: Arc<MachineTally>, keyring: Keyring) -> Self {
-        let [header, sealed_header] = [Kind::Frames, Kind::Sealed].map(|kind| Header { kind, ..header }.encode());
+    pub fn new(senders: [Box<dyn RailSender>; 2], shared: &Shared) -> Self {
+        let [header, sealed_header] =
+            [Kind::Frames, Kind::Sealed].map(|kind| Header { kind, ..shared.header }.encode());
         Self {
             header,
             sealed_header,
-            keyring,
+            keyring: shared.keyring.clone(),
             senders,
             open: Vec::new(),
             opened: Vec::new(),
-            tally,
+            tally: Arc::clone(&shared.tally),
             scratch: Vec::new(),
-            flushed_at: 0,
+            now: 0,
+            rdma: shared.rdma,
+            delayed: Delayed::default(),
         }
     }
 
@@ -78,12 +90,63 @@ impl Outbox {
         self.open.resize(2 * peers.entries().len(), None);
     }
 
+    /// Begins a turn by queueing the delayed records that are due. `closed`: why all of them must be dropped instead.
+    pub fn begin(
+        &mut self,
+        arena: &mut Arena,
+        peers: &PeerTable,
+        classes: &Classes,
+        closed: Option<Cause>,
+        now: Nanos,
+    ) {
+        self.now = now;
+        while let Some(record) = self.delayed.take_due(closed.map_or(now, |_| Nanos::MAX)) {
+            let refusal = closed.or((!classes.contains(record.class)).then_some(Cause::Released));
+            if let Some(cause) = refusal.or_else(|| self.push_delayed(arena, peers, &record).err()) {
+                self.tally.dropped(None, cause);
+            }
+        }
+    }
+
+    pub fn next_deadline(&self) -> Option<Nanos> {
+        self.delayed.next_deadline()
+    }
+
     /// Queues a record: `record` is its header and the start of its body, `rest` the rest of its body.
     pub fn push(
         &mut self,
         arena: &mut Arena,
         peers: &PeerTable,
-        path: (u32, Rail),
+        (peer, rail, class): (u32, Rail, &Class),
+        record: Head,
+        rest: Option<Piece>,
+    ) -> Result<(), Cause> {
+        if self.rdma[rail.index()] {
+            let parts = [record.bytes(), rest.map_or(&[], |it| arena.piece(it))];
+            if self.delayed.keep(class, (rail, peers.entry(peer).addresses.on(rail)), parts, self.now)? {
+                return Ok(());
+            }
+        }
+        self.push_now(arena, peers, (peer, rail, class.id), record, rest)
+    }
+
+    fn push_delayed(&mut self, arena: &mut Arena, peers: &PeerTable, record: &DelayedRecord) -> Result<(), Cause> {
+        let ((rail, address), (header, body)) = (record.to, record.bytes.split_at(RECORD_HEADER_LENGTH));
+        let peer = peers.at(rail, address).ok_or(Cause::NotConnected)?;
+        if arena.free_slots() < 4 {
+            self.flush(arena, self.now);
+        }
+        let body = arena.store(body).ok_or(Cause::NoBuffer)?;
+        let pushed = self.push_now(arena, peers, (peer, rail, record.class), Head::EMPTY.with(header), Some(body));
+        arena.release(body.slot);
+        pushed
+    }
+
+    fn push_now(
+        &mut self,
+        arena: &mut Arena,
+        peers: &PeerTable,
+        path: Destination,
         record: Head,
         rest: Option<Piece>,
     ) -> Result<(), Cause> {
@@ -105,13 +168,13 @@ impl Outbox {
         &mut self,
         arena: &mut Arena,
         peers: &PeerTable,
-        path: (u32, Rail),
+        path: Destination,
         record: &mut [u8],
     ) -> Result<(), Cause> {
         let header = next_record(record, 0).ok_or(Cause::CutShort)??.header;
         split_udp(&mut record[RECORD_HEADER_LENGTH..], |headers, payload| {
             if arena.free_slots() < 2 {
-                self.flush(arena, self.flushed_at);
+                self.flush(arena, self.now);
             }
             let (slot, length) = (arena.store(headers).ok_or(Cause::NoBuffer)?.slot, headers.len() + payload.len());
             arena.bytes_mut(slot)[headers.len()..length].copy_from_slice(payload);
@@ -126,7 +189,7 @@ impl Outbox {
         &mut self,
         arena: &mut Arena,
         peers: &PeerTable,
-        (peer, rail): (u32, Rail),
+        (peer, rail, class): Destination,
         record: Head,
         rest: Option<Piece>,
     ) -> Result<(), Cause> {
@@ -141,11 +204,13 @@ impl Outbox {
             self.close(arena, path, rail);
             let sealed = self.sealed(to, false, [record.bytes(), rest.map_or(&[], |it| arena.piece(it))]);
             let head = sealed.unwrap_or_else(|| Head::EMPTY.with(&self.header)).with(record.bytes());
-            self.senders[rail.index()].post(arena, Outgoing { to, limit, head, body: rest });
+            self.senders[rail.index()].post(arena, Outgoing { to, limit, class, head, body: rest });
             return Ok(());
         }
         let (control, room) = (length == RECORD_HEADER_LENGTH, PACKED_MESSAGE.min(limit as usize));
-        if self.open[path].is_some_and(|it| it.control != control || it.length + SEAL_LENGTH + length > room) {
+        if self.open[path]
+            .is_some_and(|it| (it.control, it.class) != (control, class) || it.length + SEAL_LENGTH + length > room)
+        {
             self.close(arena, path, rail);
         }
         let mut message = self.open_message(arena, path, to, limit)?;
@@ -154,7 +219,7 @@ impl Outbox {
             arena.copy(rest, message.slot, message.length + record.len());
         }
         message.length += length;
-        message.control = control;
+        (message.control, message.class) = (control, class);
         self.open[path] = Some(message);
         Ok(())
     }
@@ -166,7 +231,6 @@ impl Outbox {
 
     /// Sends everything, and counts what did not go.
     pub fn flush(&mut self, arena: &mut Arena, now: Nanos) {
-        self.flushed_at = now;
         for path in std::mem::take(&mut self.opened) {
             self.close(arena, path, Rail::ALL[path & 1]);
         }
@@ -188,17 +252,17 @@ impl Outbox {
         let slot = arena.take().ok_or(Cause::NoBuffer)?;
         arena.bytes_mut(slot)[..HEADER_LENGTH].copy_from_slice(&self.header);
         self.opened.push(path);
-        Ok(OpenMessage { slot, length: HEADER_LENGTH, to, limit, control: false })
+        Ok(OpenMessage { slot, length: HEADER_LENGTH, to, limit, class: 0, control: false })
     }
 
     fn close(&mut self, arena: &mut Arena, path: usize, rail: Rail) {
-        let Some(OpenMessage { slot, length, to, limit, control }) = self.open[path].take() else { return };
+        let Some(OpenMessage { slot, length, to, limit, class, control }) = self.open[path].take() else { return };
         let records = Piece::new(slot, HEADER_LENGTH..length);
         let (head, body) = match self.sealed(to, control, [arena.piece(records), &[]]) {
             Some(head) => (head, records),
             None => (Head::EMPTY, Piece::new(slot, 0..length)),
         };
-        let (sender, message) = (self.sender(rail), Outgoing { to, limit, head, body: Some(body) });
+        let (sender, message) = (self.sender(rail), Outgoing { to, limit, class, head, body: Some(body) });
         if control {
             sender.post_control(arena, message)
         } else {

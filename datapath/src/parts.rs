@@ -14,10 +14,11 @@ use crate::event::Events;
 use crate::kernel::{Carrier, KernelCarrier};
 use crate::learned::Learned;
 use crate::outbox::Outbox;
-use crate::rail::{RailEnds, Rails};
+use crate::qos::OwnGrants;
+use crate::rail::{RailEnds, RailKind, Rails};
 use crate::rail_side::RailSide;
 use crate::recorder::{Pen, Recorded, Recorder};
-use crate::seal::Keyring;
+use crate::seal::{Demands, Keyring};
 use crate::tempo::SharedTempo;
 
 pub(crate) struct Parts {
@@ -43,6 +44,9 @@ pub(crate) struct Shared {
     pub tempo: Arc<SharedTempo>,
     pub keyring: Keyring,
     pub accepts_udp_super_frames: bool,
+    /// Which rails use RDMA.
+    pub rdma: [bool; 2],
+    pub grants: Arc<OwnGrants>,
 }
 
 impl Parts {
@@ -64,7 +68,7 @@ impl Parts {
 
     fn new(role: Role, Rails { ends, arenas: [arena0, arena1] }: Rails, shared: Shared) -> Self {
         let [RailEnds { receiver: a, senders: [a0, a1] }, RailEnds { receiver: b, senders: [b0, b1] }] = ends;
-        let outbox = |senders| Outbox::new(shared.header, senders, Arc::clone(&shared.tally), shared.keyring.clone());
+        let outbox = |senders| Outbox::new(senders, &shared);
         let side = RailSide::new(role, arena0, outbox([a0, b0]), [a, b], &shared);
         Self { side, arena: arena1, outbox: outbox([a1, b1]), shared }
     }
@@ -98,6 +102,10 @@ impl Shared {
         self.recorder.clone().map(|it| Pen::new(it, what))
     }
 
+    pub fn uses_esp(&self) -> bool {
+        self.kernel.is_ok() && self.keyring.demands() == Demands::Frames
+    }
+
     pub fn carrier(&self) -> Carrier {
         self.kernel.as_ref().map_or_else(|reason| Carrier::UserSpace(reason.clone()), |it| it.carrier())
     }
@@ -115,6 +123,8 @@ impl Shared {
             tempo: Arc::new(SharedTempo::new(config.tempo)),
             keyring: config.keyring.clone(),
             accepts_udp_super_frames: config.accepts_udp_super_frames,
+            rdma: config.kinds.each_ref().map(|it| *it != RailKind::Udp),
+            grants: Arc::default(),
         }
     }
 }

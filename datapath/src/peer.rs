@@ -83,6 +83,8 @@ pub(crate) struct PathCell {
     /// See [`PathState::refused_ns`]. 0: never.
     pub refused: AtomicU64,
     pub accepts_udp_super_frames: AtomicBool,
+    /// From the peer's last hello; 0 for none.
+    pub grant_kbps: AtomicU32,
     tunnel: AtomicU8,
 }
 
@@ -137,6 +139,12 @@ impl PathCell {
     pub fn set_limit(&self, limit: u32, reduced: Option<u32>) {
         self.reduced.store(reduced.filter(|&it| it < limit).unwrap_or(0), Ordering::Relaxed);
         self.limit.store(limit, Ordering::Relaxed);
+    }
+
+    /// The peer's grant in bytes per second. It lasts until its process ends, since a silent path may be congested.
+    pub fn grant(&self) -> Option<u64> {
+        Some(u64::from(self.grant_kbps.load(Ordering::Relaxed)) * 125)
+            .filter(|&it| it != 0 && !self.ended.load(Ordering::Relaxed))
     }
 
     pub fn tunnel(&self) -> TunnelState {

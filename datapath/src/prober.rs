@@ -18,6 +18,7 @@ use crate::outbox::Outbox;
 use crate::parts::Shared;
 use crate::path_mtu::{PathMtu, SMALLEST_DATAGRAM};
 use crate::peer::{PathCell, PeerEntry, PeerTable, TUNNEL_HEADER, TunnelState};
+use crate::qos::OwnGrants;
 use crate::rail::{Nanos, Outgoing, udp};
 use crate::seal::Keyring;
 use crate::tempo::SharedTempo;
@@ -44,7 +45,8 @@ pub(crate) struct Prober {
     tempo: Arc<SharedTempo>,
     keyring: Keyring,
     accepts_udp_super_frames: bool,
-    sequence: u64,
+    grants: Arc<OwnGrants>,
+    sequence: u32,
     peers: Vec<Peer>,
     entries: Vec<Arc<PeerEntry>>,
     events: Arc<Events>,
@@ -92,6 +94,7 @@ impl Prober {
             tempo,
             keyring: shared.keyring.clone(),
             accepts_udp_super_frames: shared.accepts_udp_super_frames,
+            grants: Arc::clone(&shared.grants),
             sequence: 0,
             peers: Vec::new(),
             entries: Vec::new(),
@@ -177,6 +180,7 @@ impl Prober {
         self.entries[peer as usize].paths.iter().for_each(|it| it.goodbye.store(hello.going, Relaxed));
         let cell = &self.entries[peer as usize].paths[rail.index()];
         cell.accepts_udp_super_frames.store(hello.udp_super_frames, Relaxed);
+        cell.grant_kbps.store(hello.grant_kbps.unwrap_or(0), Relaxed);
         let ignores_mtu = hello.probed.is_none() && outbox.sender(rail).limit() != hello.receives;
         cell.set_tunnel(match hello.tunnel {
             Tunnel::Absent => TunnelState::Absent,
@@ -200,7 +204,7 @@ impl Prober {
                     // The buffer still holds an earlier frame.
                     arena.bytes_mut(slot)[padding.range()].fill(0);
                     let head = Head::EMPTY.with(&Header { kind: Kind::Probe, ..self.header }.encode());
-                    sender.post_control(arena, Outgoing { to, limit, head, body: Some(padding) });
+                    sender.post_control(arena, Outgoing { to, limit, class: 0, head, body: Some(padding) });
                     arena.release(slot);
                 }
             }
@@ -227,7 +231,7 @@ impl Prober {
 
     /// The interval is over: judges every path, and says hello on it. `judge`: everything that had come was seen.
     pub fn tick(&mut self, arena: &mut Arena, outbox: &mut Outbox, judge: bool, now: Nanos) {
-        self.sequence += 1;
+        self.sequence = self.sequence.wrapping_add(1);
         self.read_mtus(outbox, now);
         for peer in 0..self.peers.len() as u32 {
             for rail in Rail::ALL {
@@ -297,12 +301,15 @@ impl Prober {
                 .sender(rail)
                 .needs_probes()
                 .then(|| self.peers[peer as usize].mtus[rail.index()].report(now)),
+            grant_kbps: self.grants.kbps(rail),
             udp_super_frames: self.accepts_udp_super_frames,
         };
         let head = Head::EMPTY.with(&self.header.encode()).with(&hello.encode());
         let to = self.entries[peer as usize].addresses.on(rail);
         if let Some(head) = self.keyring.seal_greeting(to, head) {
-            outbox.sender(rail).post_control(arena, Outgoing { to, limit: SMALLEST_DATAGRAM, head, body: None });
+            outbox
+                .sender(rail)
+                .post_control(arena, Outgoing { to, limit: SMALLEST_DATAGRAM, class: 0, head, body: None });
         }
     }
 

@@ -215,7 +215,7 @@ impl RailSide {
     }
 
     pub fn next_deadline(&self) -> Option<Nanos> {
-        self.receivers.iter().filter_map(|it| it.next_deadline()).min()
+        self.receivers.iter().filter_map(|it| it.next_deadline()).chain(self.outbox.next_deadline()).min()
     }
 
     /// Records that are to be carried, if it is not a hello. With an error: whether a director says hello.

@@ -56,7 +56,7 @@ struct Inner {
 struct Path {
     liveness: Liveness,
     since: u64,
-    sequence: u64,
+    sequence: u32,
 }
 
 struct Spoken {

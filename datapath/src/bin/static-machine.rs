@@ -12,6 +12,7 @@
 //!   peer director|server NAME A,B          lan NAME DEVICE
 //!   adapter ID EPOCH MAC LAN VLAN SERVER carry|hold|standby [MAC…|any]  (director; VLAN: native, access-10, trunk-10-20)
 //!   adapter ID EPOCH MAC MTU DEVICE HOME[+SUCCESSOR…]|- [further]        (server)
+//!   qos LINK_MBPS|off          policy ID MIN MAX PRIORITY          qos-status
 //!   remove ID          publish          lease on|off          paths          counters          events          carried
 //! ```
 
@@ -23,9 +24,9 @@ use std::time::Duration;
 
 use twinrail_datapath::edge::tap::{OpenTaps, TapDevices};
 use twinrail_datapath::{
-    Carried, CarrierChoice, Carry, Counters, DirectorAdapter, DirectorConfig, DirectorDatapath, DirectorTable, Event,
-    Grant, LanPort, PathState, Peer, RailsConfig, ServerAdapter, ServerConfig, ServerDatapath, ServerTable,
-    monotonic_ns,
+    AdapterQos, Carried, CarrierChoice, Carry, Counters, DirectorAdapter, DirectorConfig, DirectorDatapath,
+    DirectorTable, Event, Grant, LanPort, PathState, Peer, QosTable, RailsConfig, ServerAdapter, ServerConfig,
+    ServerDatapath, ServerTable, monotonic_ns,
 };
 use twinrail_proto::domain::{AdapterId, AllowedMacs, Epoch, MacAddress, Mtu, Name, RailAddresses, VlanId, VlanMode};
 
@@ -52,6 +53,7 @@ struct Table {
     lans: Vec<LanPort>,
     carried: BTreeMap<AdapterId, DirectorAdapter>,
     used: BTreeMap<AdapterId, ServerAdapter>,
+    qos: Option<QosTable>,
 }
 
 fn main() -> Result<(), Failure> {
@@ -151,6 +153,27 @@ fn obey(machine: &Machine, table: &mut Table, lease: &AtomicBool, line: &str) ->
                 .used
                 .insert(id, ServerAdapter { id, epoch, mac, further_macs, mtu, name, home, successors, paused: false });
         }
+        ["qos", "off"] => table.qos = None,
+        ["qos", mbps] => {
+            let (qos, mbps) = (table.qos.get_or_insert_default(), mbps.parse()?);
+            qos.rail_mbps = Some(mbps);
+            qos.port_mbps = table.lans.iter().map(|it| (it.device.clone(), mbps)).collect();
+        }
+        ["policy", id, min, max, priority] => {
+            let policy = AdapterQos {
+                min_mbps: min.parse()?,
+                max_mbps: max.parse()?,
+                burst_kib: 0,
+                priority: priority.parse()?,
+            };
+            table.qos.get_or_insert_default().policies.insert(AdapterId(id.parse()?), policy);
+        }
+        ["qos-status"] => {
+            return Ok(match machine {
+                Machine::Director(datapath) => format!("{:?}", datapath.qos_status()),
+                Machine::Server(datapath) => format!("{:?}", datapath.qos_status()),
+            });
+        }
         ["remove", id] => {
             let id = AdapterId(id.parse()?);
             table.carried.remove(&id);
@@ -174,12 +197,19 @@ fn publish(machine: &Machine, table: &Table) -> String {
     let report = match machine {
         Machine::Director(datapath) => {
             let adapters = table.carried.values().cloned().collect();
-            datapath.publish(DirectorTable { directors, servers, lans: table.lans.clone(), adapters })
+            datapath.publish(DirectorTable {
+                directors,
+                servers,
+                lans: table.lans.clone(),
+                adapters,
+                qos: table.qos.clone(),
+            })
         }
         Machine::Server(datapath) => datapath.publish(ServerTable {
             directors,
             adapters: table.used.values().cloned().collect(),
             assigned: true,
+            qos: table.qos.clone(),
         }),
     };
     let problems: Vec<String> = report.problems.iter().map(ToString::to_string).collect();

@@ -1,7 +1,7 @@
 //! Delivery of a frame from a director to the adapter's server. Both threads use it.
 
 use twinrail_proto::domain::Epoch;
-use twinrail_proto::rail::RecordHeader;
+use twinrail_proto::rail::{RecordHeader, is_group};
 
 use super::forwarding::{Adapter, Forwarding};
 use super::hold::HoldOutcome;
@@ -46,7 +46,8 @@ impl Delivery<'_> {
         let length = frame.view.body_length(tag.is_some());
         let record = RecordHeader::of_frame(adapter.id, adapter.epoch_to_server());
         let head = frame.view.head(Head::EMPTY.with(&record.encode(length)), tag);
-        let sent = self.send(adapter, frame.flow, head, Some(frame.view.payload));
+        let flooded = is_group(&frame.view.ethernet.destination);
+        let sent = self.send(adapter, frame.flow, flooded, head, Some(frame.view.payload));
         self.count(adapter, sent, frame.view.frame_length(tag.is_some()));
     }
 
@@ -97,16 +98,26 @@ impl Delivery<'_> {
         let stored = self.arena.store(body).ok_or(Cause::NoBuffer)?;
         let head = Head::EMPTY.with(&RecordHeader::of_frame(adapter.id, epoch).encode(body.len()));
         let flow = crate::flow::flow_hash(&body[10..]);
-        let sent = self.send(adapter, flow, head, Some(stored));
+        let sent = self.send(adapter, flow, false, head, Some(stored));
         self.arena.release(stored.slot);
         sent
     }
 
-    fn send(&mut self, adapter: &Adapter, flow: u32, head: Head, rest: Option<Piece>) -> Result<(), Cause> {
+    /// Flooded frames share their server's class, or a broadcast storm would use up the guarantees of its victims.
+    fn send(
+        &mut self,
+        adapter: &Adapter,
+        flow: u32,
+        flooded: bool,
+        head: Head,
+        rest: Option<Piece>,
+    ) -> Result<(), Cause> {
         let peer = adapter.peer.ok_or(Cause::NotConnected)?;
         let heard = adapter.following().map_or(0, |it| it.choice.rails);
-        let rail = self.table.peers.entry(peer).rail_for(flow, heard)?;
-        self.outbox.push(self.arena, &self.table.peers, (peer, rail), head, rest)
+        let (server, classes) = (self.table.peers.entry(peer), &self.table.classes);
+        let class = if flooded { classes.of_peer(server) } else { classes.of_adapter(adapter.id) };
+        let rail = server.rail_for(class.flow(adapter.id, flow), heard)?;
+        self.outbox.push(self.arena, &self.table.peers, (peer, rail, class), head, rest)
     }
 
     fn count(&self, adapter: &Adapter, sent: Result<(), Cause>, octets: usize) {

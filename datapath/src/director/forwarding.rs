@@ -15,11 +15,13 @@ use crate::fast_map::FastMap;
 use crate::frame::FrameView;
 use crate::kernel::Cell;
 use crate::learned::Learned;
-use crate::peer::PeerTable;
+use crate::peer::{PeerEntry, PeerTable};
+use crate::qos::{Classes, Receiver};
 
 #[derive(Default)]
 pub(crate) struct Forwarding {
     pub peers: PeerTable,
+    pub classes: Arc<Classes>,
     /// The one part that changes: see `stations`.
     pub learned: Arc<Learned>,
     adapters: Vec<Adapter>,
@@ -73,7 +75,15 @@ pub(crate) enum Membership {
 impl Forwarding {
     pub fn new(peers: PeerTable, ports: Vec<Port>, learned: Arc<Learned>) -> Self {
         let by_token = ports.iter().zip(0..).map(|(port, index)| (port.token, index)).collect();
-        Self { peers, learned, adapters: Vec::new(), by_id: FastMap::default(), ports, by_token }
+        Self {
+            peers,
+            classes: Arc::default(),
+            learned,
+            adapters: Vec::new(),
+            by_id: FastMap::default(),
+            ports,
+            by_token,
+        }
     }
 
     /// Adds an adapter. Returns the one that has the same MAC on one of its VLANs already, if any: that one keeps it.
@@ -176,8 +186,17 @@ impl Adapter {
 
     /// Whether it is reached through this director now.
     pub fn is_here(&self) -> bool {
-        self.following().map_or(!self.standby, |it| it.choice.chosen)
+        is_here(self.cell.as_ref(), self.standby)
     }
+
+    pub fn receiver(&self, server: &Arc<PeerEntry>) -> Receiver {
+        let (cell, standby, server) = (self.cell.clone(), self.standby, Arc::clone(server));
+        Box::new(move || is_here(cell.as_ref(), standby).then(|| Arc::clone(&server)))
+    }
+}
+
+fn is_here(cell: Option<&Cell>, standby: bool) -> bool {
+    cell.and_then(Following::read).map_or(!standby, |it| it.choice.chosen)
 }
 
 impl Port {

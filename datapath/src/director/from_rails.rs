@@ -54,6 +54,8 @@ impl Engine for FromRails {
         if let Some(for_ns) = self.gate.begin(now) {
             (self.events)(Event::Stalled { for_ns });
         }
+        let table = self.adopted.table();
+        self.side.outbox.begin(&mut self.side.arena, &table.peers, &table.classes, self.gate.closed(), now);
     }
 
     fn ready(&mut self, readiness: Readiness, now: Nanos) {
@@ -166,7 +168,7 @@ impl FromRails {
             return;
         }
         for head in announcements(adapter, self.signature) {
-            let frame = UplinkFrame { adapter: index, epoch: adapter.epoch_in_use(), head, body: None };
+            let frame = UplinkFrame { adapter: index, epoch: adapter.epoch_in_use(), class: 0, head, body: None };
             self.uplinks.push(&mut self.side.arena, port, frame);
         }
         self.delivery(table, now).query_groups(index, port);
@@ -194,6 +196,8 @@ impl FromRails {
         let port = adapter.port.ok_or(Cause::NoUplink)?;
         adapter.tally.from_server.add(view.frame_length(view.ethernet.tag.is_some()));
         table.learn(table.port(port), vlan, view.ethernet.source, adapter);
+        let class = table.classes.of_adapter(adapter.id);
+        let view = view.with_priority(vlan, class.policy.priority);
         let route = switch::route_from_adapter(table, index, table.port(port), &view, vlan);
         if route != Route::Uplink {
             let flow = flow_hash(&self.side.arena.piece(body)[10..]);
@@ -216,7 +220,7 @@ impl FromRails {
                 return Err(Cause::UplinkRefused);
             }
             let head = view.head(Head::EMPTY, (vlan != 0).then(|| view.tag_for(vlan)));
-            let frame = UplinkFrame { adapter: index, epoch, head, body: Some(view.payload) };
+            let frame = UplinkFrame { adapter: index, epoch, class: class.id, head, body: Some(view.payload) };
             self.uplinks.push(&mut self.side.arena, port, frame);
         }
         Ok(())

@@ -62,6 +62,8 @@ impl Engine for FromUplinks {
         if let Some(for_ns) = self.gate.begin(now) {
             (self.events)(Event::Stalled { for_ns });
         }
+        let table = self.adopted.table();
+        self.outbox.begin(&mut self.arena, &table.peers, &table.classes, self.gate.closed(), now);
         let carrying = self.gate.closed().is_none();
         if carrying != std::mem::replace(&mut self.carrying, carrying) {
             (self.events)(if carrying { Event::Started } else { Event::Stopped });
@@ -108,7 +110,7 @@ impl Engine for FromUplinks {
     }
 
     fn next_deadline(&self) -> Option<Nanos> {
-        if self.carrying { self.announcer.next_deadline() } else { None }
+        self.announcer.next_deadline().filter(|_| self.carrying).into_iter().chain(self.outbox.next_deadline()).min()
     }
 }
 
@@ -192,7 +194,7 @@ impl FromUplinks {
         }
         if let Some(adapter) = table.borrower(table.port(port), vlan, mac) {
             let (epoch, head) = (table.adapter(adapter).epoch_in_use(), announcement(mac, vlan, None));
-            self.uplinks.push(&mut self.arena, port, UplinkFrame { adapter, epoch, head, body: None });
+            self.uplinks.push(&mut self.arena, port, UplinkFrame { adapter, epoch, class: 0, head, body: None });
         }
     }
 
@@ -211,7 +213,7 @@ impl FromUplinks {
             let Some(port) = adapter.port else { continue };
             table.learn_from_announcement(table.port(port), adapter);
             for head in announcements(adapter, self.signature) {
-                let frame = UplinkFrame { adapter: *index, epoch: adapter.epoch_in_use(), head, body: None };
+                let frame = UplinkFrame { adapter: *index, epoch: adapter.epoch_in_use(), class: 0, head, body: None };
                 self.uplinks.push(&mut self.arena, port, frame);
             }
             if *query {

@@ -47,6 +47,7 @@ impl KernelTables {
 
     /// When it returns, the programs carry nothing that this table takes away.
     pub fn write(&mut self, table: &Forwarding) {
+        table.classes.write(&table.peers, table.adapters().iter().map(|it| (it.id, &it.cell)));
         let ports: BTreeSet<u32> = table.ports().iter().filter_map(|it| it.index()).collect();
         self.ports.difference(&ports).for_each(|&port| self.carrier.detach_from_edge(port as i32));
         self.ports = ports;

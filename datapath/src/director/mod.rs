@@ -16,7 +16,8 @@
 //!   says.
 //! * Nothing is carried without a live lease. A process that was stopped must request a new lease before it carries
 //!   again. The kernel's programs queue nothing, so they go on until the lease ends.
-//! * When [`DirectorDatapath::publish`] returns, no thread forwards by an older table.
+//! * When [`DirectorDatapath::publish`] returns, no thread forwards by an older table, and the QoS queues of ended
+//!   bindings are gone.
 //! * Each new epoch of an adapter is announced on its LAN. The announcements start when there is a lease, and outlast
 //!   the lease of any former home.
 
@@ -44,6 +45,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use twinrail_datapath_sys::{Epoll, monotonic_ns};
+use twinrail_proto::domain::AdapterId;
 
 pub use hold::LONGEST_HOLD;
 pub use pace::Pace;
@@ -64,6 +66,7 @@ use crate::lease::{Grant, Lease};
 use crate::parts::Parts;
 use crate::peer::PathState;
 use crate::periodic::Periodic;
+use crate::qos::{QosClass, QosStatus, Shaper};
 use crate::tempo::Tempo;
 use beacons::Beacons;
 use forwarding::Forwarding;
@@ -85,6 +88,7 @@ pub struct DirectorDatapath {
     publisher: Publisher,
     lease: Arc<Lease>,
     edges: Arc<Epoll>,
+    shaper: Shaper,
 }
 
 /// Both engines and what the control plane holds of them.
@@ -117,17 +121,19 @@ impl DirectorDatapath {
         threads.spawn("from-rails", rails, from_rails)?;
         threads.spawn("from-uplinks", Arc::clone(&edges), from_uplinks)?;
         let port_watch = port_watch::start(Arc::clone(&publisher.exchange)).map_err(StartError::wait)?;
-        Ok(Self { threads, _port_watch: port_watch, beacons, publisher, lease, edges })
+        let shaper = Shaper::new(&config.rails, &publisher.shared, Some(Arc::clone(&lease)));
+        Ok(Self { threads, _port_watch: port_watch, beacons, publisher, lease, edges, shaper })
     }
 
     /// Puts a table in force: opens and closes ports, swaps, and waits until both threads use it (normally below 1 ms).
     /// What cannot be done of it is reported; the rest is in force.
     pub fn publish(&self, table: DirectorTable) -> PublishReport {
         let mut problems = Vec::new();
-        let new_ports = self.publisher.publish(table, &mut problems);
+        let new_ports = self.publisher.publish(table, Some(&self.shaper), &mut problems);
         if let Err(time) = self.publisher.exchange.wait_adopted() {
             problems.push(Problem::NotAdopted(time));
         }
+        self.shaper.settle();
         for port in new_ports {
             if let Err(source) = watch(&self.edges, port.uplink.fd(), port.token) {
                 let source = EdgeError::Watch { what: port.device, source };
@@ -170,6 +176,15 @@ impl DirectorDatapath {
     pub fn filters_macs(&self, device: &str) -> bool {
         let table = self.publisher.exchange.current();
         table.ports().iter().any(|it| it.device == device && it.monitor().is_some_and(|it| it.filters_macs()))
+    }
+
+    /// The class of a vNIC or vHBA in the last published table.
+    pub fn qos_class(&self, adapter: AdapterId) -> QosClass {
+        self.publisher.exchange.current().classes.describe(adapter)
+    }
+
+    pub fn qos_status(&self) -> QosStatus {
+        self.shaper.status()
     }
 
     pub fn counters(&self) -> Counters {

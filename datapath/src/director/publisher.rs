@@ -18,6 +18,7 @@ use crate::exchange::Exchange;
 use crate::kernel::Cell;
 use crate::parts::Shared;
 use crate::peer::{Machine, PeerTable};
+use crate::qos::{Classes, QosTable, Shaper};
 
 pub(super) struct Publisher {
     pub exchange: Arc<Exchange<Forwarding>>,
@@ -85,10 +86,10 @@ impl Publisher {
     }
 
     /// Puts the table in force and returns the ports that were opened for it.
-    pub fn publish(&self, table: DirectorTable, problems: &mut Vec<Problem>) -> Vec<NewPort> {
+    pub fn publish(&self, table: DirectorTable, shaper: Option<&Shaper>, problems: &mut Vec<Problem>) -> Vec<NewPort> {
         let mut builder = self.builder.lock().unwrap_or_else(PoisonError::into_inner);
         let former = self.exchange.current();
-        let DirectorTable { directors, servers, lans, adapters } = table;
+        let DirectorTable { directors, servers, lans, adapters, qos } = table;
         let directors = directors.into_iter().map(|it| (Machine::Director(it.name), it.rails));
         let servers = servers.into_iter().map(|it| (Machine::Server(it.name), it.rails));
         let cells = self.shared.kernel.as_ref().ok().map(|it| &it.cells);
@@ -109,12 +110,31 @@ impl Publisher {
                 problems.push(Problem::SameMac { first, second: id });
             }
         }
+        forwarding.classes = Arc::new(self.classes(qos, &former, &forwarding));
+        shaper.inspect(|it| it.prepare(&forwarding.classes));
         if let Some(kernel) = &mut builder.kernel {
             kernel.write(&forwarding);
         }
         forwarding.forget_those_that_left(&former);
         self.exchange.swap(forwarding);
         new_ports
+    }
+
+    fn classes(&self, qos: Option<QosTable>, former: &Forwarding, table: &Forwarding) -> Classes {
+        let mut classes = Classes::new(qos, self.shared.uses_esp(), &former.classes, &table.peers, Machine::Server);
+        if !classes.is_on() {
+            return classes;
+        }
+        classes.ports = table.ports().iter().filter(|it| it.uplink.is_some()).map(|it| it.device.clone()).collect();
+        for adapter in table.adapters().iter().filter(|it| it.carry) {
+            let Some(server) = adapter.peer.map(|it| table.peers.entry(it)) else { continue };
+            let former_server = former.index_of(adapter.id).and_then(|it| former.adapter(it).peer);
+            let same_binding = former_server.is_some_and(|it| former.peers.entry(it).addresses == server.addresses);
+            let port = adapter.port.map(|it| table.port(it).device.clone());
+            classes.add_vnic(adapter.id, &former.classes, same_binding, port, adapter.receiver(server));
+            classes.add_peer(server, &former.classes);
+        }
+        classes
     }
 }
 

@@ -41,7 +41,7 @@ impl SteppedDirector {
 
     pub fn publish(&self, table: DirectorTable) -> PublishReport {
         let mut problems = Vec::new();
-        self.assembly.publisher.publish(table, &mut problems);
+        self.assembly.publisher.publish(table, None, &mut problems);
         PublishReport { problems }
     }
 

@@ -1,6 +1,7 @@
 use twinrail_proto::domain::{AdapterId, AllowedMacs, Epoch, MacAddress, Name, VlanMode};
 
 use crate::peer::Peer;
+use crate::qos::QosTable;
 
 /// All that a director's datapath needs to know of the state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -11,6 +12,8 @@ pub struct DirectorTable {
     pub lans: Vec<LanPort>,
     /// The adapters whose home is here. Where the kernel carries, also those of which this director is a successor.
     pub adapters: Vec<DirectorAdapter>,
+    /// None: no adapter in the cluster has an enforced QoS policy.
+    pub qos: Option<QosTable>,
 }
 
 /// By which device of this director a LAN is reached.

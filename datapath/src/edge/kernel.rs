@@ -17,6 +17,7 @@ use crate::Cause;
 use crate::arena::{Arena, Lent};
 use crate::error::EdgeError;
 use crate::kernel::{FOR_USER_SPACE, KernelCarrier};
+use crate::qos::SocketClass;
 
 /// The longest device name (IFNAMSIZ without the closing zero).
 const LONGEST_NAME: usize = 15;
@@ -32,6 +33,8 @@ pub(crate) struct KernelPorts(pub Option<Arc<KernelCarrier>>);
 
 struct KernelUplink {
     socket: PacketSocket,
+    /// Only the thread that receives from the rails sends through `socket`.
+    class: SocketClass,
     index: i32,
     monitor: PortMonitor,
 }
@@ -47,7 +50,12 @@ impl Ports for KernelPorts {
             None => PacketSocket::open(device),
         };
         let socket = socket.map_err(failed)?;
-        Ok(Arc::new(KernelUplink { socket, index, monitor: PortMonitor::open(device, index).map_err(failed)? }))
+        Ok(Arc::new(KernelUplink {
+            socket,
+            class: SocketClass::default(),
+            index,
+            monitor: PortMonitor::open(device, index).map_err(failed)?,
+        }))
     }
 }
 
@@ -59,7 +67,10 @@ impl Uplink for KernelUplink {
             // Only announcements have no body.
             let is_control = rest[0].body.is_none();
             let socket = if is_control { &self.monitor.control } else { &self.socket };
-            for frame in rest.iter().take_while(|it| it.body.is_none() == is_control) {
+            if !is_control {
+                self.class.select(socket, rest[0].class);
+            }
+            for frame in rest.iter().take_while(|it| it.body.is_none() == is_control && it.class == rest[0].class) {
                 if !batch.has_room(2) {
                     break;
                 }

@@ -27,6 +27,8 @@ pub struct UplinkFrame {
     /// Whose it is: the adapter's place in the table of the moment.
     pub adapter: u32,
     pub epoch: Epoch,
+    /// The QoS class, or 0.
+    pub class: u32,
     pub head: Head,
     pub body: Option<Piece>,
 }

@@ -28,6 +28,8 @@ const LEASE_END: usize = 0;
 const BYPASS: usize = 1;
 /// The control word of a peer's cell that follows the times of its beacons.
 const ROOM: usize = 4;
+/// The control word with the QoS class of a peer or a vNIC.
+const QOS: usize = 5;
 
 /// In the order of `enum cause`.
 const CAUSES: [Cause; WORDS - DROPS] = [
@@ -152,6 +154,10 @@ impl Cell {
 
     pub fn set_room(&self, bytes: u32) {
         self.word(ROOM).store(bytes.into(), Ordering::Relaxed);
+    }
+
+    pub fn set_qos(&self, word: u64) {
+        self.word(QOS).store(word, Ordering::Relaxed);
     }
 
     fn read(&self, at: usize) -> u64 {

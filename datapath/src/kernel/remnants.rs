@@ -14,6 +14,7 @@ use twinrail_proto::domain::AdapterId;
 use super::esp::Esp;
 use crate::config::Role;
 use crate::error::KernelError;
+use crate::qos::remove_abandoned_qdiscs;
 
 /// Of the programs among the filters of a device.
 pub(super) const PRIORITY: u16 = 7405;
@@ -66,10 +67,12 @@ impl Claim {
     }
 }
 
-/// Removes the devices and programs that a director or an agent has left in this network namespace, and returns how many
+/// Removes the devices, programs and qdiscs that a director or an agent has left in this network namespace, and returns how many
 /// vNICs there were. Fails while that process runs.
 pub fn remove_remnants(role: Role) -> Result<usize, KernelError> {
-    Claim::take(role, false)?.remove_remnants()
+    let claim = Claim::take(role, false)?;
+    remove_abandoned_qdiscs();
+    claim.remove_remnants()
 }
 
 pub(super) fn tunnel_name(role: Role) -> &'static str {

@@ -40,6 +40,8 @@ pub struct Outgoing {
     pub to: IpAddr,
     /// The largest datagram that the way to this peer takes whole. Larger messages travel in fragments.
     pub limit: u32,
+    /// The QoS class, or 0.
+    pub class: u32,
     pub head: Head,
     pub body: Option<Piece>,
 }

@@ -115,7 +115,7 @@ impl RailSender for SimSender {
     fn flush(&mut self, arena: &mut Arena, now: Nanos) -> SendReport {
         let mut report = SendReport::default();
         let mut state = self.fabric.lock();
-        for Outgoing { to, limit: _, head, body } in self.posted.drain(..) {
+        for Outgoing { to, limit: _, class: _, head, body } in self.posted.drain(..) {
             let bytes = [head.bytes(), body.map_or(&[], |it| arena.piece(it))].concat();
             match state.send(self.address, to, bytes, now) {
                 true => report.sent += 1,

@@ -9,7 +9,9 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use twinrail_datapath_sys::{ReceiveQueue, SendBatch, SendQueue, UdpSocket, device_of_address, mtu_of_address};
+use twinrail_datapath_sys::{
+    ReceiveQueue, SendBatch, SendQueue, UdpSocket, device_of_address, mark_control, mtu_of_address,
+};
 use twinrail_proto::rail::{
     FRAGMENT_HEADER_LENGTH, Fragment, HEADER_LENGTH, Header, Kind, MAX_FRAGMENTS, Message, parse,
 };
@@ -19,6 +21,7 @@ use super::{Incoming, Nanos, Outgoing, RailEnds, RailReceiver, RailSender, Recei
 use crate::Cause;
 use crate::arena::{Arena, Lent, Memory, Piece, Slot};
 use crate::error::StartError;
+use crate::qos::SocketClass;
 
 /// Messages received by one system call. Super-frames of a larger batch would not stay in the processor's cache until
 /// they are forwarded.
@@ -39,13 +42,15 @@ const SEND_TRIES: usize = 3;
 /// How `UDP_SEGMENT` fails under IPsec, and on older kernels without checksum offload.
 const EIO: i32 = 5;
 
-/// Two for each thread. Their message numbers are interleaved, so the receiver never mixes up their fragments.
-const LANES: u32 = 4;
+/// Three for each thread, rounded up to a power of two. Their message numbers are interleaved, so the receiver never mixes up their fragments.
+const LANES: u32 = 8;
 
 /// Opens a rail on this machine's address on it. `header`: as every message of this machine starts.
 pub fn open(address: IpAddr, port: u16, header: Header, memory: &mut Memory) -> Result<RailEnds, StartError> {
     let failed = |source| StartError::OpenRail { address, port, source };
-    let (socket, control) = UdpSocket::bind_with_control(SocketAddr::new(address, port)).map_err(failed)?;
+    let (socket, [control, classified @ ..]) =
+        UdpSocket::bind_with_senders(SocketAddr::new(address, port)).map_err(failed)?;
+    mark_control(&control).map_err(failed)?;
     let limit = Arc::new(AtomicU32::new(datagram_limit(address)));
     resolve_quickly(address);
     let header = Header { kind: Kind::Fragment, ..header }.encode();
@@ -59,11 +64,13 @@ pub fn open(address: IpAddr, port: u16, header: Header, memory: &mut Memory) -> 
             next_message: number,
             fragment_heads: Vec::with_capacity(MAX_FRAGMENTS),
             segments: true,
+            class: SocketClass::default(),
         })
     };
     let sender = |thread: u32| -> Result<Box<dyn RailSender>, StartError> {
-        let (control, frames) = (lane(&control, 2 * thread)?, lane(&socket, 2 * thread + 1)?);
-        Ok(Box::new(UdpSender { address, limit: Arc::clone(&limit), control, frames }))
+        let (control, frames) = (lane(&control, 3 * thread)?, lane(&socket, 3 * thread + 1)?);
+        let classified = lane(&classified[thread as usize], 3 * thread + 2)?;
+        Ok(Box::new(UdpSender { address, limit: Arc::clone(&limit), control, frames, classified }))
     };
     let senders = [sender(0)?, sender(1)?];
     let receiver = UdpReceiver {
@@ -114,6 +121,8 @@ struct UdpSender {
     limit: Arc<AtomicU32>,
     control: Lane,
     frames: Lane,
+    /// Frames with a QoS class. Only this thread uses its socket.
+    classified: Lane,
 }
 
 /// The messages of one thread for one socket.
@@ -127,11 +136,13 @@ struct Lane {
     fragment_heads: Vec<[u8; FRAGMENT_OVERHEAD]>,
     /// `UDP_SEGMENT` has not failed.
     segments: bool,
+    class: SocketClass,
 }
 
 impl RailSender for UdpSender {
     fn post(&mut self, arena: &mut Arena, message: Outgoing) {
-        self.frames.post(arena, message);
+        let lane = if message.class == 0 { &mut self.frames } else { &mut self.classified };
+        lane.post(arena, message);
     }
 
     fn post_control(&mut self, arena: &mut Arena, message: Outgoing) {
@@ -146,6 +157,7 @@ impl RailSender for UdpSender {
         let mut report = SendReport::default();
         self.control.flush(arena, &mut report);
         self.frames.flush(arena, &mut report);
+        self.classified.flush(arena, &mut report);
         report
     }
 
@@ -181,6 +193,7 @@ impl Lane {
     fn flush(&mut self, arena: &mut Arena, report: &mut SendReport) {
         let mut first = 0;
         while first < self.posted.len() {
+            self.class.select(&self.socket, self.posted[first].class);
             first += match self.posted[first].is_whole() {
                 true => self.send_whole(arena, first, report),
                 false => self.send_fragments(arena, first, report),
@@ -194,7 +207,9 @@ impl Lane {
     /// Sends as many of the messages from `first` on as go in one datagram each and one call; returns how many.
     fn send_whole(&mut self, arena: &Arena, first: usize, report: &mut SendReport) -> usize {
         let mut batch = self.queue.start();
-        for message in self.posted[first..].iter().take_while(|it| it.is_whole()) {
+        for message in
+            self.posted[first..].iter().take_while(|it| it.is_whole() && it.class == self.posted[first].class)
+        {
             if !batch.has_room(2) {
                 break;
             }

@@ -29,6 +29,9 @@ pub(super) fn carried(table: &Forwarding, adapter: &Adapter, machine: &Carrier, 
     let carrier = match (machine, home) {
         _ if way.is_some_and(WayWord::is_tunnelled) => Carrier::Kernel,
         (Carrier::UserSpace(reason), _) => Carrier::UserSpace(format!("on its server: {reason}")),
+        _ if table.classes.needs_user_space(adapter.id) => {
+            Carrier::UserSpace("the kernel datapath cannot combine a QoS policy with `protect = \"frames\"`".into())
+        }
         _ if !adapter.has_label => {
             Carrier::UserSpace("an older vNIC on the same server has the same tunnel label".into())
         }

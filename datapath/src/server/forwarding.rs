@@ -11,11 +11,13 @@ use crate::edge::{Device, DeviceSpec};
 use crate::fast_map::FastMap;
 use crate::kernel::{Cell, label};
 use crate::peer::{Machine, PeerTable};
+use crate::qos::{Classes, Receiver};
 
 /// The table as the threads use it: made by the control plane, never changed, swapped as a whole.
 #[derive(Default)]
 pub(crate) struct Forwarding {
     pub peers: PeerTable,
+    pub classes: Arc<Classes>,
     adapters: Vec<Adapter>,
     by_id: FastMap<u32, u32>,
 }
@@ -35,19 +37,21 @@ pub(crate) struct Adapter {
     pub tally: Arc<AdapterTally>,
     /// None: the kernel does not carry.
     pub cell: Option<Cell>,
-    /// No adapter with a lower number has its label in the tunnel.
+    /// It may use the tunnel: no adapter with a lower number has its label, and its QoS policy can be enforced there.
     pub has_label: bool,
 }
 
 impl Forwarding {
-    pub fn new(peers: PeerTable, mut adapters: Vec<Adapter>) -> Self {
+    pub fn new(peers: PeerTable, mut adapters: Vec<Adapter>, classes: Arc<Classes>) -> Self {
         let mut lowest = FastMap::default();
         for id in adapters.iter().map(|it| it.id) {
             lowest.entry(label(id)).and_modify(|it| *it = id.min(*it)).or_insert(id);
         }
-        adapters.iter_mut().for_each(|it| it.has_label = it.cell.is_some() && lowest[&label(it.id)] == it.id);
+        for it in &mut adapters {
+            it.has_label = it.cell.is_some() && lowest[&label(it.id)] == it.id && !classes.needs_user_space(it.id);
+        }
         let by_id = adapters.iter().zip(0..).map(|(it, index)| (it.id.0, index)).collect();
-        Self { peers, adapters, by_id }
+        Self { peers, classes, adapters, by_id }
     }
 
     pub fn adapters(&self) -> &[Adapter] {
@@ -95,6 +99,15 @@ impl Adapter {
     /// The home, and then its successors. An adapter without a home has none.
     pub fn candidates(&self) -> impl Iterator<Item = u32> + '_ {
         self.home.into_iter().flat_map(|home| std::iter::once(home).chain(self.successors.iter().copied()))
+    }
+
+    pub fn receiver(&self, peers: &PeerTable) -> Receiver {
+        let candidates: Vec<_> = self.candidates().map(|it| Arc::clone(peers.entry(it))).collect();
+        let cell = self.cell.clone();
+        Box::new(move || {
+            let chosen = cell.as_ref().map(|it| WayWord::read(it).director());
+            candidates.iter().find(|it| it.cell.as_ref().map(Cell::slot) == chosen).or(candidates.first()).cloned()
+        })
     }
 
     /// By what its device's readiness is told from others'.

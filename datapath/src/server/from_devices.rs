@@ -25,6 +25,7 @@ use crate::head::Head;
 use crate::learned::Learned;
 use crate::outbox::Outbox;
 use crate::parts::Shared;
+use crate::qos::Class;
 use crate::rail::Nanos;
 
 /// Frames of one device in one turn: then the others have theirs.
@@ -68,6 +69,8 @@ impl Engine for FromDevices {
         if let Some(steering) = self.steering.as_mut().filter(|it| it.deadline().is_some_and(|it| now >= it)) {
             changes = steering.look(&self.adopted.table(), now);
         }
+        let table = self.adopted.table();
+        self.outbox.begin(&mut self.arena, &table.peers, &table.classes, None, now);
         // At once, not only at the next tick: a director may have frames waiting.
         if adopted || changes.ways {
             self.say_ready(now);
@@ -128,7 +131,8 @@ impl Engine for FromDevices {
     }
 
     fn next_deadline(&self) -> Option<Nanos> {
-        self.ready.deadline().into_iter().chain(self.steering.as_ref().and_then(Steering::deadline)).min()
+        let steering = self.steering.as_ref().and_then(Steering::deadline);
+        [self.ready.deadline(), steering, self.outbox.next_deadline()].into_iter().flatten().min()
     }
 }
 
@@ -209,12 +213,13 @@ impl FromDevices {
             return Err(Cause::TooLarge);
         }
         let home = director(self.steering.as_ref(), table, adapter).ok_or(Cause::NotConnected)?;
-        let flow = flow_hash(&self.arena.piece(body)[OFFLOAD_LENGTH..]);
+        let class = table.classes.of_adapter(adapter.id);
+        let flow = class.flow(adapter.id, flow_hash(&self.arena.piece(body)[OFFLOAD_LENGTH..]));
         let heard = adapter.cell.as_ref().map_or(0, |it| WayWord::read(it).rails());
         let rail = table.peers.entry(home).rail_for(flow, heard)?;
         let record = RecordHeader::of_frame(adapter.id, adapter.epoch);
         let head = Head::EMPTY.with(&record.encode(body.len()));
-        self.outbox.push(&mut self.arena, &table.peers, (home, rail), head, Some(body))?;
+        self.outbox.push(&mut self.arena, &table.peers, (home, rail, class), head, Some(body))?;
         adapter.tally.from_server.add(body.len() - OFFLOAD_LENGTH);
         Ok(())
     }
@@ -269,5 +274,5 @@ fn director(steering: Option<&Steering>, table: &Forwarding, adapter: &Adapter) 
 fn say(table: &Forwarding, adapter: &Adapter, word: Word, arena: &mut Arena, outbox: &mut Outbox) -> Result<(), Cause> {
     let rail = table.peers.entry(word.director).rail_for(adapter.id.0, word.choice.map_or(0, |it| it.rails))?;
     let record = RecordHeader::of_ready(adapter.id, adapter.epoch, word.choice);
-    outbox.push(arena, &table.peers, (word.director, rail), Head::EMPTY.with(&record.encode(0)), None)
+    outbox.push(arena, &table.peers, (word.director, rail, Class::NONE), Head::EMPTY.with(&record.encode(0)), None)
 }

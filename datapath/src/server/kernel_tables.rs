@@ -26,6 +26,7 @@ impl KernelTables {
 
     /// When it returns, the programs carry nothing that this table takes away.
     pub fn write(&mut self, table: &Forwarding) {
+        table.classes.write(&table.peers, table.adapters().iter().map(|it| (it.id, &it.cell)));
         let (mut by_label, mut by_device) = (BTreeMap::new(), BTreeMap::new());
         for adapter in table.adapters().iter().filter(|it| it.has_label) {
             if let Some((cell, device)) = adapter.cell.as_ref().zip(adapter.device.as_ref().and_then(|it| it.index())) {

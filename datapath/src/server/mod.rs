@@ -52,6 +52,7 @@ use crate::exchange::{Adopted, Exchange};
 use crate::kernel::BeaconSockets;
 use crate::parts::Parts;
 use crate::peer::PathState;
+use crate::qos::{QosClass, QosStatus, Shaper};
 use crate::tempo::Tempo;
 use forwarding::Forwarding;
 use from_devices::FromDevices;
@@ -67,6 +68,7 @@ pub struct ServerDatapath {
     threads: Threads<Forwarding>,
     publisher: Publisher,
     edges: Arc<Epoll>,
+    shaper: Shaper,
 }
 
 struct Assembly {
@@ -80,6 +82,7 @@ impl ServerDatapath {
     /// devices where the kernel does not carry.
     pub fn start(config: ServerConfig, devices: Box<dyn Devices>, events: Events) -> Result<Self, StartError> {
         let parts = Parts::open(Role::Server, &config.rails, config.recorder.as_deref(), events)?;
+        let shaper = Shaper::new(&config.rails, &parts.shared, None);
         let tempo = Arc::clone(&parts.shared.tempo);
         let edges = Arc::new(Epoll::new().map_err(StartError::wait)?);
         let kernel = parts.shared.kernel.clone().ok().map(KernelTables::new).transpose()?;
@@ -95,19 +98,22 @@ impl ServerDatapath {
         let mut threads = Threads::new(Arc::clone(&publisher.exchange), tempo);
         threads.spawn("from-rails", rails, from_rails)?;
         threads.spawn("from-devices", Arc::clone(&edges), from_devices)?;
-        Ok(Self { threads, publisher, edges })
+        Ok(Self { threads, publisher, edges, shaper })
     }
 
     /// Puts a table in force: removes and makes devices in the network namespace of the calling thread, swaps, and waits
     /// until both threads use it. What cannot be done of it is reported; the rest is in force.
     pub fn publish(&self, table: ServerTable) -> PublishReport {
         let mut problems = Vec::new();
-        for new in self.publisher.publish(table, &mut problems) {
+        // The classes of an earlier agent stay until there is an assignment.
+        let shaper = table.assigned.then_some(&self.shaper);
+        for new in self.publisher.publish(table, shaper, &mut problems) {
             if let Err(source) = watch(&self.edges, new.device.fd(), new.token) {
                 let source = EdgeError::Watch { what: new.name, source };
                 problems.push(Problem::Device { adapter: new.adapter, source });
             }
         }
+        shaper.inspect(|it| it.settle());
         PublishReport { problems }
     }
 
@@ -118,6 +124,15 @@ impl ServerDatapath {
 
     pub fn paths(&self) -> Vec<PathState> {
         self.publisher.exchange.current().peers.states()
+    }
+
+    /// The class of a vNIC or vHBA in the last published table.
+    pub fn qos_class(&self, adapter: AdapterId) -> QosClass {
+        self.publisher.exchange.current().classes.describe(adapter)
+    }
+
+    pub fn qos_status(&self) -> QosStatus {
+        self.shaper.status()
     }
 
     pub fn counters(&self) -> Counters {

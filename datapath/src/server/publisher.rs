@@ -18,6 +18,7 @@ use crate::kernel::Cells;
 use crate::parts::Shared;
 use crate::peer::TUNNEL_HEADER;
 use crate::peer::{Machine, PeerTable};
+use crate::qos::{Classes, QosTable, Shaper};
 
 pub(super) struct Publisher {
     pub exchange: Arc<Exchange<Forwarding>>,
@@ -64,9 +65,9 @@ impl Publisher {
     }
 
     /// Puts the table in force in two steps: first devices go, so that their names are free, then new ones are made.
-    pub fn publish(&self, table: ServerTable, problems: &mut Vec<Problem>) -> Vec<NewDevice> {
+    pub fn publish(&self, table: ServerTable, shaper: Option<&Shaper>, problems: &mut Vec<Problem>) -> Vec<NewDevice> {
         let kernel = &mut *self.kernel.lock().unwrap_or_else(PoisonError::into_inner);
-        let ServerTable { directors, adapters, assigned } = table;
+        let ServerTable { directors, adapters, assigned, qos } = table;
         let former = self.exchange.current();
         let machines = directors.into_iter().map(|it| (Machine::Director(it.name), it.rails));
         let peers = PeerTable::build(machines, &former.peers, self.cells(), problems);
@@ -78,6 +79,8 @@ impl Publisher {
                 false => problems.push(Problem::SameAdapter { adapter: adapter.id }),
             }
         }
+        let classes = Arc::new(self.classes(qos, &former.classes, &peers, &entries));
+        shaper.inspect(|it| it.prepare(&classes));
         let kept = |it: &&Adapter| it.device.is_some();
         if entries.iter().filter(kept).count() < former.adapters().iter().filter(kept).count() {
             drop(former);
@@ -93,11 +96,20 @@ impl Publisher {
         for entry in entries.iter_mut().filter(|it| it.device.is_none()) {
             self.make(entry, &mut new_devices, problems);
         }
-        self.swap(Forwarding::new(peers, entries), kernel, problems);
+        self.swap(Forwarding::new(peers, entries, classes), kernel, problems);
         if let Some(kernel) = kernel.as_mut().filter(|_| assigned) {
             kernel.take_over(self.shared.recorder.as_deref());
         }
         new_devices
+    }
+
+    fn classes(&self, qos: Option<QosTable>, former: &Classes, peers: &PeerTable, vnics: &[Adapter]) -> Classes {
+        let mut classes = Classes::new(qos, self.shared.uses_esp(), former, peers, Machine::Director);
+        vnics.iter().for_each(|it| classes.add_vnic(it.id, former, true, None, it.receiver(peers)));
+        if self.shared.uses_esp() {
+            peers.entries().iter().for_each(|it| classes.add_peer(it, former));
+        }
+        classes
     }
 
     fn cells(&self) -> Option<&Arc<Cells>> {
@@ -147,8 +159,9 @@ impl Publisher {
         let peers = PeerTable::build(machines, &former.peers, self.cells(), problems);
         let staying = |it: &&Adapter| entries.iter().any(|entry| entry.id == it.id && entry.device.is_some());
         let adapters = former.adapters().iter().filter(staying).cloned().collect();
+        let classes = Arc::clone(&former.classes);
         drop(former);
-        self.swap(Forwarding::new(peers, adapters), kernel, problems);
+        self.swap(Forwarding::new(peers, adapters, classes), kernel, problems);
     }
 
     fn make(&self, entry: &mut Adapter, new_devices: &mut Vec<NewDevice>, problems: &mut Vec<Problem>) {

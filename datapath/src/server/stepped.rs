@@ -40,7 +40,7 @@ impl SteppedServer {
 
     pub fn publish(&self, table: ServerTable) -> PublishReport {
         let mut problems = Vec::new();
-        self.assembly.publisher.publish(table, &mut problems);
+        self.assembly.publisher.publish(table, None, &mut problems);
         PublishReport { problems }
     }
 

@@ -1,6 +1,7 @@
 use twinrail_proto::domain::{AdapterId, Epoch, MacAddress, Mtu, Name};
 
 use crate::peer::Peer;
+use crate::qos::QosTable;
 
 /// All that a server's datapath needs to know of the state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -10,6 +11,8 @@ pub struct ServerTable {
     pub adapters: Vec<ServerAdapter>,
     /// False: no director has said yet what this server has. The devices that an earlier agent left go on meanwhile.
     pub assigned: bool,
+    /// None: no adapter in the cluster has an enforced QoS policy.
+    pub qos: Option<QosTable>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

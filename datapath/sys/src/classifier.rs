@@ -57,7 +57,7 @@ fn filter(device: i32, priority: u16) -> Vec<u8> {
 }
 
 /// `struct tcmsg`: family and padding, then these.
-fn request(device: i32, handle: u32, parent: u32, info: u32) -> Vec<u8> {
+pub(crate) fn request(device: i32, handle: u32, parent: u32, info: u32) -> Vec<u8> {
     let mut message = vec![0; HEADER + 4];
     message.extend([device as u32, handle, parent, info].into_iter().flat_map(u32::to_ne_bytes));
     message

@@ -4,8 +4,8 @@
 //! |---|---|
 //! | time and scheduling | `clock`, `timer`, `event`, `epoll`, `poll`, `thread` |
 //! | sockets | `socket`, `udp`, `tcp`, `packet`, `batch` (sendmmsg and recvmmsg) |
-//! | network devices | `tap`, `interface`, `offloads` |
-//! | netlink | `netlink`, `link`, `link_events`, `virtual_link`, `address`, `route`, `classifier`, `xfrm`, `notrack` |
+//! | network devices | `tap`, `interface`, `ethtool` |
+//! | netlink | `netlink`, `link`, `link_events`, `link_traffic`, `virtual_link`, `address`, `route`, `classifier`, `htb`, `xfrm`, `notrack` |
 //! | memory and files | `pages`, `mapped`, `hole` |
 //! | RDMA | `verbs` (only with the feature `verbs`) |
 //!
@@ -19,15 +19,17 @@ mod batch;
 mod classifier;
 mod clock;
 mod epoll;
+mod ethtool;
 mod event;
 mod hole;
+pub mod htb;
 mod interface;
 mod link;
 mod link_events;
+mod link_traffic;
 mod mapped;
 mod netlink;
 pub mod notrack;
-mod offloads;
 mod packet;
 mod pages;
 mod poll;
@@ -48,6 +50,7 @@ pub use batch::{BATCH, ReceiveQueue, Received, SendBatch, SendQueue, StrippedTag
 pub use classifier::{attach_classifier, detach_classifier, has_classifier};
 pub use clock::{awake_ns, monotonic_ns};
 pub use epoll::{Epoll, Events, Readiness};
+pub use ethtool::{link_speed, switch_offloads_off};
 pub use event::EventFd;
 pub use hole::punch_hole;
 pub use interface::{
@@ -56,13 +59,13 @@ pub use interface::{
 };
 pub use link::{LinkSettings, configure_link};
 pub use link_events::{LinkEvent, LinkEvents};
+pub use link_traffic::{LinkTraffic, link_traffic};
 pub use mapped::MappedWords;
-pub use offloads::switch_offloads_off;
 pub use packet::PacketSocket;
 pub use pages::{Buffer, Pages};
 pub use poll::{Interest, Ready, wait_ready};
 pub use route::device_towards;
-pub use socket::{mark_control, mark_control_stream};
+pub use socket::{mark_control, mark_control_stream, set_priority, unlimit_send_buffer};
 pub use tap::Tap;
 pub use tcp::{begin_connection, discard_on_close, set_backlog, tune_tcp};
 pub use thread::{set_batching, set_nice, set_realtime};

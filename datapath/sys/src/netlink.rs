@@ -102,3 +102,8 @@ pub(crate) fn acknowledged(answer: &[u8]) -> io::Result<()> {
         error => Err(io::Error::from_raw_os_error(-error)),
     }
 }
+
+/// The bytes at this offset, or zeros if the message is too short.
+pub(crate) fn field<const N: usize>(message: &[u8], at: usize) -> [u8; N] {
+    message.get(at..).and_then(<[u8]>::first_chunk).copied().unwrap_or([0; N])
+}

@@ -45,7 +45,7 @@ impl PacketSocket {
     /// A send-only socket whose frames have priority over data.
     pub fn open_for_control(index: c_int) -> io::Result<Self> {
         let fd = unbound()?;
-        socket::set_option(&fd, libc::SOL_SOCKET, libc::SO_PRIORITY, socket::CONTROL_PRIORITY)?;
+        socket::set_control_priority(&fd)?;
         bind(&fd, index, 0)?;
         Ok(Self { fd })
     }

@@ -8,12 +8,12 @@ use std::os::fd::{AsFd, AsRawFd, OwnedFd};
 use libc::{c_int, sockaddr_in, sockaddr_in6, sockaddr_storage, socklen_t};
 use rustix::net::{AddressFamily, Protocol, SocketFlags, SocketType, socket_with, sockopt};
 
-use crate::check;
+use crate::{check, htb};
 
 /// The DSCP of network control traffic (RFC 4594, 3.2), shifted into the TOS byte.
 const CS6: u8 = 48 << 2;
 /// TC_PRIO_INTERACTIVE: the first band of `pfifo_fast` and `prio`, and the highest priority that needs no capability.
-pub(crate) const CONTROL_PRIORITY: c_int = 6;
+const UNPRIVILEGED_CONTROL: u32 = 6;
 /// TCP segments of this size fit IPv6's minimum MTU of 1280.
 const SMALLEST_MSS: c_int = 1220;
 
@@ -21,10 +21,25 @@ const SMALLEST_MSS: c_int = 1220;
 pub fn mark_control(socket: &impl AsFd) -> io::Result<()> {
     // IP_TOS resets the priority, so it comes first. Only an IPv6 socket accepts IPV6_TCLASS.
     sockopt::set_ipv6_tclass(socket, CS6.into()).or_else(|_| sockopt::set_ip_tos(socket, CS6))?;
-    set_option(socket, libc::SOL_SOCKET, libc::SO_PRIORITY, CONTROL_PRIORITY)
+    set_control_priority(socket)
 }
 
-/// The same for TCP. Before the handshake, it also limits segments to a size that passes every switch.
+pub(crate) fn set_control_priority(socket: &impl AsFd) -> io::Result<()> {
+    set_priority(socket, htb::CONTROL).or_else(|_| set_priority(socket, UNPRIVILEGED_CONTROL))
+}
+
+/// Selects the traffic class of the packets that the socket sends from now on. Values above 6 need CAP_NET_ADMIN.
+pub fn set_priority(socket: &impl AsFd, priority: u32) -> io::Result<()> {
+    set_option(socket, libc::SOL_SOCKET, libc::SO_PRIORITY, priority)
+}
+
+/// For a socket that several classes share. Queued packets count against its buffer, so a full class would otherwise
+/// block the rest. Needs CAP_NET_ADMIN.
+pub fn unlimit_send_buffer(socket: &impl AsFd) -> io::Result<()> {
+    Ok(sockopt::set_socket_send_buffer_size_force(socket, 512 << 20)?)
+}
+
+/// [`mark_control`] for TCP. Before the handshake, it also limits segments to a size that passes every switch.
 pub fn mark_control_stream(socket: &impl AsFd) -> io::Result<()> {
     set_option(socket, libc::SOL_TCP, libc::TCP_MAXSEG, SMALLEST_MSS)?;
     mark_control(socket)

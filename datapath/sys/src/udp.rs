@@ -36,18 +36,19 @@ impl UdpSocket {
         Ok(new)
     }
 
-    /// Also returns a send-only socket on the same port for control traffic, with its own buffer and priority.
-    pub fn bind_with_control(address: SocketAddr) -> io::Result<(Self, Self)> {
-        let (data, control) = (Self::open(address, true)?, Self::open(address, false)?);
-        let share_port = |on| [&data, &control].into_iter().try_for_each(|it| sockopt::set_socket_reuseaddr(it, on));
-        socket::mark_control(&control)?;
-        bind(&control.fd, &address)?;
+    /// Also returns three send-only sockets on the same port, each with its own buffer and priority.
+    pub fn bind_with_senders(address: SocketAddr) -> io::Result<(Self, [Self; 3])> {
+        let sender = || Self::open(address, false);
+        let (receiver, senders) = (Self::open(address, true)?, [sender()?, sender()?, sender()?]);
+        let all = || senders.iter().chain([&receiver]);
+        let share_port = |on| all().try_for_each(|it| sockopt::set_socket_reuseaddr(it, on));
+        bind(&senders[0].fd, &address)?;
         // The socket that is bound last receives all datagrams and ICMP errors; SO_REUSEPORT would spread the errors.
         // The port is shared only for this call, so no other program can bind it later.
         share_port(true)?;
-        bind(&data.fd, &address)?;
+        all().skip(1).try_for_each(|it| bind(&it.fd, &address))?;
         share_port(false)?;
-        Ok((data, control))
+        Ok((receiver, senders))
     }
 
     fn open(address: SocketAddr, reads_errors: bool) -> io::Result<Self> {

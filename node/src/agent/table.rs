@@ -31,5 +31,5 @@ pub fn server_table(
         })
     });
     let directors = directors.iter().map(|(name, &rails)| Peer { name: name.clone(), rails });
-    ServerTable { directors: directors.collect(), adapters: adapters.collect(), assigned }
+    ServerTable { directors: directors.collect(), adapters: adapters.collect(), assigned, qos: None }
 }

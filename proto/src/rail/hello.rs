@@ -8,6 +8,8 @@ const TUNNEL: u16 = 4;
 const HEARS_TUNNEL: u16 = 8;
 const PROBES: u16 = 16;
 const UDP_SUPER_FRAMES: u16 = 32;
+/// Before 0.3, the bytes of the grant were the high half of the sequence number, which no release reads.
+const GRANTS: u16 = 64;
 
 /// What the sender of a hello says of the tunnel in which kernels carry frames, on this path.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -23,7 +25,7 @@ pub enum Tunnel {
 /// A sign of life on one path, and what the sender knows of the other direction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Hello {
-    pub sequence: u64,
+    pub sequence: u32,
     /// How often the sender says hello.
     pub interval_us: u32,
     /// The incarnation of the receiver that the sender hears on this path now; None: it does not hear it. More than a
@@ -46,12 +48,15 @@ pub struct Hello {
     pub probed: Option<u16>,
     /// The sender's kernel accepts UDP frames that still have to be segmented.
     pub udp_super_frames: bool,
+    /// The rate in kbit/s that each traffic class may send to the sender of the hello, above its guarantee.
+    pub grant_kbps: Option<u32>,
 }
 
 impl Hello {
     pub fn encode(&self) -> [u8; HELLO_LENGTH] {
         let mut bytes = [0; HELLO_LENGTH];
-        bytes[0..8].copy_from_slice(&self.sequence.to_be_bytes());
+        bytes[0..4].copy_from_slice(&self.grant_kbps.unwrap_or(0).to_be_bytes());
+        bytes[4..8].copy_from_slice(&self.sequence.to_be_bytes());
         let tunnel = match self.tunnel {
             Tunnel::Absent => 0,
             Tunnel::Deaf => TUNNEL,
@@ -62,6 +67,7 @@ impl Hello {
             (DIRECTOR, self.director),
             (PROBES, self.probed.is_some()),
             (UDP_SUPER_FRAMES, self.udp_super_frames),
+            (GRANTS, self.grant_kbps.is_some()),
         ];
         let flags = flags.into_iter().filter(|it| it.1).fold(tunnel, |all, it| all | it.0);
         bytes[8..10].copy_from_slice(&flags.to_be_bytes());
@@ -79,7 +85,8 @@ impl Hello {
     pub fn parse(body: &[u8]) -> Result<Self, ParseError> {
         require("a hello", body, HELLO_LENGTH)?;
         Ok(Self {
-            sequence: be64(body, 0),
+            grant_kbps: (be16(body, 8) & GRANTS != 0).then(|| be32(body, 0)),
+            sequence: be32(body, 4),
             going: be16(body, 8) & GOING != 0,
             director: be16(body, 8) & DIRECTOR != 0,
             tunnel: match (be16(body, 8) & TUNNEL, be16(body, 8) & HEARS_TUNNEL) {

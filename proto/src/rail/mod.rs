@@ -3,7 +3,7 @@
 //! ```text
 //!   message   header, then by kind:
 //!   header    | magic 2 | version 1 | kind 1 | cluster tag 4 | incarnation of the sender 8 |
-//!   hello     | sequence 8 | flags 2 | probed 2 | interval µs 4 | hears 8 | sent 8 | echo 8 | held µs 4 | receives 4 |
+//!   hello     | grant 4 | sequence 4 | flags 2 | probed 2 | interval µs 4 | hears 8 | sent 8 | echo 8 | held µs 4 | receives 4 |
 //!   frames    record, record, … to the end of the message
 //!   sealed    | counter 8 | tag 16 | record, record, …          a sealed hello or connect ends with a trailer instead
 //!   record    | epoch 8 | adapter 4 | flags 1 | length 3 | virtio_net_hdr 10 | Ethernet frame |   ("ready": no body)

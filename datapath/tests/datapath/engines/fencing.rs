@@ -26,7 +26,7 @@ fn forge_record(world: &World, from: IpAddr, director: usize, cluster: &str, rec
         Header { kind: Kind::Frames, cluster: ClusterTag::of(cluster), incarnation: Incarnation::from_random(1) };
     let head = Head::EMPTY.with(&header.encode()).with(&record.encode(body.len())).with(body);
     let mut arena = Arena::new(1);
-    sender.post(&mut arena, Outgoing { to: director_rails(director).a, limit: 65_507, head, body: None });
+    sender.post(&mut arena, Outgoing { to: director_rails(director).a, limit: 65_507, class: 0, head, body: None });
     sender.flush(&mut arena, world.now());
 }
 

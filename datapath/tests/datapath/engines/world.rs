@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use twinrail_datapath::edge::memory::{MemoryEdge, MemoryEdges};
-use twinrail_datapath::rail::RailEnds;
 use twinrail_datapath::rail::chaos::{FaultRule, Faults};
 use twinrail_datapath::rail::sim::SimFabric;
+use twinrail_datapath::rail::{RailEnds, RailKind};
 use twinrail_datapath::{
-    Carry, Cause, Clock, DirectorAdapter, DirectorTable, Event, Events, Grant, LanPort, Nanos, Peer, RailsConfig,
-    ServerAdapter, ServerTable, StartError, SteppedDirector, SteppedServer, Tempo,
+    Carry, Cause, Clock, DirectorAdapter, DirectorTable, Event, Events, Grant, LanPort, Nanos, Peer, QosTable,
+    RailsConfig, ServerAdapter, ServerTable, StartError, SteppedDirector, SteppedServer, Tempo,
 };
 use twinrail_proto::domain::{AdapterId, Epoch, MacAddress, Mtu, Name, Rail, RailAddresses, VlanId, VlanMode};
 use twinrail_proto::rail::OffloadHeader;
@@ -35,6 +35,8 @@ pub struct World {
     pub leases: bool,
     /// Of the machines that are added from now on.
     pub tempo: Tempo,
+    /// Of the tables that are published from now on.
+    pub qos: Option<QosTable>,
 }
 
 pub struct Node<T> {
@@ -60,6 +62,7 @@ impl World {
             servers: Vec::new(),
             leases: true,
             tempo,
+            qos: None,
         };
         world.add_director();
         world.add_server();
@@ -99,14 +102,15 @@ impl World {
         let servers =
             (0..self.servers.len()).map(|it| Peer { name: server_name(it), rails: server_rails(it) }).collect();
         let lans = vec![LanPort { lan: lan(), device: "lan0".into() }];
-        let table = DirectorTable { directors, servers, lans, adapters };
+        let table = DirectorTable { directors, servers, lans, adapters, qos: self.qos.clone() };
         let report = self.directors[director].datapath.publish(table);
         assert!(report.problems.is_empty(), "{:?}", report.problems);
     }
 
     pub fn publish_server(&mut self, server: usize, adapters: Vec<ServerAdapter>) {
         let directors = (0..self.directors.len()).map(director_peer).collect();
-        let report = self.servers[server].datapath.publish(ServerTable { directors, adapters, assigned: true });
+        let table = ServerTable { directors, adapters, assigned: true, qos: self.qos.clone() };
+        let report = self.servers[server].datapath.publish(table);
         assert!(report.problems.is_empty(), "{:?}", report.problems);
     }
 
@@ -171,7 +175,9 @@ impl World {
     }
 
     fn node<T>(&self, addresses: RailAddresses, new: New<T>) -> Node<T> {
-        let config = RailsConfig { tempo: self.tempo, ..RailsConfig::new("world", addresses) };
+        // Like RDMA rails, simulated rails pass no qdisc.
+        let kinds = Rail::ALL.map(|_| RailKind::Verbs(Default::default()));
+        let config = RailsConfig { tempo: self.tempo, kinds, ..RailsConfig::new("world", addresses) };
         let rails = Rail::ALL.map(|rail| self.faults.wrap(rail, self.attach(addresses.on(rail))));
         let (edges, events) = (MemoryEdges::default(), Noted::default());
         let (kept, time) = (Arc::clone(&events), Arc::clone(&self.time));

@@ -8,6 +8,7 @@ mod lab;
 mod moves;
 mod mtu;
 mod networks;
+mod qos;
 
 use lab::{Lab, Machine, eventually, text};
 use twinrail_datapath::{Recorded, read_flight_records};

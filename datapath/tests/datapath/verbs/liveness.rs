@@ -58,7 +58,7 @@ fn addresses(number: u8) -> RailAddresses {
 
 fn meet(director: &Director, peer: u8) {
     let peer = Peer { name: Name::new(format!("d{peer}")).unwrap(), rails: addresses(peer) };
-    let table = DirectorTable { directors: vec![peer], servers: vec![], lans: vec![], adapters: vec![] };
+    let table = DirectorTable { directors: vec![peer], ..DirectorTable::default() };
     assert!(director.datapath.publish(table).problems.is_empty());
 }
 
@@ -125,7 +125,7 @@ fn who_is_no_peer_any_more_keeps_no_queue_pairs() {
     meet(&other, 1);
     connected(&one, &other);
     assert!(queue_pairs() > before);
-    let nobody = DirectorTable { directors: vec![], servers: vec![], lans: vec![], adapters: vec![] };
+    let nobody = DirectorTable::default();
     assert!(one.datapath.publish(nobody).problems.is_empty());
     until("no queue pairs", || queue_pairs() == before);
 }

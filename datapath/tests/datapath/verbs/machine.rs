@@ -108,7 +108,7 @@ impl Machine {
         };
         let head = Head::EMPTY.with(&header(Kind::Hello).encode()).with(&hello.encode());
         for &to in peers {
-            self.senders[0].post(&mut self.arenas[0], Outgoing { to, limit: 1232, head, body: None });
+            self.senders[0].post(&mut self.arenas[0], Outgoing { to, limit: 1232, class: 0, head, body: None });
         }
         self.flush(0);
     }
@@ -121,7 +121,7 @@ impl Machine {
             return false;
         };
         let body = (!stored.is_empty()).then_some(stored);
-        let outgoing = Outgoing { to, limit: u32::MAX, head: Head::EMPTY.with(&message[..head]), body };
+        let outgoing = Outgoing { to, limit: u32::MAX, class: 0, head: Head::EMPTY.with(&message[..head]), body };
         self.senders[lane].post(arena, outgoing);
         arena.release(stored.slot);
         self.flush(lane).sent == 1

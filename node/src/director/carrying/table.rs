@@ -22,6 +22,7 @@ pub fn director_table(state: &State, members: &Members, own: &Name, stands_by: b
         servers: servers.map(|(name, rails)| Peer { name: name.clone(), rails }).collect(),
         lans: lans.map(|(lan, device)| LanPort { lan: lan.clone(), device: device.clone() }).collect(),
         adapters: state.profiles().values().flat_map(|it| adapters(&it.value, own, &stands_by)).collect(),
+        qos: None,
     }
 }
 

@@ -1,4 +1,4 @@
-//! The offloads of a device, by the names that `ethtool -k` shows.
+//! The speed and the offloads of a device, as `ethtool` shows them.
 
 use std::io;
 use std::os::fd::AsRawFd;
@@ -7,11 +7,21 @@ use crate::interface::request_for;
 use crate::{check, socket};
 
 /// `linux/ethtool.h`.
+const GET_SETTINGS: u32 = 1;
 const GET_STRINGS: u32 = 0x1b;
 const GET_SET_INFO: u32 = 0x37;
 const SET_FEATURES: u32 = 0x3b;
 const FEATURES: u32 = 4;
 const NAME_WORDS: usize = 8;
+
+/// In Mb/s. None: the link is down, or the driver reports no speed. May wait for the kernel's network configuration lock.
+pub fn link_speed(device: &str) -> Option<u32> {
+    // struct ethtool_cmd, which has the speed in two halves.
+    let mut settings = [0; 11];
+    settings[0] = GET_SETTINGS;
+    ask(device, &mut settings).ok()?;
+    Some(settings[3] & 0xffff | settings[7] << 16).filter(|it| ![0, 0xffff, u32::MAX].contains(it))
+}
 
 /// Switches off each offload whose name is `unwanted`.
 pub fn switch_offloads_off(device: &str, unwanted: impl Fn(&str) -> bool) -> io::Result<()> {
@@ -40,6 +50,6 @@ fn ask(device: &str, words: &mut [u32]) -> io::Result<()> {
     let mut request = request_for(device.as_bytes()).ok_or(io::ErrorKind::NotFound)?;
     request.ifr_ifru.ifru_data = words.as_mut_ptr().cast();
     let fd = socket::open_for_ioctl()?;
-    // SAFETY: the call reads an ifreq, whose data are `words`. The one caller gives each command the room that it needs.
+    // SAFETY: the call reads an ifreq, whose data are `words`. This module gives each command the room that it needs.
     check(unsafe { libc::ioctl(fd.as_raw_fd(), libc::SIOCETHTOOL, &raw mut request) }).map(drop)
 }
