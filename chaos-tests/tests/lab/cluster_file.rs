@@ -9,7 +9,7 @@ use crate::harness::in_lab;
 /// its profiles at once.
 const LIFE: &[&str] = &[
     "lan create prod --port lan0",
-    "lan create backup --uplink d1=lan0",
+    "lan create backup --uplink d1=lan0 --port-speed 2.5G",
     "san create array --port iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array",
     "pool create macs --mac-range 02:54:57:00:00:00-02:54:57:00:ff:ff",
     "pool create wwns --wwn-range 50:01:43:80:00:00:00:00-50:01:43:80:00:00:ff:ff --quarantine 1h",

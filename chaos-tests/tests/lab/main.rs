@@ -2,6 +2,7 @@
 //! compiling. `make test TEST='lab FILE::'` runs one file. What the files share is in `harness` and `steps`.
 
 mod acknowledged_writes;
+mod admission;
 mod agents;
 mod applications;
 mod backups;

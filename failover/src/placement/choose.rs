@@ -1,8 +1,12 @@
 //! The choice of homes and successors for pieces, and load balancing.
 
-use twinrail_proto::domain::{AdapterId, Name};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use twinrail_proto::domain::{AdapterId, HomeMove, Name};
 
 use super::load_table::{DirectorSet, LoadTable, Piece, Place};
+use super::view::Plan;
 
 /// Gives each piece a new home among its candidates. A piece without a candidate stays where it was, and its adapters
 /// are returned. All are lifted before the first is seated, so that none counts as load twice.
@@ -11,9 +15,16 @@ pub(super) fn settle(table: &mut LoadTable, pieces: &mut [Piece]) -> Vec<Adapter
     for piece in pieces.iter_mut() {
         table.lift(piece);
     }
+    for index in guaranteed(pieces) {
+        let piece = &mut pieces[index];
+        if let Some(director) = [piece.candidates, piece.spares].into_iter().find_map(|it| with_room(table, piece, it))
+        {
+            table.seat(piece, director);
+        }
+    }
     let mut stranded = Vec::new();
-    for (piece, before) in pieces.iter_mut().zip(before) {
-        let chosen = choose(table, piece);
+    for (piece, before) in pieces.iter_mut().zip(before).filter(|(it, _)| it.home.is_none()) {
+        let chosen = choose(table, piece, |it| piece.candidates.contains(it));
         if chosen.is_none() {
             stranded.push(piece.adapter.id);
         }
@@ -24,15 +35,63 @@ pub(super) fn settle(table: &mut LoadTable, pieces: &mut [Piece]) -> Vec<Adapter
     stranded
 }
 
+/// The indexes of the pieces that have a guarantee. The largest come first, because they are the hardest to fit.
+fn guaranteed(pieces: &[Piece]) -> Vec<usize> {
+    let mut indexes: Vec<usize> = (0..pieces.len()).filter(|&it| pieces[it].adapter.guarantee > 0).collect();
+    indexes.sort_by_key(|&it| (Reverse(pieces[it].adapter.guarantee), pieces[it].adapter.id));
+    indexes
+}
+
+fn with_room(table: &LoadTable, piece: &Piece, among: DirectorSet) -> Option<Place> {
+    choose(table, piece, |it| among.contains(it) && Some(it) != piece.home && table.room.fits(piece.adapter, it))
+}
+
+/// Moves guarantees from overcommitted links and from spares to candidates with room. Returns whether any moved.
+pub(super) fn relieve(table: &mut LoadTable, pieces: &mut [Piece]) -> bool {
+    let mut moved = false;
+    for index in guaranteed(pieces) {
+        let piece = &mut pieces[index];
+        let must_leave = |home| piece.spares.contains(home) || table.room.is_overcommitted(piece.adapter, home);
+        if piece.home.is_some_and(must_leave)
+            && let Some(director) = with_room(table, piece, piece.candidates)
+        {
+            table.lift(piece);
+            table.seat(piece, director);
+            moved = true;
+        }
+    }
+    moved
+}
+
+/// Servers switch to the first successor ahead of the commit. For each guarantee, this puts an active director first
+/// that has room for it when all adapters of the same home fail over together.
+pub(super) fn promote_successors(table: &LoadTable, pieces: &[Piece], plan: &mut Plan) {
+    let (mut rooms, mut added) = (BTreeMap::new(), Vec::new());
+    let planned = plan.moves.iter_mut().chain(&mut plan.successors);
+    let mut planned: BTreeMap<AdapterId, &mut HomeMove> = planned.map(|it| (it.adapter, it)).collect();
+    for piece in guaranteed(pieces).into_iter().map(|it| &pieces[it]).filter(|it| it.home.is_some()) {
+        let room = rooms.entry(piece.home).or_insert_with(|| table.room.clone());
+        let mut unplanned = piece.adapter.home.successors.clone();
+        let list = planned.get_mut(&piece.adapter.id).map_or(&mut unplanned, |it| &mut it.successors);
+        let mut places = list.iter().enumerate().filter_map(|(rank, it)| Some((rank, table.place_of(it)?)));
+        if let Some((rank, place)) = places.find(|&(_, it)| table.active.contains(it) && room.fits(piece.adapter, it)) {
+            room.reserve(piece.adapter, place);
+            list[..=rank].rotate_right(1);
+        }
+        added.extend((unplanned != piece.adapter.home.successors).then(|| table.home_move(piece, unplanned)));
+    }
+    plan.successors.extend(added);
+}
+
 /// An adapter that loses its home goes to the first successor that can carry it. One that has none goes where
 /// its server has least, then where there is least, then to the first by name.
-fn choose(table: &LoadTable, piece: &Piece) -> Option<Place> {
+fn choose(table: &LoadTable, piece: &Piece, is_allowed: impl Fn(Place) -> bool) -> Option<Place> {
     let home = &piece.adapter.home;
     let listed = home.successors.iter().filter(|_| home.director.is_some());
-    let successor = listed.filter_map(|it| table.place_of(it)).find(|&it| piece.candidates.contains(it));
+    let successor = listed.filter_map(|it| table.place_of(it)).find(|&it| is_allowed(it));
     let least = || {
         let score = |&it: &Place| (table.spread(piece, it), table.load(it), it);
-        piece.candidates.iter().min_by_key(score)
+        piece.able.iter().filter(|&it| is_allowed(it)).min_by_key(score)
     };
     successor.or_else(least)
 }
@@ -91,7 +150,7 @@ impl Round {
         let pairs = (0..self.directors).flat_map(|from| (0..self.directors).map(move |to| (from, to)));
         let gap = |&(from, to): &(Place, Place)| table.load(from).saturating_sub(table.load(to));
         let open = pairs.filter(|it| gap(it) >= 2 && !self.exhausted[self.pair(it.0, it.1)]);
-        open.max_by_key(|it| (gap(it), std::cmp::Reverse(*it)))
+        open.max_by_key(|it| (gap(it), Reverse(*it)))
     }
 
     /// A piece at `from` that may go to `to`. Looks from the cursor to the end, and once more from the start, because moves
@@ -101,7 +160,7 @@ impl Round {
         let fits = |index: usize| {
             let piece = &pieces[index];
             let may_go = piece.home == Some(from) && piece.candidates.contains(to);
-            may_go && table.spread(piece, from) > table.spread(piece, to)
+            may_go && table.spread(piece, from) > table.spread(piece, to) && table.room.fits(piece.adapter, to)
         };
         let list = &self.at[from];
         let start = self.cursors[pair];

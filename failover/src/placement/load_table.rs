@@ -4,6 +4,7 @@ use std::ops::{BitAnd, Sub};
 use twinrail_proto::domain::{AdapterId, DirectorRole, HomeMove, MAX_DIRECTORS, Name};
 
 use super::fitness::may_be_home;
+use super::room::Room;
 use super::view::{AdapterView, DirectorView, NetworkKey, View};
 use crate::Health;
 
@@ -25,6 +26,7 @@ pub(super) struct LoadTable<'v> {
     pub fit: DirectorSet,
     /// May keep what they have.
     pub keeping: DirectorSet,
+    pub room: Room<'v>,
     load: Vec<u32>,
     /// How many adapters of each server each director carries: `server * directors + director`.
     spread: Vec<u32>,
@@ -49,6 +51,8 @@ pub(super) struct Piece<'v> {
     pub server: usize,
     /// The directors that may get it now.
     pub candidates: DirectorSet,
+    /// The spares that may get it if its guarantee fits on no candidate.
+    pub spares: DirectorSet,
     /// Who may have it at all at this time: its home and its successors are of these.
     pub able: DirectorSet,
     /// Where it is on the table. None: lifted, or homeless.
@@ -87,6 +91,7 @@ impl<'v> LoadTable<'v> {
             active: pick(&directors, |it| it.role == DirectorRole::Active),
             fit: keeping & pick(&directors, |it| it.health == Health::Alive),
             keeping,
+            room: Room::new(&directors),
             load: vec![0; count],
             spread: vec![0; count * servers.len()],
             first_successors: vec![0; count * count],
@@ -109,8 +114,10 @@ impl<'v> LoadTable<'v> {
         let network = self.network(adapter);
         let able = self.keeping & network.working & self.reached[server];
         let home = adapter.home.director.as_ref().and_then(|it| self.place_of(it));
-        let candidates = self.with_spares_last(self.fit & able & network.reliable, network.meant);
-        Some(Piece { adapter, server, candidates, able, home })
+        let ready = self.fit & able & network.reliable;
+        let candidates = self.with_spares_last(ready, network.meant);
+        let spares = if home.is_none() || candidates.is_empty() { DirectorSet::default() } else { ready - candidates };
+        Some(Piece { adapter, server, candidates, spares, able, home })
     }
 
     fn number_of(&mut self, server: &'v Name) -> usize {
@@ -168,6 +175,7 @@ impl<'v> LoadTable<'v> {
     fn count(&mut self, piece: &Piece) {
         let Some(home) = piece.home else { return };
         self.load[home] += 1;
+        self.room.reserve(piece.adapter, home);
         *self.spread_mut(piece.server, home) += 1;
         if let Some(successor) = self.first_successor(piece) {
             *self.first_successors_mut(home, successor) += 1;
@@ -214,6 +222,7 @@ impl<'v> LoadTable<'v> {
     pub fn lift(&mut self, piece: &mut Piece) {
         if let Some(home) = piece.home.take() {
             self.load[home] -= 1;
+            self.room.release(piece.adapter, home);
             *self.spread_mut(piece.server, home) -= 1;
         }
     }
@@ -222,6 +231,7 @@ impl<'v> LoadTable<'v> {
         assert!(piece.home.is_none(), "a piece is lifted before it is seated");
         piece.home = Some(director);
         self.load[director] += 1;
+        self.room.reserve(piece.adapter, director);
         *self.spread_mut(piece.server, director) += 1;
     }
 

@@ -26,6 +26,8 @@
 //!   director can carry (failed, cut off, drained, uplink down).
 //! * **Complete**: what can be carried is carried. What cannot keeps the home that it has ([`Plan::stranded`]): taking it
 //!   away would help nobody, and its director may come back.
+//! * **Guarantees first**: an adapter with guaranteed bandwidth goes to a director whose rail and port have room for it; if it
+//!   loses its home, even to a spare. If no director has room, it is placed like any other adapter.
 //! * **Spread before load**: the adapters of one server prefer different homes, so that one loss does not take
 //!   all; then the director with the least load; then the first by name. Where all directors are alike, loads end within one of
 //!   each other if everything was placed here.
@@ -40,6 +42,7 @@ mod choose;
 mod fitness;
 mod load_table;
 mod moves;
+mod room;
 mod view;
 
 pub use fitness::Unfit;
@@ -47,4 +50,4 @@ pub use moves::{
     MoveRefused, drain, keep_or_place, move_to, on_director_lost, on_paths_lost, on_uplink_lost, place, rebalance,
     refresh,
 };
-pub use view::{AdapterView, DirectorView, NetworkKey, Plan, Reach, View};
+pub use view::{AdapterView, DirectorView, NetworkKey, Plan, Reach, Reservable, View};

@@ -2,7 +2,7 @@
 
 use twinrail_proto::domain::{AdapterId, HomeMove, Name};
 
-use super::choose::{even_out, fresh, kept, settle, succession};
+use super::choose::{even_out, fresh, kept, promote_successors, relieve, settle, succession};
 use super::fitness::{Unfit, may_get};
 use super::load_table::{LoadTable, Piece};
 use super::view::{AdapterView, NetworkKey, Plan, View};
@@ -22,7 +22,7 @@ pub enum MoveRefused {
     Unfit(#[from] Unfit),
 }
 
-/// Chooses homes for the adapters of a profile that is being bound ([`AdapterView::of_profile_on`]). They need not be
+/// Chooses homes for the adapters of a profile that is being bound, as they will be. They need not be
 /// in the view. An adapter that no director can serve is omitted, until [`super::refresh`] finds it a home.
 pub fn place(view: &View, adapters: &[AdapterView]) -> Vec<HomeMove> {
     let mut table = LoadTable::new(view, adapters);
@@ -137,11 +137,17 @@ pub fn rebalance(view: &View) -> Plan {
     pieces.retain(|it| it.home.is_some_and(|home| (table.fit & it.able).contains(home)));
     let active = table.active;
     let in_order = |it: &Piece| it.home.is_some_and(|home| it.candidates.contains(home) || active.contains(home));
-    let (mut staying, mut on_spares): (Vec<Piece>, Vec<Piece>) = pieces.into_iter().partition(in_order);
+    // A guarantee leaves a spare only for a director that has room for it.
+    let (mut staying, mut on_spares): (Vec<Piece>, Vec<Piece>) =
+        pieces.into_iter().partition(|it| in_order(it) || it.adapter.guarantee > 0);
     settle(&mut table, &mut on_spares);
     staying.append(&mut on_spares);
     staying.sort_by_key(|it| (it.server, it.adapter.id));
+    relieve(&mut table, &mut staying);
     even_out(&mut table, &mut staying);
+    while relieve(&mut table, &mut staying) {
+        even_out(&mut table, &mut staying);
+    }
     Plan { moves: moves(&mut table, &staying), ..Plan::default() }.sorted()
 }
 
@@ -155,9 +161,11 @@ pub fn refresh(view: &View) -> Plan {
     let stranded = settle(&mut table, &mut leaving);
     even_out(&mut table, &mut leaving);
     let moves = moves(&mut table, &leaving);
-    let stuck = leaving.into_iter().filter(|it| it.home.is_some() && !table.has_moved(it));
-    staying.extend(stuck.collect::<Vec<_>>());
-    Plan { moves, successors: renewed_lists(&mut table, &staying), stranded }.sorted()
+    staying.extend(leaving.extract_if(.., |it| it.home.is_some() && !table.has_moved(it)));
+    let mut plan = Plan { moves, successors: renewed_lists(&mut table, &staying), stranded };
+    staying.append(&mut leaving);
+    promote_successors(&table, &staying, &mut plan);
+    plan.sorted()
 }
 
 /// Handles lists that only shrink first, so that lists needing a new order are balanced around them.

@@ -1,7 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{
-    Adapter, AdapterId, AdapterKind, AdminState, DirectorRole, Home, HomeMove, Name, Profile, TrafficState,
+    Adapter, AdapterId, AdapterKind, AdminState, DirectorRole, Home, HomeMove, Name, TrafficState,
 };
 
 use crate::Health;
@@ -31,6 +31,15 @@ pub struct DirectorView<'a> {
     pub uplinks_down: BTreeSet<NetworkKey<'a>>,
     /// Those of them whose port may not work: what is there stays, and nothing comes.
     pub uplinks_in_doubt: BTreeSet<NetworkKey<'a>>,
+    pub reservable: Reservable<'a>,
+}
+
+/// The bandwidth that a director's links have for guarantees, in Mb/s. A link that is missing admits all guarantees.
+#[derive(Clone, Debug, Default)]
+pub struct Reservable<'a> {
+    pub rail: Option<u64>,
+    /// The device of each LAN, with its bandwidth. LANs may share a device.
+    pub ports: BTreeMap<&'a Name, (&'a str, u64)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -42,6 +51,8 @@ pub struct AdapterView<'a> {
     pub home: &'a Home,
     /// By which server it is used. For an adapter that is about to be bound or moved: as it will be.
     pub traffic: TrafficState<'a>,
+    /// The guaranteed bandwidth in Mb/s, or 0.
+    pub guarantee: u32,
 }
 
 /// Which directors each server has a path to. A server that is not in here is unknown: it is planned for as though it
@@ -50,25 +61,15 @@ pub struct AdapterView<'a> {
 pub struct Reach(BTreeMap<Name, BTreeSet<Name>>);
 
 impl<'a> AdapterView<'a> {
-    pub fn new(adapter: &Adapter<'a>, traffic: TrafficState<'a>) -> Self {
+    pub fn new(adapter: &Adapter<'a>, traffic: TrafficState<'a>, guarantee: u32) -> Self {
         Self {
             id: adapter.id,
             network: (adapter.kind, adapter.network),
             needs_uplink: true,
             home: adapter.home,
             traffic,
+            guarantee,
         }
-    }
-
-    /// The adapters of a profile as its binding is.
-    pub fn of_profile(profile: &'a Profile) -> impl Iterator<Item = Self> {
-        let traffic = profile.traffic_state();
-        profile.adapters().map(move |it| Self::new(&it, traffic))
-    }
-
-    /// The adapters of a profile as they will be once it is bound to `server`.
-    pub fn of_profile_on(profile: &'a Profile, server: &'a Name) -> impl Iterator<Item = Self> {
-        profile.adapters().map(move |it| Self::new(&it, TrafficState::Carry(server)))
     }
 
     /// The server that is using or releasing the adapter, if any.

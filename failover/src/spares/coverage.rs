@@ -2,6 +2,7 @@
 
 use twinrail_proto::domain::{MoveProblem, Profile};
 
+use super::fleet::{place, unlimited};
 use super::host::server_of;
 use super::matching::Group;
 use super::{Fleet, is_protected};
@@ -28,7 +29,7 @@ impl<'a> Fleet<'a> {
         }
         let groups: Vec<Group<'a>> =
             self.hosts.keys().map(|it| self.protected_on(it)).filter(|it| !it.is_empty()).collect();
-        let decisions = groups.iter().flat_map(|it| self.place(vec![it.clone()], &[]));
+        let decisions = groups.iter().flat_map(|it| place(unlimited(&self.spares), vec![it.clone()], &[]));
         let uncovered: Vec<_> = decisions.filter_map(|it| Some((it.profile, it.target.err()?))).collect();
         // A single loss is also covered if the server's profiles need several spares.
         let losses_covered = self.losses_covered(&groups).max(usize::from(!groups.is_empty() && uncovered.is_empty()));
@@ -39,7 +40,8 @@ impl<'a> Fleet<'a> {
     /// By Hall's theorem, any k servers find spares if, for each n up to k, the server with the n-th fewest choices
     /// has at least n. The exact number is NP-hard to compute.
     fn losses_covered(&self, groups: &[Group<'a>]) -> usize {
-        let choices = |group: &Group<'a>| self.spares.iter().filter(|it| it.capacity_for(group) == group.len()).count();
+        let spares = unlimited(&self.spares);
+        let choices = |group: &Group<'a>| spares.iter().filter(|it| it.capacity_for(group) == group.len()).count();
         let mut choices: Vec<usize> = groups.iter().map(choices).collect();
         choices.sort_unstable();
         choices.into_iter().zip(1..).take_while(|(choices, n)| choices >= n).count()

@@ -1,6 +1,7 @@
 //! The choice of spares for the profiles of lost or evacuated servers.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use twinrail_proto::domain::{BindingPhase, MoveProblem, Name, OnServerLoss, Profile, Server};
 
@@ -40,7 +41,13 @@ impl<'a> Fleet<'a> {
         profiles: impl Iterator<Item = &'a Profile>,
         agents: &'a Agents,
     ) -> Self {
-        let host = |server: &'a Server| Host { server, applications: agents.get(&server.name), occupants: Vec::new() };
+        let host = |server: &'a Server| Host {
+            server,
+            applications: agents.get(&server.name),
+            occupants: Vec::new(),
+            reservable: None,
+            guarantees: Arc::default(),
+        };
         let mut hosts: BTreeMap<&Name, Host<'a>> = servers.map(|it| (&it.name, host(it))).collect();
         for profile in profiles {
             for server in profile.binding.iter().flat_map(|it| [Some(&it.server), it.target()]).flatten() {
@@ -48,6 +55,19 @@ impl<'a> Fleet<'a> {
             }
         }
         Self { spares: hosts.values().filter(|it| it.server.spare).cloned().collect(), hosts }
+    }
+
+    /// Adds the guarantee of each QoS policy, and the bandwidth that each server has for guarantees, in Mb/s.
+    pub fn with_bandwidth(
+        mut self,
+        guarantees: BTreeMap<&'a Name, u64>,
+        reservable: impl Fn(&Name) -> Option<u64>,
+    ) -> Self {
+        let guarantees = Arc::new(guarantees);
+        for host in self.hosts.values_mut().chain(&mut self.spares) {
+            (host.reservable, host.guarantees) = (reservable(&host.server.name), guarantees.clone());
+        }
+        self
     }
 
     /// Decides for each protected profile of the `lost` servers. The `silent` servers may be lost next: servers that
@@ -65,7 +85,7 @@ impl<'a> Fleet<'a> {
             }
         }
         let expected = silent.iter().filter(|it| !lost.contains_key(*it)).map(|it| self.protected_on(it));
-        decisions.extend(self.place(urgent, &expected.collect::<Vec<_>>()));
+        decisions.extend(self.replace(urgent, &expected.collect::<Vec<_>>()));
         decisions
     }
 
@@ -78,7 +98,7 @@ impl<'a> Fleet<'a> {
         }
         let moving = |&profile| Some(Decision { profile, target: Ok(self.running_target(profile)?) });
         let others = profiles.iter().copied().filter(|it| self.running_target(it).is_none());
-        profiles.iter().filter_map(moving).chain(self.place(vec![others.collect()], &[])).collect()
+        profiles.iter().filter_map(moving).chain(place(self.spares.clone(), vec![others.collect()], &[])).collect()
     }
 
     /// The profiles that need a spare if the server is lost. An operator's move or undeployment takes precedence.
@@ -93,29 +113,51 @@ impl<'a> Fleet<'a> {
         occupants.filter(|it| server_of(it) == Some(server) && is_protected(it) && !is_leaving(it)).collect()
     }
 
-    /// Each round gives every group one more spare, until no profile fits any more.
-    pub(super) fn place(&self, mut urgent: Vec<Group<'a>>, expected: &[Group<'a>]) -> Vec<Decision<'a>> {
-        let (mut spares, mut decisions) = (self.spares.clone(), Vec::new());
-        while urgent.iter().any(|it| !it.is_empty()) {
-            let assigned = assign(&spares, &urgent, expected);
-            if assigned.is_empty() {
-                break;
-            }
-            for (spare, group) in assigned {
-                let (server, taken) = (spares[spare].server, spares[spare].take(&urgent[group]));
-                urgent[group].retain(|left| taken.iter().all(|it| it.name != left.name));
-                decisions.extend(taken.into_iter().map(|profile| Decision { profile, target: Ok(&server.name) }));
-            }
-        }
-        let stay = |profile| Decision { profile, target: Err(no_spare(&spares, profile)) };
-        decisions.extend(urgent.into_iter().flatten().map(stay));
-        decisions
+    /// Prefers spares on which the guarantees fit, unless that leaves more profiles without a server.
+    fn replace(&self, mut urgent: Vec<Group<'a>>, expected: &[Group<'a>]) -> Vec<Decision<'a>> {
+        let regardless = place(unlimited(&self.spares), urgent.clone(), expected);
+        let mut spares = self.spares.clone();
+        let mut preferred = fill(&mut spares, &mut urgent, expected);
+        preferred.extend(place(unlimited(&spares), urgent, expected));
+        std::cmp::min_by_key(preferred, regardless, |it| it.iter().filter(|it| it.target.is_err()).count())
     }
 
     fn running_target(&self, profile: &'a Profile) -> Option<&'a Name> {
         let target = profile.binding.as_ref()?.target()?;
         self.hosts.get(target)?.applications.map(|_| target)
     }
+}
+
+/// The spares without their bandwidth limits.
+pub(super) fn unlimited<'a>(spares: &[Host<'a>]) -> Vec<Host<'a>> {
+    spares.iter().map(|it| Host { reservable: None, ..it.clone() }).collect()
+}
+
+pub(super) fn place<'a>(
+    mut spares: Vec<Host<'a>>,
+    mut urgent: Vec<Group<'a>>,
+    expected: &[Group<'a>],
+) -> Vec<Decision<'a>> {
+    let placed = fill(&mut spares, &mut urgent, expected);
+    let stay = |profile| Decision { profile, target: Err(no_spare(&spares, profile)) };
+    placed.into_iter().chain(urgent.into_iter().flatten().map(stay)).collect()
+}
+
+/// Each round gives every group one more spare, until no profile fits any more. The others remain in `urgent`.
+fn fill<'a>(spares: &mut [Host<'a>], urgent: &mut [Group<'a>], expected: &[Group<'a>]) -> Vec<Decision<'a>> {
+    let mut decisions = Vec::new();
+    while urgent.iter().any(|it| !it.is_empty()) {
+        let assigned = assign(spares, urgent, expected);
+        if assigned.is_empty() {
+            break;
+        }
+        for (spare, group) in assigned {
+            let (server, taken) = (spares[spare].server, spares[spare].take(&urgent[group]));
+            urgent[group].retain(|left| taken.iter().all(|it| it.name != left.name));
+            decisions.extend(taken.into_iter().map(|profile| Decision { profile, target: Ok(&server.name) }));
+        }
+    }
+    decisions
 }
 
 fn place_on<'a>(host: &mut Host<'a>, profile: &'a Profile) -> Decision<'a> {

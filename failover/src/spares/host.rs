@@ -1,6 +1,7 @@
 //! Whether a server can take a profile.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use twinrail_proto::domain::{Name, Profile, Server};
 
@@ -27,6 +28,8 @@ pub(super) enum Misfit<'a> {
     ApplicationInUse(&'a Name, &'a Name),
     #[error("would have {0} adapters, but allows {1}")]
     Full(usize, u32),
+    #[error("would have guarantees of {0} Mb/s, but one rail allows {1} Mb/s")]
+    Bandwidth(u64, u64),
     #[error("already has a device named {0}")]
     DeviceName(&'a Name),
 }
@@ -38,6 +41,10 @@ pub(super) struct Host<'a> {
     /// `None`: the server is not in [`Agents`].
     pub applications: Option<&'a Applications>,
     pub occupants: Vec<&'a Profile>,
+    /// The bandwidth that one rail has for guarantees, in Mb/s. `None`: all guarantees are admitted.
+    pub reservable: Option<u64>,
+    /// The guarantee of each QoS policy.
+    pub guarantees: Arc<BTreeMap<&'a Name, u64>>,
 }
 
 impl<'a> Host<'a> {
@@ -57,7 +64,15 @@ impl<'a> Host<'a> {
             return Err(Misfit::Full(needed, self.server.max_adapters));
         }
         let taken = devices(profile).find(|name| self.others(profile).flat_map(devices).any(|it| it == *name));
-        taken.map_or(Ok(()), |it| Err(Misfit::DeviceName(it)))
+        taken.map_or(Ok(()), |it| Err(Misfit::DeviceName(it)))?;
+        self.check_bandwidth(profile)
+    }
+
+    fn check_bandwidth(&self, profile: &'a Profile) -> Result<(), Misfit<'a>> {
+        let sum = |it: &Profile| it.adapters().filter_map(|it| self.guarantees.get(it.qos?)).sum::<u64>();
+        let Some(limit) = self.reservable.filter(|_| sum(profile) > 0) else { return Ok(()) };
+        let needed = self.others(profile).chain([profile]).map(sum).sum();
+        if needed > limit { Err(Misfit::Bandwidth(needed, limit)) } else { Ok(()) }
     }
 
     /// The conditions for a spare that the cluster chooses. A spare stands in for only one server.

@@ -20,6 +20,7 @@
 //!   concurrent change and no unknown field is lost. It sends the whole resource, because directors that predate masks
 //!   clear missing fields.
 
+mod bandwidth;
 mod cluster_file;
 mod confirm;
 mod connect;
@@ -42,7 +43,7 @@ use futures::future::LocalBoxFuture;
 use twinrail_proto::grpc::v1;
 
 pub use help::with_examples;
-pub use noun::{ClusterCommand, DirectorCommand, ServerCommand};
+pub use noun::{ClusterCommand, DirectorCommand, QosCommand, ServerCommand};
 pub use options::{CaFile, Format, Options, Precondition};
 pub use output::{render, say, table};
 pub use text::read_secret;
@@ -68,9 +69,10 @@ pub enum Client {
     Pool(Verb<v1::Pool>),
     /// Manage quality-of-service (QoS) policies.
     ///
-    /// Policies are stored and validated, but not yet enforced.
+    /// A policy guarantees and limits the bandwidth of each vNIC and vHBA that uses it, in both directions. The guarantees
+    /// on a rail or a LAN port may add up to 80 % of its speed.
     #[command(subcommand)]
-    Qos(Verb<v1::QosPolicy>),
+    Qos(QosCommand),
     /// Manage templates for creating profiles.
     #[command(subcommand)]
     Template(Verb<v1::Template>),

@@ -33,6 +33,8 @@ pub struct Enforcement {
     applied: Revision,
     enforced: Revision,
     touched: Touched,
+    /// The last value of [`State::qos_revision`].
+    qos_revision: Revision,
     /// The server of each bound profile. An event has the new binding only.
     bound: BTreeMap<Name, Name>,
     under_way: Option<UnderWay>,
@@ -73,6 +75,7 @@ impl Enforcement {
             applied: Revision(0),
             enforced: Revision(0),
             touched: Touched::Nothing,
+            qos_revision: Revision(0),
             bound: BTreeMap::new(),
             under_way: None,
             published: 0,
@@ -110,18 +113,22 @@ impl Enforcement {
 
     pub fn on_applied(&mut self, revision: Revision, changes: Option<Vec<&Event>>, state: &State) {
         self.applied = revision;
+        if std::mem::replace(&mut self.qos_revision, state.qos_revision()) != state.qos_revision() {
+            self.republish();
+        }
         let Some(changes) = changes else {
             let profiles = state.profiles().values().map(|it| &it.value);
             self.bound =
                 profiles.filter_map(|it| Some((it.name.clone(), it.binding.as_ref()?.server.clone()))).collect();
             return self.republish();
         };
-        changes.into_iter().for_each(|it| self.on_change(it));
+        changes.into_iter().for_each(|it| self.on_change(it, state));
     }
 
-    fn on_change(&mut self, Event { key, change, resource, .. }: &Event) {
+    fn on_change(&mut self, Event { key, change, resource, .. }: &Event, state: &State) {
         match (key.kind, resource) {
             (ResourceKind::Director, _) => self.republish(),
+            (ResourceKind::QosPolicy, _) if state.is_qos_active() => self.republish(),
             // Another machine may be the server now, so its agent's session is checked.
             (ResourceKind::Server, _) => self.touch([key.name.clone()]),
             (ResourceKind::Lan | ResourceKind::San, _) => self.touch([]),

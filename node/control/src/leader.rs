@@ -28,7 +28,16 @@ mod tests {
     fn director(role: DirectorRole, admin_state: AdminState) -> Director {
         let rails = RailAddresses { a: Ipv4Addr::LOCALHOST.into(), b: Ipv4Addr::LOCALHOST.into() };
         let name = Name::new("d").unwrap();
-        Director { name, id: DirectorId(1), role, admin_state, rails, api_address: String::new(), store_id: None }
+        Director {
+            name,
+            id: DirectorId(1),
+            role,
+            admin_state,
+            rails,
+            api_address: String::new(),
+            store_id: None,
+            rail_mbps: None,
+        }
     }
 
     #[test]

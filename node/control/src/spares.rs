@@ -9,7 +9,7 @@ use std::time::Duration;
 use twinrail_failover::Moment;
 use twinrail_failover::spares::{Agents, Decision, Fleet, Report, Signs, Watch, agree, is_protected};
 use twinrail_proto::domain::{AdapterId, MoveProblem, MoveState, Name, Profile, ProfileMove, Revision};
-use twinrail_raft_store::state::{MoveStep, Operation, State};
+use twinrail_raft_store::state::{Link, MoveStep, Operation, State, reservable};
 
 use crate::{Path, Peer};
 
@@ -48,7 +48,9 @@ pub struct LostServers {
 }
 
 pub fn fleet<'a>(state: &'a State, agents: &'a Agents) -> Fleet<'a> {
+    let guarantees = state.qos_policies().iter().map(|(name, it)| (name, it.value.guarantee().into()));
     Fleet::new(state.servers().values().map(|it| &it.value), state.profiles().values().map(|it| &it.value), agents)
+        .with_bandwidth(guarantees.collect(), |it| state.link_speed(&Link::ServerRail(it.clone())).map(reservable))
 }
 
 impl Spares {

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use twinrail_failover::lease::LEASE;
 use twinrail_failover::{Moment, detector};
 use twinrail_proto::domain::{
-    AdapterId, AdminState, Director, DirectorId, DirectorRole, Lan, MacSource, Name, Rail, RailAddresses, Revision,
-    Server, Timing, VnicSettings,
+    AdapterId, AdminState, Director, DirectorId, DirectorRole, Lan, MacSource, Name, QosPolicy, Rail, RailAddresses,
+    Revision, Server, Timing, VnicSettings,
 };
 use twinrail_raft_store::state::{self, Command, Operation, ProfileSpec, State, VnicSpec};
 
@@ -66,6 +66,7 @@ pub fn founded(directors: u8) -> State {
             rails: rails(number),
             api_address: format!("d{number}:7400"),
             store_id: None,
+            rail_mbps: None,
         };
         apply(&mut state, Operation::CreateDirector(director));
     }
@@ -84,7 +85,7 @@ impl Bench {
     fn new() -> Self {
         let mut state = founded(3);
         let uplinks = ["d1", "d2", "d3"].map(|it| (name(it), "lan0".to_owned())).into();
-        apply(&mut state, Operation::CreateLan(Lan { name: name("prod"), uplinks }));
+        apply(&mut state, Operation::CreateLan(Lan { name: name("prod"), uplinks, port_mbps: None }));
         let (machine_id, rails, forgotten_machines) =
             (Some("machine".to_owned()), Some(rails(101)), Default::default());
         let (name_, renamed_from) = (name("s1"), None);
@@ -98,6 +99,7 @@ impl Bench {
             renamed_from,
             key: None,
             labels: Default::default(),
+            rail_mbps: None,
         };
         apply(&mut state, Operation::CreateServer(server));
         let vnic =
@@ -257,4 +259,25 @@ fn a_drained_leader_hands_over_to_a_director_whose_store_is_current() {
     bench.send(Event::Members(members));
     bench.led_by("d1");
     assert_eq!(job(bench.send(Event::JobDone(None))), Some(Job::HandOver(name("d3"))));
+}
+
+#[test]
+fn all_agents_are_notified_when_qos_begins_changes_or_ends() {
+    let mut bench = Bench::new();
+    let policy =
+        |min_mbps| QosPolicy { name: name("db"), min_mbps, max_mbps: 0, burst_kib: 0, priority: 0, enforced: true };
+    let assign = |qos| {
+        let settings = VnicSettings { qos, ..VnicSettings::on(name("prod")) };
+        let spec = VnicSpec::new(settings, MacSource::Fixed("02:00:00:00:00:01".parse().unwrap()));
+        Operation::UpdateVnic { profile: name("web"), name: name("eth0"), spec, if_match: None }
+    };
+    let changes = apply(&mut bench.state, Operation::CreateQosPolicy(policy(50)));
+    assert!(!bench.applied(&changes).contains(&Effect::Publish(2)), "the policy is unused");
+    let update = Operation::UpdateQosPolicy { policy: policy(60), if_match: None };
+    let suspend = Operation::RecordLinkSpeeds([("directors/d1".to_owned(), 10)].into());
+    for (table, operation) in (2..).zip([assign(Some(name("db"))), update, suspend, assign(None)]) {
+        let changes = apply(&mut bench.state, operation);
+        assert!(bench.applied(&changes).contains(&Effect::Publish(table)), "{table}");
+        assert!(bench.publish(table, true).contains(&Effect::NotifyAgents(None)), "{table}");
+    }
 }

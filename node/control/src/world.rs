@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_failover::Health;
-use twinrail_failover::placement::{self, AdapterView, DirectorView, NetworkKey, Reach, View};
+use twinrail_failover::placement::{self, AdapterView, DirectorView, NetworkKey, Reach, Reservable, View};
 use twinrail_failover::uplinks::{Port, avoided};
 use twinrail_proto::domain::{
-    AdapterKind, AdminState, Director, DirectorRole, HomeMove, Name, ResourceKey, ResourceKind, San, UnixMillis,
-    UplinkState,
+    AdapterKind, AdminState, Director, DirectorRole, HomeMove, Name, Profile, ResourceKey, ResourceKind, San,
+    TrafficState, UnixMillis, UplinkState,
 };
-use twinrail_raft_store::state::State;
+use twinrail_raft_store::state::{Link, State, reservable};
 
 /// What is wrong with a port.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,16 +64,18 @@ impl World {
             uplinks: uplinks.remove(&it.name).unwrap_or_default(),
             uplinks_down: down(&it.name),
             uplinks_in_doubt: in_trouble(&it.name, false).collect(),
+            reservable: reservable_at(state, &it.name),
         });
         let directors = directors.collect();
-        let adapters = state.profiles().values().flat_map(|it| AdapterView::of_profile(&it.value)).collect();
+        let adapters =
+            state.profiles().values().flat_map(|it| adapters_of(state, &it.value, it.value.traffic_state())).collect();
         decide(&View { directors, adapters, reach: &self.reach })
     }
 
     /// Homes for the adapters of a profile that comes to this server.
     pub fn homes_on(&self, state: &State, profile: &Name, server: &Name) -> Vec<HomeMove> {
         let Some(found) = state.profiles().get(profile) else { return Vec::new() };
-        let adapters: Vec<AdapterView<'_>> = AdapterView::of_profile_on(&found.value, server).collect();
+        let adapters: Vec<AdapterView<'_>> = adapters_of(state, &found.value, TrafficState::Carry(server)).collect();
         self.view(state, |view| placement::keep_or_place(view, &adapters))
     }
 
@@ -121,6 +123,28 @@ impl World {
         }
         avoided(&ports)
     }
+}
+
+fn adapters_of<'s>(
+    state: &'s State,
+    profile: &'s Profile,
+    traffic: TrafficState<'s>,
+) -> impl Iterator<Item = AdapterView<'s>> {
+    profile
+        .adapters()
+        .map(move |it| AdapterView::new(&it, traffic, state.enforced_policy(&it).map_or(0, |it| it.min_mbps)))
+}
+
+fn reservable_at<'s>(state: &'s State, director: &Name) -> Reservable<'s> {
+    if !state.has_guarantees() {
+        return Reservable::default();
+    }
+    let limit = |link| state.link_speed(&link).map(reservable);
+    let ports = state.lans().iter().filter_map(|(lan, it)| {
+        let device = it.value.uplinks.get(director)?.as_str();
+        Some((lan, (device, limit(Link::port(director, device))?)))
+    });
+    Reservable { rail: limit(Link::DirectorRail(director.clone())), ports: ports.collect() }
 }
 
 #[cfg(test)]

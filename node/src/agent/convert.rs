@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use twinrail_datapath::{AdapterQos, QosTable};
 use twinrail_failover::agent::{AssignedAdapter, AssignedProfile, Assignment, Phase, Route};
 use twinrail_proto::domain::{
     AdapterId, DirectorId, Epoch, MacAddress, Mtu, Name, RailAddresses, Revision, Timing, VlanId,
@@ -34,6 +35,7 @@ pub struct Heard {
     pub devices: BTreeMap<AdapterId, Device>,
     pub vhbas: BTreeMap<AdapterId, AssignedVhba>,
     pub plans: Plans,
+    pub qos: Option<QosTable>,
     /// None: each machine goes by its configuration.
     pub timing: Option<Timing>,
 }
@@ -50,7 +52,9 @@ pub fn read(message: wire::DirectorMessage) -> Result<Heard, MessageError> {
         certificate: _,
         clock: _,
         inspection: _,
+        qos,
     } = message;
+    let qos = qos.map(|it| read_qos(it, &profiles));
     let (mut devices, mut vhbas) = (BTreeMap::new(), BTreeMap::new());
     let mut plans = Plans::new();
     for it in &profiles {
@@ -64,7 +68,16 @@ pub fn read(message: wire::DirectorMessage) -> Result<Heard, MessageError> {
         addresses.insert(name, rails);
     }
     let assignment = Assignment { from: Name::new(director)?, founded, revision: Revision(revision), profiles };
-    Ok(Heard { assignment, directors: addresses, director_ids, devices, vhbas, plans, timing: timing.map(read_timing) })
+    Ok(Heard {
+        assignment,
+        directors: addresses,
+        director_ids,
+        devices,
+        vhbas,
+        plans,
+        qos,
+        timing: timing.map(read_timing),
+    })
 }
 
 pub fn director(peer: wire::DirectorPeer) -> Result<(DirectorId, Name, RailAddresses), MessageError> {
@@ -94,6 +107,18 @@ pub fn held(message: &wire::DirectorMessage) -> Vec<wire::HeldAdapter> {
         }));
     }
     held
+}
+
+fn read_qos(
+    wire::AssignedQos { rail_mbps, policies }: wire::AssignedQos,
+    profiles: &[wire::AssignedProfile],
+) -> QosTable {
+    let policy = |(id, wire::assigned_qos::Policy { min_mbps, max_mbps, burst_kib, priority })| {
+        (AdapterId(id), AdapterQos { min_mbps, max_mbps, burst_kib, priority: u8::try_from(priority).unwrap_or(0) })
+    };
+    let home = |it: &wire::AssignedVhba| Some((AdapterId(it.adapter), it.home.parse().ok()?));
+    let vhbas = profiles.iter().flat_map(|it| &it.vhbas).filter_map(home).collect();
+    QosTable { rail_mbps, port_mbps: BTreeMap::new(), policies: policies.into_iter().map(policy).collect(), vhbas }
 }
 
 fn read_timing(timing: wire::Timing) -> Timing {

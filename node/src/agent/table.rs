@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use twinrail_datapath::{Peer, ServerAdapter, ServerTable};
+use twinrail_datapath::{Peer, QosTable, ServerAdapter, ServerTable};
 use twinrail_failover::agent::Agent;
 use twinrail_proto::domain::{AdapterId, Name, RailAddresses};
 
@@ -13,6 +13,7 @@ pub fn server_table(
     agent: &Agent,
     directors: &BTreeMap<Name, RailAddresses>,
     devices: &BTreeMap<AdapterId, Device>,
+    qos: Option<QosTable>,
     assigned: bool,
 ) -> ServerTable {
     let waiting: BTreeSet<AdapterId> = agent.waiting().collect();
@@ -31,5 +32,5 @@ pub fn server_table(
         })
     });
     let directors = directors.iter().map(|(name, &rails)| Peer { name: name.clone(), rails });
-    ServerTable { directors: directors.collect(), adapters: adapters.collect(), assigned, qos: None }
+    ServerTable { directors: directors.collect(), adapters: adapters.collect(), assigned, qos }
 }

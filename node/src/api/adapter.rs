@@ -160,7 +160,7 @@ impl Api {
         let cursor =
             |(profile, name, _): &(&Versioned<Profile>, &Name, &T)| Cursor(profile.value.name.clone(), (*name).clone());
         let write = |(profile, _, adapter): (&Versioned<Profile>, &Name, &T)| {
-            self.show(&profile.value, adapter, profile.modified)
+            self.show(&state, &profile.value, adapter, profile.modified)
         };
         Ok((pager.cut(all, cursor, write), state.revision().0))
     }
@@ -206,7 +206,7 @@ impl Api {
     ) -> Result<T::Message, Status> {
         let state = self.read(head, stale_ok).await?;
         let (profile, adapter) = find::<T>(&state, profile, name)?;
-        Ok(self.show(&profile.value, adapter, profile.modified))
+        Ok(self.show(&state, &profile.value, adapter, profile.modified))
     }
 
     pub(crate) async fn create_adapter<T: AdapterResource>(
@@ -310,7 +310,8 @@ impl Api {
     ) -> Result<Changed<T::Message>, Status> {
         let checked = self.change(head, intent).await?;
         let adapter = match event_of::<Profile>(&checked.applied, &profile) {
-            Some((after, stamp)) => after.and_then(|it| Some(self.show(it, T::of(it).get(&name)?, stamp.modified))),
+            Some((after, stamp)) => after
+                .and_then(|it| Some(self.show(&self.cluster.local_state(), it, T::of(it).get(&name)?, stamp.modified))),
             // The change changed nothing: the adapter was so already.
             None => Some(self.find_adapter::<T>(head.head(), &profile, &name, false).await?),
         };
@@ -318,10 +319,16 @@ impl Api {
     }
 
     /// An adapter with its device.
-    fn show<T: AdapterResource>(&self, profile: &Profile, adapter: &T, modified: Revision) -> T::Message {
+    fn show<T: AdapterResource>(
+        &self,
+        state: &State,
+        profile: &Profile,
+        adapter: &T,
+        modified: Revision,
+    ) -> T::Message {
         let mut message = adapter.write(&profile.name, modified);
         let Parts { id, home, network, device } = T::parts(&mut message);
-        *device = self.device(profile, id, home, network);
+        *device = self.device(state, profile, id, home, network);
         if let (Some(vhba), Some(binding)) = (T::as_vhba(&mut message), &profile.binding) {
             self.add_report(vhba, &binding.server);
         }

@@ -9,6 +9,7 @@ use twinrail_proto::grpc::v1::Reason;
 use twinrail_raft_store::state::State;
 
 use super::Api;
+use super::bandwidth::guarantee_problem;
 use super::call::Head;
 use crate::director::{DeviceState, VhbaReport};
 use crate::reason::{problem, reason_if, reason_of};
@@ -17,6 +18,7 @@ impl Api {
     /// Of an adapter of this profile.
     pub fn device(
         &self,
+        state: &State,
         profile: &Profile,
         adapter: AdapterId,
         home: Option<&v1::Home>,
@@ -26,7 +28,13 @@ impl Api {
         let name = binding.renamed.adapters.get(&adapter).map(Name::to_string).unwrap_or_default();
         let vnic = profile.vnics.values().find(|it| it.id == adapter);
         let warnings = vnic.map(|it| self.warnings(home, network, it.settings.mtu.get().into())).unwrap_or_default();
-        Some(v1::Device { name, warnings, ..self.device_on(&binding.server, adapter, home, network) })
+        let guarantee_problem = guarantee_problem(state, adapter);
+        Some(v1::Device {
+            name,
+            warnings,
+            guarantee_problem,
+            ..self.device_on(&binding.server, adapter, home, network)
+        })
     }
 
     /// For all adapters of a profile that was written already.
@@ -45,12 +53,14 @@ impl Api {
             let name = vnic.device.take().unwrap_or_default().name;
             let device = self.device_on(&server, AdapterId(vnic.adapter_id), vnic.home.as_ref(), &vnic.lan);
             let warnings = self.warnings(vnic.home.as_ref(), &vnic.lan, vnic.mtu());
-            vnic.device = Some(v1::Device { name, warnings, ..device });
+            let guarantee_problem = guarantee_problem(state, AdapterId(vnic.adapter_id));
+            vnic.device = Some(v1::Device { name, warnings, guarantee_problem, ..device });
         }
         for vhba in profile.vhbas.values_mut() {
             let name = vhba.device.take().unwrap_or_default().name;
             let device = self.device_on(&server, AdapterId(vhba.adapter_id), vhba.home.as_ref(), &vhba.san);
-            vhba.device = Some(v1::Device { name, ..device });
+            let guarantee_problem = guarantee_problem(state, AdapterId(vhba.adapter_id));
+            vhba.device = Some(v1::Device { name, guarantee_problem, ..device });
             self.add_report(vhba, &server);
         }
     }

@@ -129,7 +129,7 @@ mod tests {
     }
 
     fn lan(name: &str) -> Event {
-        let lan = Lan { name: Name::new(name).unwrap(), uplinks: Default::default() };
+        let lan = Lan { name: Name::new(name).unwrap(), uplinks: Default::default(), port_mbps: None };
         event(ResourceKind::Lan, name, Some(Resource::Lan(lan)))
     }
 

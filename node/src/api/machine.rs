@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::State;
+use twinrail_raft_store::state::{Link, State};
 
 use super::Api;
 use super::device::parse;
@@ -17,6 +17,7 @@ impl Api {
         if let Some(server) = parse(ResourceKind::Server, &message.name).and_then(known) {
             message.set_state(self.cluster.server_state(&server));
             message.paths = server.rails.map(|_| self.cluster.server_paths(&server.name)).unwrap_or_default();
+            message.bandwidth = Some(self.bandwidth(&Link::ServerRail(server.name.clone())));
             message.version = self.cluster.server_version(&server.name);
             message.applications = self.cluster.server_applications(&server.name);
             message.problem_details = self.cluster.server_problems(&server);
@@ -28,7 +29,9 @@ impl Api {
     /// A director knows the problems of its own machine only.
     pub fn with_version_and_problems(&self, mut director: v1::Director) -> v1::Director {
         director.version = self.cluster.director_version(director.id);
-        if parse(ResourceKind::Director, &director.name).as_ref() == Some(self.cluster.own()) {
+        let name = parse(ResourceKind::Director, &director.name);
+        director.bandwidth = name.clone().map(|it| self.bandwidth(&Link::DirectorRail(it)));
+        if name.as_ref() == Some(self.cluster.own()) {
             director.problem_details = self.cluster.own_problems();
             director.problems = texts(&director.problem_details);
         }

@@ -7,6 +7,7 @@ use twinrail_proto::grpc::convert::{
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::State;
 
+use super::bandwidth::guarantee_problems;
 use crate::director::{AdapterCounts, ClusterStatus, DirectorStatus, PathStatus, UplinkStatus, Vote};
 
 pub fn write_cluster(
@@ -44,6 +45,8 @@ pub fn write_cluster(
         unhealthy_servers: Vec::new(),
         server_lost_after: Some(duration(state.server_lost_after())),
         spare_coverage: None,
+        adapters_without_guarantee: state.suspended_guarantees().len() as u32,
+        guarantee_problems: guarantee_problems(state),
     }
 }
 

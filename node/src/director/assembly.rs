@@ -45,6 +45,7 @@ use super::founding::bootstrap::bootstrap;
 use super::founding::founders::found_with_all;
 use super::founding::look_around::look_around;
 use super::health;
+use super::placement::bandwidth::record_link_speeds;
 use super::placement::portals::watch_portals;
 use super::placement::ports::watch_ports;
 use super::raft::members::Members;
@@ -166,6 +167,7 @@ impl Director {
         director.spawn("uplinks", watch_ports(core.clone()));
         director.spawn("SANs", watch_portals(core.clone()));
         director.spawn("timing", store_timing(core.clone()));
+        director.spawn("link speeds", record_link_speeds(core.clone()));
         director.spawn("pending releases", release_when_safe(director.cluster()));
         director.spawn("moves", follow_moves(director.cluster()));
         director.spawn("membership", membership::follow_directors(core.clone()));

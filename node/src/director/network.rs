@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use twinrail_datapath::{DirectorDatapath, PortCondition};
+use twinrail_datapath::{DirectorDatapath, PortCondition, link_speed};
 use twinrail_proto::domain::{Name, ResourceKind};
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::internal::v1::{NetworkReport, network_report::Port};
@@ -15,6 +15,7 @@ use twinrail_raft_store::state::State;
 use super::core::{Core, SharedCore};
 use crate::carrier::write_carrier;
 use crate::problems::Problems;
+use crate::rail_speed::RailSpeeds;
 use crate::reason::problem;
 use crate::ways;
 
@@ -22,14 +23,20 @@ const CHECK_EVERY: Duration = Duration::from_secs(2);
 
 pub(super) async fn watch_network(core: SharedCore, datapath: Weak<DirectorDatapath>) {
     let (own, mut logged) = (core.config.rails.addresses(), Problems::default());
+    let mut speeds = RailSpeeds::default();
     loop {
         let directors = core.members.all().iter().map(|(name, it)| (name.clone(), it.rails)).collect();
-        let datapath = datapath.clone();
-        // Both wait while another program reconfigures the network.
-        let check = move || (ways::check(own, &directors), datapath.upgrade().map(|it| it.ports()).unwrap_or_default());
-        let Ok((mut rails, ports)) = tokio::task::spawn_blocking(check).await else { return };
+        let (datapath, name) = (datapath.clone(), core.own.clone());
+        // These calls wait while another program reconfigures the network.
+        let check = move || {
+            let ports = datapath.upgrade().map(|it| it.ports()).unwrap_or_default();
+            let ports = ports.into_iter().map(|it| write_port(&name, it)).collect();
+            (ways::check(own, &directors), ports, RailSpeeds::read(own))
+        };
+        let Ok((mut rails, ports, newest)) = tokio::task::spawn_blocking(check).await else { return };
         rails.extend(core.links.paths().borrow().mtu_problems());
-        let report = NetworkReport { rails, ports: ports.into_iter().map(|it| write_port(&core.own, it)).collect() };
+        speeds.update(newest);
+        let report = NetworkReport { rails, ports, rail_mbps: speeds.slower() };
         logged.log_network(report.rails.iter().chain(report.ports.values().flat_map(|it| &it.problems)));
         *core.peers.own_network.lock() = Arc::new(report);
         *core.peers.own_carrier.lock() = Some(write_carrier(core.frames.carrier()));
@@ -57,7 +64,7 @@ fn write_port(
     });
     (
         resource_name(ResourceKind::Lan, &lan),
-        Port { device, mtu, problems: filter.into_iter().chain(address).collect() },
+        Port { mbps: link_speed(&device), device, mtu, problems: filter.into_iter().chain(address).collect() },
     )
 }
 
@@ -83,7 +90,7 @@ impl Core {
     /// The problems of a director's port for a vNIC with this MTU. `lan` is a resource name.
     pub(super) fn port_problems(&self, director: &Name, lan: &str, needed: u32) -> Vec<Problem> {
         let report = self.network_of(director);
-        let Some(Port { device, mtu, problems }) = report.ports.get(lan) else { return Vec::new() };
+        let Some(Port { device, mtu, problems, mbps: _ }) = report.ports.get(lan) else { return Vec::new() };
         let too_low = (*mtu < needed).then(|| {
             let text = format!(
                 "port {device} of director {director} has an MTU of {mtu}, and drops longer frames of vNICs with an MTU of \

@@ -221,6 +221,7 @@ pub struct Adapter<'a> {
     pub name: &'a Name,
     /// The LAN of a vNIC, the SAN of a vHBA.
     pub network: &'a Name,
+    pub qos: Option<&'a Name>,
     pub home: &'a Home,
 }
 
@@ -261,6 +262,7 @@ impl Profile {
             kind: AdapterKind::Vnic,
             name: &it.name,
             network: &it.settings.lan,
+            qos: it.settings.qos.as_ref(),
             home: &it.home,
         });
         let vhbas = self.vhbas.values().map(|it| Adapter {
@@ -268,6 +270,7 @@ impl Profile {
             kind: AdapterKind::Vhba,
             name: &it.name,
             network: &it.san,
+            qos: it.qos.as_ref(),
             home: &it.home,
         });
         vnics.chain(vhbas)

@@ -79,6 +79,9 @@ pub struct Director {
     pub api_address: String,
     /// The identity of its store on disk, given when it first joined: a second machine that claims the same id is refused by it.
     pub store_id: Option<String>,
+    /// Overrides the detected speed of a rail.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rail_mbps: Option<u32>,
 }
 
 /// A machine that uses adapters. `servers/{name}`.
@@ -104,6 +107,9 @@ pub struct Server {
     pub key: Option<KeyId>,
     #[serde(default, skip_serializing_if = "Labels::is_empty")]
     pub labels: Labels,
+    /// Overrides the detected speed of a rail.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rail_mbps: Option<u32>,
 }
 
 impl Server {

@@ -14,6 +14,9 @@ pub struct Lan {
     pub name: Name,
     /// Director → the network device by which it reaches this LAN. A director without one cannot be a home for its vNICs.
     pub uplinks: BTreeMap<Name, String>,
+    /// Overrides the detected speed of the ports.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub port_mbps: Option<u32>,
 }
 
 /// Ranges from which identities are drawn. `pools/{name}`.
@@ -42,8 +45,18 @@ pub struct QosPolicy {
     pub min_mbps: u32,
     pub max_mbps: u32,
     pub burst_kib: u32,
-    /// IEEE 802.1Q priority code point, 0 to 7.
+    /// 1 to 7 overrides the IEEE 802.1Q priority of tagged frames to the LAN.
     pub priority: u8,
+    /// False for a policy from before 0.3, which has no effect until the operator enforces it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub enforced: bool,
+}
+
+impl QosPolicy {
+    /// The bandwidth that each of its adapters reserves.
+    pub fn guarantee(&self) -> u32 {
+        if self.enforced { self.min_mbps } else { 0 }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -87,6 +87,7 @@ fn director() {
             rails: rails(),
             api_address: "192.0.2.1:7400".into(),
             store_id: Some("5f0c".into()),
+            rail_mbps: None,
         };
         insta::assert_json_snapshot!(to_json(&write_director(&director, STAMP)));
     }
@@ -105,6 +106,7 @@ fn server() {
         key: None,
         renamed_from: None,
         labels: Labels::new(),
+        rail_mbps: None,
     };
     insta::assert_json_snapshot!(to_json(&write_server(&server, STAMP)));
 }
@@ -112,7 +114,7 @@ fn server() {
 #[test]
 fn networks() {
     let uplinks = BTreeMap::from([(name("d1"), "lan0".to_owned()), (name("d2"), "lan1".to_owned())]);
-    let lan = Lan { name: name("prod"), uplinks: uplinks.clone() };
+    let lan = Lan { name: name("prod"), uplinks: uplinks.clone(), port_mbps: None };
     insta::assert_json_snapshot!(to_json(&write_lan(&lan, STAMP)));
     let port = |text: &str| text.parse::<SanPort>().unwrap();
     let iscsi = port("iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array");
@@ -142,7 +144,8 @@ fn pools() {
 
 #[test]
 fn qos_policy() {
-    let policy = QosPolicy { name: name("gold"), min_mbps: 100, max_mbps: 1000, burst_kib: 256, priority: 5 };
+    let policy =
+        QosPolicy { name: name("gold"), min_mbps: 100, max_mbps: 1000, burst_kib: 256, priority: 5, enforced: false };
     insta::assert_json_snapshot!(to_json(&write_qos_policy(&policy, STAMP)));
 }
 

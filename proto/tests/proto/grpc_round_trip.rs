@@ -40,6 +40,7 @@ fn director() -> impl Strategy<Value = Director> {
             rails,
             api_address,
             store_id: None,
+            rail_mbps: None,
         },
     )
 }
@@ -61,6 +62,7 @@ fn server() -> impl Strategy<Value = Server> {
             forgotten_machines: Vec::new(),
             key: None,
             renamed_from: None,
+            rail_mbps: None,
         },
     )
 }
@@ -84,7 +86,7 @@ fn pool() -> impl Strategy<Value = Pool> {
 fn qos_policy() -> impl Strategy<Value = QosPolicy> {
     (name(), any::<u32>(), any::<u32>(), any::<u32>(), 0u8..8).prop_map(|(name, a, b, burst_kib, priority)| {
         let (min_mbps, max_mbps) = if b == 0 { (a, 0) } else { (a.min(b), a.max(b)) };
-        QosPolicy { name, min_mbps, max_mbps, burst_kib, priority }
+        QosPolicy { name, min_mbps, max_mbps, burst_kib, priority, enforced: false }
     })
 }
 
@@ -225,7 +227,7 @@ proptest! {
 
     #[test]
     fn lans(name in name(), uplinks in uplinks(), stamp in stamp()) {
-        let value = Lan { name: name.clone(), uplinks };
+        let value = Lan { name: name.clone(), uplinks, port_mbps: None };
         prop_assert_eq!(read!(read_lan, write_lan(&value, stamp), name), Ok(value));
     }
 

@@ -45,16 +45,19 @@ impl State {
     fn plan(&self, audience: Audience, revision: Revision, command: &Command) -> Result<Changes, Rejection> {
         let mut draft = Draft::new(self, revision, command);
         operations::run(&mut draft, command)?;
+        draft.admit(&command.operation)?;
         draft.finish(audience)
     }
 
     /// Cannot fail: everything was checked on the draft.
     fn commit(&mut self, command: &Command, mut changes: Changes) -> Applied {
         self.end_quarantines(changes.at, &changes.macs_back, &changes.wwns_back);
+        let had_qos = self.is_qos_active();
         self.index_profiles(&changes);
         let mut profiles = Profile::overlay(&changes.overlays).values().flatten();
         self.record.has_applications |= profiles.any(|it| !it.application.is_empty());
         for_each_kind!(T => self.commit_table::<T>(&mut changes));
+        self.commit_qos(&mut changes, had_qos);
         self.begin_quarantines(&changes);
         self.follow_rename(&changes);
         let record = &mut self.record;

@@ -124,6 +124,8 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
         UpdatePool { pool, .. } => on("update", ResourceKind::Pool, &pool.name),
         CreateQosPolicy(it) => on("create", ResourceKind::QosPolicy, &it.name),
         UpdateQosPolicy { policy, .. } => on("update", ResourceKind::QosPolicy, &policy.name),
+        EnforceQosPolicies => ("enforce", "qosPolicies".to_owned(), String::new()),
+        RecordLinkSpeeds(_) => ("record", "link speeds".to_owned(), String::new()),
         CreateTemplate(it) => on("create", ResourceKind::Template, &it.name),
         UpdateTemplate { template, .. } => on("update", ResourceKind::Template, &template.name),
         Rename { key, to, .. } => ("rename", key.to_string(), format!(" to {to}")),

@@ -193,7 +193,7 @@ mod tests {
         let rails = RailAddresses { a: Ipv4Addr::LOCALHOST.into(), b: Ipv4Addr::LOCALHOST.into() };
         let (role, admin_state) = (DirectorRole::Active, AdminState::Enabled);
         let (name, id) = (Name::new("d").unwrap(), DirectorId(1));
-        Director { name, id, role, admin_state, rails, api_address: String::new(), store_id: None }
+        Director { name, id, role, admin_state, rails, api_address: String::new(), store_id: None, rail_mbps: None }
     }
 
     fn by(actor: &str, at: UnixMillis, operation: Operation) -> Command {

@@ -9,7 +9,7 @@ use twinrail_proto::domain::{
 };
 
 use super::compatibility::rules;
-use super::{Former, RequestId};
+use super::{Former, LinkSpeeds, RequestId};
 
 /// One change of the replicated state, as the Raft log carries it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -246,10 +246,15 @@ pub enum Operation {
         if_match: Option<Revision>,
     },
     CreateQosPolicy(QosPolicy),
+    /// `enforced` keeps its value.
     UpdateQosPolicy {
         policy: QosPolicy,
         if_match: Option<Revision>,
     },
+    /// Enforces all policies.
+    EnforceQosPolicies,
+    /// Replaces the speeds that machines have read from their devices.
+    RecordLinkSpeeds(LinkSpeeds),
     CreateTemplate(Template),
     /// Of an updating template: every profile made from it changes in the same command, or the command is rejected.
     UpdateTemplate {

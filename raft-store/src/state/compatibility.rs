@@ -50,7 +50,7 @@ impl Vocabulary {
     /// Users and server keys.
     pub const ACCESS: Self = Self(12);
     pub const RELEASE_0_2: Self = Self::ACCESS;
-    /// Pending moves and undeployments, recovering bindings from servers after a restore, applications and spares.
+    /// Pending moves and undeployments, recovering bindings from servers after a restore, applications, spares and QoS.
     pub const RELEASE_0_3: Self = Self(13);
     pub const NEWEST: Self = Self::RELEASE_0_3;
 

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use twinrail_proto::domain::{AdapterId, Name, Profile, Revision};
 
 use super::RequestId;
+use super::bandwidth::Reservations;
 use super::identity::Ledger;
 use super::record::Record;
 
@@ -14,6 +15,9 @@ pub(super) struct Index {
     pub adapters: BTreeMap<AdapterId, Name>,
     /// Server → the profiles bound to it and those on their way to it: who takes room there.
     pub occupants: BTreeMap<Name, BTreeSet<Name>>,
+    /// QoS policy → the deployed profiles that use it.
+    pub policy_users: BTreeMap<Name, BTreeSet<Name>>,
+    pub reservations: Reservations,
     pub macs: Ledger,
     pub wwns: Ledger,
     pub answers: HashMap<RequestId, Revision>,
@@ -21,7 +25,7 @@ pub(super) struct Index {
 
 impl Index {
     pub fn build(record: &Record) -> Self {
-        let mut index = Self::default();
+        let mut index = Self { reservations: Reservations::build(record), ..Self::default() };
         record.profiles.values().for_each(|profile| index.learn(&profile.value));
         record.quarantined_macs.iter().for_each(|(&mac, &until)| index.macs.rest(mac, until));
         record.quarantined_wwns.iter().for_each(|(&wwn, &until)| index.wwns.rest(wwn, until));
@@ -36,6 +40,9 @@ impl Index {
         for server in occupied(profile) {
             self.occupants.entry(server.clone()).or_default().insert(profile.name.clone());
         }
+        for policy in policies_in_use(profile) {
+            self.policy_users.entry(policy.clone()).or_default().insert(profile.name.clone());
+        }
         for vnic in profile.vnics.values() {
             self.adapters.insert(vnic.id, profile.name.clone());
             self.macs.learn(vnic.mac, vnic.id);
@@ -48,14 +55,8 @@ impl Index {
     }
 
     pub fn forget(&mut self, profile: &Profile) {
-        for server in occupied(profile) {
-            if let Some(occupants) = self.occupants.get_mut(server) {
-                occupants.remove(&profile.name);
-                if occupants.is_empty() {
-                    self.occupants.remove(server);
-                }
-            }
-        }
+        occupied(profile).for_each(|it| remove(&mut self.occupants, it, &profile.name));
+        policies_in_use(profile).for_each(|it| remove(&mut self.policy_users, it, &profile.name));
         for vnic in profile.vnics.values() {
             self.adapters.remove(&vnic.id);
             self.macs.forget(vnic.mac);
@@ -68,12 +69,25 @@ impl Index {
     }
 }
 
+fn remove(sets: &mut BTreeMap<Name, BTreeSet<Name>>, key: &Name, profile: &Name) {
+    if sets.get_mut(key).is_some_and(|it| it.remove(profile) && it.is_empty()) {
+        sets.remove(key);
+    }
+}
+
+fn policies_in_use(profile: &Profile) -> impl Iterator<Item = &Name> {
+    profile.adapters().filter(|_| profile.binding.is_some()).filter_map(|it| it.qos)
+}
+
 /// Whether the index says the same of both: true for most changes, as those of homes.
 pub(super) fn indexed_alike(before: &Profile, after: &Profile) -> bool {
     let vnics = |profile: &Profile| profile.vnics.values().map(|vnic| (vnic.id, vnic.mac)).collect::<Vec<_>>();
     let vhbas =
         |profile: &Profile| profile.vhbas.values().map(|vhba| (vhba.id, vhba.wwpn, vhba.wwnn)).collect::<Vec<_>>();
-    occupied(before).eq(occupied(after)) && vnics(before) == vnics(after) && vhbas(before) == vhbas(after)
+    occupied(before).eq(occupied(after))
+        && vnics(before) == vnics(after)
+        && vhbas(before) == vhbas(after)
+        && policies_in_use(before).eq(policies_in_use(after))
 }
 
 /// The servers where a profile takes room: its own, and the one that it is on its way to.

@@ -18,6 +18,7 @@
 mod answers;
 mod apply;
 mod audit;
+mod bandwidth;
 pub(crate) mod branch;
 mod command;
 pub mod compatibility;
@@ -47,6 +48,7 @@ use twinrail_proto::domain::{
     San, Server, Template, Timing, UnixMillis, User, Wwn,
 };
 
+pub use bandwidth::{Link, LinkLoad, LinkSpeeds, reservable};
 pub use command::{Command, MoveStep, Operation, ProfileSpec, VhbaSpec, VnicSpec};
 pub use compatibility::{Vocabulary, rules};
 pub use invariants::Violation;
@@ -106,7 +108,8 @@ impl State {
 
     /// The vocabulary that the contents of this state prove all directors to have, including unreachable ones.
     pub fn vocabulary(&self) -> Vocabulary {
-        if self.record.has_applications || !self.record.awaited_servers.is_empty() {
+        let enforces = self.qos_policies().values().any(|it| it.value.enforced);
+        if enforces || self.record.has_applications || !self.record.awaited_servers.is_empty() {
             return Vocabulary::RELEASE_0_3;
         }
         self.record.timing.map_or(Vocabulary::RELEASE_0_1, |_| Vocabulary::CLUSTER_TIMING)

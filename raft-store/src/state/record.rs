@@ -9,6 +9,7 @@ use twinrail_proto::domain::{
 };
 
 use super::Change;
+use super::bandwidth::QosRecord;
 
 /// The point at which a recovered or restored cluster left the one before.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -97,6 +98,8 @@ pub(super) struct Record {
     /// After a restore or recovery: the servers that have not reported their profiles yet.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub awaited_servers: BTreeSet<Name>,
+    #[serde(skip_serializing_if = "QosRecord::is_empty")]
+    pub qos: QosRecord,
     pub answers: BTreeMap<Revision, Answer>,
     pub audit: VecDeque<AuditEntry>,
 }

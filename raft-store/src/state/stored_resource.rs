@@ -30,6 +30,22 @@ pub(super) struct Overlays {
     users: Overlay<User>,
 }
 
+/// Read access to the resources of a record or of a draft.
+pub(super) trait Resources {
+    fn get<T: StoredResource>(&self, name: &Name) -> Option<&T>;
+    fn all<T: StoredResource>(&self) -> impl Iterator<Item = &T>;
+}
+
+impl Resources for Record {
+    fn get<T: StoredResource>(&self, name: &Name) -> Option<&T> {
+        T::table(self).get(name).map(|it| &it.value)
+    }
+
+    fn all<T: StoredResource>(&self) -> impl Iterator<Item = &T> {
+        T::table(self).values().map(|it| &it.value)
+    }
+}
+
 pub(super) trait StoredResource: Described + Clone + 'static {
     const KIND: ResourceKind;
     /// Most of them.

@@ -32,7 +32,7 @@ impl Operation {
             | Self::StopAwaiting { .. }
             | Self::UpdateProfile { .. }
             | Self::AdvanceMove { .. } => Vocabulary::RELEASE_0_3,
-            _ if self.has_application_settings() => Vocabulary::RELEASE_0_3,
+            _ if self.has_application_settings() || self.has_qos_settings() => Vocabulary::RELEASE_0_3,
             Self::AttachServer { key: Some(_), .. }
             | Self::JoinServer { .. }
             | Self::CreateUser(_)
@@ -72,6 +72,17 @@ impl Operation {
                 Vocabulary::TAKES_BACK
             }
             _ => Vocabulary::RELEASE_0_1,
+        }
+    }
+
+    fn has_qos_settings(&self) -> bool {
+        match self {
+            Self::EnforceQosPolicies | Self::RecordLinkSpeeds(_) => true,
+            Self::CreateQosPolicy(policy) => policy.enforced,
+            Self::CreateServer(server) | Self::UpdateServer { server, .. } => server.rail_mbps.is_some(),
+            Self::CreateDirector(director) | Self::UpdateDirector { director, .. } => director.rail_mbps.is_some(),
+            Self::CreateLan(lan) | Self::UpdateLan { lan, .. } => lan.port_mbps.is_some(),
+            _ => false,
         }
     }
 

@@ -1,6 +1,7 @@
 //! Tests of the replicated state and its store, from outside.
 
 mod state_applications;
+mod state_bandwidth;
 mod state_golden;
 mod state_limits;
 mod state_properties;

@@ -26,7 +26,14 @@ pub fn register_name(register: usize) -> Name {
 
 /// As the world makes them.
 pub fn register(register: usize, value: u32) -> QosPolicy {
-    QosPolicy { name: register_name(register), min_mbps: 0, max_mbps: value, burst_kib: 64, priority: 0 }
+    QosPolicy {
+        name: register_name(register),
+        min_mbps: 0,
+        max_mbps: value,
+        burst_kib: 64,
+        priority: 0,
+        enforced: false,
+    }
 }
 
 pub fn vnic_spec() -> VnicSpec {

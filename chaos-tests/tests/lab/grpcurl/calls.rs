@@ -72,7 +72,8 @@ pub const CALLS: &[Call] = &[
     answers("QosPolicyService/CreateQosPolicy", r#"{"qosPolicyId": "gold", "qosPolicy": {"minMbps": 100, "maxMbps": 1000}}"#, &[("/qosPolicy/name", r#""qosPolicies/gold""#), ("/qosPolicy/maxMbps", "1000")]),
     answers("QosPolicyService/UpdateQosPolicy", r#"{"qosPolicy": {"name": "qosPolicies/gold", "minMbps": 100, "maxMbps": 2000}}"#, &[("/qosPolicy/maxMbps", "2000")]),
     answers("QosPolicyService/GetQosPolicy", r#"{"name": "qosPolicies/gold"}"#, &[("/minMbps", "100"), ("/maxMbps", "2000")]),
-    answers("QosPolicyService/ListQosPolicies", "{}", &[("/qosPolicies/0/name", r#""qosPolicies/gold""#)]),
+    answers("QosPolicyService/EnforceQosPolicies", "{}", &[("/outcome/effects/0", "null")]),
+    answers("QosPolicyService/ListQosPolicies", "{}", &[("/qosPolicies/0/enforced", "true"), ("/qosPolicies/0/name", r#""qosPolicies/gold""#)]),
     refuses("QosPolicyService/CreateQosPolicy", r#"{"qosPolicyId": "bad", "qosPolicy": {"minMbps": 2, "maxMbps": 1}}"#, &["BadRequest", "qos_policy.min_mbps"]),
 
     // A template, a profile made from it, its adapters.

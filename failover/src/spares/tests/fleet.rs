@@ -44,10 +44,12 @@ impl Cluster {
             renamed_from,
             key,
             labels,
+            rail_mbps: None,
         };
         let applications = self.agents.entry(name(called)).or_default();
         for (key, value) in options.iter().filter_map(|it| it.split_once('=')) {
             match key {
+                "mbps" => server.rail_mbps = value.parse().ok(),
                 "room" => server.max_adapters = value.parse().unwrap(),
                 "app" | "exclusive" => _ = applications.insert(name(value), key == "exclusive"),
                 _ => _ = server.labels.insert(key.to_owned(), value.to_owned()),
@@ -58,7 +60,10 @@ impl Cluster {
     }
 
     fn fleet(&self) -> Fleet<'_> {
-        Fleet::new(self.servers.iter(), self.profiles.iter(), &self.agents)
+        let policies = self.profiles.iter().flat_map(Profile::adapters).filter_map(|it| Some((it.qos?, 50)));
+        Fleet::new(self.servers.iter(), self.profiles.iter(), &self.agents).with_bandwidth(policies.collect(), |of| {
+            self.servers.iter().find(|it| it.name == *of)?.rail_mbps.map(u64::from)
+        })
     }
 }
 
@@ -75,6 +80,7 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
         match key {
             "unprotected" => application.on_server_loss = OnServerLoss::Stay,
             "app" => application.service = to,
+            "min50" => vnic.settings.qos = Some(name(key)),
             "device" => vnic.device_name = to,
             "releasing" => binding.phase = BindingPhase::Releasing { to },
             "pending" => binding.pending = Some(PendingRelease { to, force: false, stopping_since: None }),
@@ -128,6 +134,9 @@ fn a_profile_goes_only_to_a_spare_that_fits() {
         ("x1 room=1, x2 room=1, a s1, b s1", "a x1, b x2"),
         ("x1, a s1 unprotected, b s1 pending=s2, c s1 pending, d s1 releasing=s2", ""),
         ("x1 off, x2, a s1 pending=x1", "a x2"),
+        ("x1 mbps=99, x2 mbps=100, a s1 min50, b s1 min50", "a x2, b x2"),
+        ("x1 mbps=80, x2 mbps=80, a s1 min50, b s1 min50", "a x1, b x2"),
+        ("x1 mbps=80, a s1 min50, b s1 min50", "a x1, b x1"),
     ] {
         assert_eq!(
             show(Cluster::parse(cluster).fleet().decide(&lost("s1", Verdict::Lost), &[].into())),
@@ -218,4 +227,14 @@ fn coverage_counts_the_losses_that_are_certainly_covered() {
         });
         assert_eq!(found, expected, "{cluster}");
     }
+}
+
+#[test]
+fn a_guarantee_blocks_an_evacuation_but_never_costs_a_lost_server_its_spare() {
+    let cluster = Cluster::parse("x1 mbps=40, x2 mbps=80 rack=r1, a s1 min50, b s2 rack=r1");
+    assert_eq!(show(cluster.fleet().decide(&lost("s1 s2", Verdict::Lost), &[].into())), "a x1, b x2");
+    let evacuate = |target| show(cluster.fleet().evacuate(&[&cluster.profiles[0]], target));
+    assert_eq!(evacuate(None), "a x2");
+    let slow = &cluster.servers[3].name;
+    assert_eq!(evacuate(Some(slow)), "a: x1 would have guarantees of 50 Mb/s, but one rail allows 40 Mb/s");
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 use twinrail_failover::Health;
-use twinrail_failover::placement::{AdapterView, DirectorView, NetworkKey, Plan, Reach, View};
+use twinrail_failover::placement::{AdapterView, DirectorView, NetworkKey, Plan, Reach, Reservable, View};
 use twinrail_proto::domain::{
     AdapterId, AdapterKind, AdminState, DirectorRole, Epoch, Home, HomeMove, Name, TrafficState,
 };
@@ -24,6 +24,9 @@ pub struct Director {
     pub health: Health,
     pub uplinks: BTreeSet<Name>,
     pub uplinks_down: BTreeSet<Name>,
+    /// The bandwidth for guarantees on the rail, and on the one port that all its LANs share.
+    pub rail: Option<u64>,
+    pub port: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,6 +43,7 @@ pub struct Adapter {
     pub server: Name,
     pub used: Use,
     pub home: Home,
+    pub guarantee: u32,
 }
 
 pub fn lan(name: &Name) -> NetworkKey<'_> {
@@ -60,6 +64,8 @@ impl World {
             health: Health::Alive,
             uplinks: BTreeSet::from([name("lan")]),
             uplinks_down: BTreeSet::new(),
+            rail: None,
+            port: None,
         };
         let adapter = |index: usize| Adapter {
             id: AdapterId(index as u32 + 1),
@@ -67,6 +73,7 @@ impl World {
             server: name(format!("s{:04}", index / vnics)),
             used: Use::Carried,
             home: Home::default(),
+            guarantee: 0,
         };
         Self {
             directors: (1..=directors).map(director).collect(),
@@ -84,6 +91,10 @@ impl World {
             uplinks: it.uplinks.iter().map(lan).collect(),
             uplinks_down: it.uplinks_down.iter().map(lan).collect(),
             uplinks_in_doubt: BTreeSet::new(),
+            reservable: Reservable {
+                rail: it.rail,
+                ports: it.uplinks.iter().filter_map(|lan| Some((lan, ("eno1", it.port?)))).collect(),
+            },
         });
         let adapters = self.adapters.iter().map(Adapter::view);
         View { directors: directors.collect(), adapters: adapters.collect(), reach: &self.reach }
@@ -180,7 +191,14 @@ impl Adapter {
             Use::Releasing => TrafficState::Hold(&self.server),
             Use::Idle => TrafficState::Idle,
         };
-        AdapterView { id: self.id, network: lan(&self.network), needs_uplink: true, home: &self.home, traffic }
+        AdapterView {
+            id: self.id,
+            network: lan(&self.network),
+            needs_uplink: true,
+            home: &self.home,
+            traffic,
+            guarantee: self.guarantee,
+        }
     }
 }
 
@@ -222,6 +240,8 @@ fn director() -> impl Strategy<Value = Director> {
         health,
         uplinks: uplinks.into_iter().map(name).collect(),
         uplinks_down: down.into_iter().map(name).collect(),
+        rail: None,
+        port: None,
     })
 }
 
@@ -237,6 +257,7 @@ fn adapter(directors: usize) -> impl Strategy<Value = Adapter> {
             network: name(network),
             server: name(format!("s{server}")),
             used,
+            guarantee: 0,
             home: Home {
                 director: home.map(|it| name(format!("d{it}"))),
                 epoch: Epoch(epoch),

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{LunNumber, Name, Wwn};
 use twinrail_proto::grpc::convert::DEFAULT_QUARANTINE_SECONDS;
 
+use crate::bandwidth::Speed;
 use crate::ip::{IpRange, Route};
 use crate::spec::range;
 use crate::text::parse_octets;
@@ -29,7 +30,7 @@ macro_rules! text_value {
     )*};
 }
 
-text_value!(Range<I>, Mask, Size, Quarantine, IpRange, Route);
+text_value!(Range<I>, Mask, Size, Quarantine, IpRange, Route, Speed);
 
 /// An inclusive range: `02:00:5e:00:00:00-02:00:5e:00:ff:ff`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]

@@ -341,6 +341,7 @@ impl Readable for v1::Cluster {
         facts.extend((!servers.is_empty()).then(|| ("servers", servers.join(", "))));
         facts.extend(span(self.server_lost_after.as_ref()).map(|it| ("server lost", format!("after {it:?}"))));
         facts.extend(self.spare_coverage.as_ref().map(spares::coverage_fact));
+        facts.extend(self.guarantee_problems.iter().map(|it| ("GUARANTEE", it.text.clone())));
         facts.extend(carriers(&self.directors).map(|it| ("carrier", it)));
         facts.extend(security(&self.directors));
         for director in &self.directors {

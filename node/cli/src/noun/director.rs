@@ -10,6 +10,7 @@ use super::cluster::uplink_table;
 use super::drain::{before, until_empty, would_stay};
 use super::stamp_facts;
 use super::verbs::{Change, Content, Create, Noun, Spelling, Verb, present};
+use crate::bandwidth::{Speed, rail_facts};
 use crate::failure::Failure;
 use crate::output::{Readable, render, say};
 use crate::session::{Session, act, change, send};
@@ -23,6 +24,7 @@ pub enum DirectorCommand {
     /// Move all adapters and the leadership off a director for maintenance.
     ///
     /// The command waits until the director is empty. The director receives no adapters until you resume it.
+    /// If bandwidth guarantees do not fit on the other directors, the command fails unless you pass --force.
     Drain {
         /// Name of the director.
         name: String,
@@ -58,7 +60,7 @@ impl Noun for v1::Director {
     const ABOUT_CREATE: &str = "Add a director to the cluster\n\n\
         Run this before you start the new director with `join = true`. It becomes a voter once it has caught up with \
         the leader.";
-    const ABOUT_UPDATE: &str = "Change a director's role or addresses";
+    const ABOUT_UPDATE: &str = "Change a director's role, addresses or rail speed";
     const ABOUT_RENAME: &str = "Rename a director\n\n\
         Drain the director first. Its process restarts automatically.";
     const ABOUT_DELETE: &str = "Remove a director from the cluster\n\n\
@@ -109,6 +111,9 @@ pub struct DirectorContent {
     /// Address at which clients reach the director's API.
     #[arg(long, value_name = "HOST:PORT")]
     api: Option<String>,
+    /// Speed of one rail for QoS, such as 25Gbps, or `auto` to read it from the devices.
+    #[arg(long, value_name = "RATE")]
+    rail_speed: Option<Speed>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -125,7 +130,8 @@ impl Content for DirectorContent {
     type Message = v1::Director;
 
     fn write_into(self, director: &mut v1::Director) -> Result<(), Failure> {
-        let Self { role, rail_a, rail_b, api } = self;
+        let Self { role, rail_a, rail_b, api, rail_speed } = self;
+        director.rail_mbps = rail_speed.map_or(director.rail_mbps, |it| it.0);
         if let Some(role) = role {
             director.set_role(match role {
                 Role::Active => v1::DirectorRole::Active,
@@ -166,8 +172,9 @@ impl DirectorCommand {
 async fn drain(session: &Session, name: &str, no_wait: bool, precondition: Precondition) -> Result<(), Failure> {
     let director = full(ResourceKind::Director, name);
     let before = before(session, &director).await?;
-    let etag = precondition.etag();
-    let mut response = send!(session, directors.drain_director(DrainDirectorRequest { name: director.clone(), etag }));
+    let (etag, force) = (precondition.etag(), session.force());
+    let mut response =
+        send!(session, directors.drain_director(DrainDirectorRequest { name: director.clone(), etag, force }));
     if session.dry_run() {
         let effects = response.outcome.as_ref().map(|it| it.effects.as_slice()).unwrap_or_default();
         would_stay(&director, &before.homes, effects).iter().for_each(|stays| eprintln!("{stays}"));
@@ -211,6 +218,7 @@ impl Readable for v1::Director {
             ("store", or_nothing(&self.store_id)),
             ("version", or_nothing(&self.version)),
         ];
+        facts.extend(rail_facts(self.bandwidth, self.rail_mbps));
         facts.extend(self.problems.iter().map(|it| ("problem", it.clone())));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts

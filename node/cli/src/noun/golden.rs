@@ -233,6 +233,8 @@ fn a_cluster() {
         ..own.clone()
     };
     let cluster = v1::Cluster {
+        adapters_without_guarantee: 0,
+        guarantee_problems: Vec::new(),
         timing: Some(v1::Timing {
             hello_interval: Some(prost_types::Duration { seconds: 0, nanos: 10_000_000 }),
             missed_hellos: 3,

@@ -35,6 +35,7 @@ pub use director::DirectorCommand;
 pub use event::EventCommand;
 pub use failover::FailoverCommand;
 pub use profile::ProfileCommand;
+pub use qos::QosCommand;
 pub use san::{SanCommand, mask};
 pub use server::ServerCommand;
 pub(crate) use settle::follow_all;

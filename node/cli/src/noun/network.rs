@@ -14,6 +14,7 @@ use super::settle::follow_all;
 use super::stamp_facts;
 use super::verbs::{self, Content, Create, Noun, Resource, Update};
 use crate::Precondition;
+use crate::bandwidth::{Speed, describe};
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::Session;
@@ -26,7 +27,7 @@ impl Noun for v1::Lan {
     const NOUN: &str = "LAN";
     const ABOUT_LIST: &str = "List LANs";
     const ABOUT_CREATE: &str = "Create a LAN";
-    const ABOUT_UPDATE: &str = "Add, change or remove a LAN's uplinks";
+    const ABOUT_UPDATE: &str = "Change a LAN's uplinks or their speed";
     const ABOUT_RENAME: &str = "Rename a LAN and update all references to it";
     const ABOUT_DELETE: &str = "Delete an unused LAN";
 }
@@ -66,14 +67,18 @@ pub struct NetworkChange<N: Network> {
     wait: bool,
 }
 
-/// A LAN has only its uplinks.
 #[derive(Args, Debug)]
-pub struct LanSettings {}
+pub struct LanSettings {
+    /// Speed of each director's port for QoS, such as 25Gbps, or `auto` to read it from the devices.
+    #[arg(long, value_name = "RATE")]
+    port_speed: Option<Speed>,
+}
 
 impl Content for LanSettings {
     type Message = v1::Lan;
 
-    fn write_into(self, _lan: &mut v1::Lan) -> Result<(), Failure> {
+    fn write_into(self, lan: &mut v1::Lan) -> Result<(), Failure> {
+        lan.port_mbps = self.port_speed.map_or(lan.port_mbps, |it| it.0);
         Ok(())
     }
 }
@@ -184,7 +189,11 @@ impl Readable for v1::Lan {
     }
 
     fn parts(&self, _now: SystemTime) -> Vec<(&'static str, Table)> {
-        let rows = self.uplinks.iter().map(|it| vec![short(&it.director), it.port.clone()]);
-        vec![("uplinks", table(&["DIRECTOR", "PORT"], rows))]
+        let rows = self.uplinks.iter().map(|it| {
+            let [speed, guaranteed] =
+                describe(&self.bandwidth.get(&it.director).copied().unwrap_or_default(), self.port_mbps);
+            vec![short(&it.director), it.port.clone(), speed, guaranteed]
+        });
+        vec![("uplinks", table(&["DIRECTOR", "PORT", "SPEED", "GUARANTEED"], rows))]
     }
 }

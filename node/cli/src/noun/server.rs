@@ -13,6 +13,7 @@ use super::evacuate::Evacuate;
 use super::stamp_facts;
 use super::verbs::{self, Content, Noun, Update, Verb};
 use crate::Precondition;
+use crate::bandwidth::{Speed, rail_facts};
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::{PAGE_SIZE, Session, change, send, submit};
@@ -107,13 +108,17 @@ pub struct ServerContent {
     /// Remove a label (repeatable).
     #[arg(long, value_name = "KEY")]
     remove_label: Vec<String>,
+    /// Speed of one rail for QoS, such as 25Gbps, or `auto` to read it from the devices.
+    #[arg(long, value_name = "RATE")]
+    rail_speed: Option<Speed>,
 }
 
 impl Content for ServerContent {
     type Message = v1::Server;
 
     fn write_into(self, server: &mut v1::Server) -> Result<(), Failure> {
-        let Self { spare, max_adapters, label, remove_label } = self;
+        let Self { spare, max_adapters, label, remove_label, rail_speed } = self;
+        server.rail_mbps = rail_speed.map_or(server.rail_mbps, |it| it.0);
         server.spare = spare.unwrap_or(server.spare);
         server.max_adapters = max_adapters.unwrap_or(server.max_adapters);
         edit_map("label", &mut server.labels, &label, &remove_label)
@@ -226,6 +231,7 @@ impl Readable for v1::Server {
         facts.extend((!self.labels.is_empty()).then(|| ("labels", labels(&self.labels))));
         facts.extend((!self.applications.is_empty()).then(|| ("applications", self.applications.join(", "))));
         facts.extend((!self.key.is_empty()).then(|| ("key", self.key.clone())));
+        facts.extend(rail_facts(self.bandwidth, self.rail_mbps));
         facts.extend(self.problems.iter().map(|it| ("problem", it.clone())));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts

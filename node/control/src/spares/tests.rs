@@ -27,7 +27,7 @@ impl Bench {
         let mut server = bench.state.servers()[&name("s2")].value.clone();
         server.spare = true;
         bench.apply(Operation::UpdateServer { server, if_match: None });
-        bench.apply(Operation::CreateLan(Lan { name: name("prod"), uplinks: [].into() }));
+        bench.apply(Operation::CreateLan(Lan { name: name("prod"), uplinks: [].into(), port_mbps: None }));
         let vnic =
             VnicSpec::new(VnicSettings::on(name("prod")), MacSource::Fixed("02:00:00:00:00:01".parse().unwrap()));
         let application = Application { on_server_loss, ..Application::default() };

@@ -11,7 +11,7 @@ use futures::future::LocalBoxFuture;
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 use twinrail_datapath::edge::Devices;
-use twinrail_datapath::{Event, Machine, ServerConfig as DatapathConfig, ServerDatapath};
+use twinrail_datapath::{Event, Machine, QosTable, ServerConfig as DatapathConfig, ServerDatapath};
 use twinrail_failover::agent::{Agent, Assignment, Effect, Refusal, Route};
 use twinrail_failover::ahead;
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses, Revision};
@@ -39,6 +39,7 @@ use super::vhba::{Assigned, Common};
 use crate::config::{CarrierSetting, ServerConfig, rail_kinds, rails_config};
 use crate::link::{Identity, Links, PathTable};
 use crate::problems::Problems;
+use crate::rail_speed::RailSpeeds;
 use crate::telemetry::error_text;
 use crate::ways;
 use crate::{clock, stop};
@@ -70,6 +71,8 @@ struct Runner {
     /// The vNICs whose devices were set down or given another MAC.
     disabled: BTreeMap<AdapterId, Problem>,
     carriers: Carriers,
+    qos: Option<QosTable>,
+    rail_speeds: RailSpeeds,
     problems: Problems,
     timing: AgentTiming,
     /// Problems of the rails' addresses and routes.
@@ -167,6 +170,7 @@ async fn run_until_told(
             }
             _ = look_at_ways.tick() => {
                 runner.rails = ways::check(config.rails.addresses(), &runner.directors);
+                runner.rail_speeds.update(RailSpeeds::read(config.rails.addresses()));
                 runner.report_network();
             }
             Some(reply) = status_requests.recv() => drop(reply.send(runner.status(&config))),
@@ -251,6 +255,8 @@ impl Runner {
             released: BTreeMap::new(),
             reported: BTreeMap::new(),
             carriers: Carriers::default(),
+            qos: None,
+            rail_speeds: RailSpeeds::default(),
             problems: Problems::default(),
             timing: AgentTiming::new(config.timing),
             low_mtus: Vec::new(),
@@ -293,6 +299,8 @@ impl Runner {
                 self.disabled.clear();
             }
             self.devices = heard.devices;
+            changed |= self.qos != heard.qos;
+            self.qos = heard.qos;
             self.attacher.has.lock().clone_from(&has);
             self.assigned_vhbas = Some(heard.vhbas);
             self.director_ids = heard.director_ids;
@@ -460,7 +468,8 @@ impl Runner {
 
     /// Gives the datapath the table that fits what is known now.
     fn publish(&mut self) {
-        let table = server_table(&self.agent, &self.directors, &self.devices, self.assigned_vhbas.is_some());
+        let table =
+            server_table(&self.agent, &self.directors, &self.devices, self.qos.clone(), self.assigned_vhbas.is_some());
         let mut devices: BTreeMap<_, _> = table.adapters.iter().map(|it| (it.id, None)).collect();
         self.keys.set_directors(&self.directors);
         let report = self.datapath.publish(table);

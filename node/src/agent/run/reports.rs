@@ -45,6 +45,7 @@ impl Runner {
             rails: texts(&problems),
             problems,
             applications: self.applications.reports(),
+            rail_mbps: self.rail_speeds.slower(),
         }
     }
 

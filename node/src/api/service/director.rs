@@ -23,8 +23,8 @@ standard_service! {
     rename_director, RenameDirectorRequest, RenameDirectorResponse;
     also {
         async fn drain_director(&self, request: Request<v1::DrainDirectorRequest>) -> Reply<v1::DrainDirectorResponse> {
-            let (head, v1::DrainDirectorRequest { name, etag, request_id, validate_only }) = Head::split(request);
-            let head = head.change(request_id, validate_only);
+            let (head, v1::DrainDirectorRequest { name, etag, request_id, validate_only, force }) = Head::split(request);
+            let head = head.change(request_id, validate_only).forced(force);
             let (director, outcome) = self.set_admin_state(&head, &name, &etag, AdminState::Drained).await?;
             Ok(Response::new(v1::DrainDirectorResponse { director, outcome: Some(outcome) }))
         }

@@ -42,7 +42,7 @@ standard_service! {
 standard_service! {
     lan_service_server::LanService of Lan:
     list_lans, ListLansRequest, ListLansResponse { lans };
-    get_lan, GetLanRequest, Lan;
+    get_lan, GetLanRequest, Lan + with_port_bandwidth;
     create_lan, CreateLanRequest { lan_id, lan }, CreateLanResponse;
     update_lan, UpdateLanRequest, UpdateLanResponse;
     delete_lan, DeleteLanRequest, DeleteLanResponse;
@@ -84,7 +84,17 @@ standard_service! {
     update_qos_policy, UpdateQosPolicyRequest, UpdateQosPolicyResponse;
     delete_qos_policy, DeleteQosPolicyRequest, DeleteQosPolicyResponse;
     rename_qos_policy, RenameQosPolicyRequest, RenameQosPolicyResponse;
-    also {}
+    also {
+        async fn enforce_qos_policies(
+            &self,
+            request: Request<v1::EnforceQosPoliciesRequest>,
+        ) -> Reply<v1::EnforceQosPoliciesResponse> {
+            let (head, v1::EnforceQosPoliciesRequest { request_id, validate_only }) = Head::split(request);
+            let head = head.change(request_id, validate_only);
+            let checked = self.change(&head, Intent::Apply(Operation::EnforceQosPolicies)).await?;
+            Ok(Response::new(v1::EnforceQosPoliciesResponse { outcome: Some(head.outcome(checked)) }))
+        }
+    }
 }
 
 standard_service! {

@@ -43,6 +43,12 @@ impl Core {
         {
             return self.transfer_leadership(to.as_ref(), request.validate_only).await;
         }
+        if let Intent::Apply(next) = &request.intent
+            && !request.validate_only
+            && let Some(update) = self.speed_update(Some(next))
+        {
+            self.propose_when_all_can_read(update).await;
+        }
         let operation = match self.operation(request) {
             Ok(operation) => operation,
             Err(error) => return Ok(Err(error)),

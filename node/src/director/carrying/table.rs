@@ -1,8 +1,10 @@
 //! The forwarding table of this director, built from the replicated state.
 
-use twinrail_datapath::{Carry, DirectorAdapter, DirectorTable, LanPort, Peer};
-use twinrail_proto::domain::{AdminState, Name, Profile, TrafficState, Vnic};
-use twinrail_raft_store::state::State;
+use std::collections::BTreeMap;
+
+use twinrail_datapath::{AdapterQos, Carry, DirectorAdapter, DirectorTable, LanPort, Peer, QosTable};
+use twinrail_proto::domain::{Adapter, AdapterId, AdapterKind, AdminState, Name, Profile, TrafficState, Vnic};
+use twinrail_raft_store::state::{Link, State};
 
 use crate::director::raft::members::Members;
 
@@ -17,12 +19,35 @@ pub fn director_table(state: &State, members: &Members, own: &Name, stands_by: b
     let is_on = |lan: &Name| state.lans().get(lan).is_some_and(|it| it.value.uplinks.contains_key(own));
     let stands_by =
         |it: &Vnic| stands_by && (it.home.successors.contains(own) || is_drained && is_on(&it.settings.lan));
+    let adapters: Vec<_> = state.profiles().values().flat_map(|it| adapters(&it.value, own, &stands_by)).collect();
     DirectorTable {
         directors: directors.map(|(name, member)| Peer { name: name.clone(), rails: member.rails }).collect(),
         servers: servers.map(|(name, rails)| Peer { name: name.clone(), rails }).collect(),
         lans: lans.map(|(lan, device)| LanPort { lan: lan.clone(), device: device.clone() }).collect(),
-        adapters: state.profiles().values().flat_map(|it| adapters(&it.value, own, &stands_by)).collect(),
-        qos: None,
+        qos: state.is_qos_active().then(|| qos_table(state, own, &adapters)),
+        adapters,
+    }
+}
+
+/// The adapter's policy as the datapaths apply it, if it has an enforced one.
+pub fn adapter_qos(state: &State, adapter: &Adapter<'_>) -> Option<(AdapterId, AdapterQos)> {
+    let it = state.enforced_policy(adapter)?;
+    let min_mbps = if state.suspended_guarantees().contains_key(&adapter.id) { 0 } else { it.min_mbps };
+    Some((adapter.id, AdapterQos { min_mbps, max_mbps: it.max_mbps, burst_kib: it.burst_kib, priority: it.priority }))
+}
+
+fn qos_table(state: &State, own: &Name, vnics: &[DirectorAdapter]) -> QosTable {
+    let is_here = |it: &Adapter<'_>| it.kind == AdapterKind::Vhba && it.home.director.as_ref() == Some(own);
+    let deployed = state.profiles().values().filter_map(|it| Some((&it.value, &it.value.binding.as_ref()?.server)));
+    let vhbas = deployed.flat_map(|(it, server)| it.adapters().filter(is_here).map(move |it| (it.id, server.clone())));
+    let vhbas: BTreeMap<AdapterId, Name> = vhbas.collect();
+    let adapters = vnics.iter().map(|it| &it.id).chain(vhbas.keys()).filter_map(|id| state.adapter(*id));
+    let ports = state.lans().values().filter_map(|it| it.value.port_mbps.and(it.value.uplinks.get(own)));
+    QosTable {
+        rail_mbps: state.configured_speed(&Link::DirectorRail(own.clone())),
+        port_mbps: ports.filter_map(|it| Some((it.clone(), state.configured_speed(&Link::port(own, it))?))).collect(),
+        policies: adapters.filter_map(|(_, it)| adapter_qos(state, &it)).collect(),
+        vhbas,
     }
 }
 

@@ -133,6 +133,7 @@ pub fn record(director: &InitialDirector) -> Director {
         rails: director.rails(),
         api_address: director.api.clone(),
         store_id: None,
+        rail_mbps: None,
     }
 }
 

@@ -124,6 +124,7 @@ fn stranger(address: IpAddr) -> Option<Director> {
         rails: RailAddresses { a: address, b: address },
         api_address: String::new(),
         store_id: None,
+        rail_mbps: None,
     })
 }
 

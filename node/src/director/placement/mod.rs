@@ -4,9 +4,11 @@
 //!   ports, portals      look at this director's ports on LANs, and at the arrays of its SANs
 //!   jobs                commits what the control core wants of the leader
 //!   planning, preview   the plans that calls of the API need, and what they would do
+//!   bandwidth           records link speeds, and checks that a drain keeps all guarantees
 //!   homeless            explains why an adapter has no home
 //! ```
 
+pub mod bandwidth;
 pub mod homeless;
 pub mod jobs;
 pub mod planning;

@@ -3,7 +3,7 @@
 use twinrail_control::planned_change;
 use twinrail_failover::placement::{self, View};
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, FailoverCause, HomeMove, Name, Profile, ResourceKey, ResourceKind, Revision,
+    AdapterId, AdapterKind, FailoverCause, HomeMove, Name, Profile, QosPolicy, ResourceKey, ResourceKind, Revision,
 };
 use twinrail_proto::grpc::convert::adapter_name;
 use twinrail_raft_store::state::{Operation, Rejection, State, Vocabulary};
@@ -40,6 +40,11 @@ impl Core {
             // A director that can read a pending release can read this too, also if it is off and cannot say so.
             Intent::Apply(cancel @ Operation::CancelRelease { profile, .. }) if self.is_pending(profile) => {
                 Ok(cancel.clone())
+            }
+            // During an upgrade, a new policy waits for `qos enforce` like the older ones.
+            Intent::Apply(Operation::CreateQosPolicy(policy)) => {
+                let enforced = self.director_without(Vocabulary::RELEASE_0_3).is_none();
+                Ok(Operation::CreateQosPolicy(QosPolicy { enforced, ..policy.clone() }))
             }
             Intent::Apply(operation) => {
                 if let Operation::AttachServer { name, machine_id, rails, key: _ } = operation {

@@ -4,7 +4,7 @@ use twinrail_control::note;
 use twinrail_failover::placement;
 use twinrail_proto::domain::{AdminState, FailoverCause, HomeMove, Name, ResourceKind};
 use twinrail_proto::grpc::convert::resource_name;
-use twinrail_raft_store::state::{Applied, Change, Command, Effect, Operation};
+use twinrail_raft_store::state::{Applied, Change, Command, Effect, Operation, State};
 
 use crate::director::calls::message::{Answer, CallError};
 use crate::director::core::Core;
@@ -27,7 +27,13 @@ impl Core {
     }
 
     fn effects_of(&self, command: &Command) -> Answer {
-        self.state.read().preview(command).map_err(CallError::Rejected)
+        let Some(operation) = self.speed_update(Some(&command.operation)) else {
+            return self.state.read().preview(command).map_err(CallError::Rejected);
+        };
+        // The real call would record the link speeds first.
+        let mut state = State::clone(&self.state.read());
+        let update = Command { request_id: None, operation, ..command.clone() };
+        state.apply(state.revision(), &update).and_then(|_| state.preview(command)).map_err(CallError::Rejected)
     }
 
     /// The moves that drain a director. Adapters that no other director can serve are omitted.

@@ -350,6 +350,7 @@ mod tests {
             rails,
             api_address: String::new(),
             store_id: None,
+            rail_mbps: None,
         };
         members.update([&away].into_iter());
         let mut network = Network {

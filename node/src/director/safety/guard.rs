@@ -33,6 +33,13 @@ impl Cluster {
         force: bool,
         deadline: Instant,
     ) -> Result<Checked, GuardError> {
+        if let Some(disruption) = self.check_drain(&request.intent, deadline).await? {
+            if !force {
+                return Err(vec![disruption].into());
+            }
+            let disruptions = vec![Disruption { blocking: false, ..disruption }];
+            return Ok(Checked { applied: self.call(request, deadline).await?, disruptions, pending: false });
+        }
         if !matches!(&request.intent, Intent::Apply(operation) if can_disrupt(operation)) {
             return Ok(Checked { applied: self.call(request, deadline).await?, ..Checked::default() });
         }

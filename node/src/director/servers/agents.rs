@@ -222,7 +222,10 @@ async fn push(
             core.agents.on_certificate(&server, session, renewal.certificate_ends());
         }
         let same = last.as_ref().is_some_and(|last| {
-            last.profiles == message.profiles && last.directors == message.directors && last.timing == message.timing
+            last.profiles == message.profiles
+                && last.directors == message.directors
+                && last.timing == message.timing
+                && last.qos == message.qos
         });
         if !(same && message.certificate.is_empty()) && sender.send(Ok(message.clone())).await.is_err() {
             return;

@@ -1,11 +1,16 @@
 //! A server's assignment: its profiles, their adapters and the home of each, by the names that the server knows.
 
-use twinrail_proto::domain::{Binding, BindingPhase, Mount, Name, Profile, Revision, Timing, Vhba, VlanMode, Vnic};
+use twinrail_datapath::AdapterQos;
+use twinrail_proto::domain::{
+    AdapterId, Binding, BindingPhase, Mount, Name, Profile, Revision, Timing, Vhba, VlanMode, Vnic,
+};
 use twinrail_proto::grpc::convert::write_luns;
 use twinrail_proto::grpc::internal::v1::{
     self as wire, AssignedMount, AssignedProfile, AssignedVhba, AssignedVnic, DirectorMessage, DirectorPeer,
 };
+use twinrail_raft_store::state::{Link, State};
 
+use crate::director::carrying::table::adapter_qos;
 use crate::director::core::Core;
 
 /// The server's assignment as this director has it.
@@ -25,8 +30,18 @@ pub fn assignment(core: &Core, server: &Name) -> DirectorMessage {
         profiles: profiles.collect(),
         founded: state.founded_at().unwrap_or_default(),
         timing: state.timing().map(timing),
+        qos: state.is_qos_active().then(|| qos(&state, server)),
         ..DirectorMessage::default()
     }
+}
+
+fn qos(state: &State, server: &Name) -> wire::AssignedQos {
+    let write = |(AdapterId(id), AdapterQos { min_mbps, max_mbps, burst_kib, priority })| {
+        (id, wire::assigned_qos::Policy { min_mbps, max_mbps, burst_kib, priority: priority.into() })
+    };
+    let policies = state.profiles_on(server).flat_map(Profile::adapters).filter_map(|it| adapter_qos(state, &it));
+    let rail_mbps = state.configured_speed(&Link::ServerRail(server.clone()));
+    wire::AssignedQos { rail_mbps, policies: policies.map(write).collect() }
 }
 
 fn timing(timing: Timing) -> wire::Timing {

@@ -45,6 +45,7 @@ struct Attached {
     paths: Vec<ServerPath>,
     problems: Vec<Problem>,
     version: String,
+    rail_mbps: Option<u32>,
     /// The applications that the server defines, and whether each is exclusive.
     defined: BTreeMap<Name, bool>,
     applications: Vec<ApplicationReport>,
@@ -149,6 +150,11 @@ impl AgentHub {
         self.agents.lock().get(server).map(|agent| agent.problems.clone()).unwrap_or_default()
     }
 
+    /// The speed of the server's slower rail, as its agent reported it.
+    pub fn rail_mbps(&self, server: &Name) -> Option<u32> {
+        self.agents.lock().get(server)?.rail_mbps
+    }
+
     /// The paths that the server's agent reported.
     pub fn paths(&self, server: &Name) -> Vec<ServerPath> {
         self.agents.lock().get(server).map(|agent| agent.paths.clone()).unwrap_or_default()
@@ -212,6 +218,7 @@ impl AgentHub {
         self.update(server, session, |agent| {
             (agent.devices, agent.vhbas, agent.carriers) = Default::default();
             agent.applications = report.applications;
+            agent.rail_mbps = report.rail_mbps.filter(|it| *it > 0);
             agent.problems = match report.problems.is_empty() {
                 true => report.rails.into_iter().map(|text| problem(Reason::Unknown, text)).collect(),
                 false => report.problems,

@@ -5,7 +5,7 @@ use crate::grpc::v1;
 use super::{Path, Problems, Stamp, etag, read_rail_addresses, resource_name, timestamp, write_rail_addresses};
 
 pub fn write_director(director: &Director, stamp: Stamp) -> v1::Director {
-    let Director { name, id, role, admin_state, rails, api_address, store_id } = director;
+    let Director { name, id, role, admin_state, rails, api_address, store_id, rail_mbps } = director;
     v1::Director {
         name: resource_name(ResourceKind::Director, name),
         id: id.0,
@@ -20,6 +20,8 @@ pub fn write_director(director: &Director, stamp: Stamp) -> v1::Director {
         problems: Vec::new(),
         problem_details: Vec::new(),
         version: String::new(),
+        rail_mbps: rail_mbps.unwrap_or(0),
+        bandwidth: None,
     }
 }
 
@@ -38,6 +40,8 @@ pub fn read_director(message: v1::Director, name: Name, at: &Path<'_>, problems:
         problems: _,
         problem_details: _,
         version: _,
+        rail_mbps,
+        bandwidth: _,
     } = message;
     let id = read_id(id, &at.field("id"), problems);
     let role = read_role(role, &at.field("role"), problems);
@@ -53,6 +57,7 @@ pub fn read_director(message: v1::Director, name: Name, at: &Path<'_>, problems:
         api_address: api_address?,
         // The store itself claims it; the state machine keeps what was claimed.
         store_id: None,
+        rail_mbps: Some(rail_mbps).filter(|it| *it != 0),
     })
 }
 

@@ -11,7 +11,7 @@ use super::{Path, Problems, Stamp, etag, parse_reference, resource_name, timesta
 const MAX_DEVICE: usize = 15;
 
 pub fn write_lan(lan: &Lan, stamp: Stamp) -> v1::Lan {
-    let Lan { name, uplinks } = lan;
+    let Lan { name, uplinks, port_mbps } = lan;
     let uplinks = uplinks.iter().map(|(director, port)| v1::LanUplink {
         director: resource_name(ResourceKind::Director, director),
         port: port.clone(),
@@ -19,6 +19,8 @@ pub fn write_lan(lan: &Lan, stamp: Stamp) -> v1::Lan {
     v1::Lan {
         name: resource_name(ResourceKind::Lan, name),
         uplinks: uplinks.collect(),
+        port_mbps: port_mbps.unwrap_or(0),
+        bandwidth: BTreeMap::new(),
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
@@ -26,10 +28,10 @@ pub fn write_lan(lan: &Lan, stamp: Stamp) -> v1::Lan {
 }
 
 pub fn read_lan(message: v1::Lan, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<Lan> {
-    let v1::Lan { name: _, uplinks, etag: _, create_time: _, update_time: _ } = message;
+    let v1::Lan { name: _, uplinks, port_mbps, bandwidth: _, etag: _, create_time: _, update_time: _ } = message;
     let pairs = uplinks.into_iter().map(|v1::LanUplink { director, port }| (director, port));
     let uplinks = read_uplinks(pairs, device, &at.field("uplinks"), problems);
-    Some(Lan { name, uplinks: uplinks? })
+    Some(Lan { name, uplinks: uplinks?, port_mbps: Some(port_mbps).filter(|it| *it != 0) })
 }
 
 pub(super) fn read_uplinks<P>(

@@ -7,13 +7,14 @@ use super::{Path, Problems, Stamp, etag, resource_name, timestamp};
 const MAX_PRIORITY: u8 = 7;
 
 pub fn write_qos_policy(policy: &QosPolicy, stamp: Stamp) -> v1::QosPolicy {
-    let QosPolicy { name, min_mbps, max_mbps, burst_kib, priority } = policy;
+    let QosPolicy { name, min_mbps, max_mbps, burst_kib, priority, enforced } = policy;
     v1::QosPolicy {
         name: resource_name(ResourceKind::QosPolicy, name),
         min_mbps: *min_mbps,
         max_mbps: *max_mbps,
         burst_kib: *burst_kib,
         priority: u32::from(*priority),
+        enforced: *enforced,
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
@@ -26,8 +27,17 @@ pub fn read_qos_policy(
     at: &Path<'_>,
     problems: &mut Problems,
 ) -> Option<QosPolicy> {
-    let v1::QosPolicy { name: _, min_mbps, max_mbps, burst_kib, priority, etag: _, create_time: _, update_time: _ } =
-        message;
+    let v1::QosPolicy {
+        name: _,
+        min_mbps,
+        max_mbps,
+        burst_kib,
+        priority,
+        etag: _,
+        create_time: _,
+        update_time: _,
+        enforced: _,
+    } = message;
     if max_mbps != 0 && min_mbps > max_mbps {
         problems.add(&at.field("min_mbps"), format!("min_mbps ({min_mbps}) must not exceed max_mbps ({max_mbps})"));
     }
@@ -36,5 +46,5 @@ pub fn read_qos_policy(
         .filter(|priority| *priority <= MAX_PRIORITY)
         .ok_or_else(|| format!("priority {priority} is out of range; it must be 0 to {MAX_PRIORITY}"));
     let priority = problems.check(&at.field("priority"), priority);
-    Some(QosPolicy { name, min_mbps, max_mbps, burst_kib, priority: priority? })
+    Some(QosPolicy { name, min_mbps, max_mbps, burst_kib, priority: priority?, enforced: false })
 }

@@ -9,8 +9,18 @@ use super::{Path, Problems, Stamp, etag, resource_name, timestamp};
 const MAX_MACHINE_ID: usize = 128;
 
 pub fn write_server(server: &Server, stamp: Stamp) -> v1::Server {
-    let Server { name, machine_id, rails, spare, max_adapters, forgotten_machines: _, renamed_from: _, key, labels } =
-        server;
+    let Server {
+        name,
+        machine_id,
+        rails,
+        spare,
+        max_adapters,
+        forgotten_machines: _,
+        renamed_from: _,
+        key,
+        labels,
+        rail_mbps,
+    } = server;
     v1::Server {
         name: resource_name(ResourceKind::Server, name),
         machine_id: machine_id.clone().unwrap_or_default(),
@@ -27,6 +37,8 @@ pub fn write_server(server: &Server, stamp: Stamp) -> v1::Server {
         paths: Vec::new(),
         labels: labels.clone(),
         applications: Vec::new(),
+        rail_mbps: rail_mbps.unwrap_or(0),
+        bandwidth: None,
         key: key.map(String::from).unwrap_or_default(),
     }
 }
@@ -49,6 +61,8 @@ pub fn read_server(message: v1::Server, name: Name, at: &Path<'_>, problems: &mu
         key: _,
         labels,
         applications: _,
+        rail_mbps,
+        bandwidth: _,
     } = message;
     let machine_id = read_machine_id(machine_id, &at.field("machine_id"), problems);
     let rails = match rails {
@@ -58,7 +72,18 @@ pub fn read_server(message: v1::Server, name: Name, at: &Path<'_>, problems: &mu
     let max_adapters = read_max_adapters(max_adapters, &at.field("max_adapters"), problems);
     let (machine_id, rails, max_adapters) = (machine_id?, rails?, max_adapters?);
     let (forgotten_machines, renamed_from) = Default::default();
-    Some(Server { name, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from, key: None, labels })
+    Some(Server {
+        name,
+        machine_id,
+        rails,
+        spare,
+        max_adapters,
+        forgotten_machines,
+        renamed_from,
+        key: None,
+        labels,
+        rail_mbps: Some(rail_mbps).filter(|it| *it != 0),
+    })
 }
 
 pub fn write_rail_addresses(rails: &RailAddresses) -> v1::RailAddresses {

@@ -19,11 +19,12 @@ use twinrail_proto::domain::{
     AdapterId, DirectorId, KeyId, MacAddress, Name, ResourceKey, Revision, Timing, UnixMillis, Wwn,
 };
 
+use super::bandwidth::{Admitted, LinkSpeeds};
 use super::identity::Drawing;
 use super::index::Index;
 use super::record::Record;
 use super::rejection::Rejection;
-use super::stored_resource::{Overlay, Overlays, StoredResource};
+use super::stored_resource::{Overlay, Overlays, Resources, StoredResource};
 use super::{Command, State};
 
 pub(super) use adapters::{Taker, adapter_path};
@@ -63,6 +64,9 @@ pub(super) struct Extras {
     pub spent_token: Option<u64>,
     pub renamed_profile: Option<(Name, Name)>,
     pub renamed_san: Option<(Name, Name)>,
+    pub link_speeds: Option<LinkSpeeds>,
+    /// None: the guarantees are unchanged.
+    pub admitted: Option<Admitted>,
 }
 
 impl<'a> Draft<'a> {
@@ -122,6 +126,11 @@ impl<'a> Draft<'a> {
     /// Those of a kind that the command has created or edited so far.
     pub fn edited<T: StoredResource>(&self) -> impl Iterator<Item = &T> {
         T::overlay(&self.overlays).values().flatten()
+    }
+
+    /// The names of those that the command has created, edited or removed so far.
+    pub fn touched<T: StoredResource>(&self) -> impl Iterator<Item = &Name> {
+        T::overlay(&self.overlays).keys()
     }
 
     pub fn count<T: StoredResource>(&self) -> usize {
@@ -193,5 +202,15 @@ impl<'a> Draft<'a> {
             None => Ok(()),
             Some(by) => Err(Rejection::Referenced { key, by, others: users.count() }),
         }
+    }
+}
+
+impl Resources for Draft<'_> {
+    fn get<T: StoredResource>(&self, name: &Name) -> Option<&T> {
+        Draft::get(self, name)
+    }
+
+    fn all<T: StoredResource>(&self) -> impl Iterator<Item = &T> {
+        Draft::all(self)
     }
 }

@@ -13,7 +13,7 @@ use super::{Described, Effect, Field, compare_each, field, list, optional};
 
 impl Described for Director {
     fn fields(&self) -> Vec<Field> {
-        let Director { name: _, id, role, admin_state, rails, api_address, store_id } = self;
+        let Director { name: _, id, role, admin_state, rails, api_address, store_id, rail_mbps } = self;
         let role = match role {
             DirectorRole::Active => "active",
             DirectorRole::Spare => "spare",
@@ -27,6 +27,7 @@ impl Described for Director {
         fields.extend(rail_fields(rails));
         fields.push(field("api_address", api_address));
         fields.extend(optional("store_id", store_id));
+        fields.extend(optional("rail_mbps", rail_mbps));
         fields
     }
 }
@@ -37,8 +38,18 @@ fn rail_fields(rails: &RailAddresses) -> [Field; 2] {
 
 impl Described for Server {
     fn fields(&self) -> Vec<Field> {
-        let Server { name: _, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from, key, labels } =
-            self;
+        let Server {
+            name: _,
+            machine_id,
+            rails,
+            spare,
+            max_adapters,
+            forgotten_machines,
+            renamed_from,
+            key,
+            labels,
+            rail_mbps,
+        } = self;
         let mut fields = Vec::from_iter(optional("machine_id", machine_id));
         fields.extend(rails.iter().flat_map(rail_fields));
         fields.extend([field("spare", spare), field("max_adapters", max_adapters)]);
@@ -46,6 +57,7 @@ impl Described for Server {
         fields.extend(optional("renamed_from", renamed_from));
         fields.extend(optional("key", key));
         fields.extend(label_fields("labels", labels));
+        fields.extend(optional("rail_mbps", rail_mbps));
         fields
     }
 }
@@ -74,8 +86,8 @@ impl Described for User {
 
 impl Described for Lan {
     fn fields(&self) -> Vec<Field> {
-        let Lan { name: _, uplinks: ports } = self;
-        uplinks(ports)
+        let Lan { name: _, uplinks: ports, port_mbps } = self;
+        uplinks(ports).into_iter().chain(optional("port_mbps", port_mbps)).collect()
     }
 }
 
@@ -136,13 +148,15 @@ fn range_text(ranges: &[(impl ToString, impl ToString)]) -> String {
 
 impl Described for QosPolicy {
     fn fields(&self) -> Vec<Field> {
-        let QosPolicy { name: _, min_mbps, max_mbps, burst_kib, priority } = self;
-        vec![
+        let QosPolicy { name: _, min_mbps, max_mbps, burst_kib, priority, enforced } = self;
+        let mut fields = vec![
             field("min_mbps", min_mbps),
             field("max_mbps", max_mbps),
             field("burst_kib", burst_kib),
             field("priority", priority),
-        ]
+        ];
+        fields.extend(enforced.then(|| field("enforced", true)));
+        fields
     }
 }
 

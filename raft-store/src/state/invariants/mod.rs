@@ -3,6 +3,7 @@
 mod adapters;
 mod addresses;
 mod bindings;
+mod guarantees;
 mod homes;
 mod identities;
 mod index;
@@ -26,10 +27,11 @@ pub struct Violation {
 
 type Check = fn(&State) -> Vec<String>;
 
-const ALL: [(&str, Check); 12] = [
+const ALL: [(&str, Check); 13] = [
     ("adapters", adapters::check),
     ("addresses", addresses::check),
     ("bindings", bindings::check),
+    ("guarantees", guarantees::check),
     ("homes", homes::check),
     ("identities", identities::check),
     ("index", index::check),

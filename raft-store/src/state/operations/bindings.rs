@@ -199,7 +199,10 @@ mod tests {
     /// Restored from revision 9: `a` on s1 with a pending move to s3, and `b` on s2. Both have an eth0.
     fn restored() -> State {
         let mut state = State::default();
-        apply(&mut state, Operation::CreateLan(Lan { name: name("prod"), uplinks: Default::default() }));
+        apply(
+            &mut state,
+            Operation::CreateLan(Lan { name: name("prod"), uplinks: Default::default(), port_mbps: None }),
+        );
         for it in 1..=3 {
             let rails = RailAddresses { a: [10, 1, 0, it].into(), b: [10, 2, 0, it].into() };
             let (name, machine_id) = (name(&format!("s{it}")), it.to_string());

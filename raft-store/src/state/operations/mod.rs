@@ -91,6 +91,11 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         UpdatePool { pool, if_match } => pools::update(draft, pool, *if_match),
         CreateQosPolicy(policy) => qos_policies::create(draft, policy),
         UpdateQosPolicy { policy, if_match } => qos_policies::update(draft, policy, *if_match),
+        EnforceQosPolicies => qos_policies::enforce(draft),
+        RecordLinkSpeeds(speeds) => {
+            draft.extras.link_speeds = Some(speeds.clone());
+            Ok(())
+        }
         CreateTemplate(template) => templates::create(draft, template),
         UpdateTemplate { template, if_match } => templates::update(draft, template, *if_match),
         Rename { key, to, if_match } => rename::rename(draft, key, to, *if_match),

@@ -17,12 +17,20 @@ pub(super) fn create(draft: &mut Draft<'_>, policy: &QosPolicy) -> Result<(), Re
 pub(super) fn update(draft: &mut Draft<'_>, policy: &QosPolicy, if_match: Option<Revision>) -> Result<(), Rejection> {
     draft.check_etag::<QosPolicy>(&policy.name, if_match)?;
     check(policy)?;
-    draft.put(policy.clone());
+    let enforced = draft.require::<QosPolicy>(&policy.name)?.enforced;
+    draft.put(QosPolicy { enforced, ..policy.clone() });
+    Ok(())
+}
+
+pub(super) fn enforce(draft: &mut Draft<'_>) -> Result<(), Rejection> {
+    for name in draft.names_where::<QosPolicy>(|it| !it.enforced) {
+        draft.edit::<QosPolicy>(&name)?.enforced = true;
+    }
     Ok(())
 }
 
 fn check(policy: &QosPolicy) -> Result<(), Rejection> {
-    let &QosPolicy { name: _, min_mbps, max_mbps, burst_kib, priority } = policy;
+    let &QosPolicy { name: _, min_mbps, max_mbps, burst_kib, priority, enforced: _ } = policy;
     if priority > HIGHEST_PRIORITY {
         let problem = format!("{priority} is out of range; 0 to {HIGHEST_PRIORITY} are allowed (IEEE 802.1Q)");
         return Err(invalid("qos_policy.priority", problem));

@@ -134,9 +134,9 @@ fn find(draft: &Draft<'_>, called: &Name) -> Option<Server> {
 }
 
 fn unknown(name: Name) -> Server {
-    let (machine_id, rails, forgotten_machines, renamed_from, key, labels) = Default::default();
+    let (machine_id, rails, forgotten_machines, renamed_from, key, labels, rail_mbps) = Default::default();
     let (spare, max_adapters) = (false, MAX_ADAPTERS_PER_SERVER as u32);
-    Server { name, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from, key, labels }
+    Server { name, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from, key, labels, rail_mbps }
 }
 
 /// A server has one key, and a key is of one server, once.

@@ -71,6 +71,7 @@ impl Rejection {
             Self::SameServer { .. } => (InvalidArgument, "SAME_SERVER"),
             Self::ServerIsSpare { .. } => (FailedPrecondition, "SERVER_IS_SPARE"),
             Self::ServerFull { .. } => (ResourceExhausted, "SERVER_FULL"),
+            Self::BandwidthExceeded { .. } => (ResourceExhausted, "BANDWIDTH_EXCEEDED"),
             Self::DeviceNameTaken { .. } => (FailedPrecondition, "DEVICE_NAME_TAKEN"),
             Self::ServerClaimed { .. } => (PermissionDenied, "SERVER_CLAIMED"),
             Self::MachineForgotten { .. } => (PermissionDenied, "MACHINE_FORGOTTEN"),
@@ -138,6 +139,7 @@ impl Rejection {
             | Self::TemplateConflict { adapter, .. }
             | Self::ForeignAdapter { adapter, .. }
             | Self::HomeWithoutServer { adapter } => Some(adapter.clone()),
+            Self::BandwidthExceeded { load } => Some(load.link.machine().to_string()),
             Self::IdentityInUse { holder, .. } => Some(holder.clone()),
             other => other.owner().map(|(kind, name)| ResourceKey { kind, name: name.clone() }.to_string()),
         }

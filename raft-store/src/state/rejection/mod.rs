@@ -10,6 +10,8 @@ use twinrail_proto::domain::{AdapterId, DirectorId, Epoch, Name, ResourceKey, Re
 
 pub use classify::RejectionKind;
 
+use super::LinkLoad;
+
 /// `field` is the path in the request; `adapter`, `by` and `holder` are resource names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename_all = "snake_case")]
@@ -114,6 +116,8 @@ pub enum Rejection {
          max_adapters"
     )]
     ServerFull { server: Name, needed: usize, limit: usize },
+    #[error("{load}; lower a guarantee, or move adapters to another machine")]
+    BandwidthExceeded { load: LinkLoad },
     #[error(
         "server '{server}' would have two devices named '{name}': {first} and {second}; choose another server, or give \
          one another device name with `twinrail vnic update --device-name`. A deployed adapter keeps its device name \

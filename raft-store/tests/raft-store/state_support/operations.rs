@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, AdminState, Director, DirectorId, DirectorRole, Epoch, HomeMove, Lan, Name, PendingRelease,
-    Pool, PoolRanges, QosPolicy, RailAddresses, ResourceKey, ResourceKind, Revision, SanPort, SanSpec, Server,
-    Template, TemplateMode, Timing, UnixMillis,
+    AdapterId, AdapterKind, AdminState, Director, DirectorId, DirectorRole, Epoch, FailoverCause, HomeMove, Lan, Name,
+    PendingRelease, Pool, PoolRanges, QosPolicy, RailAddresses, ResourceKey, ResourceKind, Revision, SanPort, SanSpec,
+    Server, Template, TemplateMode, Timing, UnixMillis,
 };
 use twinrail_raft_store::state::{Former, Operation, ProfileSpec, State};
 
@@ -92,14 +92,18 @@ fn timing(words: &mut Line<'_>) -> Timing {
 
 fn parse_networks(verb: &str, words: &mut Line<'_>, state: &State, if_match: Option<Revision>) -> Operation {
     match verb {
-        "lan" => Operation::CreateLan(Lan { name: words.name(), uplinks: uplinks(words) }),
-        "update-lan" => Operation::UpdateLan { lan: Lan { name: words.name(), uplinks: uplinks(words) }, if_match },
+        "lan" => Operation::CreateLan(lan(words)),
+        "update-lan" => Operation::UpdateLan { lan: lan(words), if_match },
         "san" => Operation::CreateSan(SanSpec::plain(words.name(), san_uplinks(words))),
         "update-san" => Operation::UpdateSan { san: SanSpec::plain(words.name(), san_uplinks(words)), if_match },
         "pool" => Operation::CreatePool(pool(words)),
         "update-pool" => Operation::UpdatePool { pool: pool(words), if_match },
         "qos" => Operation::CreateQosPolicy(qos(words)),
         "update-qos" => Operation::UpdateQosPolicy { policy: qos(words), if_match },
+        "enforce" => Operation::EnforceQosPolicies,
+        "speeds" => {
+            Operation::RecordLinkSpeeds(words.pairs().into_iter().map(|(at, it)| (at.into(), parse(it))).collect())
+        }
         "template" => Operation::CreateTemplate(template(words)),
         "update-template" => Operation::UpdateTemplate { template: template(words), if_match },
         "rename" => Operation::Rename { key: key(words.next()), to: words.name(), if_match },
@@ -166,13 +170,16 @@ fn parse_profiles(verb: &str, words: &mut Line<'_>, state: &State, if_match: Opt
 
 fn change_homes(words: &mut Line<'_>, state: &State) -> Operation {
     let cause_note = words.option("note").unwrap_or_default();
-    let decided_by = words.option("receipt");
+    let (decided_by, lost) = (words.option("receipt"), words.option("lost"));
     let stray = words.option("stray").map(|stray| adapter_id(state, None, &stray));
     let moves = homes(words, state, None);
     let receipt = decided_by.map(|decided_by| {
         let mut receipt = receipt(&decided_by, &moves);
         if let (Some(stray), Some(first)) = (stray, receipt.moves.first_mut()) {
             first.adapter = stray;
+        }
+        if let Some(director) = lost {
+            receipt.cause = FailoverCause::DirectorLost(name(&director));
         }
         Box::new(receipt)
     });
@@ -237,6 +244,7 @@ fn director(words: &mut Line<'_>) -> Director {
         api_address: words.option("api").unwrap_or_else(|| format!("{name}.example:7400")),
         store_id: words.option("store"),
         name,
+        rail_mbps: speed(words),
     }
 }
 
@@ -251,7 +259,16 @@ fn server(words: &mut Line<'_>) -> Server {
         key: None,
         renamed_from: None,
         labels: labels(words),
+        rail_mbps: speed(words),
     }
+}
+
+fn speed(words: &mut Line<'_>) -> Option<u32> {
+    words.option("speed").map(|it| parse(&it))
+}
+
+fn lan(words: &mut Line<'_>) -> Lan {
+    Lan { name: words.name(), port_mbps: speed(words), uplinks: uplinks(words) }
 }
 
 fn uplinks(words: &mut Line<'_>) -> BTreeMap<Name, String> {
@@ -287,6 +304,7 @@ fn qos(words: &mut Line<'_>) -> QosPolicy {
         max_mbps: words.number("max").unwrap_or(0) as u32,
         burst_kib: words.number("burst").unwrap_or(0) as u32,
         priority: words.number("priority").unwrap_or(0) as u8,
+        enforced: words.flag("enforced"),
     }
 }
 

@@ -156,6 +156,7 @@ fn create_server(name: &Name) -> Command {
         key: None,
         renamed_from: None,
         labels: Default::default(),
+        rail_mbps: None,
     };
     let request_id = Some(RequestId(format!("create-{name}")));
     let operation = Operation::CreateServer(server);

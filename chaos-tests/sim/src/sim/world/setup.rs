@@ -49,7 +49,7 @@ fn operations(params: &Params, names: &Names) -> Vec<Operation> {
         .extend((0u8..).zip(&names.directors).map(|(it, name)| Operation::CreateDirector(director(it, name, params))));
     operations.extend((0u8..).zip(&names.servers).map(|(it, name)| Operation::CreateServer(server(it, name, params))));
     let uplinks: BTreeMap<Name, String> = names.directors.iter().map(|it| (it.clone(), "lan0".to_owned())).collect();
-    operations.push(Operation::CreateLan(Lan { name: name("prod"), uplinks }));
+    operations.push(Operation::CreateLan(Lan { name: name("prod"), uplinks, port_mbps: None }));
     let port: SanPort = "iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array".parse().expect("a port");
     let uplinks: BTreeMap<Name, SanPort> = names.directors.iter().map(|it| (it.clone(), port.clone())).collect();
     operations.push(Operation::CreateSan(SanSpec::plain(name("array"), uplinks)));
@@ -86,6 +86,7 @@ fn director(number: u8, name: &Name, params: &Params) -> Director {
         rails: rails(number + 1),
         api_address: format!("{name}:7400"),
         store_id: None,
+        rail_mbps: None,
     }
 }
 
@@ -102,6 +103,7 @@ fn server(number: u8, name: &Name, params: &Params) -> Server {
         renamed_from,
         key: None,
         labels: Default::default(),
+        rail_mbps: None,
     }
 }
 

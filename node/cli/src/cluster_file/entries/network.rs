@@ -10,6 +10,7 @@ use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::v1;
 
 use super::{each, is_default, own, read, strange};
+use crate::bandwidth::Speed;
 use crate::cluster_file::values::{Block, Mask, Size, fence};
 use crate::failure::Failure;
 
@@ -21,6 +22,8 @@ pub struct Lan {
     pub port: Option<String>,
     #[serde(skip_serializing_if = "is_default")]
     pub uplink: BTreeMap<Name, String>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub port_speed: Speed,
 }
 
 impl Lan {
@@ -29,11 +32,19 @@ impl Lan {
             director: resource_name(ResourceKind::Director, director),
             port: port.clone(),
         };
-        v1::Lan { uplinks: self.uplink.iter().map(uplink).collect(), ..Default::default() }
+        v1::Lan {
+            port_mbps: self.port_speed.0,
+            uplinks: self.uplink.iter().map(uplink).collect(),
+            ..Default::default()
+        }
     }
 
     pub fn describe(lan: &v1::Lan) -> Result<Self, Failure> {
-        Ok(Self { port: None, uplink: each(&lan.uplinks, |it| Ok((own(&it.director)?, it.port.clone())))? })
+        Ok(Self {
+            port: None,
+            port_speed: Speed(lan.port_mbps),
+            uplink: each(&lan.uplinks, |it| Ok((own(&it.director)?, it.port.clone())))?,
+        })
     }
 }
 

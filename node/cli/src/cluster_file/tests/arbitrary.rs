@@ -9,6 +9,7 @@ use twinrail_proto::domain::{
     Application, LunNumber, MacAddress, Mount, Mtu, Name, OnServerLoss, SanFence, TemplateMode, VlanId, Wwn,
 };
 
+use crate::bandwidth::Speed;
 use crate::cluster_file::ClusterFile;
 use crate::cluster_file::entries::{Chap, Disk, Lan, Pool, Profile, Qos, San, Template, Vhba, Vnic};
 use crate::cluster_file::values::{Block, Mask, Quarantine, Range, Size};
@@ -122,7 +123,11 @@ fn pool() -> impl Strategy<Value = Pool> {
 
 /// Each value that the format can hold, whether it makes sense or not.
 pub fn file() -> impl Strategy<Value = ClusterFile> {
-    let lan = (of(".{0,9}"), btree_map(name(), ".{0,9}", 0..3)).prop_map(|(port, uplink)| Lan { port, uplink });
+    let lan = (of(".{0,9}"), btree_map(name(), ".{0,9}", 0..3), 0..30u32).prop_map(|(port, uplink, speed)| Lan {
+        port,
+        uplink,
+        port_speed: Speed(speed * 500),
+    });
     let qos = any::<[u32; 4]>().prop_map(|[min_mbps, max_mbps, burst_kib, priority]| Qos {
         min_mbps,
         max_mbps,

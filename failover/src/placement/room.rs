@@ -1,0 +1,61 @@
+//! The bandwidth that is left for guarantees on the directors' rails and LAN ports.
+
+use std::collections::BTreeMap;
+
+use twinrail_proto::domain::AdapterKind;
+
+use super::load_table::Place;
+use super::view::{AdapterView, DirectorView, Reservable};
+
+/// A director's port by its device, or with `None` its rail.
+type Link<'v> = (Place, Option<&'v str>);
+
+#[derive(Clone)]
+pub(super) struct Room<'v> {
+    directors: Vec<&'v Reservable<'v>>,
+    reserved: BTreeMap<Link<'v>, u64>,
+}
+
+impl<'v> Room<'v> {
+    pub fn new(directors: &[&'v DirectorView<'v>]) -> Self {
+        Self { directors: directors.iter().map(|it| &it.reservable).collect(), reserved: BTreeMap::new() }
+    }
+
+    /// Whether the adapter's guarantee fits in addition to those at the director.
+    pub fn fits(&self, adapter: &AdapterView, director: Place) -> bool {
+        self.has_left(adapter, director, adapter.guarantee.into())
+    }
+
+    /// Whether the adapter has a guarantee, and one of its links at its home has too many.
+    pub fn is_overcommitted(&self, adapter: &AdapterView, home: Place) -> bool {
+        !self.has_left(adapter, home, 0)
+    }
+
+    pub fn reserve(&mut self, adapter: &AdapterView, director: Place) {
+        for (link, _) in self.links(adapter, director) {
+            *self.reserved.entry(link).or_default() += u64::from(adapter.guarantee);
+        }
+    }
+
+    pub fn release(&mut self, adapter: &AdapterView, director: Place) {
+        for (link, _) in self.links(adapter, director) {
+            *self.reserved.entry(link).or_default() -= u64::from(adapter.guarantee);
+        }
+    }
+
+    fn has_left(&self, adapter: &AdapterView, director: Place, mbps: u64) -> bool {
+        self.links(adapter, director).iter().all(|(link, limit)| self.reserved.get(link).unwrap_or(&0) + mbps <= *limit)
+    }
+
+    /// The links on which the adapter reserves bandwidth, with their limits.
+    fn links(&self, adapter: &AdapterView, director: Place) -> Vec<(Link<'v>, u64)> {
+        if adapter.guarantee == 0 {
+            return Vec::new();
+        }
+        let Reservable { rail, ports } = self.directors[director];
+        let (kind, network) = adapter.network;
+        let port = ports.get(network).filter(|_| kind == AdapterKind::Vnic);
+        let port = port.map(|&(device, limit)| ((director, Some(device)), limit));
+        rail.map(|limit| ((director, None), limit)).into_iter().chain(port).collect()
+    }
+}
