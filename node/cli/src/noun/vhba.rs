@@ -173,7 +173,7 @@ impl Readable for v1::Vhba {
             Some(v1::vhba::WwnSource::FixedWwns(_)) => "fixed".to_owned(),
             None => NOTHING.to_owned(),
         };
-        vec![
+        let mut facts = vec![
             ("name", short(&self.name)),
             ("adapter id", self.adapter_id.to_string()),
             ("WWPN", format!("{} ({from})", or_nothing(&self.wwpn))),
@@ -185,8 +185,10 @@ impl Readable for v1::Vhba {
             ("home", home(self.home.as_ref())),
             ("epoch", epoch(self.home.as_ref())),
             ("device", device(self.device.as_ref())),
-            ("etag", or_nothing(&self.etag)),
-        ]
+        ];
+        facts.extend(self.device.iter().flat_map(|it| &it.guarantee_problem).map(|it| ("GUARANTEE", it.text.clone())));
+        facts.push(("etag", or_nothing(&self.etag)));
+        facts
     }
 
     fn parts(&self, _now: SystemTime) -> Vec<(&'static str, Table)> {

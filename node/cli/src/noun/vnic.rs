@@ -286,6 +286,7 @@ impl Readable for v1::Vnic {
         facts.extend(self.device.iter().flat_map(|it| &it.carrier).flat_map(carrier_facts));
         facts.extend(self.device.iter().flat_map(drop_facts));
         facts.extend(self.device.iter().flat_map(|it| &it.warnings).map(|it| ("NETWORK", it.text.clone())));
+        facts.extend(self.device.iter().flat_map(|it| &it.guarantee_problem).map(|it| ("GUARANTEE", it.text.clone())));
         facts.push(("etag", or_nothing(&self.etag)));
         facts
     }
