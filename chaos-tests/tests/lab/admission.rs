@@ -1,8 +1,9 @@
 //! Admission of guarantees, with the speeds that the machines detect: a veth reports 10 Gb/s.
 
 use anyhow::{Result, ensure};
-use twinrail_chaos_tests::lab::Layout;
 use twinrail_chaos_tests::lab::cluster::APPEARS_WITHIN;
+use twinrail_chaos_tests::lab::scenario::wait_until;
+use twinrail_chaos_tests::lab::{Lab, Layout};
 
 use crate::harness::in_lab;
 
@@ -19,13 +20,14 @@ fn a_guarantee_that_does_not_fit_is_refused_and_after_a_loss_suspended() -> Resu
             "pool create macs --mac-range 02:54:57:00:00:00-02:54:57:00:ff:ff",
             "qos create db --max 9G",
             "profile create db --vnic eth0,lan=prod,mac-pool=macs,qos=db --vnic eth1,lan=prod,mac-pool=macs,qos=db",
-            "profile deploy db --server s1 --wait",
+            "profile deploy db --server s1",
         ])?;
         cli.must_fail("qos update db --min 5G --min-mbps 1", "cannot be used with")?;
         for line in ["qos update db --min 5G --dry-run", "qos update db --min 5G"] {
             cli.must_fail(line, "10000 Mb/s in total do not fit one rail of server 's1', which allows 8000 Mb/s")?;
         }
         cli.run_all(["server update s1 --rail-speed 25Gbps", "qos update db --min 5G"])?;
+        wait_for_guarantees(lab, "s1", 2)?;
         cli.must_fail("server update s1 --rail-speed auto", "server 's1'")?;
         cli.must_fail("lan update prod --port-speed 1G", "port lan0")?;
 
@@ -44,6 +46,12 @@ fn a_guarantee_that_does_not_fit_is_refused_and_after_a_loss_suspended() -> Resu
             it["device"]["guaranteeProblem"]["reason"] == "REASON_GUARANTEE_SUSPENDED"
                 && it["device"]["state"] == "DEVICE_STATE_UP"
         })?;
-        Ok(())
+        ["s1", &leader].into_iter().try_for_each(|it| wait_for_guarantees(lab, it, 1))
+    })
+}
+
+fn wait_for_guarantees(lab: &Lab, machine: &str, count: usize) -> Result<()> {
+    wait_until(APPEARS_WITHIN, &format!("{count} classes of 5 Gb/s on {machine}"), || {
+        Ok(lab.namespace(machine)?.script("tc class show dev railA")?.matches("rate 5Gbit").count() == count)
     })
 }
