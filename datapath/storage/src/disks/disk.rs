@@ -42,13 +42,25 @@ pub(super) struct Disk<T> {
     waiting: VecDeque<(Nanos, Request, T)>,
     /// Has the requests that were begun.
     pub translator: Translator<T>,
+    /// The data of its unanswered commands, in both directions.
+    pub bytes_in_flight: u64,
 }
 
 impl<T> Disk<T> {
     pub fn new(generation: u64, unit: Unit, patience: Patience) -> Self {
         let translator = Translator::new(unit.facts.clone(), patience);
         let (problem, waiting) = (String::new(), VecDeque::new());
-        Self { generation, unit, problem, confirmed: false, array: None, doubted_since: None, waiting, translator }
+        Self {
+            generation,
+            unit,
+            problem,
+            confirmed: false,
+            array: None,
+            doubted_since: None,
+            waiting,
+            translator,
+            bytes_in_flight: 0,
+        }
     }
 
     /// Whether clients of this disk may continue with `unit`, found at the target `array`. A larger unit is the same disk if

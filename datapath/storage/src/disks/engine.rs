@@ -49,6 +49,8 @@ pub(super) struct Engine<T> {
     problems: BTreeMap<u16, String>,
     mask: BTreeSet<u16>,
     patience: Patience,
+    /// For each disk.
+    most_bytes_in_flight: u64,
     away: Away,
     discovery: Option<Discovery>,
     serial: u64,
@@ -79,6 +81,7 @@ impl<T> Engine<T> {
             problems: BTreeMap::new(),
             mask,
             patience: Patience { hold, ..Patience::default() },
+            most_bytes_in_flight: u64::MAX,
             away: Away { since: Some(now), fencing: None, timeouts },
             discovery: None,
             serial: 0,
@@ -119,6 +122,11 @@ impl<T> Engine<T> {
             self.mask = mask;
             self.rescan();
         }
+    }
+
+    /// Adapts the queue depth to the vHBA's limit; 0: it has none.
+    pub fn set_limit(&mut self, mbps: u32) {
+        self.most_bytes_in_flight = if mbps == 0 { u64::MAX } else { u64::from(mbps) * limits::IN_FLIGHT_PER_MBPS };
     }
 
     /// From now on no request begins; what was begun ends.
@@ -297,7 +305,9 @@ impl<T> Engine<T> {
     fn feed_disk(&mut self, lun: u16, initiator: &mut Initiator, now: Nanos) -> bool {
         let Some(disk) = self.disks.get_mut(&lun) else { return true };
         let open = self.closed_since.is_none() && self.attachment.is_some();
-        while let Some((tag, command)) = disk.next_command(open, now) {
+        while disk.bytes_in_flight < self.most_bytes_in_flight
+            && let Some((tag, command)) = disk.next_command(open, now)
+        {
             // Without a home, commands wait here: the initiator would give each one a timeout of its own.
             if let Some(deadline) = self.away.deadline() {
                 if now < deadline {
@@ -311,6 +321,7 @@ impl<T> Engine<T> {
             match initiator.submit(command, now) {
                 Ok(number) => {
                     let owner = Owner::Disk { lun, generation: disk.generation, tag };
+                    disk.bytes_in_flight += reads + writes;
                     self.sent.insert(number, Sent { owner, since: now, reads, writes });
                 }
                 Err(NotTaken::Full) => {
@@ -335,6 +346,7 @@ impl<T> Engine<T> {
             Owner::Disk { lun, generation, tag } => {
                 self.count(response, reads, writes);
                 let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.generation == generation) else { return };
+                disk.bytes_in_flight -= reads + writes;
                 if ran_out {
                     disk.translator.lost(tag)
                 } else {

@@ -1,6 +1,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
+use twinrail_datapath::QosClass;
 use twinrail_datapath_sys::EventFd;
 use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
 
@@ -24,6 +25,7 @@ pub(super) enum Order {
     Directors(BTreeMap<DirectorId, RailAddresses>),
     Own(RailAddresses, DataPorts),
     Mask(BTreeSet<u16>),
+    Class(QosClass),
     Rescan,
     /// Begin nothing any more.
     Close,

@@ -22,3 +22,8 @@ pub const QUEUE: usize = 1 << 16;
 /// How long commands in flight are waited for while no home is attached, when the vHBA goes: what a former home still has,
 /// the fence of the next one ends.
 pub const FAREWELL: Nanos = 1_000_000_000;
+
+/// Bytes that a disk may have in flight for each Mb/s of its vHBA's limit: one second's worth. Further requests wait at
+/// the disk. All LUNs share one ordered connection, so a longer queue would delay the other disks, and could delay the
+/// identity check after a unit attention until requests time out.
+pub const IN_FLIGHT_PER_MBPS: u64 = 125_000;

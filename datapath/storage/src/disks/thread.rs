@@ -140,6 +140,10 @@ impl Thread {
                 Order::Directors(directors) => self.rails.set_directors(directors),
                 Order::Own(own, data) => self.rails.set_own(own, data, now),
                 Order::Mask(mask) => self.engine.set_mask(mask),
+                Order::Class(class) => {
+                    self.rails.set_class(class);
+                    self.engine.set_limit(class.policy.max_mbps);
+                }
                 Order::Rescan => self.engine.rescan(),
                 Order::Close => self.engine.close(now),
                 Order::Stop => goes_on = false,

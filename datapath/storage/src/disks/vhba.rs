@@ -3,6 +3,7 @@ use std::io;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
 
+use twinrail_datapath::QosClass;
 use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
 
 use super::inbound::{Inbound, Order};
@@ -78,6 +79,10 @@ impl Vhba {
     /// Changes this server's rail addresses, and the RDMA ports that belong to them.
     pub fn set_own(&self, own: RailAddresses, data: DataPorts) {
         self.shared.inbound.put(Order::Own(own, data));
+    }
+
+    pub fn set_class(&self, class: QosClass) {
+        self.shared.inbound.put(Order::Class(class));
     }
 
     pub fn set_mask(&self, mask: BTreeSet<u16>) {

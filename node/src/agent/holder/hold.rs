@@ -41,6 +41,7 @@ pub(super) async fn hold(common: Common, mut channels: Channels) {
             profiles,
             vhbas: vhbas.reports(&names).collect(),
             seals: true,
+            qos: true,
         });
     }
 }

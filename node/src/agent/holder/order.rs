@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use twinrail_datapath::seal::{Cipher, Demands, Policy, RailKey};
+use twinrail_datapath::{AdapterQos, QosClass};
 use twinrail_proto::domain::{AdapterId, DirectorId, Epoch, Name, RailAddresses};
 use twinrail_proto::grpc::internal::v1::{DirectorPeer, HolderOrder, holder_order};
 use twinrail_storage::commands::initiator::Home;
@@ -27,6 +28,7 @@ pub struct Wanted {
     pub home: Option<Home>,
     /// Whether each path to the home is up. None: it has not been up since this agent started.
     pub up: [Option<bool>; 2],
+    pub class: QosClass,
 }
 
 impl Order {
@@ -37,7 +39,7 @@ impl Order {
             rail_b: rails.b.to_string(),
             id: id.0,
         });
-        let vhbas = self.vhbas.into_iter().map(|(adapter, Wanted { assigned, home, up })| holder_order::Vhba {
+        let vhbas = self.vhbas.into_iter().map(|(adapter, Wanted { assigned, home, up, class })| holder_order::Vhba {
             adapter: adapter.0,
             profile: assigned.profile.to_string(),
             name: assigned.name.to_string(),
@@ -48,6 +50,9 @@ impl Order {
             rail_b_up: up[1],
             bound_since: assigned.bound_since,
             mounted: assigned.mounted,
+            socket_priority: class.priority,
+            max_mbps: class.policy.max_mbps,
+            burst_kib: class.policy.burst_kib,
         });
         let rail_key = self.rail_key.map(|it| it.0.to_vec()).unwrap_or_default();
         HolderOrder {
@@ -100,6 +105,9 @@ impl Order {
                 rail_b_up,
                 bound_since,
                 mounted,
+                socket_priority,
+                max_mbps,
+                burst_kib,
             } = vhba;
             let assigned = Assigned {
                 profile: Name::new(profile)?,
@@ -109,7 +117,9 @@ impl Order {
                 mounted,
             };
             let home = home.map(|it| Home { director: DirectorId(it), epoch: Epoch(epoch) });
-            order.vhbas.insert(AdapterId(adapter), Wanted { assigned, home, up: [rail_a_up, rail_b_up] });
+            let policy = AdapterQos { max_mbps, burst_kib, ..AdapterQos::default() };
+            let class = QosClass { priority: socket_priority, policy };
+            order.vhbas.insert(AdapterId(adapter), Wanted { assigned, home, up: [rail_a_up, rail_b_up], class });
         }
         Ok((order, own))
     }
@@ -119,7 +129,7 @@ impl Wanted {
     /// A new agent has heard no hello yet, and that must not end a connection that works.
     pub(super) fn way(&self, before: Option<Way>) -> Way {
         let known = before.filter(|it| it.home == self.home).unwrap_or_default().up;
-        Way { home: self.home, up: [0, 1].map(|rail| self.up[rail].unwrap_or(known[rail])) }
+        Way { home: self.home, up: [0, 1].map(|rail| self.up[rail].unwrap_or(known[rail])), class: self.class }
     }
 }
 
@@ -132,9 +142,9 @@ mod tests {
         let home = |director| Some(Home { director: DirectorId(director), epoch: Epoch(1) });
         let name = || Name::new("x").unwrap();
         let assigned = Assigned { profile: name(), name: name(), mask: [].into(), bound_since: 1, mounted: true };
-        let wanted = Wanted { assigned, home: home(1), up: [None, Some(false)] };
-        assert_eq!(wanted.way(Some(Way { home: home(1), up: [true; 2] })).up, [true, false]);
-        assert_eq!(wanted.way(Some(Way { home: home(2), up: [true; 2] })).up, [false; 2]);
+        let wanted = Wanted { assigned, home: home(1), up: [None, Some(false)], class: QosClass::default() };
+        assert_eq!(wanted.way(Some(Way { home: home(1), up: [true; 2], ..Way::default() })).up, [true, false]);
+        assert_eq!(wanted.way(Some(Way { home: home(2), up: [true; 2], ..Way::default() })).up, [false; 2]);
         assert_eq!(wanted.way(None).up, [false; 2]);
     }
 }

@@ -372,7 +372,7 @@ impl Runner {
     fn follow_vhbas(&mut self) {
         let Some(assigned) = &self.assigned_vhbas else { return };
         let director = |(&id, name): (_, &Name)| Some((id, (name.clone(), *self.directors.get(name)?)));
-        let vhba = |(id, route)| Some((id, self.wanted(assigned.get(&id)?.clone(), route)));
+        let vhba = |(id, route)| Some((id, self.wanted(id, assigned.get(&id)?.clone(), route)));
         let directors = self.director_ids.iter().filter_map(director).collect();
         self.holder.order(Order {
             directors,
@@ -383,14 +383,15 @@ impl Runner {
         });
     }
 
-    fn wanted(&self, assigned: Assigned, route: &Route) -> Wanted {
+    fn wanted(&self, id: AdapterId, assigned: Assigned, route: &Route) -> Wanted {
         let director = self.director_ids.iter().find(|(_, it)| Some(*it) == route.home.as_ref());
         let home = director.map(|(&director, _)| Home { director, epoch: route.epoch });
         let path = |rail| route.home.clone().map(|it| (it, rail)).filter(|it| self.met.contains(it));
         let is_usable = |it: (Name, Rail)| {
             self.up.contains(&it) && !self.path_table.borrow().is_avoided(&Machine::Director(it.0), it.1)
         };
-        Wanted { assigned, home, up: Rail::ALL.map(|rail| path(rail).map(is_usable)) }
+        let up = Rail::ALL.map(|rail| path(rail).map(is_usable));
+        Wanted { assigned, home, up, class: self.datapath.qos_class(id) }
     }
 
     /// Handles a change in a vHBA, and resumes work that was waiting for its removal.
@@ -473,6 +474,7 @@ impl Runner {
         let mut devices: BTreeMap<_, _> = table.adapters.iter().map(|it| (it.id, None)).collect();
         self.keys.set_directors(&self.directors);
         let report = self.datapath.publish(table);
+        self.follow_vhbas();
         self.problems.tell(&report.problems, "the assignment");
         devices.extend(nics::failed(report).map(|(id, problem)| (id, Some(problem))));
         if devices != self.reported {

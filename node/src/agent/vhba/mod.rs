@@ -34,6 +34,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
+use twinrail_datapath::QosClass;
 use twinrail_datapath::seal::{Keyring, Policy, RailKey};
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses};
 use twinrail_proto::grpc::internal::v1::device_report;
@@ -67,6 +68,7 @@ pub struct Way {
     pub home: Option<Home>,
     /// Whether each path to the home is up.
     pub up: [bool; 2],
+    pub class: QosClass,
 }
 
 /// All vHBAs that this server has.
@@ -216,7 +218,7 @@ impl Vhbas {
         match self.try_begin(adapter, &assigned, config) {
             Ok((vhba, keeper)) => {
                 tracing::info!(adapter = adapter.0, profile = %assigned.profile, vhba = %assigned.name, "vHBA started");
-                let way = Way { home: None, up: [true; 2] };
+                let way = Way { up: [true; 2], ..Way::default() };
                 let mut running = Running { assigned, way, vhba, keeper, released: None };
                 if let Some((assigned, way)) = self.wanted.get(&adapter) {
                     running.adopt(assigned, *way);
@@ -264,6 +266,10 @@ impl Running {
         if self.assigned != *assigned {
             self.keeper.assign(assigned.clone());
             self.assigned = assigned.clone();
+        }
+        // Before the home, so that the first command is already in the class.
+        if self.way.class != way.class {
+            self.vhba.set_class(way.class);
         }
         if self.way.home != way.home {
             self.vhba.set_home(way.home);

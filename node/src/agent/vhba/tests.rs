@@ -83,7 +83,7 @@ impl World {
         );
         let assigned =
             Assigned { profile: name("web"), name: name("fc0"), mask: BTreeSet::new(), bound_since: 1, mounted: false };
-        vhbas.set([(ADAPTER, (assigned, Way { home: Some(home), up: [true; 2] }))].into());
+        vhbas.set([(ADAPTER, (assigned, Way { home: Some(home), up: [true; 2], ..Way::default() }))].into());
     }
 }
 

@@ -1,8 +1,10 @@
 //! The interface from a director to its frame path. In production it is [`DirectorDatapath`]; a simulation has a twin
 //! that carries nothing and records the calls.
 
-use twinrail_datapath::{Carrier, Counters, DirectorDatapath, DirectorTable, Grant, PathState, PublishReport, Tempo};
-use twinrail_proto::domain::UplinkState;
+use twinrail_datapath::{
+    Carrier, Counters, DirectorDatapath, DirectorTable, Grant, PathState, PublishReport, QosClass, QosStatus, Tempo,
+};
+use twinrail_proto::domain::{AdapterId, UplinkState};
 
 pub trait FramePath: Send + Sync + 'static {
     /// Applies a table. On return, no adapter that the table removes is forwarded any more.
@@ -29,6 +31,15 @@ pub trait FramePath: Send + Sync + 'static {
 
     /// How this machine's port on a LAN is.
     fn port_state(&self, device: &str) -> Option<UplinkState>;
+
+    /// The adapter's class according to the last table.
+    fn qos_class(&self, _adapter: AdapterId) -> QosClass {
+        QosClass::default()
+    }
+
+    fn qos_status(&self) -> QosStatus {
+        QosStatus::default()
+    }
 }
 
 impl FramePath for DirectorDatapath {
@@ -62,6 +73,14 @@ impl FramePath for DirectorDatapath {
 
     fn stands_by(&self) -> bool {
         Self::stands_by(self)
+    }
+
+    fn qos_class(&self, adapter: AdapterId) -> QosClass {
+        Self::qos_class(self, adapter)
+    }
+
+    fn qos_status(&self) -> QosStatus {
+        Self::qos_status(self)
     }
 
     fn port_state(&self, device: &str) -> Option<UplinkState> {

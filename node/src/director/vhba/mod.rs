@@ -25,7 +25,7 @@ use std::time::Duration;
 use twinrail_datapath::seal::Keyring;
 use twinrail_datapath::{Bell, Clock, Nanos, Priority, Waiter};
 use twinrail_failover::lease::grantor_wait;
-use twinrail_proto::domain::{Name, RailAddresses, San};
+use twinrail_proto::domain::{AdapterId, Name, RailAddresses, San};
 use twinrail_proto::rail::ClusterTag;
 use twinrail_proto::rail::command::COMMAND_PORT;
 use twinrail_raft_store::store::StateView;
@@ -107,14 +107,15 @@ impl Vhbas {
     }
 
     /// Gives the thread what the state says. The numbers of the tables must grow.
-    pub fn publish(&self, number: u64, state: &StateView, renew: &Renew) {
-        let table = {
+    pub fn publish(&self, number: u64, state: &StateView, renew: &Renew, priority: impl Fn(AdapterId) -> u32) {
+        let mut table = {
             let state = state.read();
             let names = sans_in_use(&state, &self.own);
             let sans: Vec<&San> = names.iter().filter_map(|it| Some(&state.sans().get(it)?.value)).collect();
             let ports = self.sans.ports(&sans, &self.own, renew);
             vhba_table(&state, &ports, &self.own)
         };
+        table.priorities = table.vhbas.keys().map(|&it| (it, priority(it))).collect();
         self.shared.publish(number, table);
         if self.thread.is_none() {
             self.shared.adopt(number);

@@ -24,6 +24,8 @@ pub struct VhbaTable {
     pub vhbas: BTreeMap<AdapterId, HomedVhba>,
     /// Whose address is whose, on either rail. The names are those that the machines know.
     pub servers: BTreeMap<IpAddr, Name>,
+    /// The socket priority that selects each vHBA's QoS class.
+    pub priorities: BTreeMap<AdapterId, u32>,
 }
 
 /// A vHBA of which this director is the home.
@@ -118,7 +120,7 @@ pub fn vhba_table(state: &State, ports: &BTreeMap<Name, Port>, own: &Name) -> Vh
         };
         (vhba.id, homed)
     });
-    VhbaTable { vhbas: vhbas.collect(), servers: servers(state) }
+    VhbaTable { vhbas: vhbas.collect(), servers: servers(state), priorities: BTreeMap::new() }
 }
 
 struct Homed<'a> {

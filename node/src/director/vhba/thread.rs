@@ -186,8 +186,9 @@ impl Carrier {
     }
 
     fn follow_table(&mut self, table: VhbaTable) {
-        let VhbaTable { vhbas, servers } = table;
+        let VhbaTable { vhbas, servers, priorities } = table;
         self.place.targets.set_servers(servers);
+        self.place.targets.set_priorities(priorities);
         for home in self.homes.retain(&vhbas) {
             home.close(&mut self.place);
         }

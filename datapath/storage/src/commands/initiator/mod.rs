@@ -23,13 +23,14 @@
 mod acknowledging;
 mod connection;
 mod outcome;
+mod pacing;
 mod timeouts;
 mod waiting;
 mod window;
 
 use std::collections::BTreeSet;
 
-use twinrail_datapath::Nanos;
+use twinrail_datapath::{AdapterQos, Nanos};
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail};
 use twinrail_proto::rail::command::{
     Acknowledge, Answer, Attach, Attached, Body, CommandNumber, Head, Notice, RefusalCause, Refused,
@@ -42,6 +43,7 @@ use crate::scsi::{Command, Response, Status, TaskAnswer, TaskFunction, TaskManag
 use connection::Connection;
 pub use connection::{ATTACH_TIMEOUT, Attachment, Home, RETRY};
 pub use outcome::{answer_without_sense, nobody_took_it, other_array, outcome_unknown, timed_out};
+use pacing::Pacing;
 pub use timeouts::Timeouts;
 pub use waiting::{MAX_COMMANDS, MAX_OCTETS};
 use waiting::{Table, Turn, Waiting, WaitingFunction, cost};
@@ -108,6 +110,7 @@ pub struct Initiator {
     connection: Connection,
     table: Table,
     window: Window,
+    pacing: Pacing,
     /// What has to be sent by the present attachment.
     turns: BTreeSet<Turn>,
     functions_acknowledged: u64,
@@ -128,6 +131,7 @@ impl Initiator {
             connection: Connection::default(),
             table: Table::default(),
             window: Window::default(),
+            pacing: Pacing::default(),
             turns: BTreeSet::new(),
             functions_acknowledged: 0,
             takes_released: false,
@@ -148,7 +152,7 @@ impl Initiator {
         let number = self.table.add(command, now)?;
         if self.connection.attached().is_some() {
             self.turns.insert(Turn::command(number));
-            self.pump();
+            self.pump(now);
         }
         Ok(number)
     }
@@ -172,7 +176,7 @@ impl Initiator {
             self.end_function(number, answer);
         } else if self.connection.attached().is_some() {
             self.turns.insert(Turn::function(number, after));
-            self.pump();
+            self.pump(now);
         }
         Ok(number)
     }
@@ -197,6 +201,11 @@ impl Initiator {
             self.give_up(link, now);
         }
         self.tick(now);
+    }
+
+    /// Limits reads and writes to the policy's maximum each, from the next tick on.
+    pub fn pace(&mut self, policy: AdapterQos) {
+        self.pacing.set_policy(policy);
     }
 
     /// The link that was asked for is open.
@@ -235,7 +244,7 @@ impl Initiator {
             Body::Notice(it) if attached => self.effects.push(Effect::Notice(it)),
             _ => self.give_up(link, now),
         }
-        self.pump();
+        self.pump(now);
     }
 
     /// Does what is due.
@@ -244,11 +253,14 @@ impl Initiator {
             self.give_up(link, now);
         }
         self.expire(now);
+        if self.pacing.resume(now) {
+            self.pump(now);
+        }
         self.effects.extend(self.connection.open(now));
     }
 
     pub fn next_deadline(&self) -> Option<Nanos> {
-        [self.connection.next_deadline(), self.next_expiry()].into_iter().flatten().min()
+        [self.connection.next_deadline(), self.next_expiry(), self.pacing.paused_until()].into_iter().flatten().min()
     }
 
     /// The home that has attached this agent, if one has, and how.
@@ -398,16 +410,16 @@ impl Initiator {
                 self.complete(number, response);
             }
         }
-        self.pump();
+        self.pump(now);
     }
 
     /// Sends what may be sent.
-    fn pump(&mut self) {
+    fn pump(&mut self, now: Nanos) {
         let Some(link) = self.connection.attached() else { return };
         while let Some(&turn) = self.turns.first() {
             if let Some(function) = turn.function {
                 self.send_function(link, function);
-            } else if !self.send_command(link, turn.after) {
+            } else if !self.send_command(link, turn.after, now) {
                 break;
             }
             self.turns.remove(&turn);
@@ -416,13 +428,14 @@ impl Initiator {
     }
 
     /// False: it has to wait.
-    fn send_command(&mut self, link: LinkId, number: CommandNumber) -> bool {
+    fn send_command(&mut self, link: LinkId, number: CommandNumber, now: Nanos) -> bool {
         let cost = cost(&self.table.commands[&number].command);
         if !self.window.has_sent(number) {
-            if self.table.has_orphans() || !self.make_room(link, cost) {
+            if self.table.has_orphans() || self.pacing.paused_until().is_some() || !self.make_room(link, cost) {
                 return false;
             }
             self.window.send(number, cost);
+            self.pacing.charge(&self.table.commands[&number].command, now);
         }
         let Some(waiting) = self.table.commands.get_mut(&number) else { return true };
         self.replayed += u64::from(waiting.sent);

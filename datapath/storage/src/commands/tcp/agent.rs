@@ -3,8 +3,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 
-use twinrail_datapath::Nanos;
 use twinrail_datapath::seal::Keyring;
+use twinrail_datapath::{AdapterQos, Nanos, QosClass};
 use twinrail_datapath_sys::{Epoll, Events, begin_connection};
 use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
 
@@ -35,12 +35,13 @@ pub struct TcpInitiator {
     epoll: Epoll,
     events: Events,
     wires: BTreeMap<LinkId, Wire>,
+    class: QosClass,
 }
 
 impl TcpInitiator {
     pub fn new(initiator: Initiator, addresses: AgentAddresses) -> io::Result<Self> {
         let (epoll, events) = (Epoll::new()?, Events::with_room_for(READY_AT_ONCE));
-        Ok(Self { initiator, addresses, epoll, events, wires: BTreeMap::new() })
+        Ok(Self { initiator, addresses, epoll, events, wires: BTreeMap::new(), class: QosClass::default() })
     }
 
     /// For submitting and for what the control plane says. What follows from it is done by the next turn.
@@ -59,6 +60,15 @@ impl TcpInitiator {
         self.addresses.data = data;
         if let Some(stale) = self.initiator.attachment().filter(|it| former.on(it.rail) != own.on(it.rail)) {
             self.lose(stale.link, now);
+        }
+    }
+
+    /// Applies to the current connection and to later ones.
+    pub fn set_class(&mut self, class: QosClass) {
+        self.class = class;
+        for wire in self.wires.values_mut() {
+            wire.set_priority(class.priority);
+            self.initiator.pace(if wire.is_on_verbs_rail() { class.policy } else { AdapterQos::default() });
         }
     }
 
@@ -124,6 +134,7 @@ impl TcpInitiator {
             Effect::Connect { link, director, rail } => match self.connect(link, director, rail) {
                 Ok(wire) => {
                     self.wires.insert(link, wire);
+                    self.set_class(self.class);
                 }
                 Err(error) => {
                     tracing::info!(%director, %rail, %error, "cannot connect to a vHBA's home director");

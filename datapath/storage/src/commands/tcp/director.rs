@@ -87,6 +87,12 @@ struct Connection {
     adapter: Option<AdapterId>,
 }
 
+impl Connection {
+    fn classify(&mut self, priorities: &BTreeMap<AdapterId, u32>) {
+        self.wire.set_priority(self.adapter.and_then(|it| priorities.get(&it).copied()).unwrap_or(0));
+    }
+}
+
 /// The targets of a director with their connections. A turn costs as much as there is to do, however many targets there are.
 pub struct TcpTargets {
     listeners: [TcpListener; 2],
@@ -96,6 +102,7 @@ pub struct TcpTargets {
     keyring: Keyring,
     refusals: Arc<Refusals>,
     servers: BTreeMap<IpAddr, Name>,
+    priorities: BTreeMap<AdapterId, u32>,
     epoll: Epoll,
     events: Events,
     targets: BTreeMap<AdapterId, Target>,
@@ -133,6 +140,7 @@ impl TcpTargets {
             keyring,
             refusals: Arc::default(),
             servers,
+            priorities: BTreeMap::new(),
             epoll,
             events,
             targets: BTreeMap::new(),
@@ -157,6 +165,12 @@ impl TcpTargets {
         let strange = self.connections.iter().filter(|(_, it)| self.servers.get(&it.from) != Some(&it.peer));
         let strange: Vec<LinkId> = strange.map(|(&link, _)| link).collect();
         strange.into_iter().for_each(|link| self.lose(link));
+    }
+
+    /// Sets the socket priority, and thus the QoS class, of each vHBA's current and later connections. The default is 0.
+    pub fn set_priorities(&mut self, priorities: BTreeMap<AdapterId, u32>) {
+        self.priorities = priorities;
+        self.connections.values_mut().for_each(|it| it.classify(&self.priorities));
     }
 
     /// A target takes its place; the adapter's former one, if any, is stopped and its session cut.
@@ -325,7 +339,10 @@ impl TcpTargets {
         let others = self.held - target.held().1;
         target.set_crowded(self.held >= MEMORY);
         match &parcel.head.body {
-            Body::Attach(attach) => target.attach(link, parcel.head.epoch, attach, &connection.peer, now),
+            Body::Attach(attach) => {
+                connection.classify(&self.priorities);
+                target.attach(link, parcel.head.epoch, attach, &connection.peer, now);
+            }
             _ => target.received(link, parcel, now),
         }
         self.held = others + target.held().1;

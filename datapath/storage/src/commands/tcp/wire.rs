@@ -2,7 +2,7 @@ use std::io;
 use std::net::TcpStream;
 
 use bytes::Bytes;
-use twinrail_datapath_sys::{Epoll, tune_tcp};
+use twinrail_datapath_sys::{Epoll, set_priority, tune_tcp};
 use twinrail_proto::rail::command::{Body, CommandError, Head};
 
 use super::opening::{Opened, Opening};
@@ -27,6 +27,7 @@ pub struct Wire {
     opening: Option<Opening>,
     is_server: bool,
     watches_writable: bool,
+    priority: u32,
 }
 
 /// Why a connection ended.
@@ -84,7 +85,21 @@ impl Wire {
             opening,
             is_server: connecting,
             watches_writable: connecting,
+            priority: 0,
         })
+    }
+
+    /// Selects the QoS class of what this end sends. After a failure, the connection keeps working in its former class.
+    pub fn set_priority(&mut self, priority: u32) {
+        if std::mem::replace(&mut self.priority, priority) != priority
+            && let Err(error) = set_priority(&self.stream, priority)
+        {
+            tracing::warn!(%error, "cannot set the QoS class of a vHBA's connection; its policy is not enforced");
+        }
+    }
+
+    pub fn is_on_verbs_rail(&self) -> bool {
+        self.transfer.is_some()
     }
 
     pub fn send(&mut self, parcel: Parcel) {

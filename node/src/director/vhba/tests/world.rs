@@ -187,7 +187,7 @@ impl World {
         let vhbas = homed.into_iter().map(|it| (ADAPTER, it)).collect();
         let director = self.director(director);
         director.tables += 1;
-        director.shared.publish(director.tables, VhbaTable { vhbas, servers });
+        director.shared.publish(director.tables, VhbaTable { vhbas, servers, ..VhbaTable::default() });
     }
 
     /// The director is home, and the agent hears of it.
