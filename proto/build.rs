@@ -26,6 +26,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     std::fs::write(out.join("twinrail_descriptor.bin"), public(&all).encode_to_vec())?;
     let mut prost = tonic_prost_build::Config::new();
     prost.enable_type_names();
+    // It is large and usually absent.
+    prost.boxed(".twinrail.v1.Device.traffic");
     // The agent stores it.
     prost.type_attribute(
         ".twinrail.internal.v1.HeldAdapter",

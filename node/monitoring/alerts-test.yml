@@ -103,6 +103,8 @@ tests:
       - { series: 'twinrail_profiles_uncovered{cluster="no-spare", instance="d1"}', values: 1x80 }
       - { series: 'twinrail_profiles_uncovered{cluster="restart", instance="d2"}', values: 0x20 1x10 0x49 }
       # Security.
+      - { series: 'twinrail_adapter_qos_not_enforced{cluster="qos", adapter="1", reason="qos_foreign_qdisc"}', values: 1x80 }
+      - { series: 'twinrail_adapter_qos_not_enforced{cluster="well", adapter="1", reason="qos_rdma_rail"}', values: 1x80 }
       - { series: 'twinrail_insecure{cluster="open", instance="d1", why="no_security_section"}', values: 1x80 }
       - { series: 'twinrail_insecure{cluster="well", instance="d1", why="on_purpose"}', values: 1x80 }
       - { series: 'twinrail_certificate_seconds_left{cluster="old-ca", instance="d1", holder="ca"}', values: 86400x80 }
@@ -133,6 +135,7 @@ tests:
           - { labels: '{alertname="TwinrailLanPortUnplugged", cluster="port"}', value: 1 }
           - { labels: '{alertname="TwinrailSanNotReached", cluster="san"}', value: 1 }
           - { labels: '{alertname="TwinrailLanPortDown", cluster="lan"}', value: 1 }
+          - { labels: '{alertname="TwinrailQosNotEnforced", cluster="qos"}', value: 1 }
           - { labels: '{alertname="TwinrailInsecure", cluster="open"}', value: 1 }
           - { labels: '{alertname="TwinrailCaEnds", cluster="old-ca"}', value: 1 }
       # Nothing ever fires here.

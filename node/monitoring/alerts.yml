@@ -218,6 +218,17 @@ groups:
             Frames from servers are dropped because a LAN port has failed and no other director has a working one. Find
             the port with `twinrail cluster show`. Check its cable, and its name in `twinrail lan show LAN`.
 
+      - alert: TwinrailQosNotEnforced
+        expr: sum by (cluster, reason) (twinrail_adapter_qos_not_enforced{reason!="qos_rdma_rail"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: The QoS policies of {{ $value }} adapters are not enforced
+          description: >-
+            A rail device or LAN port cannot apply guarantees or limits ({{ $labels.reason }}). `twinrail cluster show`
+            names the machine, the device and the cause.
+
       - alert: TwinrailInsecure
         expr: max by (cluster, instance) (twinrail_insecure{why!="on_purpose"}) == 1
         for: 30m

@@ -14,6 +14,7 @@ pub mod link;
 mod log_throttle;
 mod metrics;
 mod problems;
+mod qos_status;
 mod rail_speed;
 mod reason;
 pub mod stop;

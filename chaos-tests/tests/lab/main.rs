@@ -32,6 +32,7 @@ mod other_stores;
 mod planned_moves;
 mod power_cuts;
 mod rail_cuts;
+mod rates;
 mod rdma_cluster;
 mod recovered;
 mod renames;

@@ -90,6 +90,8 @@ const EXAMPLES: &[(&str, &str)] = &[
     ("cluster recover", "--config /etc/twinrail/director.toml --dry-run"),
     ("event watch", "--resource profiles/"),
     ("event watch", "--since 42 --output json"),
+    ("top", "--limit 5"),
+    ("top", "--limit 1000 --output json"),
     ("export", "> cluster.toml"),
     ("export", "--without-identities > staging.toml"),
     ("apply", "-f cluster.toml --dry-run"),

@@ -100,6 +100,11 @@ pub enum Client {
     /// Watch changes to the cluster.
     #[command(subcommand)]
     Event(EventCommand),
+    /// Show the busiest adapters, servers and director ports.
+    ///
+    /// Rates cover the last second. For adapters and servers, SEND is what the server sends or writes, and RECEIVE is
+    /// what it receives or reads. On a terminal, the tables refresh each second; other output is printed once.
+    Top(noun::Top),
     /// Print the cluster's configuration as a TOML file for `apply`.
     ///
     /// The file contains LANs, SANs, pools, QoS policies, templates and profiles. It omits directors, servers, users,
@@ -163,6 +168,7 @@ async fn dispatch(session: &Session, request: Request) -> Result<(), Failure> {
         Request::Client(Client::Cluster(command)) => command.run(session).await,
         Request::Client(Client::Failover(command)) => command.run(session).await,
         Request::Client(Client::Event(command)) => command.run(session).await,
+        Request::Client(Client::Top(command)) => command.run(session).await,
         Request::Client(Client::Export(command)) => command.run(session).await,
         Request::Client(Client::Apply(command)) => command.run(session).await,
         Request::Client(Client::Completion { .. }) => unreachable!("completion is handled without a session"),

@@ -51,6 +51,7 @@ clients! {
     failovers: failover_service_client::FailoverServiceClient;
     users: user_service_client::UserServiceClient;
     tokens: token_service_client::TokenServiceClient;
+    traffic: traffic_service_client::TrafficServiceClient;
     events: event_service_client::EventServiceClient;
 }
 

@@ -175,6 +175,7 @@ impl Api {
         let mut message = self.find_adapter::<T>(head, &profile, &name, stale_ok).await?;
         let Parts { id, home, network, device } = T::parts(&mut message);
         self.explain_homeless(device, network);
+        self.add_traffic(id, home, device).await;
         if T::KIND == AdapterKind::Vnic {
             self.add_drops(id, home, device).await;
         }

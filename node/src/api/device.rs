@@ -83,6 +83,14 @@ impl Api {
         }
     }
 
+    pub(crate) async fn add_traffic(&self, id: AdapterId, home: Option<&v1::Home>, device: &mut Option<v1::Device>) {
+        if let Some((device, home)) =
+            device.as_mut().zip(home.and_then(|it| parse(ResourceKind::Director, &it.director)))
+        {
+            device.traffic = self.cluster.adapter_traffic(id, &home).await.map(Box::new);
+        }
+    }
+
     /// What the agent of its server says of a vHBA.
     pub fn add_report(&self, vhba: &mut v1::Vhba, server: &Name) {
         if let Some(VhbaReport { luns, path }) = self.cluster.vhba(server, AdapterId(vhba.adapter_id)) {

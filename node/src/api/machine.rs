@@ -11,6 +11,9 @@ use super::Api;
 use super::device::parse;
 use crate::reason::texts;
 
+/// A fault that all servers share must not fill the cluster's status. Each server shows its own.
+const MOST_QOS_PROBLEMS: usize = 20;
+
 impl Api {
     pub fn with_condition(&self, mut message: v1::Server) -> v1::Server {
         let known = |name| self.cluster.local_state().servers().get(&name).map(|it| it.value.clone());
@@ -52,6 +55,8 @@ impl Api {
                 });
             }
         }
+        let qos_problems = state.servers().keys().flat_map(|it| self.cluster.server_qos_problems(it));
+        cluster.server_qos_problems = qos_problems.take(MOST_QOS_PROBLEMS).collect();
         let count = |(state, servers): (v1::ServerState, u32)| v1::ServerCount { state: state.into(), servers };
         let (server_counts, spare_coverage) = (counts.into_iter().map(count).collect(), self.spare_coverage(state));
         v1::Cluster { server_counts, spare_coverage, ..cluster }

@@ -42,6 +42,7 @@ pub fn write_cluster(
         timing: Some(write_timing(&state.timing().unwrap_or(*timing))),
         losses_tolerated: u32::try_from(status.losses_tolerated()).unwrap_or(u32::MAX),
         server_counts: Vec::new(),
+        server_qos_problems: Vec::new(),
         unhealthy_servers: Vec::new(),
         server_lost_after: Some(duration(state.server_lost_after())),
         spare_coverage: None,

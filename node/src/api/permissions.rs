@@ -55,6 +55,7 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("twinrail.v1.TemplateService", "CreateTemplate UpdateTemplate RenameTemplate DeleteTemplate", SERVERS),
     ("twinrail.v1.TokenService", "CreateServerToken", Need::Proved(&[ServerAdmin, ClusterAdmin])),
     ("twinrail.v1.TokenService", "CreateDirectorToken", Need::Proved(&[ClusterAdmin])),
+    ("twinrail.v1.TrafficService", "GetTraffic", READ),
     ("twinrail.v1.UserService", "ListUsers GetUser", READ),
     ("twinrail.v1.UserService", "CreateUser UpdateUser RenameUser DeleteUser", CLUSTER),
     ("twinrail.v1.UserService", "IssueCertificate", Need::Proved(&[ClusterAdmin])),

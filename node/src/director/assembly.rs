@@ -145,6 +145,7 @@ impl Director {
             lines: Lines::default(),
             frames,
             vhbas,
+            rates: Default::default(),
             ended_leadership: Mutex::default(),
             control,
             peers,

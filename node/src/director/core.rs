@@ -19,6 +19,7 @@ use super::raft::members::Members;
 use super::raft::peers::Peers;
 use super::servers::claims::ClaimBook;
 use super::servers::hub::AgentHub;
+use super::traffic::meter::Rates;
 use super::vhba::Vhbas;
 pub use crate::clock::unix_millis;
 use crate::config::DirectorConfig;
@@ -49,6 +50,7 @@ pub struct Core {
     pub frames: Arc<dyn FramePath>,
     /// The vHBAs of which this director is the home.
     pub vhbas: Vhbas,
+    pub rates: Rates,
     pub control: SharedControl,
     /// The newest leadership whose process has ended.
     pub ended_leadership: Mutex<Option<Vote>>,

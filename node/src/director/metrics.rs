@@ -8,6 +8,7 @@ use prometheus_client::encoding::DescriptorEncoder;
 use twinrail_control::fleet;
 use twinrail_datapath::{Cause, Counters, PathState};
 use twinrail_proto::domain::{ResourceKind, UplinkState};
+use twinrail_proto::grpc::v1::AdapterTraffic;
 use twinrail_security::now;
 
 use super::core::{Core, SharedCore};
@@ -17,6 +18,7 @@ use super::vhba::Facts;
 use crate::clock;
 use crate::config::Mode;
 use crate::metrics::{Families, Labels};
+use crate::qos_status::is_fault;
 
 /// Each adapter has a series for these from its start: Prometheus sees no increase in the first sample of a series.
 /// With all causes, there would be fifty series for each adapter.
@@ -39,6 +41,8 @@ impl Collector for DirectorMetrics {
         spares(&self.core, &mut families)?;
         security(&self.core, &mut families)?;
         datapath(&self.core, &mut families)?;
+        adapter_rates(&self.core, &mut families)?;
+        port_rates(&self.core, &mut families)?;
         vhbas(&self.core, &mut families)
     }
 }
@@ -195,6 +199,62 @@ fn traffic(counters: &Counters, pick: fn((u64, u64)) -> u64) -> Vec<(Labels, u64
         }
     }
     rows
+}
+
+fn adapter_rates(core: &Core, families: &mut Families<'_>) -> fmt::Result {
+    let adapters = core.adapter_traffic(None);
+    let labels =
+        |it: &AdapterTraffic, key, value: &str| vec![("adapter", it.adapter_id.to_string()), (key, value.into())];
+    let flows = adapters.iter().flat_map(|it| {
+        let both = [("from_server", it.from_server), ("to_server", it.to_server)];
+        both.map(|(direction, flow)| (labels(it, "direction", direction), flow.unwrap_or_default()))
+    });
+    let rates = flows.clone().map(|(labels, it)| (labels, it.bits_per_second as f64));
+    families.gauges("adapter_bits_per_second", "Rate of the vNIC or vHBA during the last second", rates)?;
+    let bottlenecks = flows.map(|(mut labels, it)| {
+        labels.push(("bottleneck", label_value(it.bottleneck().as_str_name())));
+        (labels, f64::from(it.bottleneck != 0))
+    });
+    let what = "1 if the adapter is held back, by maximum, server_rail, director_rail or lan_port; 0 with none";
+    families.gauges("adapter_bottleneck", what, bottlenecks)?;
+    let bounds = adapters.iter().flat_map(|it| {
+        [("min", it.min_mbps), ("max", it.max_mbps)]
+            .map(|(bound, mbps)| (labels(it, "bound", bound), f64::from(mbps) * 1e6))
+    });
+    families.gauges(
+        "adapter_qos_bits_per_second",
+        "The adapter's guarantee (min) and limit (max); 0 if none",
+        bounds,
+    )?;
+    let problems = adapters.iter().map(|it| {
+        let reason = it.not_enforced.iter().min_by_key(|it| !is_fault(it)).map(|it| it.reason());
+        (labels(it, "reason", &label_value(reason.unwrap_or_default().as_str_name())), f64::from(reason.is_some()))
+    });
+    families.gauges("adapter_qos_not_enforced", "1 if a link does not enforce the adapter's QoS policy", problems)?;
+    let drops = adapters.iter().flat_map(|it| {
+        [(labels(it, "at", "server"), it.server_queue_drops), (labels(it, "at", "director"), it.director_queue_drops)]
+    });
+    families.counters(
+        "adapter_queue_drops",
+        "Packets dropped by the adapter's QoS queues at the server or director",
+        drops,
+    )
+}
+
+fn port_rates(core: &Core, families: &mut Families<'_>) -> fmt::Result {
+    let ports = core.rates.ports.lock().clone();
+    let rates = ports.iter().flat_map(|it| {
+        let labels = |direction: &str| vec![("port", it.device.clone()), ("direction", direction.to_owned())];
+        [(labels("sent"), it.sent_bits_per_second as f64), (labels("received"), it.received_bits_per_second as f64)]
+    });
+    families.gauges("port_bits_per_second", "Rate of the rail device or LAN port during the last second", rates)?;
+    let speeds = ports.iter().map(|it| (vec![("port", it.device.clone())], f64::from(it.speed_mbps) * 1e6));
+    families.gauges("port_speed_bits_per_second", "Link speed of the rail device or LAN port; 0 if unknown", speeds)
+}
+
+/// `lan_port` for `BOTTLENECK_LAN_PORT`.
+fn label_value(name: &str) -> String {
+    name.split_once('_').map_or(name, |it| it.1).replace("UNSPECIFIED", "none").to_lowercase()
 }
 
 fn path_labels(path: &PathState) -> Labels {

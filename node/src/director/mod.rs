@@ -14,6 +14,7 @@
 //!   network            problems of rails and LAN ports, for the operator
 //!   carrying           tables and leases for the datapath
 //!   servers            the agents' streams
+//!   traffic            current rates and bottlenecks
 //!   vhba               disks: logins at SANs, their fences, and the commands of the servers
 //! ```
 
@@ -35,6 +36,7 @@ mod run;
 mod safety;
 mod servers;
 mod status;
+mod traffic;
 mod vhba;
 
 pub use access::caller::{Caller, Certified, Proof};

@@ -15,6 +15,7 @@ use twinrail_raft_store::state::State;
 use super::core::{Core, SharedCore};
 use crate::carrier::write_carrier;
 use crate::problems::Problems;
+use crate::qos_status::{is_fault, write_problem};
 use crate::rail_speed::RailSpeeds;
 use crate::reason::problem;
 use crate::ways;
@@ -35,6 +36,7 @@ pub(super) async fn watch_network(core: SharedCore, datapath: Weak<DirectorDatap
         };
         let Ok((mut rails, ports, newest)) = tokio::task::spawn_blocking(check).await else { return };
         rails.extend(core.links.paths().borrow().mtu_problems());
+        rails.extend(core.frames.qos_status().problems.iter().map(write_problem).filter(is_fault));
         speeds.update(newest);
         let report = NetworkReport { rails, ports, rail_mbps: speeds.slower() };
         logged.log_network(report.rails.iter().chain(report.ports.values().flat_map(|it| &it.problems)));

@@ -27,6 +27,7 @@ use super::metrics::DirectorMetrics;
 use super::network::watch_network;
 use super::raft::RaftSettings;
 use super::restart;
+use super::traffic::sample::{sample_adapters, sample_ports};
 use super::vhba::{Setting, Vhbas};
 use crate::config::{DirectorConfig, INTERNAL_PORT, rail_kinds, rails_config};
 use crate::link::prioritize;
@@ -86,6 +87,8 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     let mut director = Director::start(config, environment).await?;
     director.spawn("metrics", metrics::serve(scraped, DirectorMetrics { core: director.core.clone() }));
     director.spawn("network", watch_network(director.core.clone(), watched));
+    director.spawn("adapter rates", sample_adapters(director.core.clone()));
+    director.spawn("port rates", sample_ports(director.core.clone()));
     for listener in internal {
         director.spawn("the internal port", to_internal.clone().serve_tcp(listener));
     }

@@ -136,6 +136,7 @@ pub const CALLS: &[Call] = &[
     answers("VhbaService/MoveVhbaHome", r#"{"name": "profiles/db-1/vhbas/hba0", "director": "directors/{not:home}"}"#, &[("/vhba/home/director", r#""directors/{not:home}""#)]),
     answers("FailoverService/ListFailovers", r#"{"pageSize": 1}"#, &[("/failovers/0/moves/0/resource", r#""profiles/db-1/vhbas/hba0""#), ("/failovers/0/moves/0/from", r#""directors/{home}""#)]).remembering(&[("failover", "/failovers/0/name")]),
     answers("FailoverService/GetFailover", r#"{"name": "failovers/{failover}"}"#, &[("/moves/0/to", r#""directors/{not:home}""#), ("/operator", "{}")]),
+    answers("TrafficService/GetTraffic", r#"{"limit": 1}"#, &[("/ports/0/speedMbps", "10000"), ("/ports/1", "null")]),
     refuses("FailoverService/GetFailover", r#"{"name": "failovers/f-0"}"#, &["ErrorInfo", "RESOURCE_NOT_FOUND"]),
     // Other names: what refers to them follows, and who is deployed stays so.
     answers("ProfileService/RenameProfile", r#"{"name": "profiles/db-1", "newId": "db-2"}"#, &[("/profile/name", r#""profiles/db-2""#), ("/profile/binding/server", r#""servers/s3""#)]),

@@ -348,6 +348,7 @@ impl Readable for v1::Cluster {
             let line = |it: &v1::Problem| ("NETWORK", format!("{}: {}", short(&director.director), it.text));
             facts.extend(director.network_problems.iter().map(line));
         }
+        facts.extend(self.server_qos_problems.iter().map(|it| ("NETWORK", it.text.clone())));
         let refused = self.directors.iter().filter(|it| !it.vote_problem.is_empty());
         facts.extend(refused.map(|it| ("REFUSED", format!("{}: {}", short(&it.director), it.vote_problem))));
         let full = self.directors.iter().filter(|it| it.disk_used_percent >= NEARLY_FULL);

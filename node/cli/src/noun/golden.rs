@@ -255,6 +255,10 @@ fn a_cluster() {
         losses_tolerated: 0,
         waits_for: String::new(),
         waits_for_reason: 0,
+        server_qos_problems: vec![v1::Problem {
+            reason: v1::Reason::QosForeignQdisc.into(),
+            text: "server s1: ib0 has another qdisc".into(),
+        }],
         server_counts: [(v1::ServerState::Online, 3), (v1::ServerState::Offline, 1)]
             .map(|(state, servers)| v1::ServerCount { state: state.into(), servers })
             .into(),

@@ -10,6 +10,7 @@ use twinrail_proto::grpc::convert::vhba_like;
 use twinrail_proto::grpc::v1;
 
 use super::adapter::{AdapterCommand, AdapterOptions, device, epoch, run_vhba, split};
+use super::traffic::traffic_facts;
 use super::verbs::Content;
 use crate::failure::Failure;
 use crate::output::{Readable, home, table};
@@ -187,6 +188,7 @@ impl Readable for v1::Vhba {
             ("device", device(self.device.as_ref())),
         ];
         facts.extend(self.device.iter().flat_map(|it| &it.guarantee_problem).map(|it| ("GUARANTEE", it.text.clone())));
+        facts.extend(traffic_facts(self.device.as_ref(), ["writing", "reading"]));
         facts.push(("etag", or_nothing(&self.etag)));
         facts
     }

@@ -10,6 +10,7 @@ use twinrail_proto::grpc::convert::vnic_like;
 use twinrail_proto::grpc::v1;
 
 use super::adapter::{AdapterCommand, AdapterOptions, device, epoch};
+use super::traffic::traffic_facts;
 use super::verbs::Content;
 use crate::failure::Failure;
 use crate::ip::Route;
@@ -284,6 +285,7 @@ impl Readable for v1::Vnic {
         facts.extend(self.routes.iter().map(|it| ("route", it.clone())));
         facts.extend((!self.allowed_macs.is_empty()).then(|| ("further MACs", self.allowed_macs.join(", "))));
         facts.extend(self.device.iter().flat_map(|it| &it.carrier).flat_map(carrier_facts));
+        facts.extend(traffic_facts(self.device.as_ref(), ["sending", "receiving"]));
         facts.extend(self.device.iter().flat_map(drop_facts));
         facts.extend(self.device.iter().flat_map(|it| &it.warnings).map(|it| ("NETWORK", it.text.clone())));
         facts.extend(self.device.iter().flat_map(|it| &it.guarantee_problem).map(|it| ("GUARANTEE", it.text.clone())));

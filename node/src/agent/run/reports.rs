@@ -3,18 +3,31 @@
 use std::sync::Arc;
 
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
-use twinrail_proto::grpc::internal::v1::{AgentMessage, DeviceReport, Released, device_report};
+use twinrail_proto::grpc::internal::v1::{AgentMessage, DeviceReport, QosReport, Released, device_report};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::Runner;
 use crate::agent::status::{Facts, Status};
 use crate::config::ServerConfig;
+use crate::qos_status::{is_fault, write_report};
 use crate::reason::{problem, texts};
 
 impl Runner {
     pub(super) fn report_network(&mut self) {
-        self.logged_network.log_network(self.rails.iter().chain(&self.low_mtus));
+        let problems = self.network_problems();
+        self.logged_network.log_network(&problems);
         self.say();
+    }
+
+    fn qos_report(&self) -> QosReport {
+        let mut report = write_report(&self.datapath.qos_status());
+        report.not_enforced.extend(self.holder.ignores_qos().map(|it| problem(Reason::QosDeviceDaemonOutdated, it)));
+        report
+    }
+
+    fn network_problems(&self) -> Vec<Problem> {
+        let qos = self.qos_report().not_enforced.into_iter().filter(is_fault);
+        self.rails.iter().chain(&self.low_mtus).cloned().chain(qos).collect()
     }
 
     fn machine_problems(&self) -> Vec<Problem> {
@@ -26,7 +39,7 @@ impl Runner {
             (Reason::ClockSkew, self.keys.problem()),
         ];
         let others = others.into_iter().filter_map(|(reason, text)| Some(problem(reason, text?)));
-        self.rails.iter().chain(&self.low_mtus).cloned().chain(others).collect()
+        self.network_problems().into_iter().chain(others).collect()
     }
 
     fn device_report(&self) -> DeviceReport {
@@ -42,6 +55,7 @@ impl Runner {
         let problems = self.machine_problems();
         DeviceReport {
             devices: vnics.chain(vhbas).collect(),
+            qos: Some(self.qos_report()),
             rails: texts(&problems),
             problems,
             applications: self.applications.reports(),

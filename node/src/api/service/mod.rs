@@ -9,4 +9,5 @@ mod plain;
 mod profile;
 mod standard;
 mod token;
+mod traffic;
 mod user;

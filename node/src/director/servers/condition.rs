@@ -11,6 +11,7 @@ use twinrail_raft_store::state::Versioned;
 use crate::clock;
 use crate::director::calls::cluster::Cluster;
 use crate::director::core::Core;
+use crate::qos_status::is_fault;
 use crate::reason::problem;
 
 /// A busy server misses a few hellos now and then. That moves no adapter, and must not block a change either.
@@ -100,6 +101,10 @@ impl Cluster {
         let contact =
             server.machine_id.as_ref().and_then(|_| self.contact_problem(name).or_else(|| self.path_problem(name)));
         [former, contact, open, copy].into_iter().flatten().chain(core.agents.problems(name)).collect()
+    }
+
+    pub fn server_qos_problems(&self, server: &Name) -> impl Iterator<Item = Problem> {
+        self.core().agents.qos(server).not_enforced.into_iter().filter(is_fault)
     }
 
     /// Why this director has no current reports from the server.

@@ -13,7 +13,7 @@ use twinrail_proto::grpc::internal::v1::device_report::Device;
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::internal::v1::{
     ApplicationReport, DefinedApplication, DeviceReport, DirectorMessage, Inspection, InspectionResult, Lun,
-    PathReport, VhbaPath,
+    PathReport, QosReport, VhbaPath,
 };
 use twinrail_proto::grpc::v1::{Carrier, Problem, Reason};
 use twinrail_security::Seconds;
@@ -42,6 +42,7 @@ struct Attached {
     devices: BTreeMap<AdapterId, DeviceState>,
     vhbas: BTreeMap<AdapterId, VhbaReport>,
     carriers: BTreeMap<AdapterId, Carrier>,
+    qos: QosReport,
     paths: Vec<ServerPath>,
     problems: Vec<Problem>,
     version: String,
@@ -150,6 +151,15 @@ impl AgentHub {
         self.agents.lock().get(server).map(|agent| agent.problems.clone()).unwrap_or_default()
     }
 
+    /// The server's queues. The texts of the problems name the server.
+    pub fn qos(&self, server: &Name) -> QosReport {
+        let mut report = self.agents.lock().get(server).map(|agent| agent.qos.clone()).unwrap_or_default();
+        for problem in &mut report.not_enforced {
+            problem.text = format!("server {server}: {}", problem.text.replace(char::is_control, "?"));
+        }
+        report
+    }
+
     /// The speed of the server's slower rail, as its agent reported it.
     pub fn rail_mbps(&self, server: &Name) -> Option<u32> {
         self.agents.lock().get(server)?.rail_mbps
@@ -223,6 +233,7 @@ impl AgentHub {
                 true => report.rails.into_iter().map(|text| problem(Reason::Unknown, text)).collect(),
                 false => report.problems,
             };
+            agent.qos = report.qos.unwrap_or_default();
             for Device { adapter, problem: text, luns, vhba, carrier, reason } in report.devices {
                 agent.carriers.extend(carrier.map(|it| (AdapterId(adapter), it)));
                 let state = match reason_of(reason, &text) {

@@ -1,4 +1,4 @@
-//! The service that a home of vHBAs offers to other directors.
+//! The service that a home offers to other directors.
 
 use std::time::Duration;
 
@@ -8,8 +8,10 @@ use twinrail_failover::takeover::Phase;
 use twinrail_proto::domain::AdapterId;
 use twinrail_proto::grpc::internal::v1::home_service_server::HomeService;
 use twinrail_proto::grpc::internal::v1::{
-    PhaseTime, RescanRequest, RescanResponse, VhbaSession, VhbaSessionsRequest, VhbaSessionsResponse,
+    PhaseTime, ReadTrafficRequest, RescanRequest, RescanResponse, VhbaSession, VhbaSessionsRequest,
+    VhbaSessionsResponse,
 };
+use twinrail_proto::grpc::v1::Traffic;
 
 use super::Facts;
 use crate::director::core::SharedCore;
@@ -27,6 +29,10 @@ impl HomeService for HomeEndpoint {
         let asked = request.into_inner().adapters.into_iter().map(AdapterId);
         let known = asked.filter_map(|it| Some(session(it, &self.core.vhbas.shared.facts_of(it)?)));
         Ok(Response::new(VhbaSessionsResponse { sessions: known.collect() }))
+    }
+
+    async fn read_traffic(&self, request: Request<ReadTrafficRequest>) -> Result<Response<Traffic>, Status> {
+        Ok(Response::new(self.core.own_traffic(request.into_inner())))
     }
 
     async fn rescan(&self, request: Request<RescanRequest>) -> Result<Response<RescanResponse>, Status> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
-use twinrail_datapath::{Bell, Grant, Nanos};
+use twinrail_datapath::{Bell, Grant, Nanos, monotonic_ns};
 use twinrail_failover::Moment;
 use twinrail_proto::domain::{AdapterId, UnixMillis};
 
@@ -38,7 +38,8 @@ pub struct SharedStatus {
     admitted: Mutex<BTreeMap<AdapterId, Admitted>>,
     /// The set of those that are admitted has changed.
     changed: watch::Sender<()>,
-    facts: Mutex<BTreeMap<AdapterId, Facts>>,
+    /// With the time at which they were read.
+    facts: Mutex<BTreeMap<AdapterId, (Nanos, Facts)>>,
     hurry: Notify,
     ended: Notify,
 }
@@ -93,10 +94,10 @@ impl SharedStatus {
 
     /// What there is to say of these now. None: this director is not the home any more.
     pub(super) fn show_facts(&self, now: impl Iterator<Item = (AdapterId, Option<Facts>)>) {
-        let mut facts = self.facts.lock();
+        let (mut facts, at) = (self.facts.lock(), monotonic_ns());
         for (adapter, it) in now {
             facts.remove(&adapter);
-            facts.extend(it.map(|it| (adapter, it)));
+            facts.extend(it.map(|it| (adapter, (at, it))));
         }
     }
 
@@ -161,19 +162,29 @@ impl SharedStatus {
     }
 
     pub fn facts(&self) -> BTreeMap<AdapterId, Facts> {
-        self.facts.lock().clone()
+        self.facts.lock().iter().map(|(&adapter, (_, it))| (adapter, it.clone())).collect()
+    }
+
+    /// The bytes that each vHBA has written and read, and when they were counted.
+    pub fn bytes(&self) -> Vec<(AdapterId, Nanos, [u64; 2])> {
+        let facts = self.facts.lock();
+        facts.iter().map(|(&id, (at, it))| (id, *at, [it.counters.written_octets, it.counters.read_octets])).collect()
     }
 
     /// None: this director is not its home.
     pub fn facts_of(&self, adapter: AdapterId) -> Option<Facts> {
-        self.facts.lock().get(&adapter).cloned()
+        self.facts.lock().get(&adapter).map(|(_, it)| it.clone())
     }
 
     /// The vHBAs that are not admitted and have made no progress for `long`.
     pub fn waiting_since(&self, now: Moment, long: Duration) -> Vec<AdapterId> {
         let then = now.as_nanos().saturating_sub(long.as_nanos() as Nanos);
         let facts = self.facts.lock();
-        facts.iter().filter(|(_, it)| !it.admitted && it.phase_since <= then).map(|(&adapter, _)| adapter).collect()
+        facts
+            .iter()
+            .filter(|(_, (_, it))| !it.admitted && it.phase_since <= then)
+            .map(|(&adapter, _)| adapter)
+            .collect()
     }
 
     /// Returns when a lease should be asked for at once.

@@ -3,6 +3,7 @@
 mod array;
 mod home;
 mod memory;
+mod pacing;
 mod pair;
 mod refusals;
 mod replay;

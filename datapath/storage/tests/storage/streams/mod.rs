@@ -10,13 +10,13 @@ use std::io::Write;
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-use twinrail_datapath::monotonic_ns;
+use twinrail_datapath::{QosClass, monotonic_ns};
 use twinrail_proto::domain::{DirectorId, Epoch, Rail};
 use twinrail_proto::rail::command::{COMMAND_PORT, RefusalCause};
 use twinrail_storage::commands::initiator::Home;
 use twinrail_storage::scsi::{Cdb, Command, Lun};
 
-use crate::support::is_closed;
+use crate::support::{ADAPTER, is_closed};
 use world::{BLOCK, BLOCKS, World, addresses};
 
 #[test]
@@ -91,4 +91,28 @@ fn strangers_and_rubbish_disturb_nobody() {
     }
     world.holds(1, 1);
     assert_eq!(world.attached_by(), Some(Rail::A));
+}
+
+#[test]
+fn both_ends_of_current_and_later_connections_are_in_the_class() {
+    let mut world = World::with_home(0, Default::default());
+    // Priorities above 6 need privileges.
+    let set = |world: &mut World, priority| {
+        world.agent.set_class(QosClass { priority, ..QosClass::default() });
+        world.directors.values_mut().for_each(|it| it.set_priorities([(ADAPTER, priority)].into()));
+    };
+    let expect = |rail, class: &str| {
+        let filter = format!("src {0} or dst {0}", addresses(0, 9).on(rail));
+        let ss = std::process::Command::new("ss").args(["-Htn", "--tos", "state", "established", &filter]).output();
+        let sockets = String::from_utf8(ss.expect("ss").stdout).expect("text");
+        assert_eq!(sockets.matches(class).count(), 2, "{sockets}");
+    };
+    set(&mut world, 3);
+    world.until(|it| it.attached_by().is_some());
+    expect(Rail::A, "class_id:0x3");
+    set(&mut world, 5);
+    expect(Rail::A, "class_id:0x5");
+    world.agent.initiator().set_path(Rail::A, false, monotonic_ns());
+    world.until(|it| it.attached_by().is_some());
+    expect(Rail::B, "class_id:0x5");
 }

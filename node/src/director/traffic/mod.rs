@@ -1,0 +1,14 @@
+//! Current rates and bottlenecks. A home counts all bytes of its adapters, so servers report only the state of their
+//! queues. Nothing here is replicated, and directors exchange it only when a client asks.
+//!
+//! ```text
+//!   counters ── sample, each second ──▶ meter ──▶ home ──▶ gather, from all directors ──▶ ranking ──▶ API
+//!   the queues here and on the servers ──▶ diagnosis ──┘ └──▶ metrics
+//! ```
+
+mod diagnosis;
+mod gather;
+mod home;
+pub mod meter;
+mod ranking;
+pub mod sample;
