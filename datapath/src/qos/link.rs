@@ -79,16 +79,23 @@ impl Link {
         Some(self.grantor.update(speed, received, hello_interval, monotonic_ns()))
     }
 
-    /// Returns each class with its bottleneck since the last call, and its drops.
-    pub fn sample(&mut self, now: Nanos) -> Vec<(u32, Option<Bottleneck>, u32)> {
+    /// Returns each class with its bottleneck and bits per second since the last call, and its drops.
+    pub fn sample(&mut self, now: Nanos) -> Vec<(u32, Option<Bottleneck>, u64, u32)> {
         let Ok(qdisc) = &mut self.qdisc else { return Vec::new() };
         let after = htb::classes(qdisc.index).unwrap_or_default().into_iter().collect();
         let (then, before) = std::mem::replace(&mut qdisc.sample, (now, after));
         let samples = |class| [&before, &qdisc.sample.1].map(|it| it.get(&class).copied().unwrap_or_default());
         let (ms, (speed, demands)) = ((now - then) / 1_000_000, &qdisc.planned);
         let full = plan::reaches(plan::usable(*speed), samples(ROOT), ms);
-        let judge =
-            |it: &Demand| (it.class, plan::bottleneck(it, samples(it.class), ms, full), samples(it.class)[1].drops);
+        let rate = |[before, after]: [ClassStats; 2]| after.bytes.saturating_sub(before.bytes) / ms.max(1) * 8000;
+        let judge = |it: &Demand| {
+            (
+                it.class,
+                plan::bottleneck(it, samples(it.class), ms, full),
+                rate(samples(it.class)),
+                samples(it.class)[1].drops,
+            )
+        };
         demands.iter().map(judge).collect()
     }
 

@@ -81,6 +81,9 @@ pub struct QueueStatus {
     pub on_port: Option<Bottleneck>,
     /// Packets that found their queue full, since the queue was created.
     pub dropped: u64,
+    /// The bits per second that left its queues on the rails, and on the LAN port.
+    pub rail_rate: u64,
+    pub port_rate: u64,
 }
 
 /// What holds an adapter back.

@@ -205,10 +205,14 @@ impl State {
             .extend(self.rails().filter_map(|(rail, device, cause)| problem(QosLink::Rail(rail), device, cause)));
         for (device, link) in &mut self.links {
             status.problems.extend(problem(link.role, device, link.problem()));
-            for (class, bottleneck, drops) in link.sample(now) {
+            for (class, bottleneck, rate, drops) in link.sample(now) {
                 let Some(&Owner::Adapter(id)) = self.classes.owners.get(&class) else { continue };
                 let queue = status.adapters.entry(id).or_default();
-                let known = if link.role == QosLink::Port { &mut queue.on_port } else { &mut queue.on_rails };
+                let (known, sum) = match link.role {
+                    QosLink::Port => (&mut queue.on_port, &mut queue.port_rate),
+                    QosLink::Rail(_) => (&mut queue.on_rails, &mut queue.rail_rate),
+                };
+                *sum += rate;
                 *known = known.or(bottleneck);
                 queue.dropped += u64::from(drops);
             }
