@@ -26,20 +26,22 @@ pub struct Observed<'a> {
 impl Observed<'_> {
     /// Everything but the names.
     pub fn diagnose(&self) -> AdapterTraffic {
-        let home = self.at_home.adapters.get(&self.id);
+        let home = self.at_home.adapters.get(&self.id).copied().unwrap_or_default();
         let server = self.at_server.queues.get(&self.id.0).copied().unwrap_or_default();
         // Of two congested queues in a row, the second determines the rate.
-        let at_port = home.and_then(|it| it.on_port).map(|it| write_bottleneck(it, LanPort, LanPort));
-        let to_server = home.and_then(|it| it.on_rails).map(|it| write_bottleneck(it, DirectorRail, ServerRail));
+        let at_port = home.on_port.map(|it| write_bottleneck(it, LanPort, LanPort));
+        let to_server = home.on_rails.map(|it| write_bottleneck(it, DirectorRail, ServerRail));
+        let sent = passed(self.rates[0], at_port.map(|_| home.port_rate));
+        let received = passed(self.rates[1], to_server.map(|_| home.rail_rate));
         AdapterTraffic {
             adapter_id: self.id.0,
-            from_server: Some(self.flow(self.rates[0], at_port.unwrap_or(server.bottleneck()))),
-            to_server: Some(self.flow(self.rates[1], to_server.unwrap_or_default())),
+            from_server: Some(self.flow(sent, at_port.unwrap_or(server.bottleneck()))),
+            to_server: Some(self.flow(received, to_server.unwrap_or_default())),
             min_mbps: self.policy.min_mbps,
             max_mbps: self.policy.max_mbps,
             not_enforced: self.not_enforced(),
             server_queue_drops: server.dropped,
-            director_queue_drops: home.map_or(0, |it| it.dropped),
+            director_queue_drops: home.dropped,
             ..AdapterTraffic::default()
         }
     }
@@ -63,6 +65,11 @@ impl Observed<'_> {
         };
         self.at_server.not_enforced.iter().cloned().chain(at_home).filter(matters).collect()
     }
+}
+
+/// The home counts frames before its queues, and a congested queue may drop most of them. Pacing reports a rate of 0.
+fn passed(counted: u64, congested_queue: Option<u64>) -> u64 {
+    congested_queue.filter(|it| *it > 0).map_or(counted, |it| it.min(counted))
 }
 
 #[cfg(test)]
@@ -109,6 +116,14 @@ mod tests {
         let verbs = with_problem(QosLink::Rail(Rail::A), "ib0", NotEnforced::Rdma);
         assert_eq!(bottlenecks(diagnose(&verbs, &verbs, [0, 50], "lan0")), [Maximum, Unspecified]);
         assert_eq!(bottlenecks(diagnose(&verbs, &verbs, [50, 0], "lan0")), [Unspecified; 2]);
+    }
+
+    #[test]
+    fn frames_that_the_home_drops_do_not_count() {
+        let queue = QueueStatus { on_port: Some(Link), port_rate: 7000, rail_rate: 5, ..QueueStatus::default() };
+        let home = QosStatus { adapters: [(ID, queue)].into(), ..QosStatus::default() };
+        let it = diagnose(&QosStatus::default(), &home, [0, 0], "lan0");
+        assert_eq!([it.from_server, it.to_server].map(|it| it.unwrap().bits_per_second), [7000, 1000]);
     }
 
     #[test]
