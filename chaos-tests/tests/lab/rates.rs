@@ -29,6 +29,7 @@ fn top_and_show_have_the_rate_of_a_vnic_and_a_silent_director_is_named() -> Resu
     with_cards(Layout::with_servers(1).calm(), &["s1"], |lab, cards| {
         let home = lab.any_cli()?.vnic("web-1", "eth0")?.home().to_owned();
         let cli = lab.cli(&lab.layout.another_director(&home)?)?;
+        cli.run("lan update prod --port-speed 20Mbps")?;
         let line = format!("-c {LAN_HOST} -B {} -b 5M -l 8K -t 100", cards[0].address);
         let _load = lab.spawn("s1", "load", Path::new("iperf3"), &line.split(' ').collect::<Vec<_>>())?;
         cli.wait_until("vnic show web-1/eth0", PATIENCE, |it| {
@@ -42,6 +43,7 @@ fn top_and_show_have_the_rate_of_a_vnic_and_a_silent_director_is_named() -> Resu
                 && is_about_5_mbps(&it["servers"][0]["sentBitsPerSecond"])
                 && it["ports"].as_array().is_some_and(|it| it.len() == 3 && it.iter().any(is_lan_port))
         })?;
+        cli.wait_until("top", PATIENCE, |it| matches!(it["ports"][0]["utilizationPercent"].as_u64(), Some(12..50)))?;
         lab.pause(&home)?;
         let top = cli.run("top")?;
         ensure!(top.contains(&format!("MISSING: the traffic of director {home}")) && top.contains("rail A"), "{top}");

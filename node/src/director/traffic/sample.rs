@@ -11,6 +11,7 @@ use twinrail_datapath::{Nanos, device_of_address, interface_index, link_speed, l
 use twinrail_proto::domain::{Rail, ResourceKind};
 use twinrail_proto::grpc::convert::{resource_name, write_rail};
 use twinrail_proto::grpc::v1::PortTraffic;
+use twinrail_raft_store::state::Link;
 
 use super::meter::Meter;
 use crate::director::core::{Core, SharedCore};
@@ -60,10 +61,14 @@ fn configured_ports(core: &Core) -> BTreeMap<String, PortTraffic> {
         // An address may have a label, such as `eth0:1`.
         let port = ports.entry(label.split(':').take(1).collect()).or_default();
         port.push_rails(write_rail(rail));
+        port.speed_mbps = state.configured_speed(&Link::DirectorRail(core.own.clone())).unwrap_or(0);
     }
     for lan in state.lans().values().map(|it| &it.value) {
         let Some(device) = lan.uplinks.get(&core.own) else { continue };
         let port = ports.entry(device.clone()).or_default();
+        if port.lans.is_empty() && port.rails.is_empty() {
+            port.speed_mbps = state.configured_speed(&Link::port(&core.own, device)).unwrap_or(0);
+        }
         port.lans.push(resource_name(ResourceKind::Lan, &lan.name));
     }
     ports
