@@ -8,6 +8,7 @@ pub mod load;
 mod many;
 mod planned;
 mod portals;
+mod qos;
 mod receipts;
 mod table;
 pub mod vhba;
@@ -31,6 +32,8 @@ pub enum Benchmark {
     Vhba,
     /// I/O gap when an array portal stops responding.
     Portals,
+    /// Guarantees and limits on congested links, compared with the same run without QoS.
+    Qos,
 }
 
 #[derive(Debug, Args)]
@@ -40,6 +43,8 @@ pub struct BenchOptions {
     /// Measure only one side, without ratios.
     #[arg(long)]
     only: Option<Side>,
+    #[command(flatten)]
+    qos: qos::QosOptions,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -57,9 +62,7 @@ pub struct Sides {
 
 pub fn run(options: &BenchOptions) -> Result<()> {
     let _turn = remnants::turn()?;
-    let all =
-        [Benchmark::Api, Benchmark::Lan, Benchmark::Failover, Benchmark::Many, Benchmark::Vhba, Benchmark::Portals];
-    let which = if options.which.is_empty() { &all[..] } else { &options.which };
+    let which = if options.which.is_empty() { Benchmark::value_variants() } else { &options.which };
     let sides = Sides { twinrail: options.only != Some(Side::Others), others: options.only != Some(Side::Twinrail) };
     which.iter().try_for_each(|benchmark| match benchmark {
         Benchmark::Api => api::run(sides),
@@ -69,5 +72,6 @@ pub fn run(options: &BenchOptions) -> Result<()> {
         Benchmark::Portals if sides.twinrail => portals::run(),
         Benchmark::Many | Benchmark::Portals => Ok(()),
         Benchmark::Vhba => vhba::run(sides),
+        Benchmark::Qos => qos::run(&options.qos, sides),
     })
 }

@@ -56,6 +56,7 @@ pub enum Segment {
 impl Segment {
     /// The rails first: a machine that loses its power link by link must not tell others how its LAN went.
     pub const ALL: [Self; 4] = [Self::Rail(Rail::A), Self::Rail(Rail::B), Self::Lan, Self::San];
+    pub const RAILS: [Self; 2] = [Self::Rail(Rail::A), Self::Rail(Rail::B)];
 
     /// The bridge in the fabric's namespace.
     pub fn bridge(self) -> &'static str {
@@ -133,6 +134,7 @@ pub struct Layout {
     pub directors: Vec<(String, DirectorRole)>,
     pub servers: Vec<String>,
     pub rail_mtu: u32,
+    pub lan_mtu: u32,
     /// See [`Self::plain`].
     pub plain: bool,
     /// One of this number of probes fills a frame; 0: none does.
@@ -181,6 +183,7 @@ impl Layout {
             directors: directors.iter().map(|(name, role)| ((*name).to_owned(), *role)).collect(),
             servers: (1..=servers).map(|index| format!("s{index}")).collect(),
             rail_mtu: JUMBO_MTU,
+            lan_mtu: LAN_MTU,
             plain: false,
             full_size_probes: 0,
             rail_family: RailFamily::default(),
@@ -283,7 +286,8 @@ impl Layout {
 
     pub fn mtu(&self, segment: Segment) -> u32 {
         match segment {
-            Segment::Lan | Segment::San => LAN_MTU,
+            Segment::Lan => self.lan_mtu,
+            Segment::San => LAN_MTU,
             Segment::Rail(_) => self.rail_mtu,
         }
     }
