@@ -4,11 +4,13 @@
 //! ```text
 //!   story     what happens, step by step          narrator   how it is told
 //!   disk      its part about a disk               site       its part about a web server
+//!   neighbour its part about QoS
 //!   table     the end                             stay       the lab left up, and what to type
 //! ```
 
 mod disk;
 mod narrator;
+mod neighbour;
 mod site;
 mod stay;
 mod story;

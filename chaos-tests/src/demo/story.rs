@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use twinrail_proto::domain::Rail;
 
 use super::narrator::{Narrator, Step};
-use super::{disk, site, table};
+use super::{disk, neighbour, site, table};
 use crate::lab::array::Array;
 use crate::lab::card::Card;
 use crate::lab::cluster::{APPEARS_WITHIN, Vnic};
@@ -40,6 +40,7 @@ impl Story {
     pub fn tell(&mut self, narrator: &mut Narrator) -> Result<()> {
         self.begin(narrator)?;
         self.use_cards(narrator)?;
+        self.flood_links(narrator)?;
         self.move_to_spare(narrator)?;
         self.start_traffic(narrator)?;
         let leader = self.lose_leader(narrator)?;
@@ -127,6 +128,14 @@ impl Story {
         let bits = iperf["end"]["sum_received"]["bits_per_second"].as_f64().context("iperf3 gave no result")?;
         step.note(&format!("{:.1} Gbit/s with one TCP stream", bits / 1e9));
         Ok(())
+    }
+
+    fn flood_links(&self, narrator: &mut Narrator) -> Result<()> {
+        narrator.step(
+            "A neighbour floods the links of s1",
+            "The links are slowed down for this step. A vNIC with guaranteed bandwidth does not notice the flood.",
+            |step| neighbour::tell(&self.scenario.lab, step, &self.cards[0], &self.cards[1]),
+        )
     }
 
     fn move_to_spare(&mut self, narrator: &mut Narrator) -> Result<()> {
