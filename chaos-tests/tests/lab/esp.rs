@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use twinrail_chaos_tests::lab::flow::Flow;
 use twinrail_chaos_tests::lab::layout::RailFamily;
+use twinrail_chaos_tests::lab::links::Direction;
 use twinrail_chaos_tests::lab::scenario::{Scenario, deploy_lines, wait_until};
 use twinrail_chaos_tests::lab::traffic::{iperf, ping};
 use twinrail_chaos_tests::lab::{Lab, Layout};
@@ -15,6 +17,8 @@ use crate::harness::{with_cards, with_traffic};
 const DONE_WITHIN: Duration = Duration::from_secs(20);
 /// Of a server with one director: two rails, two directions.
 const ASSOCIATIONS: usize = 4;
+/// In packets.
+const REPLAY_WINDOW: u64 = 4_096;
 
 /// With one director: an emulated machine misses beacons all the time, and its servers would go from one to the next.
 #[test]
@@ -64,6 +68,42 @@ fn on_ipv6_rails_it_carries_through_a_failover_and_user_space_does_for_a_server_
         ensure!(associations(lab, "s1")?.is_empty(), "the keys of the former agent are left");
         Ok(())
     })
+}
+
+/// The small packets overtake those that wait in the limited vNIC's queue.
+#[test]
+#[ignore = "needs ESP: `make test-guest` runs it"]
+fn a_backlogged_vnic_stays_within_the_replay_window() -> Result<()> {
+    const SMALL: u16 = 18;
+    with_cards(Layout::of(&[("d1", DirectorRole::Active)], 1).with_sealed_frames(), &["s1"], |lab, cards| {
+        lab.wait_for_kernel("web-1")?;
+        // With one rail, both vNICs share one path.
+        lab.cut_rail(Rail::B)?;
+        lab.cli("d1")?.run_all(["qos create slow --max 1Mbps", "vnic update web-1/eth0 --qos slow --wait"])?;
+        lab.wait_for_htb(true)?;
+        for direction in Direction::ALL {
+            let limited = Flow::udp(lab, &cards[0], direction, 1_400)?;
+            let busy = Flow::udp(lab, &cards[1], direction, SMALL)?;
+            limited.offer(3);
+            busy.offer(3);
+            for (name, flow, bytes) in
+                [("eth0", &limited, 500_000), ("eth1", &busy, 4 * REPLAY_WINDOW * u64::from(SMALL))]
+            {
+                wait_until(DONE_WITHIN, &format!("traffic on {name} ({direction:?})"), || {
+                    Ok(flow.meter().bytes()? >= bytes)
+                })?;
+            }
+        }
+        ["s1", "d1"].into_iter().try_for_each(|machine| no_replay_drops(lab, machine))
+    })
+}
+
+fn no_replay_drops(lab: &Lab, machine: &str) -> Result<()> {
+    let (by_esp, metrics) = (counter(lab, machine, "XfrmInStateSeqError")?, lab.metrics(machine)?);
+    ensure!(by_esp == 0, "ESP on {machine} dropped {by_esp} packets as replays");
+    let dropped = metrics.lines().find(|it| it.contains(r#"cause="replayed""#) && !it.ends_with(" 0"));
+    ensure!(dropped.is_none(), "{machine} dropped frames as replays: {dropped:?}");
+    Ok(())
 }
 
 /// A line for each, with its key.

@@ -31,6 +31,7 @@ mod one_timing;
 mod other_stores;
 mod planned_moves;
 mod power_cuts;
+mod qos;
 mod rail_cuts;
 mod rates;
 mod rdma_cluster;
