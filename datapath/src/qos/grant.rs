@@ -15,6 +15,8 @@ use crate::rail::Nanos;
 const FULL: f64 = 0.97;
 const TARGET: f64 = 0.92;
 const DECREASE: f64 = 0.8;
+/// A single full interval is often only a burst.
+const FIRST_DECREASE: f64 = 0.93;
 
 /// The lowest grant. Below it, one super-frame would stall a vHBA's connection for more than half a second.
 const LOWEST: u64 = from_mbps(1);
@@ -38,6 +40,7 @@ pub(super) struct Grantor {
     rate: Option<u64>,
     /// The time and the received bytes at the last adjustment.
     last: Option<(Nanos, u64)>,
+    was_full: bool,
 }
 
 impl Grantor {
@@ -48,7 +51,8 @@ impl Grantor {
         // Hellos always arrive, so an unchanged counter is one that the driver has not refreshed yet.
         if now >= then + interval && received != before {
             let used = received.saturating_sub(before) as f64 * 1e9 / (now - then) as f64 / speed as f64;
-            let factor = if used > FULL { DECREASE } else { 1.0 + (TARGET - used) / 2.0 };
+            let decrease = if std::mem::replace(&mut self.was_full, used > FULL) { DECREASE } else { FIRST_DECREASE };
+            let factor = if used > FULL { decrease } else { 1.0 + (TARGET - used) / 2.0 };
             *rate = ((*rate as f64 * factor) as u64).max(LOWEST).min(usable(speed));
             self.last = Some((now, received));
         }

@@ -8,6 +8,7 @@ use twinrail_proto::domain::Rail;
 
 use crate::lab::array::Array;
 use crate::lab::card::Card;
+use crate::lab::layout::ARRAY_NAME;
 use crate::lab::links::Direction;
 use crate::lab::meter::Meter;
 use crate::lab::scenario::network_lines;
@@ -21,6 +22,8 @@ pub const MTU: u16 = 9_000;
 /// The victim's adapters and their guarantees in Mb/s.
 pub const GUARANTEES: [(&str, u32); 2] = [("vNIC", 60), ("disk", 40)];
 pub const LIMIT_MBPS: u32 = 50;
+/// For vHBAs and iSCSI. The sysctl of a namespace accepts only the algorithms that the host allows.
+const USE_CUBIC: &str = "ip route | while read -r to _ dev _; do ip route change $to dev $dev congctl cubic; done";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Scene {
@@ -117,12 +120,9 @@ impl Scene {
         let (rail_mbps, port_mbps) = self.speeds();
         for machine in lab.layout.directors_and_servers() {
             Segment::RAILS.into_iter().try_for_each(|rail| lab.cap_link(&machine, rail, rail_mbps))?;
-            // For vHBAs. The sysctl of a namespace accepts only the algorithms that the host allows.
-            lab.script(
-                &machine,
-                "ip route | while read -r to _ dev _; do ip route change $to dev $dev congctl cubic; done",
-            )?;
+            lab.script(&machine, USE_CUBIC)?;
         }
+        lab.script(ARRAY_NAME, USE_CUBIC)?;
         lab.layout.director_names().iter().try_for_each(|director| lab.cap_link(director, Segment::Lan, port_mbps))
     }
 
