@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use twinrail_proto::domain::{AdapterId, ResourceKind};
+use twinrail_proto::domain::AdapterId;
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Link, State, reservable};
 
 use super::Api;
-use super::device::parse;
 use crate::reason::problem;
 
 /// The number of adapters that a link's problem names. The others are only counted.
@@ -20,13 +19,6 @@ impl Api {
         let speed_mbps = self.cluster.link_speed(&state, link).unwrap_or(0);
         let (reservable_mbps, guaranteed_mbps) = (narrow(reservable(speed_mbps)), narrow(state.guaranteed_on(link)));
         v1::LinkBandwidth { speed_mbps, reservable_mbps, guaranteed_mbps }
-    }
-
-    pub fn with_port_bandwidth(&self, lan: v1::Lan) -> v1::Lan {
-        let entry = |v1::LanUplink { director, port }: &v1::LanUplink| {
-            Some((director.clone(), self.bandwidth(&Link::port(&parse(ResourceKind::Director, director)?, port))))
-        };
-        v1::Lan { bandwidth: lan.uplinks.iter().filter_map(entry).collect(), ..lan }
     }
 }
 

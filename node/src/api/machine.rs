@@ -29,6 +29,13 @@ impl Api {
         message
     }
 
+    pub fn with_port_bandwidth(&self, lan: v1::Lan) -> v1::Lan {
+        let entry = |v1::LanUplink { director, port }: &v1::LanUplink| {
+            Some((director.clone(), self.bandwidth(&Link::port(&parse(ResourceKind::Director, director)?, port))))
+        };
+        v1::Lan { bandwidth: lan.uplinks.iter().filter_map(entry).collect(), ..lan }
+    }
+
     /// A director knows the problems of its own machine only.
     pub fn with_version_and_problems(&self, mut director: v1::Director) -> v1::Director {
         director.version = self.cluster.director_version(director.id);
