@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{AdapterId, HomeMove, Name};
 
-use super::load_table::{DirectorSet, LoadTable, Piece, Place};
-use super::view::Plan;
+use super::load_table::{DirectorSet, LoadTable, Piece};
+use super::view::{Place, Plan};
 
 /// Gives each piece a new home among its candidates. A piece without a candidate stays where it was, and its adapters
 /// are returned. All are lifted before the first is seated, so that none counts as load twice.

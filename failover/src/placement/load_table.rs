@@ -5,7 +5,7 @@ use twinrail_proto::domain::{AdapterId, DirectorRole, HomeMove, MAX_DIRECTORS, N
 
 use super::fitness::may_be_home;
 use super::room::Room;
-use super::view::{AdapterView, DirectorView, NetworkKey, View};
+use super::view::{AdapterView, DirectorView, NetworkKey, Place, View};
 use crate::Health;
 
 /// The view with everything counted and names turned into places, so that planning thousands of adapters compares
@@ -259,9 +259,6 @@ fn reached<'v>(view: &View<'v>, directors: &[&DirectorView<'v>], server: &Name) 
 fn pick(directors: &[&DirectorView], wanted: impl Fn(&DirectorView) -> bool) -> DirectorSet {
     DirectorSet((0..directors.len()).filter(|&it| wanted(directors[it])).map(|it| 1 << it).sum())
 }
-
-/// A director's place in the list sorted by name. Comparing places compares names.
-pub(super) type Place = usize;
 
 /// A set of directors, small enough to be copied: one bit for each.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::AdapterKind;
 
-use super::load_table::Place;
-use super::view::{AdapterView, DirectorView, Reservable};
+use super::view::{AdapterView, DirectorView, Place, Reservable};
 
 /// A director's port by its device, or with `None` its rail.
 type Link<'v> = (Place, Option<&'v str>);

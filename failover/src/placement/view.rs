@@ -9,6 +9,9 @@ use crate::Health;
 /// A LAN, by the kind of its adapters, or a SAN: both may have the same name.
 pub type NetworkKey<'a> = (AdapterKind, &'a Name);
 
+/// A director's place in the list sorted by name. Comparing places compares names.
+pub(super) type Place = usize;
+
 /// The world as the planner sees it. It borrows from the state, so that looking costs no copies.
 #[derive(Clone, Debug)]
 pub struct View<'a> {
