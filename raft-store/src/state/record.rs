@@ -9,7 +9,7 @@ use twinrail_proto::domain::{
 };
 
 use super::Change;
-use super::bandwidth::QosRecord;
+use super::bandwidth::{Link, LinkSpeeds};
 
 /// The point at which a recovered or restored cluster left the one before.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,6 +102,21 @@ pub(super) struct Record {
     pub qos: QosRecord,
     pub answers: BTreeMap<Revision, Answer>,
     pub audit: VecDeque<AuditEntry>,
+}
+
+/// These are not part of any resource, so they change no etag and cause no event.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct QosRecord {
+    pub link_speeds: LinkSpeeds,
+    pub suspended: BTreeMap<AdapterId, Link>,
+    pub revision: Revision,
+}
+
+impl QosRecord {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// The current and previous cluster-wide timing.

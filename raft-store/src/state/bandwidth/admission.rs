@@ -8,17 +8,10 @@ use twinrail_proto::domain::{
     San, Server,
 };
 
-use super::reservations::{Reservations, Totals, links_at, of_profile};
+use super::reservations::{Admitted, Reservations, Totals, links_at, of_profile};
 use super::{Link, LinkLoad, reservable};
 use crate::state::draft::Draft;
 use crate::state::{MoveStep, Operation, Rejection};
-
-/// The guarantees after a command.
-#[derive(Debug)]
-pub(in crate::state) struct Admitted {
-    pub reservations: Reservations,
-    pub suspended: BTreeMap<AdapterId, Link>,
-}
 
 impl Operation {
     /// False for operations that follow a loss or record a fact: those suspend the guarantees that do not fit.

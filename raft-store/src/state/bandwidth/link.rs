@@ -1,12 +1,10 @@
-//! The links on which bandwidth is guaranteed, and their speeds.
+//! The links on which bandwidth is guaranteed.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{Director, Lan, Name, ResourceKey, Server};
-
-use crate::state::stored_resource::{Resources, StoredResource};
+use twinrail_proto::domain::{Name, ResourceKey, ResourceKind};
 
 /// The share of a link that guarantees may take. The rest is for control traffic and adapters without a guarantee.
 const RESERVABLE_PERCENT: u64 = 80;
@@ -43,8 +41,10 @@ impl Link {
 
     pub fn machine(&self) -> ResourceKey {
         match self {
-            Self::ServerRail(server) => Server::key(server),
-            Self::DirectorRail(director) | Self::Port { director, .. } => Director::key(director),
+            Self::ServerRail(server) => ResourceKey { kind: ResourceKind::Server, name: server.clone() },
+            Self::DirectorRail(director) | Self::Port { director, .. } => {
+                ResourceKey { kind: ResourceKind::Director, name: director.clone() }
+            }
         }
     }
 
@@ -52,21 +52,6 @@ impl Link {
         match self {
             Self::Port { device, .. } => format!("{}/{device}", self.machine()),
             Self::ServerRail(_) | Self::DirectorRail(_) => self.machine().to_string(),
-        }
-    }
-
-    pub(super) fn speed(&self, resources: &impl Resources, detected: &LinkSpeeds) -> Option<u32> {
-        self.configured_speed(resources).or_else(|| detected.get(&self.key()).copied())
-    }
-
-    pub(super) fn configured_speed(&self, resources: &impl Resources) -> Option<u32> {
-        match self {
-            Self::ServerRail(server) => resources.get::<Server>(server)?.rail_mbps,
-            Self::DirectorRail(director) => resources.get::<Director>(director)?.rail_mbps,
-            Self::Port { director, device } => {
-                let speed = |lan: &Lan| lan.port_mbps.filter(|_| lan.uplinks.get(director) == Some(device));
-                resources.all().filter_map(speed).min()
-            }
         }
     }
 }

@@ -13,33 +13,17 @@
 mod admission;
 mod link;
 mod reservations;
+mod speed;
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{Adapter, AdapterId, QosPolicy, Revision};
 
-pub(super) use admission::Admitted;
 pub use link::{Link, LinkLoad, LinkSpeeds, reservable};
-pub(super) use reservations::Reservations;
+pub(super) use reservations::{Admitted, Reservations};
 
 use super::draft::Changes;
 use super::{Operation, State};
-
-/// These are not part of any resource, so they change no etag and cause no event.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub(super) struct QosRecord {
-    link_speeds: LinkSpeeds,
-    suspended: BTreeMap<AdapterId, Link>,
-    revision: Revision,
-}
-
-impl QosRecord {
-    pub fn is_empty(&self) -> bool {
-        *self == Self::default()
-    }
-}
 
 impl State {
     /// Whether any deployed adapter has an enforced policy.

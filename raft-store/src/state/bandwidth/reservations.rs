@@ -22,6 +22,13 @@ pub(in crate::state) struct Reservation {
     target: Option<Link>,
 }
 
+/// The guarantees after a command.
+#[derive(Debug)]
+pub(in crate::state) struct Admitted {
+    pub reservations: Reservations,
+    pub suspended: BTreeMap<AdapterId, Link>,
+}
+
 /// Mb/s by link.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(in crate::state) struct Totals(pub BTreeMap<Link, u64>);
