@@ -81,6 +81,11 @@ fn a_backlogged_vnic_stays_within_the_replay_window() -> Result<()> {
         lab.cut_rail(Rail::B)?;
         lab.cli("d1")?.run_all(["qos create slow --max 1Mbps", "vnic update web-1/eth0 --qos slow --wait"])?;
         lab.wait_for_htb(true)?;
+        // An emulated machine may be too slow to overrun the window, so check the mechanism as well.
+        for (vnic, datapath) in [("eth0", "cannot combine a QoS policy"), ("eth1", "CARRIER_KIND_KERNEL")] {
+            let show = format!("vnic show web-1/{vnic} --output json");
+            wait_until(DONE_WITHIN, datapath, || Ok(lab.cli("d1")?.run(&show)?.contains(datapath)))?;
+        }
         for direction in Direction::ALL {
             let limited = Flow::udp(lab, &cards[0], direction, 1_400)?;
             let busy = Flow::udp(lab, &cards[1], direction, SMALL)?;

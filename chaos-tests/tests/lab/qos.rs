@@ -11,6 +11,7 @@ use twinrail_chaos_tests::lab::meter::record;
 use twinrail_chaos_tests::lab::scenario::{network_lines, wait_until};
 use twinrail_chaos_tests::lab::storage::{PROFILE, SAN, TARGET, VHBA, storage_lines};
 use twinrail_chaos_tests::lab::{Cli, Lab, Layout, Segment};
+use twinrail_proto::domain::DirectorRole;
 
 use crate::harness::in_lab;
 
@@ -37,6 +38,24 @@ fn a_policy_from_a_template_limits_a_vnic_and_a_vhba_until_it_is_removed() -> Re
         excessive_guarantee_is_refused(&cli)?;
         remove_policy(lab, &cli)?;
         foreign_qdisc_stays(lab, &cli)
+    })
+}
+
+#[test]
+#[ignore = "needs RDMA: `make test-guest` runs it"]
+fn rdma_clusters_enforce_limits_and_report_that_guarantees_are_not_enforced() -> Result<()> {
+    in_lab(Layout { san: true, ..Layout::of(&[("d1", DirectorRole::Active)], 1) }, |lab| {
+        let cli = lab.start_cluster()?;
+        let _array = deploy(lab, &cli)?;
+        let card = lab.address_cards(PROFILE, "s1")?.remove(0);
+        for direction in Direction::ALL {
+            cli.run(&format!("qos update slow --min 1Mbps --max {LIMIT_MBPS}Mbps"))?;
+            wait_until(DONE_WITHIN, "the report", || Ok(cli.run(&format!("vhba show {VHBA}"))?.contains("IPoIB")))?;
+            let flows = limited_flows(lab, &card, direction)?;
+            cli.run("qos update slow --max 12Mbps")?;
+            flows.iter().try_for_each(exceeds_former_limit)?;
+        }
+        Ok(())
     })
 }
 
@@ -98,10 +117,12 @@ fn change_homes(lab: &Lab, cli: &Cli) -> Result<()> {
 fn update_applies_to_running_traffic(lab: &Lab, cli: &Cli, card: &Card) -> Result<()> {
     let flows = [limited_flows(lab, card, Direction::Send)?, limited_flows(lab, card, Direction::Receive)?];
     cli.run("qos update slow --max 30Mbps")?;
-    flows.iter().flatten().try_for_each(|(name, flow)| {
-        wait_until(DONE_WITHIN, &format!("the {name} to exceed its former limit"), || {
-            Ok(record([&flow.meter()], Duration::from_millis(500))?[0].mean_mbps() > 2.0 * LIMIT_MBPS)
-        })
+    flows.iter().flatten().try_for_each(exceeds_former_limit)
+}
+
+fn exceeds_former_limit((name, flow): &(&str, Flow)) -> Result<()> {
+    wait_until(DONE_WITHIN, &format!("the {name} to exceed its former limit"), || {
+        Ok(record([&flow.meter()], Duration::from_millis(500))?[0].mean_mbps() > 2.0 * LIMIT_MBPS)
     })
 }
 
