@@ -99,6 +99,17 @@ fn a_backlogged_vnic_stays_within_the_replay_window() -> Result<()> {
                 })?;
             }
         }
+        // Now the queue of the ESP frames overflows, and beacons overtake it.
+        lab.cli("d1")?.run("server update s1 --rail-speed 1Mbps")?;
+        let flood = Flow::udp(lab, &cards[1], Direction::Send, SMALL)?;
+        flood.offer(3);
+        wait_until(DONE_WITHIN, "drops from the queue of the ESP frames", || {
+            let qdiscs: Vec<serde_json::Value> = serde_json::from_str(&lab.script("s1", "tc -s -j qdisc")?)?;
+            Ok(qdiscs
+                .iter()
+                .any(|it| it["kind"] == "pfifo_head_drop" && it["drops"].as_u64() > Some(2 * REPLAY_WINDOW)))
+        })?;
+        drop(flood);
         ["s1", "d1"].into_iter().try_for_each(|machine| no_replay_drops(lab, machine))
     })
 }

@@ -85,7 +85,7 @@ impl Link {
         let after = htb::classes(qdisc.index).unwrap_or_default().into_iter().collect();
         let (then, before) = std::mem::replace(&mut qdisc.sample, (now, after));
         let samples = |class| [&before, &qdisc.sample.1].map(|it| it.get(&class).copied().unwrap_or_default());
-        let (ms, (speed, demands)) = ((now - then) / 1_000_000, &qdisc.planned);
+        let (ms, (speed, demands)) = (now.saturating_sub(then) / 1_000_000, &qdisc.planned);
         let full = plan::reaches(plan::usable(*speed), samples(ROOT), ms);
         let rate = |[before, after]: [ClassStats; 2]| after.bytes.saturating_sub(before.bytes) / ms.max(1) * 8000;
         let judge = |it: &Demand| {
@@ -121,7 +121,7 @@ impl Qdisc {
             (_, kind) => return Err(NotEnforced::ForeignQdisc(kind)),
         }
         let installed = htb::classes(index).map_err(failed)?.iter().map(|it| (it.0, Settings::default())).collect();
-        Ok(Self { index, _claim: claim, installed, planned: <_>::default(), sample: <_>::default() })
+        Ok(Self { index, _claim: claim, installed, planned: <_>::default(), sample: (monotonic_ns(), <_>::default()) })
     }
 
     fn write(&mut self, planned: Vec<(u32, Settings)>, prune: bool) -> io::Result<()> {
@@ -145,7 +145,7 @@ impl Qdisc {
         if (old.rate, old.ceil) != (new.rate, new.ceil) {
             htb::set_class(self.index, class, if class == ROOT { htb::HANDLE } else { ROOT }, new.rate, new.ceil)?;
         }
-        if old.queue == new.queue { Ok(()) } else { htb::set_queue(self.index, class, new.queue) }
+        new.queue.filter(|_| old.queue != new.queue).map_or(Ok(()), |it| htb::set_queue(self.index, class, it))
     }
 }
 

@@ -152,5 +152,5 @@ const fn from_mbps(mbps: u32) -> u64 {
 
 /// The bytes that pass at this rate in this time.
 const fn bytes_in(ms: u64, rate: u64) -> u64 {
-    rate * ms / 1000
+    rate.saturating_mul(ms) / 1000
 }

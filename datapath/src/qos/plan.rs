@@ -1,6 +1,6 @@
 //! The rates and queue sizes of a link's classes, as a pure function.
 
-use twinrail_datapath_sys::htb::{self, Bucket, ClassStats};
+use twinrail_datapath_sys::htb::{self, Bucket, ClassStats, Queue};
 
 use super::{AdapterQos, Bottleneck, bytes_in, from_mbps};
 
@@ -17,9 +17,17 @@ const CONTROL_SHARE: u64 = 5;
 
 /// A super-frame with the headers of all its segments.
 const SUPER_FRAME: u64 = 80_000;
-/// TCP needs room for a few super-frames. This also holds fewer packets than ESP's replay window of 4,096.
+/// TCP needs room for a few super-frames.
 const SHORT_QUEUE: u64 = 256 << 10;
 const LONGEST_QUEUE: u64 = 16 << 20;
+/// Dropped packets use up ESP sequence numbers too, and beacons overtake the queue. Only the newest packets are sure to
+/// be within the replay window.
+const ESP_QUEUE: Queue = Queue::HeadDrop { packets: 256 };
+
+/// Enough for the hellos of 1,000 servers, so that a mistyped link speed cannot cut a director off.
+const LOWEST_CONTROL_RATE: u64 = from_mbps(100);
+/// A class without a guarantee gets this fraction of the link: 1 % for 4,000 classes.
+const TRICKLE: u64 = 400_000;
 
 /// The server enforces a limit exactly. The LAN port repeats it for servers that do not, but no lower than this, so that
 /// its queue drains within 100 ms.
@@ -40,8 +48,8 @@ pub(super) struct Demand {
 pub(super) struct Settings {
     pub rate: Bucket,
     pub ceil: Bucket,
-    /// In bytes; 0 for the root.
-    pub queue: u32,
+    /// None for the root.
+    pub queue: Option<Queue>,
     /// The queue is flushed when this becomes false.
     pub active: bool,
 }
@@ -60,16 +68,16 @@ pub(super) fn plan(speed: u64, is_port: bool, demands: &[Demand]) -> Vec<(u32, S
         guaranteed: active().map(|it| from_mbps(it.policy.min_mbps)).sum(),
     };
     let whole = Bucket { rate: usable(speed), burst: bytes_in(2, speed) };
-    let fixed = |percent: u64, active| Settings {
-        rate: bucket(speed * percent / 100),
-        ceil: whole,
-        queue: bytes_in(percent, speed).clamp(SHORT_QUEUE, LONGEST_QUEUE) as u32,
+    let fixed = |rate: u64, active| Settings {
+        rate: bucket(rate),
+        ceil: bucket(rate.max(whole.rate)),
+        queue: Some(Queue::TailDrop { bytes: bytes_in(100, rate).clamp(SHORT_QUEUE, LONGEST_QUEUE) as u32 }),
         active,
     };
     let fixed = [
-        (ROOT, Settings { rate: whole, ceil: whole, queue: 0, active: true }),
-        (htb::CONTROL, fixed(CONTROL_SHARE, true)),
-        (DEFAULT, fixed(1, active().next().is_some())),
+        (ROOT, Settings { rate: whole, ceil: whole, queue: None, active: true }),
+        (htb::CONTROL, fixed(LOWEST_CONTROL_RATE.max(speed * CONTROL_SHARE / 100), true)),
+        (DEFAULT, fixed(speed / 100, active().next().is_some())),
     ];
     fixed.into_iter().chain(demands.iter().map(|it| (it.class, link.settings(it)))).collect()
 }
@@ -89,13 +97,14 @@ impl Shares {
         let limit = if policy.max_mbps == 0 { u64::MAX } else { from_mbps(policy.max_mbps).max(self.lowest_limit) };
         let max = limit.min(usable(self.speed));
         let ceil = grant.map_or(max, |it| max.min(min + it));
-        // Classes without a guarantee share 1 % of the link, so their occasional packets do not wait.
-        let trickle = Bucket { rate: (self.speed / 100 / self.classes).min(ceil).max(1000), burst: 2000 };
+        // Occasional packets need not wait for their turn to borrow.
+        let trickle = Bucket { rate: (self.speed / TRICKLE).min(ceil).max(1000), burst: 2000 };
         let share = (bytes_in(50, self.speed) / self.classes).max(bytes_in(1, self.speed));
+        let bytes = queue(max, bytes_in(20, min) + share) as u32;
         Settings {
             rate: if min > trickle.rate { bucket(min) } else { trickle },
             ceil: if ceil == limit { Bucket { rate: ceil, burst: burst(policy) } } else { bucket(ceil) },
-            queue: if under_esp { SHORT_QUEUE } else { queue(max, bytes_in(20, min) + share) } as u32,
+            queue: Some(if under_esp { ESP_QUEUE } else { Queue::TailDrop { bytes } }),
             active,
         }
     }
@@ -125,7 +134,7 @@ pub(super) fn queue(max: u64, share: u64) -> u64 {
 
 /// Whether a class ran at about this rate between two samples.
 pub(super) fn reaches(rate: u64, [before, after]: [ClassStats; 2], ms: u64) -> bool {
-    after.bytes.saturating_sub(before.bytes) >= bytes_in(ms, rate) * 95 / 100
+    after.bytes.saturating_sub(before.bytes) > bytes_in(ms, rate) / 100 * 95
 }
 
 /// What held a class back between two samples.
@@ -164,7 +173,7 @@ mod tests {
     fn a_grant_limits_only_traffic_above_the_guarantee() {
         let demands =
             [demand(300, 0, Some(50)), demand(300, 320, Some(50)), demand(0, 0, Some(50)), demand(0, 0, None)];
-        assert_eq!(rates(&demands), [[300, 350], [300, 320], [2, 50], [2, 900]]);
+        assert_eq!(rates(&demands), [[300, 350], [300, 320], [0, 50], [0, 900]]);
     }
 
     #[test]
@@ -189,6 +198,21 @@ mod tests {
         }
     }
 
+    #[test]
+    fn extreme_values_neither_overflow_nor_starve_control_traffic() {
+        let huge = demand(u32::MAX, u32::MAX, Some(u32::MAX));
+        for mbps in [1, u32::MAX] {
+            let (_, control) = plan(from_mbps(mbps), false, &[huge; 2])[1];
+            assert!(control.rate.rate.min(control.ceil.rate) >= from_mbps(100));
+        }
+        assert_eq!(bottleneck(&huge, <_>::default(), 1 << 40, false), None);
+    }
+
+    fn queued(settings: Settings) -> u64 {
+        let Some(Queue::TailDrop { bytes }) = settings.queue else { panic!("{settings:?}") };
+        bytes.into()
+    }
+
     proptest! {
         #[test]
         fn a_lan_port_is_never_overbooked_and_drains_in_time(
@@ -199,8 +223,8 @@ mod tests {
             let (speed, planned) = (usable(from_mbps(mbps)), plan(from_mbps(mbps), true, &demands));
             let leaves = || planned[1..].iter().map(|it| it.1);
             prop_assert!(leaves().map(|it| it.rate.rate).sum::<u64>() <= speed);
-            prop_assert!(leaves().map(|it| u64::from(it.queue)).sum::<u64>() <= bytes_in(100, speed));
-            prop_assert!(leaves().all(|it| u64::from(it.queue) <= bytes_in(100, it.ceil.rate)));
+            prop_assert!(leaves().map(queued).sum::<u64>() <= bytes_in(100, speed));
+            prop_assert!(leaves().all(|it| queued(it) <= bytes_in(100, it.ceil.rate)));
         }
     }
 }

@@ -165,13 +165,14 @@ impl State {
 
     fn apply(&mut self, with_grants: bool) {
         let leased = self.lease.as_ref().is_none_or(|it| monotonic_ns() < it.until());
-        for (device, link) in &mut self.links {
+        // LAN ports are flushed first: on the rails, the receiver still checks each frame's epoch.
+        let (ports, rails): (Vec<_>, _) = self.links.iter_mut().partition(|it| it.1.role == QosLink::Port);
+        for (device, link) in ports.into_iter().chain(rails) {
             let demand = |(owner, Member { class, port, receiver }): (&Owner, &Member)| {
-                let receiver = receiver();
+                let receiver = (link.role != QosLink::Port || port.as_ref() == Some(device)).then(receiver)?;
                 let grant = match link.role {
                     QosLink::Rail(rail) => receiver.as_ref().and_then(|it| it.paths[rail.index()].grant()),
-                    QosLink::Port if port.as_ref() == Some(device) => None,
-                    QosLink::Port => return None,
+                    QosLink::Port => None,
                 };
                 // A standby vNIC needs its class in advance only if it has a guarantee or a limit.
                 (receiver.is_some() || class.has_rates()).then_some(Demand {

@@ -32,6 +32,13 @@ const TCMSG: usize = 20;
 /// Classes take turns of one super-frame.
 const QUANTUM: u32 = 65_536;
 
+/// A FIFO that drops either the newest or the oldest packet when it is full.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Queue {
+    TailDrop { bytes: u32 },
+    HeadDrop { packets: u32 },
+}
+
 /// A token bucket.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Bucket {
@@ -89,9 +96,13 @@ pub fn set_class(device: i32, class: u32, parent: u32, rate: Bucket, ceil: Bucke
     change(with_options(request(device, class, parent, 0), b"htb\0", &options), RTM_NEWTCLASS, NLM_F_CREATE)
 }
 
-/// Gives a class a FIFO of this size, or resizes its FIFO.
-pub fn set_queue(device: i32, class: u32, bytes: u32) -> io::Result<()> {
-    let message = with_options(request(device, 0, class, 0), b"bfifo\0", &bytes.to_ne_bytes());
+/// Gives a class a queue, or resizes its queue.
+pub fn set_queue(device: i32, class: u32, queue: Queue) -> io::Result<()> {
+    let (kind, limit): (&[u8], _) = match queue {
+        Queue::TailDrop { bytes } => (b"bfifo\0", bytes),
+        Queue::HeadDrop { packets } => (b"pfifo_head_drop\0", packets),
+    };
+    let message = with_options(request(device, 0, class, 0), kind, &limit.to_ne_bytes());
     change(message, RTM_NEWQDISC, NLM_F_CREATE | NLM_F_REPLACE)
 }
 
