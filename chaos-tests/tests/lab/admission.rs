@@ -46,6 +46,8 @@ fn a_guarantee_that_does_not_fit_is_refused_and_after_a_loss_suspended() -> Resu
             it["device"]["guaranteeProblem"]["reason"] == "REASON_GUARANTEE_SUSPENDED"
                 && it["device"]["state"] == "DEVICE_STATE_UP"
         })?;
+        ensure!(lab.metrics(&leader)?.contains("guarantee_suspended"), "the metrics omit the suspension");
+        ensure!(cli.run("top")?.contains("suspended"), "`top` omits the suspension");
         ["s1", &leader].into_iter().try_for_each(|it| wait_for_guarantees(lab, it, 1))
     })
 }

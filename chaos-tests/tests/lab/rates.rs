@@ -67,15 +67,16 @@ fn a_disk_with_a_deep_queue_keeps_its_limit_and_foreign_qdiscs_are_reported() ->
         })?;
         let disk = nbd(&lab.export(&cli, 1)?);
         for (way, counter, option) in [("toServer", "readOctets", "-q"), ("fromServer", "writtenOctets", "-w")] {
-            let arguments = ["bench", "-f", "raw", "-d", "6", "-c", "6", "-s", "1M", option, &disk];
-            let mut load = lab.spawn("s1", way, Path::new("qemu-img"), &arguments)?;
+            let arguments = ["bench", "-f", "raw", "-d", "6", "-c", "1000", "-s", "1M", option, &disk];
+            let _load = lab.spawn("s1", way, Path::new("qemu-img"), &arguments)?;
             let shown = cli.wait_until(&show, PATIENCE, |it| {
                 let flow = &it["device"]["traffic"][way];
                 flow["bottleneck"] == "BOTTLENECK_MAXIMUM" && number(&flow["bitsPerSecond"]) > 0
             })?;
             ensure!(number(&shown["session"][counter]) > 0 && number(&shown["session"]["held"]) <= 3, "{shown}");
-            ensure!(load.wait(PATIENCE)?.success(), "I/O failed");
         }
+        let mut read = lab.spawn("s1", "last", Path::new("qemu-img"), &["bench", "-f", "raw", "-c", "1", &disk])?;
+        ensure!(read.wait(3 * PATIENCE)?.success(), "I/O failed");
         Ok(())
     })
 }

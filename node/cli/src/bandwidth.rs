@@ -56,7 +56,10 @@ pub struct Speed(pub u32);
 impl FromStr for Speed {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
-        if text.eq_ignore_ascii_case("auto") { Ok(Self(0)) } else { parse_mbps(text).map(Self) }
+        if text.eq_ignore_ascii_case("auto") {
+            return Ok(Self(0));
+        }
+        parse_mbps(text).map(Self).map_err(|error| format!("{error} (`auto` reads the speed from the device)"))
     }
 }
 

@@ -78,7 +78,10 @@ fn adapter_row(it: &v1::AdapterTraffic) -> Vec<String> {
     let causes = [("send", sent), ("receive", received)];
     let causes: Vec<_> =
         causes.iter().filter_map(|(way, flow)| Some(format!("{} ({way})", bottleneck(*flow)?))).collect();
-    let keeps_limit = |it: &v1::Problem| matches!(it.reason(), v1::Reason::QosRdmaRail | v1::Reason::QosSpeedUnknown);
+    let keeps_limit = |it: &v1::Problem| {
+        matches!(it.reason(), v1::Reason::QosRdmaRail | v1::Reason::QosSpeedUnknown | v1::Reason::GuaranteeSuspended)
+    };
+    let suspended = it.not_enforced.iter().any(|it| it.reason() == v1::Reason::GuaranteeSuspended);
     let bound = |value, enforced| mbps(value) + if enforced || value == 0 { "" } else { " (not enforced)" };
     vec![
         short(&it.adapter),
@@ -86,7 +89,7 @@ fn adapter_row(it: &v1::AdapterTraffic) -> Vec<String> {
         short(&it.director),
         rate(sent.bits_per_second),
         rate(received.bits_per_second),
-        bound(it.min_mbps, it.not_enforced.is_empty()),
+        if suspended { "suspended".into() } else { bound(it.min_mbps, it.not_enforced.is_empty()) },
         bound(it.max_mbps, it.not_enforced.iter().all(keeps_limit)),
         or_nothing(&causes.join(", ")),
     ]

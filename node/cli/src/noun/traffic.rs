@@ -18,7 +18,9 @@ pub fn traffic_facts(device: Option<&v1::Device>, labels: [&'static str; 2]) -> 
     if server > 0 || home > 0 {
         facts.push(("queue drops", format!("{server} packets at the server, {home} at its current home")));
     }
-    facts.extend(traffic.not_enforced.iter().map(|it| ("not enforced", it.text.clone())));
+    // A suspended guarantee has a line of its own.
+    let problems = traffic.not_enforced.iter().filter(|it| it.reason() != v1::Reason::GuaranteeSuspended);
+    facts.extend(problems.map(|it| ("not enforced", it.text.clone())));
     facts
 }
 

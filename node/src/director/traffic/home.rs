@@ -3,11 +3,12 @@
 use twinrail_proto::domain::{AdapterKind, ResourceKind};
 use twinrail_proto::grpc::convert::{adapter_name, resource_name};
 use twinrail_proto::grpc::internal::v1::ReadTrafficRequest;
-use twinrail_proto::grpc::v1::{AdapterTraffic, Traffic};
+use twinrail_proto::grpc::v1::{AdapterTraffic, Reason, Traffic};
 
 use super::diagnosis::Observed;
 use super::ranking::summarize;
 use crate::director::core::Core;
+use crate::reason::problem;
 
 /// These read the replicated state, so the caller must not hold it.
 impl Core {
@@ -34,11 +35,21 @@ impl Core {
                 at_home: &at_home,
                 at_server: &self.agents.qos(server),
             };
+            let mut traffic = observed.diagnose();
+            if state.suspended_guarantees().contains_key(&adapter.id) {
+                traffic.not_enforced.push(problem(Reason::GuaranteeSuspended, "the guarantee does not fit".to_owned()));
+            }
+            let is_old = || self.agents.attached(server) && self.agents.version(server).is_empty();
+            if traffic.min_mbps.max(traffic.max_mbps) > 0 && is_old() {
+                let text =
+                    format!("the agent of server {server} is older than 0.3 and ignores QoS policies; upgrade it");
+                traffic.not_enforced.push(problem(Reason::QosSetupFailed, text));
+            }
             Some(AdapterTraffic {
                 adapter: adapter_name(&profile.name, adapter.kind, adapter.name),
                 server: resource_name(ResourceKind::Server, server),
                 director: resource_name(ResourceKind::Director, &self.own),
-                ..observed.diagnose()
+                ..traffic
             })
         });
         traffic.collect()
