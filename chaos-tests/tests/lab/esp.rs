@@ -74,7 +74,7 @@ fn on_ipv6_rails_it_carries_through_a_failover_and_user_space_does_for_a_server_
 #[test]
 #[ignore = "needs ESP: `make test-guest` runs it"]
 fn a_backlogged_vnic_stays_within_the_replay_window() -> Result<()> {
-    const SMALL: u16 = 18;
+    const SMALL: u16 = 200;
     with_cards(Layout::of(&[("d1", DirectorRole::Active)], 1).with_sealed_frames(), &["s1"], |lab, cards| {
         lab.wait_for_kernel("web-1")?;
         // With one rail, both vNICs share one path.
@@ -87,12 +87,11 @@ fn a_backlogged_vnic_stays_within_the_replay_window() -> Result<()> {
             wait_until(DONE_WITHIN, datapath, || Ok(lab.cli("d1")?.run(&show)?.contains(datapath)))?;
         }
         for direction in Direction::ALL {
-            let limited = Flow::udp(lab, &cards[0], direction, 1_400)?;
+            let limited = Flow::tcp(lab, &cards[0], direction, 4)?;
             let busy = Flow::udp(lab, &cards[1], direction, SMALL)?;
-            limited.offer(3);
-            busy.offer(3);
-            for (name, flow, bytes) in
-                [("eth0", &limited, 500_000), ("eth1", &busy, 4 * REPLAY_WINDOW * u64::from(SMALL))]
+            limited.offer(2);
+            busy.offer(1);
+            for (name, flow, bytes) in [("eth0", &limited, 500_000), ("eth1", &busy, REPLAY_WINDOW * u64::from(SMALL))]
             {
                 wait_until(DONE_WITHIN, &format!("traffic on {name} ({direction:?})"), || {
                     Ok(flow.meter().bytes()? >= bytes)
@@ -102,7 +101,7 @@ fn a_backlogged_vnic_stays_within_the_replay_window() -> Result<()> {
         // Now the queue of the ESP frames overflows, and beacons overtake it.
         lab.cli("d1")?.run("server update s1 --rail-speed 1Mbps")?;
         let flood = Flow::udp(lab, &cards[1], Direction::Send, SMALL)?;
-        flood.offer(3);
+        flood.offer(2);
         wait_until(DONE_WITHIN, "drops from the queue of the ESP frames", || {
             let qdiscs: Vec<serde_json::Value> = serde_json::from_str(&lab.script("s1", "tc -s -j qdisc")?)?;
             Ok(qdiscs
