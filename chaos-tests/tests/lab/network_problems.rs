@@ -47,7 +47,8 @@ fn a_cluster_starts_and_forwards_although_no_switch_has_jumbo_frames() -> Result
         let list = "ss -Htn --tos state established '( sport = 7402 or dport = 7402 )'";
         wait_until(PATIENCE, "priority on all control connections", || {
             let sockets = lab.namespace("d1")?.script(list)?;
-            Ok(!sockets.is_empty() && sockets.lines().all(|it| it.contains("tos:0xc0") && it.contains("class_id:0x6")))
+            Ok(!sockets.is_empty()
+                && sockets.lines().all(|it| it.contains("tos:0xc0") && it.contains("class_id:0x74050006")))
         })
     })
 }

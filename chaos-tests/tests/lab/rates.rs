@@ -69,11 +69,12 @@ fn a_disk_with_a_deep_queue_keeps_its_limit_and_foreign_qdiscs_are_reported() ->
         for (way, counter, option) in [("toServer", "readOctets", "-q"), ("fromServer", "writtenOctets", "-w")] {
             let arguments = ["bench", "-f", "raw", "-d", "6", "-c", "1000", "-s", "1M", option, &disk];
             let _load = lab.spawn("s1", way, Path::new("qemu-img"), &arguments)?;
-            let shown = cli.wait_until(&show, PATIENCE, |it| {
-                let flow = &it["device"]["traffic"][way];
-                flow["bottleneck"] == "BOTTLENECK_MAXIMUM" && number(&flow["bitsPerSecond"]) > 0
+            cli.wait_until(&show, PATIENCE, |it| {
+                let (flow, session) = (&it["device"]["traffic"][way], &it["session"]);
+                // At first, the home also holds the answered commands of LUN discovery.
+                let is_shallow = number(&session[counter]) > 0 && number(&session["held"]) <= 3;
+                is_shallow && flow["bottleneck"] == "BOTTLENECK_MAXIMUM" && number(&flow["bitsPerSecond"]) > 0
             })?;
-            ensure!(number(&shown["session"][counter]) > 0 && number(&shown["session"]["held"]) <= 3, "{shown}");
         }
         let mut read = lab.spawn("s1", "last", Path::new("qemu-img"), &["bench", "-f", "raw", "-c", "1", &disk])?;
         ensure!(read.wait(3 * PATIENCE)?.success(), "I/O failed");
