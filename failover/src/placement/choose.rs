@@ -15,6 +15,12 @@ pub(super) fn settle(table: &mut LoadTable, pieces: &mut [Piece]) -> Vec<Adapter
     for piece in pieces.iter_mut() {
         table.lift(piece);
     }
+    let stranded = seat_rest(table, pieces, &before);
+    if !pieces.iter().any(|it| it.home.is_some_and(|home| table.room.is_overcommitted(it.adapter, home))) {
+        return stranded;
+    }
+    // The usual order overcommits a link, so start again with the guarantees.
+    pieces.iter_mut().for_each(|it| table.lift(it));
     for index in guaranteed(pieces) {
         let piece = &mut pieces[index];
         if let Some(director) = [piece.candidates, piece.spares].into_iter().find_map(|it| with_room(table, piece, it))
@@ -22,8 +28,13 @@ pub(super) fn settle(table: &mut LoadTable, pieces: &mut [Piece]) -> Vec<Adapter
             table.seat(piece, director);
         }
     }
+    seat_rest(table, pieces, &before)
+}
+
+/// Seats the pieces that have no home, and returns those without a candidate.
+fn seat_rest(table: &mut LoadTable, pieces: &mut [Piece], before: &[Option<Place>]) -> Vec<AdapterId> {
     let mut stranded = Vec::new();
-    for (piece, before) in pieces.iter_mut().zip(before).filter(|(it, _)| it.home.is_none()) {
+    for (piece, &before) in pieces.iter_mut().zip(before).filter(|(it, _)| it.home.is_none()) {
         let chosen = choose(table, piece, |it| piece.candidates.contains(it));
         if chosen.is_none() {
             stranded.push(piece.adapter.id);
