@@ -109,15 +109,19 @@ fn a_backlogged_vnic_stays_within_the_replay_window() -> Result<()> {
                 .any(|it| it["kind"] == "pfifo_head_drop" && it["drops"].as_u64() > Some(2 * REPLAY_WINDOW)))
         })?;
         drop(flood);
-        ["s1", "d1"].into_iter().try_for_each(|machine| no_replay_drops(lab, machine))
+        no_replay_drops(lab)
     })
 }
 
-fn no_replay_drops(lab: &Lab, machine: &str) -> Result<()> {
-    let (by_esp, metrics) = (counter(lab, machine, "XfrmInStateSeqError")?, lab.metrics(machine)?);
-    ensure!(by_esp == 0, "ESP on {machine} dropped {by_esp} packets as replays");
+/// Agents export no metrics, so only their ESP counter is checked.
+fn no_replay_drops(lab: &Lab) -> Result<()> {
+    for machine in ["s1", "d1"] {
+        let by_esp = counter(lab, machine, "XfrmInStateSeqError")?;
+        ensure!(by_esp == 0, "ESP on {machine} dropped {by_esp} packets as replays");
+    }
+    let metrics = lab.metrics("d1")?;
     let dropped = metrics.lines().find(|it| it.contains(r#"cause="replayed""#) && !it.ends_with(" 0"));
-    ensure!(dropped.is_none(), "{machine} dropped frames as replays: {dropped:?}");
+    ensure!(dropped.is_none(), "d1 dropped frames as replays: {dropped:?}");
     Ok(())
 }
 
