@@ -21,6 +21,8 @@ fn traffic_goes_on_while_directors_and_then_servers_are_upgraded() -> Result<()>
     let cards = Scenario::deploy_in(&mut lab, &["s1", "s2"])?;
     Scenario::new(lab).check(|scenario| {
         scenario.watch(cards.clone())?;
+        let limit = ["qos create old --min-mbps 100 --max-mbps 1000", "vnic update web-2/eth0 --qos old"];
+        scenario.cli()?.run_all(limit)?;
         let at = clock::now();
         for director in ["d1", "d2", "d3"] {
             upgrade_director(scenario, director)?;
@@ -28,12 +30,14 @@ fn traffic_goes_on_while_directors_and_then_servers_are_upgraded() -> Result<()>
                 let further = "vnic update web-1/eth0 --allow-macs any";
                 scenario.lab.cli("d1")?.run(&format!("director transfer-leadership {director}"))?;
                 scenario.lab.cli("d1")?.must_fail(further, "upgrade")?;
+                scenario.lab.cli("d1")?.must_fail("qos enforce", "upgrade")?;
             }
         }
         let windows = scenario.windows(at)?;
         println!("directors: the longest gap was {} ms", longest_gap_ms(&windows));
         flowed_on("the directors' upgrade", &windows)?;
         scenario.finish_unbroken()?;
+        enforce_with_old_agents(&scenario.lab)?;
 
         // An agent of the first release takes its devices with it. The other server's traffic goes on.
         scenario.watch(cards[2..].to_vec())?;
@@ -51,6 +55,17 @@ fn traffic_goes_on_while_directors_and_then_servers_are_upgraded() -> Result<()>
         ensure!(scenario.cli()?.run("cluster show")?.contains("kernel"), "the directors do not carry in the kernel");
         scenario.check_traffic()
     })
+}
+
+fn enforce_with_old_agents(lab: &Lab) -> Result<()> {
+    let (cli, show) = (lab.any_cli()?, "vnic show web-2/eth0");
+    let before = cli.wait_until(show, RETURNS_WITHIN, |it| it["device"]["traffic"].is_object())?;
+    ensure!(before["device"]["traffic"]["maxMbps"].is_null(), "an old policy acts before `qos enforce`: {before}");
+    cli.run("qos enforce")?;
+    cli.wait_until(show, RETURNS_WITHIN, |it| {
+        it["device"]["traffic"]["maxMbps"] == 1000 && it["device"]["traffic"]["notEnforced"].is_array()
+    })?;
+    Ok(())
 }
 
 fn upgrade_director(scenario: &mut Scenario, director: &str) -> Result<()> {
