@@ -33,9 +33,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// remaining time instead.
 const FIRST_ANSWER: Duration = Duration::from_secs(3);
 /// Maximum request size in bytes, equal to the directors' limit. A larger request fails before it is sent.
-const MAX_REQUEST: usize = 4 << 20;
+pub const MAX_REQUEST: usize = 4 << 20;
 /// Name prefixes of the methods that do not change the cluster state.
-const READS: [&str; 4] = ["Get", "List", "Watch", "Rescan"];
+const READS: [&str; 5] = ["Get", "List", "Watch", "Rescan", "Redeem"];
 
 /// All endpoints. Clones share the connections and the preferred endpoint.
 #[derive(Clone)]

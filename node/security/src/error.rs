@@ -19,6 +19,8 @@ pub enum SecurityError {
     NoKey,
     #[error("not a P-256 public key (SubjectPublicKeyInfo in DER)")]
     NoPublicKey,
+    #[error("not an unencrypted private key in PEM format")]
+    NoTlsKey,
     #[error("not a CA certificate")]
     NoAuthority,
     #[error("ca.key is missing from the same directory; add it, or remove the certificate to let Twinrail create a CA")]

@@ -67,8 +67,14 @@ pub(crate) fn read<T>(
     name: &str,
     parse: impl FnOnce(&str) -> Result<T, SecurityError>,
 ) -> Result<T, SecurityError> {
-    let path = folder.join(name);
-    let contents = fs::read(&path).map_err(cannot("read", &path))?;
-    let text = String::from_utf8_lossy(&contents);
+    read_path(&folder.join(name), parse)
+}
+
+pub(crate) fn read_path<T>(
+    path: &Path,
+    parse: impl FnOnce(&str) -> Result<T, SecurityError>,
+) -> Result<T, SecurityError> {
+    let contents = fs::read(path).map_err(cannot("read", path))?;
+    let (text, path) = (String::from_utf8_lossy(&contents), path.to_owned());
     parse(text.trim_start_matches('\u{feff}')).map_err(|it| SecurityError::Content { path, source: Box::new(it) })
 }

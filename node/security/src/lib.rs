@@ -9,21 +9,25 @@
 //! `docs/how-to/security.md`.
 
 mod authority;
+mod browser;
 mod certificate;
 mod connector;
 mod credentials;
 mod error;
 pub mod files;
 mod passphrase;
+mod session;
 #[cfg(test)]
 mod tests;
 mod tls;
 mod token;
 
 pub use authority::{Authority, Fingerprint, LIFETIME};
+pub use browser::BrowserTls;
 pub use certificate::{Certificate, DateError, Kind, Principal, PublicKey, Seconds, now};
 pub use connector::{Connector, HandshakeError, Stream, presents_another_ca};
 pub use credentials::{Credentials, PrivateKey};
 pub use error::SecurityError;
+pub use session::{SESSION_LIFETIME, Secret, SessionToken};
 pub use tls::{DirectorCertificate, Trust, acceptor, presented};
 pub use token::{TOKEN_LIFETIME, Token, TokenError};

@@ -127,7 +127,7 @@ pub fn presented(connection: &ServerConnection) -> Option<Certificate> {
 }
 
 #[expect(deprecated, reason = "it has no post-quantum key exchange; the provider that has one takes minutes to build")]
-fn provider() -> Arc<CryptoProvider> {
+pub(crate) fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }
 

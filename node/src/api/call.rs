@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status};
-use twinrail_proto::domain::Name;
+use twinrail_proto::domain::{Name, Role};
 use twinrail_proto::grpc::convert::clip;
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Applied, Change, Effect, RequestId, State};
@@ -55,7 +55,7 @@ impl Head {
     fn of<T>(request: &Request<T>) -> Self {
         let timeout = grpc_timeout(request.metadata()).unwrap_or(DEFAULT_TIMEOUT).min(MAX_TIMEOUT);
         let margin = (timeout / 10).min(MAX_MARGIN);
-        let Admitted { name, permit } = request.extensions().get().cloned().unwrap_or_default();
+        let Admitted { name, permit, .. } = request.extensions().get().cloned().unwrap_or_default();
         Self { actor: actor(request, name), permit, deadline: Instant::now() + (timeout - margin) }
     }
 
@@ -70,6 +70,11 @@ impl Head {
     /// None: the caller needs no role.
     pub fn permit(&self) -> Option<&Permit> {
         self.permit.as_ref()
+    }
+
+    /// Narrows the roles that the call accepts to one.
+    pub fn requiring(self, role: Role) -> Self {
+        Self { permit: self.permit.map(|it| Permit { roles: vec![role], ..it }), ..self }
     }
 
     pub fn change(self, request_id: String, validate_only: bool) -> ChangeHead {
@@ -116,8 +121,7 @@ impl ChangeHead {
         state.answered_intent(&RequestId(self.request_id.clone())).filter(|_| !self.validate_only)
     }
 
-    /// The head for one profile of a call that changes all profiles of a server. Its request ID is derived from the
-    /// call's.
+    /// The head for one of several changes that a call makes. Its request ID is derived from the call's.
     pub fn part(&self, server: &Name, profile: &Name) -> Self {
         let derive = |id: &str| format!("{:016x}/{profile}", digest(format!("{server}/{id}").as_bytes()));
         let request_id = if self.request_id.is_empty() { String::new() } else { derive(&self.request_id) };

@@ -8,7 +8,7 @@ use axum::response::Response;
 use tokio::time::Instant;
 use tonic::Status;
 use twinrail_proto::domain::Role;
-use twinrail_security::Kind;
+use twinrail_security::{Kind, SessionToken, now};
 
 use super::permissions::{Need, need};
 use super::status;
@@ -28,11 +28,18 @@ pub struct Admitted {
     pub name: Option<String>,
     /// None: no role is needed.
     pub permit: Option<Permit>,
+    /// The caller presented a session token instead of a certificate.
+    pub is_session: bool,
 }
 
 pub async fn gate(State(cluster): State<Cluster>, mut request: Request, next: Next) -> Response {
     let (caller, path) = (Caller::of(request.extensions()), request.uri().path().to_owned());
-    match admit(&cluster, &caller, &path).await {
+    let authorization = request.headers().get(http::header::AUTHORIZATION).and_then(|it| it.to_str().ok());
+    let admitted = match authorization.and_then(SessionToken::in_header).map(str::to_owned) {
+        Some(token) => admit_session(&cluster, &caller, &token, &path).await,
+        None => admit(&cluster, &caller, &path).await,
+    };
+    match admitted {
         Ok(admitted) => {
             request.extensions_mut().insert(admitted);
             next.run(request).await
@@ -54,7 +61,7 @@ async fn admit(cluster: &Cluster, caller: &Caller, path: &str) -> Result<Admitte
     };
     match &caller.proof {
         Proof::Local if security.mode.has_keys() => {
-            Ok(Admitted { name: Some(format!("root on {}", cluster.own())), permit: None })
+            Ok(Admitted { name: Some(format!("root on {}", cluster.own())), ..Admitted::default() })
         }
         _ if is_open || need == Some(Need::Nothing) => Ok(Admitted::default()),
         Proof::Certified(it) if !cluster.is_of_this(&it.certificate.principal) => {
@@ -62,10 +69,38 @@ async fn admit(cluster: &Cluster, caller: &Caller, path: &str) -> Result<Admitte
         }
         Proof::Certified(it) => match need {
             Some(need) => admit_certified(cluster, it, need, path).await,
-            None => Err(Status::unimplemented(format!("this director does not implement the method {path}"))),
+            None => Err(unimplemented(path)),
         },
         Proof::Nothing | Proof::Anonymous | Proof::Local => Err(unknown(WHO.to_owned())),
     }
+}
+
+fn unimplemented(path: &str) -> Status {
+    Status::unimplemented(format!("this director does not implement the method {path}"))
+}
+
+fn method(path: &str) -> &str {
+    path.rsplit('.').next().unwrap_or(path)
+}
+
+/// A call with a session token never has more rights than the token's user, whatever its connection proves.
+async fn admit_session(cluster: &Cluster, caller: &Caller, token: &str, path: &str) -> Result<Admitted, Status> {
+    let keys = cluster.keys().ok().filter(|_| !matches!(caller.proof, Proof::Nothing));
+    let token = keys.and_then(|it| SessionToken::verify(token, &it.authority, now()));
+    let Some(SessionToken { principal, key, .. }) = token.filter(|it| cluster.is_of_this(&it.principal)) else {
+        cluster.security().count(Refusal::Unauthenticated);
+        return Err(status::unauthenticated("the session token is invalid or has expired: log in again".to_owned()));
+    };
+    let roles = match need(path).ok_or_else(|| unimplemented(path))? {
+        Need::Role(roles) | Need::Proved(roles) => roles,
+        Need::Nothing => &Role::ALL,
+        Need::UserKey => return Err(status::denied("this call requires a user certificate".to_owned())),
+    };
+    let admitted = check(cluster, Permit { user: principal.name.clone(), key, roles: roles.to_vec() }).await;
+    if admitted.is_err() {
+        cluster.note_refusal(format!("user {}", principal.name), method(path)).await;
+    }
+    Ok(Admitted { is_session: true, ..admitted? })
 }
 
 async fn admit_certified(cluster: &Cluster, caller: &Certified, need: Need, path: &str) -> Result<Admitted, Status> {
@@ -77,7 +112,9 @@ async fn admit_certified(cluster: &Cluster, caller: &Certified, need: Need, path
     };
     let refusal = match (principal.kind, caller.dates) {
         // Only who has the CA's key can have such a certificate.
-        (Kind::Director, _) => return Ok(Admitted { name: Some(format!("root on {}", principal.name)), permit: None }),
+        (Kind::Director, _) => {
+            return Ok(Admitted { name: Some(format!("root on {}", principal.name)), ..Admitted::default() });
+        }
         (Kind::Server, _) => status::denied(format!("{name} may not call the API: a user certificate is required")),
         (Kind::User, Err(dates)) if need != Need::UserKey => {
             cluster.security().count(Refusal::Unauthenticated);
@@ -92,7 +129,7 @@ async fn admit_certified(cluster: &Cluster, caller: &Certified, need: Need, path
             }
         }
     };
-    cluster.note_refusal(name, path.rsplit('.').next().unwrap_or(path)).await;
+    cluster.note_refusal(name, method(path)).await;
     Err(refusal)
 }
 
@@ -101,5 +138,5 @@ async fn check(cluster: &Cluster, permit: Permit) -> Result<Admitted, Status> {
         _ = cluster.read(false, Instant::now() + CATCHES_UP_WITHIN).await.map(drop);
     }
     let user = cluster.permits(&permit).map_err(status::of_call)?;
-    Ok(Admitted { name: Some(format!("user {user}")), permit: Some(permit) })
+    Ok(Admitted { name: Some(format!("user {user}")), permit: Some(permit), is_session: false })
 }

@@ -55,8 +55,11 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("twinrail.v1.TemplateService", "CreateTemplate UpdateTemplate RenameTemplate DeleteTemplate", SERVERS),
     ("twinrail.v1.TokenService", "CreateServerToken", Need::Proved(&[ServerAdmin, ClusterAdmin])),
     ("twinrail.v1.TokenService", "CreateDirectorToken", Need::Proved(&[ClusterAdmin])),
+    // The handler requires more for another user's token.
+    ("twinrail.v1.TokenService", "CreateLoginToken", Need::Proved(&Role::ALL)),
+    ("twinrail.v1.TokenService", "RedeemLoginToken", Need::Nothing),
     ("twinrail.v1.TrafficService", "GetTraffic", READ),
-    ("twinrail.v1.UserService", "ListUsers GetUser", READ),
+    ("twinrail.v1.UserService", "ListUsers GetUser GetCaller", READ),
     ("twinrail.v1.UserService", "CreateUser UpdateUser RenameUser DeleteUser", CLUSTER),
     ("twinrail.v1.UserService", "IssueCertificate", Need::Proved(&[ClusterAdmin])),
     ("twinrail.v1.UserService", "GetOwnCertificate", Need::UserKey),
@@ -95,7 +98,7 @@ mod tests {
         listed.sort();
         assert_eq!(listed, Vec::from_iter(methods.clone()));
         for method in methods.iter().filter(|it| matches!(need(it), Some(READ | Need::Nothing))) {
-            assert!(["/Get", "/List", "/Watch"].iter().any(|it| method.contains(it)), "{method}");
+            assert!(["/Get", "/List", "/Watch", "/Redeem"].iter().any(|it| method.contains(it)), "{method}");
         }
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use tonic_health::ServingStatus;
 use tonic_health::server::HealthReporter;
+use twinrail_proto::domain::api_address::HEALTH_WEB;
 
 use super::core::SharedCore;
 use crate::api::HEALTH_CARRYING;
@@ -30,6 +31,7 @@ pub(crate) async fn report_health(core: SharedCore, reporter: HealthReporter) {
         }
         said = Some(now);
         reporter.set_service_status("", status(now.0)).await;
+        reporter.set_service_status(HEALTH_WEB, status(now.0)).await;
         reporter.set_service_status(HEALTH_CARRYING, status(now.1)).await;
     }
 }

@@ -12,6 +12,19 @@ use super::Name;
 #[serde(try_from = "String", into = "String")]
 pub struct KeyId(pub [u8; 16]);
 
+impl KeyId {
+    /// Identifies a user who logs in with tokens and has no certificate. It is not the hash of any key.
+    pub fn placeholder(random: [u8; 6]) -> Self {
+        let mut id = [0; 16];
+        id[10..].copy_from_slice(&random);
+        Self(id)
+    }
+
+    pub fn is_placeholder(&self) -> bool {
+        self.0.starts_with(&[0; 10])
+    }
+}
+
 /// Every role may read everything.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]

@@ -8,6 +8,9 @@ pub const API_PORT: u16 = 7400;
 /// Where a secure director serves the public API to root on its own machine.
 pub const API_SOCKET: &str = "/run/twinrail/api.sock";
 
+/// A name in `grpc.health.v1` with the same status as the empty one. Releases that the web UI cannot use do not know it.
+pub const HEALTH_WEB: &str = "twinrail.web";
+
 /// The address as `host:port`. Accepts a URL and surrounding blanks. None: the text is not an address.
 pub fn with_port(text: &str) -> Option<String> {
     let text = text.trim();

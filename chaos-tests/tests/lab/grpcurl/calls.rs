@@ -173,6 +173,9 @@ pub const CALLS: &[Call] = &[
     answers("UserService/ListUsers", "{}", &[("/users/0/name", r#""users/anna""#), ("/totalSize", "1")]),
     answers("TokenService/CreateServerToken", r#"{"serverId": "s7"}"#, &[]).remembering(&[("token", "/token/secret")]),
     answers("TokenService/CreateDirectorToken", r#"{"directorId": "d7"}"#, &[]).remembering(&[("token", "/token/secret")]),
+    answers("TokenService/CreateLoginToken", "{}", &[]).remembering(&[("token", "/token/secret")]),
+    answers("TokenService/RedeemLoginToken", r#"{"secret": "{token}"}"#, &[]).remembering(&[("session", "/secret")]),
+    answers("UserService/GetCaller", "{}", &[("/user", r#""users/anna""#), ("/roles/0", r#""ROLE_CLUSTER_ADMIN""#)]),
 
     // Directors and the cluster.
     answers("DirectorService/ListDirectors", "{}", &[("/directors/2/name", r#""directors/d3""#), ("/totalSize", "3")]),

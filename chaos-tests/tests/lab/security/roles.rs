@@ -24,7 +24,7 @@ fn may(role: &str, service: &str, method: &str) -> bool {
         "storage-admin" => &["San", "Vhba", "Pool", "QosPolicy"],
         _ => &[],
     };
-    let makes_token = role == "server-admin" && method == "CreateServerToken";
+    let makes_token = role == "server-admin" && method == "CreateServerToken" || method == "CreateLoginToken";
     reads || makes_token || role == "cluster-admin" || changes.contains(&service.trim_end_matches("Service"))
 }
 
@@ -49,6 +49,7 @@ fn every_method_answers_the_roles_that_may_call_it_and_nobody_else() -> Result<(
                     let refusal =
                         Some(ended.code()).filter(|it| [Code::Unauthenticated, Code::PermissionDenied].contains(it));
                     let expected = match *caller {
+                        _ if *method == "RedeemLoginToken" => Some(Code::Unauthenticated),
                         "nobody" => Some(Code::Unauthenticated),
                         role if role != "server" && may(role, service, method) => None,
                         _ => Some(Code::PermissionDenied),

@@ -8,12 +8,12 @@ use twinrail_proto::grpc::convert::{
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Operation, ProfileSpec, Versioned};
 
-use crate::api::Api;
 use crate::api::call::{ChangeHead, Head, Reply};
 use crate::api::input::read_profile;
 use crate::api::page::{Page, Pager};
 use crate::api::resource::{Changed, ReadableResource, addressed, checked, stamp};
-use crate::director::Intent;
+use crate::api::{Api, status};
+use crate::director::{Checked, Intent};
 
 #[tonic::async_trait]
 impl v1::profile_service_server::ProfileService for Api {
@@ -57,11 +57,13 @@ impl v1::profile_service_server::ProfileService for Api {
             listed_only,
             template_macs,
             template_wwns,
+            server,
             request_id,
             validate_only,
         } = request;
         let head = head.change(request_id, validate_only);
-        let (name, spec) = checked(|problems| {
+        let (name, server, spec) = checked(|problems| {
+            let server = parse_optional_reference(ResourceKind::Server, &server, &Path::Root("server"), problems);
             let name = parse_name(&profile_id, &Path::Root("profile_id"), problems);
             let spec = read_profile(profile.unwrap_or_default(), &Path::Root("profile"), problems);
             let (macs, wwns) = (Path::Root("template_macs"), Path::Root("template_wwns"));
@@ -71,10 +73,13 @@ impl v1::profile_service_server::ProfileService for Api {
                 wwpn.zip(problems.check(&at.field("wwnn"), wwns.wwnn.parse()))
             });
             let (template_macs, template_wwns) = (template_macs?, template_wwns?);
-            Some((name?, ProfileSpec { listed_only, template_macs, template_wwns, ..spec? }))
+            Some((name?, server?, ProfileSpec { listed_only, template_macs, template_wwns, ..spec? }))
         })?;
         let operation = Operation::CreateProfile { name: name.clone(), spec };
-        let (profile, outcome) = self.change_profile(&head, name, operation).await?;
+        let (profile, outcome) = match server {
+            Some(server) => self.create_deployed(&head, name, operation, server).await?,
+            None => self.change_profile(&head, name, operation).await?,
+        };
         Ok(Response::new(v1::CreateProfileResponse { profile, outcome: Some(outcome) }))
     }
 
@@ -154,6 +159,27 @@ fn read_target(name: &str, server: &str, etag: &str) -> Result<(Name, Name, Opti
 }
 
 impl Api {
+    async fn create_deployed(
+        &self,
+        head: &ChangeHead,
+        name: Name,
+        create: Operation,
+        server: Name,
+    ) -> Result<Changed<v1::Profile>, Status> {
+        let is_retry = head.answered(&*self.read(head.head(), false).await?).is_some();
+        let preview = (!is_retry).then(|| self.cluster.preview_deployment(&create, &name, &server));
+        let preview = preview.transpose().map_err(status::of_call)?.unwrap_or_default();
+        let (profile, created) = self.change_profile(head, name.clone(), create).await?;
+        let (profile, deployed) = if created.validate_only {
+            (profile, head.outcome(Checked { applied: preview, ..Checked::default() }))
+        } else {
+            let head = head.part(&server, &name);
+            let deploy = Operation::BindProfile { profile: name.clone(), server, homes: Vec::new(), if_match: None };
+            self.change_profile(&head, name, deploy).await?
+        };
+        Ok((profile, v1::Outcome { effects: [created.effects, deployed.effects].concat(), ..deployed }))
+    }
+
     async fn change_profile(
         &self,
         head: &ChangeHead,

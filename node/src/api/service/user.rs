@@ -1,8 +1,8 @@
 //! Users: the standard methods, and their certificates.
 
 use tonic::{Request, Response, Status};
-use twinrail_proto::domain::{Name, ResourceKind, User};
-use twinrail_proto::grpc::convert::{Path, parse_reference, timestamp};
+use twinrail_proto::domain::{Name, ResourceKind, Role, User};
+use twinrail_proto::grpc::convert::{Path, parse_reference, reference, timestamp, write_role};
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::Operation;
 use twinrail_security::{Kind, PublicKey};
@@ -37,6 +37,18 @@ standard_service! {
             let certificate = Some(self.certify(&user, &key)?).filter(|_| !validate_only);
             let applied = self.change(&head, Intent::Apply(Operation::SetUserKey { user, key: key.id() })).await?;
             Ok(Response::new(v1::IssueCertificateResponse { certificate, outcome: Some(head.outcome(applied)) }))
+        }
+
+        async fn get_caller(&self, request: Request<v1::GetCallerRequest>) -> Reply<v1::Caller> {
+            let (head, _) = Head::split(request);
+            let state = self.read(&head, true).await?;
+            let user = head.permit().and_then(|it| it.check(&state).ok());
+            let roles = user.map_or(vec![Role::ClusterAdmin], |it| it.roles.iter().copied().collect());
+            Ok(Response::new(v1::Caller {
+                user: reference(ResourceKind::User, user.map(|it| &it.name)),
+                roles: roles.into_iter().map(|it| write_role(it).into()).collect(),
+                ca_certificate: self.cluster.keys().map(|it| it.authority.certificate_pem()).unwrap_or_default(),
+            }))
         }
 
         async fn get_own_certificate(&self, request: Request<v1::GetOwnCertificateRequest>) -> Reply<v1::Certificate> {

@@ -9,6 +9,7 @@
 pub mod caller;
 pub mod join;
 pub mod listen;
+pub mod login;
 pub mod permit;
 pub mod probe;
 pub mod security;

@@ -15,6 +15,7 @@ use twinrail_security::{
     now,
 };
 
+use super::login::Logins;
 use super::permit::Permit;
 use crate::config::{DirectorConfig, Mode};
 use crate::link::Dial;
@@ -39,6 +40,7 @@ pub struct Keys {
     pub token_scope: [u8; 16],
     /// With their ends, and the users who made them.
     pub(super) unspent_tokens: Mutex<BTreeMap<u64, (Seconds, Option<Permit>)>>,
+    pub logins: Logins,
     /// Whose keys the keyring has; a director has no key id.
     peers: Mutex<Vec<(RailAddresses, Option<KeyId>)>>,
 }
@@ -73,7 +75,8 @@ impl Security {
         let own = Arc::new(DirectorCertificate::new(authority.clone(), principal, hosts, lifetime)?);
         let connector = Connector::new(Trust::Director(own.clone()))?.falling_back(mode == Mode::AcceptsOpen);
         let (token_scope, unspent_tokens, peers) = (rand::random(), Mutex::default(), Mutex::default());
-        let keys = Keys { authority, own, connector, cluster, lifetime, token_scope, unspent_tokens, peers };
+        let logins = Logins::default();
+        let keys = Keys { authority, own, connector, cluster, lifetime, token_scope, unspent_tokens, logins, peers };
         let keyring = Keyring::new(mode.policy(&config.rails));
         Ok(Self { keyring, keys: Some(Arc::new(keys)), ..Self::open(mode) })
     }

@@ -6,8 +6,23 @@ use twinrail_proto::domain::{AdminState, FailoverCause, HomeMove, Name, Resource
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_raft_store::state::{Applied, Change, Command, Effect, Operation, State};
 
+use crate::director::calls::cluster::Cluster;
 use crate::director::calls::message::{Answer, CallError};
 use crate::director::core::Core;
+
+impl Cluster {
+    /// Previews the deployment of a profile that does not exist until `create` is applied.
+    pub fn preview_deployment(&self, create: &Operation, profile: &Name, server: &Name) -> Answer {
+        let core = self.core();
+        let mut state = State::clone(&core.state.read());
+        let create = core.own_command(state.with_former(create.clone()));
+        state.apply(state.revision(), &create).map_err(CallError::Rejected)?;
+        let homes = core.control.world().homes_on(&state, profile, server);
+        let operation =
+            Operation::BindProfile { profile: profile.clone(), server: server.clone(), homes, if_match: None };
+        state.preview(&Command { operation, ..create }).map_err(CallError::Rejected)
+    }
+}
 
 impl Core {
     /// The preview of a call: what its command would change, and what the leader would do next because of it.

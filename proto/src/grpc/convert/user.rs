@@ -18,7 +18,7 @@ pub fn write_user(user: &User, stamp: Stamp) -> v1::User {
     v1::User {
         name: resource_name(ResourceKind::User, name),
         roles: roles.iter().map(|it| write_role(*it).into()).collect(),
-        key: key.map(String::from).unwrap_or_default(),
+        key: key.filter(|it| !it.is_placeholder()).map(String::from).unwrap_or_default(),
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
