@@ -1,6 +1,6 @@
 # Twinrail. Start with `make demo` and `make test`. Both require Debian 12, Rust and root.
 
-.PHONY: help demo test test-long test-guest scale deps packages grpcurl bench-deps release sim sim-bugs sim-full sim-full-bugs model model-rules vhba-check chaos bench bench-api bench-lan bench-failover bench-vhba bench-qos
+.PHONY: help demo test test-long test-guest scale deps packages grpcurl bench-deps release sim sim-bugs sim-full sim-full-bugs model model-rules vhba-check chaos bench bench-api bench-lan bench-failover bench-vhba bench-qos bench-web web web-packages
 
 # Incremental compilation costs time and gigabytes, so use it only if cargo has already created its cache.
 ifeq ($(wildcard target/debug/incremental/*),)
@@ -23,8 +23,10 @@ help:
 	@echo 'make vhba-check      verify a disk under load during takeovers; SEED=1 TAKEOVERS=50 ARRAY=tgt, istgt or lio'
 	@echo 'make chaos           inject faults into real processes and write a report; MINUTES=10 SEED=1 FAULTS=pause,drain ROUNDS=20'
 	@echo 'make scale           measure a failover with SERVERS=100 servers and a hello interval of HELLO=100 ms'
-	@echo 'make bench           run all benchmarks: bench-api, bench-lan, bench-failover, bench-vhba and bench-qos'
+	@echo 'make bench           run bench-api, bench-lan, bench-failover, bench-vhba and bench-qos'
 	@echo 'make bench-qos       measure guarantees and limits on congested links; SCENE=to-server,limit selects scenes'
+	@echo 'make bench-web       measure the web UI during failovers, and with 500 servers'
+	@echo 'make web             rebuild node/web/dist after a change to the web UI or to a .proto file'
 	@echo 'make deps            install the packages in debian-packages.txt; the other targets do this when needed'
 
 # Naming a test makes cargo select the same features as `make test`, so both targets share one build.
@@ -42,7 +44,13 @@ test-long: deps
 test-guest: deps
 	@chaos-tests/scripts/test-guest $(TRIAL)
 
-deps: packages grpcurl
+deps: packages web-packages grpcurl
+
+web-packages: packages
+	@chaos-tests/scripts/deps web
+
+web: web-packages
+	@node/web/run build
 
 packages:
 	@chaos-tests/scripts/deps
@@ -118,3 +126,7 @@ bench-vhba: release
 
 bench-qos: release
 	@target/release/lab bench qos $(if $(SCENE),--scene $(SCENE))
+
+bench-web: web-packages
+	@cargo build --release --locked -p twinrail -p twinrail-chaos-tests -p twinrail-crowd
+	@target/release/crowd --web --servers 500 --hello-interval-ms 750

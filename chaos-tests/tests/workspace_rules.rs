@@ -209,7 +209,7 @@ fn unsafe_stands_only_in_datapath_sys_and_with_its_proof() -> Result<()> {
 
 #[test]
 fn no_file_is_two_things_and_nothing_is_left_for_later() -> Result<()> {
-    for (path, text) in all_sources()?.into_iter().chain(files(Path::new(ROOT), &["md", "py", "go"])?) {
+    for (path, text) in all_sources()?.into_iter().chain(files(Path::new(ROOT), &["md", "py", "go", "ts", "tsx"])?) {
         let lines = text.lines().count();
         let is_generated = text.starts_with("<!-- Generated");
         ensure!(
@@ -390,7 +390,9 @@ fn files(folder: &Path, extensions: &[&str]) -> Result<Vec<(PathBuf, String)>> {
     while let Some(folder) = folders.pop().filter(|it| it.is_dir()) {
         for entry in std::fs::read_dir(&folder).with_context(|| format!("could not list {}", folder.display()))? {
             let path = entry?.path();
-            let is_build_output = path.ends_with("target") && folder.join("Cargo.toml").exists();
+            let is_build_output = path.ends_with("target") && folder.join("Cargo.toml").exists()
+                || path.ends_with("node_modules")
+                || path.ends_with("web/src/gen");
             if is_build_output || path.file_name().is_some_and(|it| it.to_string_lossy().starts_with('.')) {
                 continue;
             }

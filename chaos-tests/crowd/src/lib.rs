@@ -17,3 +17,4 @@ pub mod clients;
 pub mod network;
 pub mod trial;
 pub mod usage;
+pub mod web;

@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use clap::{Parser, Subcommand};
 use twinrail_chaos_tests::lab::remnants;
 use twinrail_crowd::trial::{self, Size};
-use twinrail_crowd::{agents, array};
+use twinrail_crowd::{agents, array, web};
 
 #[derive(Parser)]
 #[command(about = "Measure a director failover in a lab with many servers")]
@@ -16,6 +16,9 @@ struct Options {
     /// Share the machine with other labs. This makes timings unreliable.
     #[arg(long)]
     beside_others: bool,
+    /// Measure the web UI instead.
+    #[arg(long)]
+    web: bool,
     #[command(subcommand)]
     role: Option<Role>,
 }
@@ -48,7 +51,12 @@ fn run(options: &Options) -> Result<()> {
         None => {
             let _turn = if options.beside_others { remnants::place()? } else { remnants::turn()? };
             let program = std::env::current_exe().context("could not find the path of this program")?;
-            println!("{}", trial::run(&program, options.size)?);
+            if options.web {
+                println!("{}", web::measure_failovers()?);
+                println!("{}", trial::run_web(&program, options.size)?);
+            } else {
+                println!("{}", trial::run(&program, options.size)?);
+            }
             Ok(())
         }
     }

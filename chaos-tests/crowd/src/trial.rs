@@ -15,7 +15,7 @@ use twinrail_proto::grpc::v1;
 use crate::clients::{self, Adapter};
 use crate::network::MACHINE;
 use crate::usage::Usage;
-use crate::{agents, array, check, network};
+use crate::{agents, array, check, network, web};
 
 /// The adapters of each server: what a blade had with the systems that Twinrail is like.
 pub const VNICS: usize = 14;
@@ -76,16 +76,28 @@ impl Size {
 
 /// `program`: the one that this is a part of, to be started on machines of the lab.
 pub fn run(program: &Path, size: Size) -> Result<Report> {
+    Lab::with(layout(size), |lab| Trial { program, size, started: Instant::now() }.tell(lab))
+}
+
+pub fn run_web(program: &Path, size: Size) -> Result<String> {
+    Lab::with(layout(size), |lab| {
+        let trial = Trial { program, size, started: Instant::now() };
+        let _processes = trial.start(lab)?;
+        trial.deploy(lab)?;
+        web::measure_frames(lab, size.servers)
+    })
+}
+
+fn layout(size: Size) -> Layout {
     let extra = size.timing();
-    let layout = Layout {
+    Layout {
         san: true,
         flight_recorder: false,
         small_disk: Some((MACHINE.to_owned(), STATE_OCTETS)),
         director_extra: extra.clone(),
         server_extra: extra,
-        ..Layout::with_servers(1)
-    };
-    Lab::with(layout, |lab| Trial { program, size, started: Instant::now() }.tell(lab))
+        ..Layout::with_servers(2)
+    }
 }
 
 struct Trial<'a> {
@@ -95,18 +107,22 @@ struct Trial<'a> {
 }
 
 impl Trial<'_> {
-    fn tell(&self, lab: &mut Lab) -> Result<Report> {
+    /// Returns the agents and the array.
+    fn start(&self, lab: &mut Lab) -> Result<(Vec<Process>, Process)> {
         let Size { servers, .. } = self.size;
         network::connect(lab)?;
-        let _array = self.start_array(lab)?;
+        let array = self.start_array(lab)?;
         self.found(lab)?;
-        let _agents = self.start_agents(lab)?;
+        let agents = self.start_agents(lab)?;
         self.wait(lab, "all servers to attach", async |channel| {
             Ok(clients::attached_servers(channel).await? == servers)
         })?;
         self.say("all servers are attached");
-        let start = Instant::now();
-        let leader = lab.any_cli()?.leader()?;
+        Ok((agents, array))
+    }
+
+    fn deploy(&self, lab: &Lab) -> Result<BTreeMap<String, Adapter>> {
+        let (leader, servers) = (lab.any_cli()?.leader()?, self.size.servers);
         let patience = self.size.patience();
         let slowest = lab.api(&leader)?.run(async |channel| {
             let deployed = tokio::time::timeout(patience, clients::deploy_all(channel, TEMPLATE, servers));
@@ -115,7 +131,13 @@ impl Trial<'_> {
                 .with_context(|| format!("profiles not deployed within {patience:?}; increase --patience-s"))?
         })?;
         self.say(&format!("all profiles are deployed, the slowest in {slowest:.1?}"));
-        let before = self.wait_until_in_force(lab)?;
+        self.wait_until_in_force(lab)
+    }
+
+    fn tell(&self, lab: &mut Lab) -> Result<Report> {
+        let _processes = self.start(lab)?;
+        let start = Instant::now();
+        let before = self.deploy(lab)?;
         let deployed = start.elapsed();
         self.say("all adapters are ready");
         let (idle, lost) = (self.quiet(lab)?, busiest(&before)?);

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::{Parser, Subcommand};
 use twinrail_chaos_tests::bench;
-use twinrail_chaos_tests::lab::{janitor, up};
+use twinrail_chaos_tests::lab::{janitor, remote, up};
 use twinrail_chaos_tests::measure::{frames, prober, raw_responder, responder, round_trip, tcp_stream};
 
 #[derive(Parser)]
@@ -19,6 +19,8 @@ struct Options {
 enum Command {
     /// Build a lab and keep it until Ctrl-C: bare namespaces, or a whole cluster.
     Up(up::UpOptions),
+    /// Cut or restore the power or a cable of a machine, in `lab up` or `make demo STAY=1`.
+    Fault(remote::FaultOptions),
     /// Compare Twinrail with etcd, kernel VXLAN and keepalived.
     Bench(bench::BenchOptions),
     /// Probe a responder every millisecond, and report gaps and lost probes.
@@ -55,6 +57,7 @@ fn main() -> ExitCode {
 fn run(command: Command) -> Result<()> {
     match command {
         Command::Up(options) => up::run(&options),
+        Command::Fault(options) => remote::send(&options),
         Command::Bench(options) => bench::run(&options),
         Command::Prober(options) => prober::run(&options),
         Command::Responder(options) => responder::run(&options),

@@ -22,7 +22,7 @@ use anyhow::{Context, Result};
 
 use self::narrator::Narrator;
 use self::story::Story;
-use crate::lab::{Lab, Layout, up};
+use crate::lab::{Lab, Layout};
 
 /// Tells the story; `stay` leaves the lab up at its end until Ctrl-C.
 pub fn run(stay: bool) -> ExitCode {
@@ -64,9 +64,7 @@ fn tell(narrator: &mut Narrator, stay: bool) -> Result<()> {
     }
     told?;
     if stay {
-        story.scenario.lab.stay();
-        stay::print(&story.scenario.lab)?;
-        up::wait_for_signal();
+        stay::run(&mut story.scenario.lab)?;
     }
     Ok(())
 }

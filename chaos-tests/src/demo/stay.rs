@@ -7,7 +7,20 @@ use anyhow::Result;
 use crate::lab::layout::LAN_HOST_NAME;
 use crate::lab::{Lab, shell};
 
-pub fn print(lab: &Lab) -> Result<()> {
+/// Runs until a signal ends the process.
+pub fn run(lab: &mut Lab) -> Result<()> {
+    lab.stay();
+    let (ui, link) = lab.publish_ui("s2")?;
+    print(lab)?;
+    println!("\nThe web UI, which runs on s2, for a browser on this machine:\n");
+    println!("  log in, once          {link}");
+    println!("  the next link         tail -n 1 {}", ui.log().display());
+    println!("  watch a failover      {} power-cut d2", lab.fault_command());
+    println!("                        {} power-on d2", lab.fault_command());
+    lab.serve_faults(|| Ok(true))
+}
+
+fn print(lab: &Lab) -> Result<()> {
     let director = lab.namespace("d1")?.name();
     let server = lab.namespace("s1")?.name();
     let host = lab.namespace(LAN_HOST_NAME)?.name();

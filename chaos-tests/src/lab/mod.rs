@@ -24,6 +24,7 @@
 
 pub mod api;
 pub mod array;
+mod browser;
 mod build;
 pub mod card;
 pub mod cli;
@@ -49,6 +50,7 @@ pub mod process;
 pub mod programs;
 pub mod rdma;
 pub mod remnants;
+pub mod remote;
 pub mod requirements;
 pub mod scenario;
 pub mod security;

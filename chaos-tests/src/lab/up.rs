@@ -36,13 +36,7 @@ pub fn run(options: &UpOptions) -> Result<()> {
         println!("  {name:<10} {environment}ip netns exec {} bash", lab.namespace(&name)?.name());
     }
     println!("  {:<10} ip netns exec {} bash", "switches", lab.fabric.name());
+    println!("  {:<10} {} power-cut d1", "faults", lab.fault_command());
     println!("press Ctrl-C to remove the lab");
-    wait_for_signal()
-}
-
-/// The signal handler removes the labs and ends the process.
-pub fn wait_for_signal() -> ! {
-    loop {
-        std::thread::park();
-    }
+    lab.serve_faults(|| Ok(true))
 }

@@ -66,5 +66,6 @@ mod vhba_peer;
 mod vhba_power_loss;
 mod vlans;
 mod watch;
+mod web;
 mod whole_cluster;
 mod wrong_clocks;

@@ -32,10 +32,7 @@ pub async fn connect(text: &str, credentials: &Found, limit: Duration, ping: boo
     }
     if uses_tls(text, credentials) {
         let credentials = credentials.clone().unwrap_or(Err(NO_CREDENTIALS.to_owned()))?;
-        let connector = Connector::new(Trust::Client(credentials)).map_err(|error| error.to_string())?;
-        let address = api_address::with_port(text.trim_start_matches("https://").trim_end_matches('/'));
-        let address = address.ok_or("invalid address: expected https://HOST or https://HOST:PORT")?;
-        return connect_to(format!("http://{address}"), Some(connector), limit, ping).await;
+        return connect_tls(text, Trust::Client(credentials), limit, ping).await;
     }
     let url = if text.contains("://") { text.to_owned() } else { format!("http://{text}") };
     let whole = api_address::with_port(&url).map_or_else(|| url.clone(), |it| format!("http://{it}"));
@@ -46,6 +43,13 @@ pub async fn connect(text: &str, credentials: &Found, limit: Duration, ping: boo
         Ok(channel) => Ok(channel),
         Err(reason) => connect_to(url, None, limit, ping).await.map_err(|_| format!("{reason} ({whole})")),
     }
+}
+
+pub async fn connect_tls(text: &str, trust: Trust, limit: Duration, ping: bool) -> Result<Channel, String> {
+    let connector = Connector::new(trust).map_err(|error| error.to_string())?;
+    let address = api_address::with_port(text.trim_start_matches("https://").trim_end_matches('/'));
+    let address = address.ok_or("invalid address: expected https://HOST or https://HOST:PORT")?;
+    connect_to(format!("http://{address}"), Some(connector), limit, ping).await
 }
 
 async fn connect_to(url: String, tls: Option<Connector>, limit: Duration, ping: bool) -> Result<Channel, String> {

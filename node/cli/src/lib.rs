@@ -13,6 +13,7 @@
 //! ```
 //!
 //! * `export` and `apply` represent the resources as one file (`cluster_file`).
+//! * `web` serves the web UI and forwards its calls.
 //! * Every method of the API has a command.
 //! * Doc comments on clap items are the help texts. `help` adds the examples and lists the exit statuses.
 //! * Standard output has only the result; all other text goes to standard error.
@@ -35,6 +36,7 @@ mod output;
 mod session;
 mod spec;
 mod text;
+mod web;
 
 use std::process::ExitCode;
 
@@ -105,6 +107,11 @@ pub enum Client {
     /// Rates cover the last second. For adapters and servers, SEND is what the server sends or writes, and RECEIVE is
     /// what it receives or reads. On a terminal, the tables refresh each second; other output is printed once.
     Top(noun::Top),
+    /// Serve the web UI.
+    ///
+    /// By default, the UI is served on 127.0.0.1 with your identity, and the command prints a one-time login link. With
+    /// --listen, it is served over TLS, and each user logs in with a link from `twinrail web login`.
+    Web(web::Web),
     /// Print the cluster's configuration as a TOML file for `apply`.
     ///
     /// The file contains LANs, SANs, pools, QoS policies, templates and profiles. It omits directors, servers, users,
@@ -169,6 +176,7 @@ async fn dispatch(session: &Session, request: Request) -> Result<(), Failure> {
         Request::Client(Client::Failover(command)) => command.run(session).await,
         Request::Client(Client::Event(command)) => command.run(session).await,
         Request::Client(Client::Top(command)) => command.run(session).await,
+        Request::Client(Client::Web(command)) => command.run(session).await,
         Request::Client(Client::Export(command)) => command.run(session).await,
         Request::Client(Client::Apply(command)) => command.run(session).await,
         Request::Client(Client::Completion { .. }) => unreachable!("completion is handled without a session"),

@@ -70,26 +70,38 @@ impl Session {
 
     /// If only one endpoint was given, returns a session that can also fail over to the cluster's other directors.
     pub async fn with_all_directors(&self) -> Self {
-        let request = v1::ListDirectorsRequest { page_size: PAGE_SIZE, stale_ok: true, ..Default::default() };
-        let mut others = Vec::new();
-        // Access to the local socket does not authenticate the user to other directors.
-        let is_known_elsewhere = !self.endpoint().starts_with("unix:") || self.endpoints.credentials().is_some();
-        if endpoints(&self.options.endpoint).len() == 1
-            && is_known_elsewhere
-            && let Ok(answer) = self.directors().list_directors(self.ask(request)).await
-        {
-            let addresses = answer.into_inner().directors.into_iter().map(|it| it.api_address);
-            let is_open = self.endpoint().starts_with("http://");
-            others.extend(
-                addresses.filter(|it| !it.is_empty()).map(|it| if is_open { format!("http://{it}") } else { it }),
-            );
-        }
+        let others = match self.given_endpoints().len() == 1 && self.is_known_elsewhere() {
+            true => self.director_endpoints().await.unwrap_or_default(),
+            false => Vec::new(),
+        };
         Self {
             options: self.options.clone(),
             request_id: self.request_id.clone(),
             actor: self.actor.clone(),
             endpoints: self.endpoints.and(&others),
         }
+    }
+
+    pub fn given_endpoints(&self) -> Vec<String> {
+        endpoints(&self.options.endpoint)
+    }
+
+    /// Access to the local socket does not authenticate the user to other directors.
+    pub fn is_known_elsewhere(&self) -> bool {
+        !self.endpoint().starts_with("unix:") || self.endpoints.credentials().is_some()
+    }
+
+    /// The API addresses of all directors.
+    pub async fn director_endpoints(&self) -> Result<Vec<String>, tonic::Status> {
+        let request = v1::ListDirectorsRequest { page_size: PAGE_SIZE, stale_ok: true, ..Default::default() };
+        let directors = self.directors().list_directors(self.ask(request)).await?.into_inner().directors;
+        let addresses = directors.into_iter().map(|it| it.api_address).filter(|it| !it.is_empty());
+        let is_open = self.endpoint().starts_with("http://");
+        Ok(addresses.map(|it| if is_open { format!("http://{it}") } else { it }).collect())
+    }
+
+    pub fn actor(&self) -> &str {
+        &self.actor
     }
 
     /// Returns `None` if the current endpoint does not use TLS.

@@ -1,0 +1,156 @@
+// The dialog of every change: its form, its plan, and one button that commits.
+
+import { useSignal } from "@preact/signals";
+import type { Token } from "@v1/token";
+import type { JSX } from "preact";
+import { useEffect, useLayoutEffect, useMemo, useRef } from "preact/hooks";
+import { Checkbox, Form } from "../forms/Form";
+import { fromDraft } from "../forms/fields";
+import { time } from "../model/format";
+import { select } from "../model/route";
+import { Callout, Prose } from "../ui/parts";
+import { type Change, current, notice } from "./change";
+import { Plan } from "./Plan";
+import { Submission } from "./submission";
+
+const TYPING_PAUSE_MS = 400;
+
+export function ChangeDialog({ change }: { change: Change }): JSX.Element {
+  const dialog = useRef<HTMLDialogElement>(null);
+  const token = useSignal<Token>();
+  const close = (): void => {
+    dialog.current?.close();
+    current.value = undefined;
+  };
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+  return (
+    <dialog ref={dialog} aria-labelledby="dialog-title" onCancel={close}>
+      <h2 id="dialog-title">{change.title}</h2>
+      {token.value ? (
+        <Secret change={change} token={token.value} close={close} />
+      ) : (
+        <Editor
+          change={change}
+          close={close}
+          onToken={(it) => {
+            token.value = it;
+          }}
+        />
+      )}
+    </dialog>
+  );
+}
+
+function Editor({
+  change,
+  close,
+  onToken,
+}: {
+  change: Change;
+  close(): void;
+  onToken(token: Token): void;
+}): JSX.Element {
+  const submission = useMemo(() => new Submission(change), [change]);
+  const { fields, draft, errors, plan, force, offersForce, busy } = submission;
+  const initial = useRef(draft.value);
+  const timer = useRef(0);
+  useLayoutEffect(() => {
+    timer.current = window.setTimeout(
+      () => submission.preview(),
+      draft.value === initial.current ? 0 : TYPING_PAUSE_MS,
+    );
+    return () => clearTimeout(timer.current);
+  }, [draft.value, force.value]);
+
+  async function submit(form: HTMLFormElement): Promise<void> {
+    if (busy.value) return;
+    clearTimeout(timer.current);
+    const result = await submission.commit();
+    if (!result)
+      return void requestAnimationFrame(() => form.querySelector<HTMLElement>("[aria-invalid=true]")?.focus());
+    if (result.token) return onToken(result.token);
+    notice.value = `${change.title}: ${result.pending ? "pending until it is safe" : "committed"}`;
+    if (current.value !== change) return;
+    close();
+    if (change.shows) select(change.shows(fromDraft(fields, draft.value, {})));
+  }
+
+  return (
+    <form
+      onSubmit={(event) => {
+        event.preventDefault();
+        void submit(event.currentTarget);
+      }}
+    >
+      <div class="dialog-body">
+        {change.intro && (
+          <p class="muted">
+            <Prose text={change.intro} />
+          </p>
+        )}
+        {fields.length > 0 && (
+          <Form
+            fields={fields}
+            draft={draft.value}
+            errors={errors.value}
+            onChange={(it) => submission.edit(it, false)}
+          />
+        )}
+        {plan.value && !change.token && <Plan plan={plan.value} outdated={submission.isOutdated.value} />}
+        {offersForce.value && (
+          <Checkbox
+            label="Force the change. Applications that use its disks may lose data."
+            checked={force.value}
+            onChange={(it) => submission.edit(draft.value, it)}
+          />
+        )}
+      </div>
+      <div class="dialog-foot">
+        <div role="alert">{errors.value[""] && <Callout tone="bad" text={errors.value[""]} />}</div>
+        <button type="button" onClick={close}>
+          Cancel
+        </button>
+        <button
+          type="submit"
+          class={change.danger || force.value ? "primary danger" : "primary"}
+          aria-disabled={busy.value}
+        >
+          {plan.value?.pending ? `${change.verb} when safe` : change.verb}
+        </button>
+      </div>
+    </form>
+  );
+}
+
+function Secret({ change, token, close }: { change: Change; token: Token; close(): void }): JSX.Element {
+  const { label, advice = "", prefix = "" } = change.token ?? {};
+  const field = useRef<HTMLTextAreaElement>(null);
+  const copied = useSignal(false);
+  useEffect(() => field.current?.select(), []);
+  async function copy(): Promise<void> {
+    await navigator.clipboard.writeText(prefix + token.secret);
+    copied.value = true;
+  }
+  return (
+    <>
+      <div class="dialog-body">
+        <p>
+          <Prose text={advice} />
+        </p>
+        <div class="field">
+          <label for="secret">{label}</label>
+          <textarea id="secret" ref={field} class="mono" rows={5} readOnly value={prefix + token.secret} />
+          <small>It works once, until {time(token.expireTime)}, and cannot be shown again.</small>
+        </div>
+      </div>
+      <div class="dialog-foot">
+        <button type="button" onClick={copy}>
+          {copied.value ? "Copied" : "Copy"}
+        </button>
+        <button type="button" class="primary" onClick={close}>
+          Done
+        </button>
+      </div>
+    </>
+  );
+}

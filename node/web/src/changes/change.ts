@@ -1,0 +1,60 @@
+// A change is one API method with a form for its request. Every change is previewed before it is committed.
+
+import { type DescMethodUnary, fromJson, type JsonObject } from "@bufbuild/protobuf";
+import { signal } from "@preact/signals";
+import type { Disruption, Effect, Outcome } from "@v1/common";
+import type { Token } from "@v1/token";
+import { call } from "../api/client";
+import type { Field } from "../forms/fields";
+
+export interface Change {
+  title: string;
+  /** The label of the button that commits. */
+  verb: string;
+  intro?: string;
+  danger?: boolean;
+  method: DescMethodUnary;
+  request: JsonObject;
+  fields?: Field[];
+  /** Completes the request before each call. May throw. */
+  prepare?(request: JsonObject): JsonObject;
+  /** How to present the token that the method returns. */
+  token?: { label: string; advice: string; prefix?: string };
+  /** The resource to show afterwards; "" closes the details. */
+  shows?(request: JsonObject): string;
+}
+
+export interface Result {
+  effects: Effect[];
+  disruptions: Disruption[];
+  pending: boolean;
+  token?: Token;
+}
+
+/** Bookkeeping that follows from other effects. */
+const INTERNAL_FIELDS = /^(home\.)?(epoch|successors)$|^adapter_id$|^last_move/;
+
+/** The change whose dialog is open. */
+export const current = signal<Change>();
+export const notice = signal("");
+
+export function begin(change: Change): void {
+  current.value = change;
+}
+
+export async function send(method: DescMethodUnary, request: JsonObject): Promise<Result> {
+  const response = (await call(method, fromJson(method.input, request))) as {
+    outcome?: Outcome;
+    moves?: { outcome?: Outcome }[];
+    token?: Token;
+  };
+  const outcomes = (response.moves ?? [response]).flatMap((it) => it.outcome ?? []);
+  return {
+    effects: outcomes
+      .flatMap((it) => it.effects)
+      .filter((it) => !INTERNAL_FIELDS.test(it.field) && !it.resource.startsWith("failovers/")),
+    disruptions: outcomes.flatMap((it) => it.disruptions),
+    pending: outcomes.some((it) => it.pending),
+    token: response.token,
+  };
+}

@@ -1,0 +1,195 @@
+// The changes that are not plain edits: deployments, moves, maintenance and tokens.
+
+import { ClusterService } from "@v1/cluster";
+import { ServerState } from "@v1/common";
+import { DirectorService } from "@v1/director";
+import { type Profile, ProfileService } from "@v1/profile";
+import { QosPolicyService } from "@v1/qos_policy";
+import { ServerService } from "@v1/server";
+import { TokenService } from "@v1/token";
+import { VhbaService } from "@v1/vhba";
+import { VnicService } from "@v1/vnic";
+import type { Option } from "../forms/fields";
+import { short } from "../model/format";
+import { serverCondition } from "../model/health";
+import { type Adapter, all, isVnic } from "../model/store";
+import type { Change } from "./change";
+import { create, KINDS } from "./kinds";
+import { choice, every, freeName, gateways, name, pools, text } from "./settings";
+
+const required = true;
+
+function servers(except?: string): () => Option[] {
+  return () =>
+    all("servers")
+      .filter((it) => it.name !== except)
+      .map((it) => {
+        const notes = [it.spare && "spare", it.state !== ServerState.ONLINE && serverCondition(it)[1]].filter(Boolean);
+        return [it.name, short(it.name) + (notes.length > 0 ? ` (${notes.join(", ")})` : "")];
+      });
+}
+
+export function newProfile(): Change {
+  return {
+    ...create(KINDS.profiles),
+    fields: [
+      name("profile_id"),
+      choice("profile.template", "Template", every("templates")),
+      choice("server", "Server", servers(), { none: "Do not deploy yet" }),
+    ],
+    shows: (request) => `profiles/${request.profile_id}`,
+  };
+}
+
+export function deployTemplate(template: string, server?: string): Change {
+  const id = freeName(
+    `${short(template)}-`,
+    1,
+    all("profiles").map((it) => short(it.name)),
+  );
+  return {
+    ...create(KINDS.profiles, { template }, { profile_id: id, ...(server && { server }) }),
+    title: `Deploy template ${short(template)}`,
+    verb: "Deploy",
+    fields: [text("profile_id", "Profile name", { required }), choice("server", "Server", servers(), { required })],
+  };
+}
+
+/** Deploys a profile, or moves it if it is deployed. */
+export function place(profile: Profile, server?: string): Change {
+  const verb = profile.binding ? "Move" : "Deploy";
+  return {
+    title: `${verb} profile ${short(profile.name)}`,
+    verb,
+    method: profile.binding ? ProfileService.method.moveProfile : ProfileService.method.deployProfile,
+    request: { name: profile.name, ...(server && { server }) },
+    fields: [choice("server", "Server", servers(profile.binding?.server), { required })],
+  };
+}
+
+export function undeploy(name: string): Change {
+  const intro = "The server loses the adapters. The profile keeps its MACs and WWNs.";
+  const method = ProfileService.method.undeployProfile;
+  return { title: `Undeploy profile ${short(name)}`, verb: "Undeploy", intro, danger: true, method, request: { name } };
+}
+
+export function cancelRelease(name: string): Change {
+  const method = ProfileService.method.cancelRelease;
+  return { title: `Keep ${short(name)} on its server`, verb: "Keep", method, request: { name } };
+}
+
+export function addVnic({ name: parent, vnics }: Profile): Change {
+  return create(
+    KINDS.vnics,
+    { mac_pool: pools("mac")()[0]?.[0] ?? "" },
+    { parent, vnic_id: freeName("eth", 0, Object.keys(vnics)) },
+  );
+}
+
+export function addVhba({ name: parent, vhbas }: Profile): Change {
+  return create(
+    KINDS.vhbas,
+    { wwn_pool: pools("wwn")()[0]?.[0] ?? "" },
+    { parent, vhba_id: freeName("hba", 0, Object.keys(vhbas)) },
+  );
+}
+
+export function moveHome(adapter: Adapter): Change {
+  return {
+    title: `Move ${short(adapter.name)} to another director`,
+    verb: "Move",
+    method: isVnic(adapter) ? VnicService.method.moveVnicHome : VhbaService.method.moveVhbaHome,
+    request: { name: adapter.name },
+    fields: [
+      choice("director", "Director", () => gateways().filter(([it]) => it !== adapter.home?.director), { required }),
+    ],
+  };
+}
+
+export function evacuate(name: string): Change {
+  return {
+    title: `Evacuate server ${short(name)}`,
+    verb: "Evacuate",
+    method: ServerService.method.evacuateServer,
+    request: { name },
+    fields: [choice("target", "Move all profiles to", servers(name), { none: "A spare server" })],
+  };
+}
+
+export function drain(name: string): Change {
+  const intro = "Its adapters and the leadership move to other directors. Traffic continues.";
+  const method = DirectorService.method.drainDirector;
+  return { title: `Drain director ${short(name)}`, verb: "Drain", intro, method, request: { name } };
+}
+
+export function resume(name: string): Change {
+  const intro = "Adapters do not move back until you rebalance.";
+  const method = DirectorService.method.resumeDirector;
+  return { title: `Resume director ${short(name)}`, verb: "Resume", intro, method, request: { name } };
+}
+
+export function rebalance(): Change {
+  const intro = "Spreads the adapters evenly over the active directors. Traffic continues.";
+  return {
+    title: "Rebalance adapters",
+    verb: "Rebalance",
+    intro,
+    method: ClusterService.method.rebalance,
+    request: {},
+  };
+}
+
+export function enforce(): Change {
+  return {
+    title: "Enforce QoS policies",
+    verb: "Enforce",
+    method: QosPolicyService.method.enforceQosPolicies,
+    request: {},
+  };
+}
+
+export function joinToken(machine: "server" | "director"): Change {
+  const { createServerToken, createDirectorToken } = TokenService.method;
+  const command = machine === "server" ? "twinrail server join" : "twinrail director join --config FILE";
+  return {
+    title: `Join a ${machine}`,
+    verb: "Create token",
+    intro:
+      machine === "director" ? "A director's token grants access to the private key of the cluster's CA." : undefined,
+    method: machine === "server" ? createServerToken : createDirectorToken,
+    request: {},
+    fields: [name(`${machine}_id`)],
+    token: { label: "Join token", advice: `Run \`${command}\` as root on the ${machine}, and paste this token.` },
+  };
+}
+
+export function loginLink(user: string): Change {
+  return {
+    title: `Login link for ${short(user)}`,
+    verb: "Create link",
+    intro: "Anyone who has the link can act as this user for 24 hours.",
+    method: TokenService.method.createLoginToken,
+    request: { user },
+    token: {
+      label: "Login link",
+      advice: "Send this link over a private channel.",
+      prefix: `${location.origin}/#login=`,
+    },
+  };
+}
+
+export function newLan(): Change {
+  return create(KINDS.lans, { uplinks: gateways().map(([director]) => ({ director })) });
+}
+
+export function newSan(): Change {
+  return create(KINDS.sans, { uplinks: gateways().map(([director]) => ({ director })), fence: "SAN_FENCE_LUN_RESET" });
+}
+
+export function newPool(kind: "mac" | "wwn" | "ip"): Change {
+  return { ...create(KINDS.pools, { [kind]: { ranges: [{}] } }), title: `New ${kind.toUpperCase()} pool` };
+}
+
+export function newTemplate(): Change {
+  return create(KINDS.templates, { mode: "TEMPLATE_MODE_INITIAL", vnics: { eth0: {} } });
+}

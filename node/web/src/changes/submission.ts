@@ -1,0 +1,122 @@
+// The state of an open dialog: the typed values, their preview, and the commit.
+
+import type { JsonObject } from "@bufbuild/protobuf";
+import { Code, ConnectError } from "@connectrpc/connect";
+import { type Signal, signal } from "@preact/signals";
+import { describe } from "../api/client";
+import { type Draft, type Errors, type Field, fromDraft, locate, toDraft } from "../forms/fields";
+import { BadRequestSchema, ErrorInfoSchema } from "../gen/error_details_pb";
+import { type Change, current, type Result, send } from "./change";
+
+/** After these errors, the change may or may not have been made. */
+const UNCERTAIN = [Code.Unavailable, Code.DeadlineExceeded, Code.Unknown, Code.Internal, Code.Canceled];
+
+/** The cluster may choose other homes and addresses at any time, and the texts of disruptions contain counters. */
+function essence({ effects, disruptions, pending }: Result): string {
+  const fixed = effects.filter((it) => !/^(home|leader|mac|wwpn|wwnn|addresses)$/.test(it.field));
+  return JSON.stringify([fixed, disruptions.map((it) => [it.resource, it.reason, it.blocking]), pending]);
+}
+
+export class Submission {
+  readonly fields: Field[];
+  readonly draft: Signal<Draft>;
+  readonly errors = signal<Errors>({});
+  readonly plan = signal<Result>();
+  /** The plan is for earlier values. */
+  readonly isOutdated = signal(false);
+  readonly force = signal(false);
+  readonly offersForce = signal(false);
+  readonly busy = signal(false);
+  /** Empty required fields are not marked until the first attempt to commit. */
+  private attempted = false;
+  /** Counts previews, so that a late response is ignored. */
+  private turn = 0;
+  /** A commit with an unknown outcome. It is repeated unchanged, so that the cluster recognises its request ID. */
+  private uncertain?: { draft: Draft; force: boolean; request: JsonObject };
+
+  constructor(readonly change: Change) {
+    this.fields = change.fields ?? [];
+    this.draft = signal(toDraft(this.fields, change.request));
+  }
+
+  edit(draft: Draft, force: boolean): void {
+    this.turn++;
+    this.draft.value = draft;
+    this.force.value = force;
+    this.isOutdated.value = true;
+  }
+
+  /** Returns the request if the cluster accepts it. */
+  async preview(): Promise<JsonObject | undefined> {
+    const turn = ++this.turn;
+    try {
+      const request = this.build();
+      const plan = request && (await send(this.change.method, { ...request, validate_only: true }));
+      if (turn !== this.turn) return undefined;
+      this.plan.value = plan;
+      this.isOutdated.value = false;
+      if (plan) this.errors.value = {};
+      if (plan?.disruptions.some((it) => it.blocking)) this.offerForce();
+      return request;
+    } catch (error) {
+      if (turn === this.turn) this.fail(ConnectError.from(error));
+      return undefined;
+    }
+  }
+
+  async commit(): Promise<Result | undefined> {
+    this.attempted = this.busy.value = true;
+    const [draft, force] = [this.draft.value, this.force.value];
+    const repeats = this.uncertain?.draft === draft && this.uncertain.force === force;
+    const request = repeats ? this.uncertain?.request : await this.confirmed();
+    try {
+      return request && (await send(this.change.method, request));
+    } catch (error) {
+      this.uncertain =
+        request && UNCERTAIN.includes(ConnectError.from(error).code) ? { draft, force, request } : undefined;
+      this.fail(ConnectError.from(error));
+      if (this.uncertain) this.errors.value = { "": `${describe(error)}. It is safe to try again.` };
+      return undefined;
+    } finally {
+      this.busy.value = false;
+    }
+  }
+
+  /** Previews once more. Stops if the plan is not the one shown, or if none was shown yet and it disrupts something. */
+  private async confirmed(): Promise<JsonObject | undefined> {
+    const shown = this.isOutdated.value ? undefined : this.plan.value;
+    const [request, plan] = [await this.preview(), this.plan.value];
+    if (!request || !plan || current.value !== this.change) return undefined;
+    if (shown ? essence(shown) === essence(plan) : plan.disruptions.length === 0)
+      return { ...request, request_id: crypto.randomUUID() };
+    this.errors.value = { "": "The plan has been updated. Review it, and confirm again." };
+    return undefined;
+  }
+
+  private build(): JsonObject | undefined {
+    const errors: Errors = {};
+    const request = fromDraft(this.fields, this.draft.value, errors);
+    if (Object.keys(errors).length > 0) {
+      this.errors.value = this.attempted ? errors : {};
+      return undefined;
+    }
+    return { ...(this.change.prepare?.(request) ?? request), ...(this.force.value && { force: true }) };
+  }
+
+  private offerForce(): void {
+    this.offersForce.value = "force" in this.change.method.input.field;
+  }
+
+  private fail(error: ConnectError): void {
+    const errors: Errors = {};
+    for (const { field, description } of error.findDetails(BadRequestSchema).flatMap((it) => it.fieldViolations)) {
+      const path = locate(this.fields, this.draft.value, field);
+      errors[path] = [errors[path], path ? description : `${field}: ${description}`].filter(Boolean).join("; ");
+    }
+    const reason = error.findDetails(ErrorInfoSchema)[0]?.reason;
+    const name = reason?.endsWith("_EXISTS") ? this.fields.find((it) => it.key.endsWith("_id")) : undefined;
+    if (reason === "CHANGE_BLOCKED") this.offerForce();
+    this.errors.value = Object.keys(errors).length > 0 ? errors : { [name?.key ?? ""]: describe(error) };
+    this.plan.value = undefined;
+  }
+}

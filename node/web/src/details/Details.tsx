@@ -1,0 +1,153 @@
+// The panel with the details of the selected resource, and what can be done with it.
+
+import { AdminState } from "@v1/director";
+import type { Lan } from "@v1/lan";
+import type { San } from "@v1/san";
+import type { JSX } from "preact";
+import { useLayoutEffect, useRef } from "preact/hooks";
+import type { Resource } from "../api/resources";
+import { Action } from "../changes/Action";
+import type { Change } from "../changes/change";
+import { edit, kindOf, remove, rename } from "../changes/kinds";
+import {
+  cancelRelease,
+  deployTemplate,
+  drain,
+  evacuate,
+  loginLink,
+  moveHome,
+  place,
+  resume,
+  undeploy,
+} from "../changes/operations";
+import { capital, short } from "../model/format";
+import { uplinkCondition } from "../model/health";
+import { href, select } from "../model/route";
+import { type Adapter, find, profilesOn, usedBy } from "../model/store";
+import { POOL_COLUMNS, QOS_COLUMNS, USER_COLUMNS } from "../pages/columns";
+import { Icon } from "../ui/Icon";
+import { Badge, Facts, Refs, Section } from "../ui/parts";
+import type { Columns } from "../ui/Table";
+import { FailoverDetails } from "./FailoverDetails";
+import { DirectorDetails, reserved, ServerDetails } from "./machines";
+import { AdapterDetails, ProfileDetails, TemplateDetails } from "./profiles";
+
+type Operations = Record<string, (() => Change) | false | undefined>;
+
+export function Details({ name }: { name: string }): JSX.Element {
+  const [resource, kind] = [find(name), kindOf(name)];
+  const heading = useRef<HTMLHeadingElement>(null);
+  useLayoutEffect(() => {
+    const opener = document.activeElement as HTMLElement | null;
+    const panel = heading.current?.closest("aside");
+    heading.current?.focus();
+    return () => {
+      if (panel?.contains(document.activeElement)) opener?.focus();
+    };
+  }, []);
+  const [body, operations = {}] = name.startsWith("failovers/")
+    ? [<FailoverDetails key={name} name={name} />]
+    : describe(resource);
+  return (
+    <aside class="panel details" aria-labelledby="details" onKeyDown={(it) => it.key === "Escape" && select("")}>
+      <div class="pair">
+        <h2 id="details" ref={heading} tabIndex={-1}>
+          <small>{capital(kind?.noun ?? "failover")} </small>
+          {short(name)}
+        </h2>
+        <a class="button quiet" href={href("")} aria-label="Close details">
+          <Icon name="close" />
+        </a>
+      </div>
+      {resource && kind && (
+        <div class="inline">
+          {Object.entries(operations).map(
+            ([label, change]) => change && <Action key={label} kind={kind} label={label} change={change} />,
+          )}
+          <Action kind={kind} label="Edit" change={() => edit(kind, name)} />
+          <Action kind={kind} label="Rename" change={() => rename(kind, name)} />
+          <Action kind={kind} label="Delete" change={() => remove(kind, name)} look="danger" />
+        </div>
+      )}
+      {body}
+    </aside>
+  );
+}
+
+function describe(it?: Resource | Adapter): [JSX.Element, Operations?] {
+  const view = (body: JSX.Element, operations?: Operations): [JSX.Element, Operations?] => [body, operations];
+  switch (it?.$typeName) {
+    case "twinrail.v1.Server":
+      return view(<ServerDetails server={it} />, {
+        Evacuate: profilesOn.value.has(it.name) && (() => evacuate(it.name)),
+      });
+    case "twinrail.v1.Director":
+      return view(
+        <DirectorDetails director={it} />,
+        it.adminState === AdminState.DRAINED ? { Resume: () => resume(it.name) } : { Drain: () => drain(it.name) },
+      );
+    case "twinrail.v1.Profile":
+      return view(<ProfileDetails profile={it} />, {
+        [it.binding ? "Move" : "Deploy"]: () => place(it),
+        Undeploy: it.binding && (() => undeploy(it.name)),
+        "Keep on its server": it.binding?.pending && (() => cancelRelease(it.name)),
+      });
+    case "twinrail.v1.Vnic":
+    case "twinrail.v1.Vhba":
+      return view(<AdapterDetails adapter={it} />, { "Move home": Boolean(it.home?.director) && (() => moveHome(it)) });
+    case "twinrail.v1.Template":
+      return view(<TemplateDetails template={it} />, { Deploy: () => deployTemplate(it.name) });
+    case "twinrail.v1.Lan":
+    case "twinrail.v1.San":
+      return view(<NetworkDetails network={it} />);
+    case "twinrail.v1.Pool":
+      return view(<Plain resource={it} columns={POOL_COLUMNS} />);
+    case "twinrail.v1.QosPolicy":
+      return view(<Plain resource={it} columns={QOS_COLUMNS} />);
+    case "twinrail.v1.User":
+      // Only a UI that serves a team uses TLS, and accepts the links of other users.
+      return view(<Plain resource={it} columns={USER_COLUMNS} />, {
+        "Login link": location.protocol === "https:" && (() => loginLink(it.name)),
+      });
+    default:
+      return view(<p class="muted">It does not exist. It may have been renamed or deleted.</p>);
+  }
+}
+
+function UsedBy({ name }: { name: string }): JSX.Element | null {
+  const users = usedBy.value.get(name);
+  return users ? (
+    <Section title="Used by">
+      <Refs to={users} />
+    </Section>
+  ) : null;
+}
+
+function Plain<T extends Resource>({ resource, columns }: { resource: T; columns: Columns<T> }): JSX.Element {
+  const facts = Object.entries(columns).map(([label, cell]) => [label, cell(resource)]);
+  return (
+    <>
+      <Facts of={Object.fromEntries(facts)} />
+      <UsedBy name={resource.name} />
+    </>
+  );
+}
+
+function NetworkDetails({ network }: { network: Lan | San }): JSX.Element {
+  return (
+    <>
+      {network.uplinks.map(({ director, port }) => (
+        <Section key={director} title={`Uplink of ${short(director)}`}>
+          <Facts
+            of={{
+              State: <Badge is={uplinkCondition(director, network.name)} />,
+              Port: port,
+              Guaranteed: "bandwidth" in network && reserved(network.bandwidth[director]),
+            }}
+          />
+        </Section>
+      ))}
+      <UsedBy name={network.name} />
+    </>
+  );
+}

@@ -1,0 +1,110 @@
+// The details of servers and directors.
+
+import { CarrierKind, type LinkBandwidth, Rail } from "@v1/common";
+import type { Director } from "@v1/director";
+import type { Server } from "@v1/server";
+import type { JSX } from "preact";
+import { ProfileCard } from "../fabric/ProfileCard";
+import { labels, mbps, rate, words } from "../model/format";
+import { directorCondition, serverCondition, uplinkCondition } from "../model/health";
+import { profilesOn, statusOf, traffic } from "../model/store";
+import { Badge, Facts, Home, Limited, Problems, Ref, Section } from "../ui/parts";
+
+export function reserved(link?: LinkBandwidth): string {
+  if (!link?.speedMbps) return mbps(link?.guaranteedMbps ?? 0);
+  return `${mbps(link.guaranteedMbps) || "0"} of ${mbps(link.reservableMbps)}`;
+}
+
+function common({ rails, bandwidth, version }: Server | Director): Record<string, string | undefined> {
+  return {
+    "Rail A": rails?.a,
+    "Rail B": rails?.b,
+    "Rail speed": mbps(bandwidth?.speedMbps ?? 0),
+    Guaranteed: reserved(bandwidth),
+    Version: version,
+  };
+}
+
+export function ServerDetails({ server }: { server: Server }): JSX.Element {
+  const profiles = profilesOn.value.get(server.name) ?? [];
+  const flow = traffic.value?.servers.find((it) => it.server === server.name);
+  return (
+    <>
+      <Problems of={server.problemDetails} />
+      {profiles.length > 0 && (
+        <Section title="Profiles">
+          <Limited items={profiles} step={8}>
+            {(it) => <ProfileCard key={it.name} profile={it} />}
+          </Limited>
+        </Section>
+      )}
+      <Facts
+        of={{
+          State: <Badge is={serverCondition(server)} />,
+          Role: server.spare && "Hot spare",
+          Labels: labels(server.labels),
+          Sends: flow && rate(flow.sentBitsPerSecond),
+          Receives: flow && rate(flow.receivedBitsPerSecond),
+          ...common(server),
+          Applications: server.applications.join(", "),
+        }}
+      />
+      <Section title="Paths">
+        {Array.from(
+          Map.groupBy(server.paths, (it) => it.director),
+          ([director, paths]) => (
+            <div key={director} class="pair">
+              <Home director={director} />
+              <span class="inline">
+                {paths.map(({ rail, up }) => (
+                  <Badge key={rail} is={[up ? "good" : "bad", `rail ${Rail[rail]} ${up ? "up" : "down"}`]} />
+                ))}
+              </span>
+            </div>
+          ),
+        )}
+      </Section>
+    </>
+  );
+}
+
+export function DirectorDetails({ director }: { director: Director }): JSX.Element {
+  const status = statusOf(director.name);
+  const ports =
+    traffic.value?.ports
+      .filter((it) => it.director === director.name)
+      .sort((a, b) => a.device.localeCompare(b.device)) ?? [];
+  return (
+    <>
+      <Problems of={[...director.problemDetails, ...(status?.networkProblems ?? [])]} />
+      <Facts
+        of={{
+          State: <Badge is={directorCondition(director)} />,
+          Raft: status?.alive && (status.leader ? "leader" : status.voter ? "voter" : "not voting"),
+          Adapters: status?.adapters,
+          Datapath: status?.carrier && words(CarrierKind[status.carrier.kind]),
+          API: director.apiAddress,
+          ...common(director),
+        }}
+      />
+      <Section title="Uplinks">
+        {[...(status?.uplinks ?? []), ...(status?.sanUplinks ?? [])].map(({ lan, san }) => (
+          <div key={lan || san} class="pair">
+            <Ref to={lan || san} />
+            <Badge is={uplinkCondition(director.name, lan || san)} />
+          </div>
+        ))}
+      </Section>
+      <Section title="Ports: sent and received">
+        {ports.map((it) => (
+          <div key={it.device} class="pair">
+            {it.device}
+            <span class="rate">
+              {rate(it.sentBitsPerSecond)} · {rate(it.receivedBitsPerSecond)}
+            </span>
+          </div>
+        ))}
+      </Section>
+    </>
+  );
+}

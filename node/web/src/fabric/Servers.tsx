@@ -1,0 +1,126 @@
+// The lower part of the picture: the servers, as cards or, if there are many, as tiles.
+
+import { computed } from "@preact/signals";
+import { Rail } from "@v1/common";
+import type { Server } from "@v1/server";
+import type { JSX } from "preact";
+import { short } from "../model/format";
+import { profileCondition, serverCondition, serverRail, spareCondition, type Tone } from "../model/health";
+import { href, selected } from "../model/route";
+import { all, get, profileOf, profilesOn } from "../model/store";
+import { Icon } from "../ui/Icon";
+import { Badge, hue, Limited } from "../ui/parts";
+import { Cables } from "./Cables";
+import { dropZone } from "./drag";
+import { countHomes } from "./homes";
+import { ProfileCard } from "./ProfileCard";
+
+export const MAX_CARDS = 24;
+
+/** The server whose details, or whose profile's details, are shown. */
+const focused = computed(() => get("profiles", profileOf(selected.value))?.binding?.server ?? selected.value);
+const cables = computed(
+  () => new Map(all("servers").map((it) => [it, { a: serverRail(it, Rail.A), b: serverRail(it, Rail.B) }])),
+);
+
+function cablesOf(server: Server): { a: Tone; b: Tone } {
+  return cables.value.get(server) ?? { a: "idle", b: "idle" };
+}
+
+/** The worst condition of a server and its profiles. */
+export function toneOf(server: Server): Tone {
+  const profiles = profilesOn.value.get(server.name) ?? [];
+  const own = serverCondition(server)[0];
+  const tones = [own, ...profiles.flatMap((it) => [profileCondition(it)[0], spareCondition(it)?.[0]])];
+  return tones.includes("bad") ? "bad" : tones.includes("warn") ? "warn" : own;
+}
+
+export function Servers({ servers }: { servers: Server[] }): JSX.Element {
+  const many = servers.length > MAX_CARDS;
+  const longest = Math.max(4, ...servers.map((it) => it.name.length - "servers/".length));
+  return (
+    <ul
+      class={many ? "servers tiles" : "servers"}
+      style={{ "--letters": Math.min(longest, 20) }}
+      aria-label="Servers"
+      {...dropZone}
+    >
+      {servers.map((it) => (many ? <Tile key={it.name} {...summarize(it)} /> : <Card key={it.name} server={it} />))}
+    </ul>
+  );
+}
+
+function Card({ server }: { server: Server }): JSX.Element {
+  const profiles = profilesOn.value.get(server.name) ?? [];
+  return (
+    <li data-server={server.name}>
+      <Cables {...cablesOf(server)} />
+      <div
+        class={`card machine server ${toneOf(server)} ${server.spare ? "spare" : ""}`}
+        aria-current={focused.value === server.name}
+      >
+        <a class="inline" href={href(server.name)} draggable={false}>
+          <b class="clip">{short(server.name)}</b>
+          <small>{server.spare && "spare"}</small>
+          <Badge is={serverCondition(server)} />
+        </a>
+        <Limited items={profiles} step={4}>
+          {(it) => <ProfileCard key={it.name} profile={it} />}
+        </Limited>
+        {profiles.length === 0 && (
+          <small class="vacant">{server.spare ? "Reserved for a lost server" : "No profiles"}</small>
+        )}
+      </div>
+    </li>
+  );
+}
+
+/** Only primitive values, so that a tile is not rendered again unless it looks different. */
+interface Summary {
+  name: string;
+  tone: Tone;
+  a: Tone;
+  b: Tone;
+  spare: boolean;
+  covered: boolean;
+  current: boolean;
+  /** `[director, adapters][]` as JSON. */
+  homes: string;
+}
+
+function summarize(server: Server): Summary {
+  const { name, spare } = server;
+  const profiles = profilesOn.value.get(name) ?? [];
+  const covered = profiles.length > 0 && profiles.every((it) => spareCondition(it)?.[0] === "good");
+  const homes = JSON.stringify([...countHomes(profiles)].sort(([a], [b]) => (a < b ? -1 : 1)));
+  return { name, tone: toneOf(server), ...cablesOf(server), spare, covered, current: focused.value === name, homes };
+}
+
+function Tile({ name, tone, a, b, spare, covered, current, homes }: Summary): JSX.Element {
+  const shares: [string, number][] = JSON.parse(homes);
+  const troubled = tone === "bad" || tone === "warn";
+  const notes = [short(name), spare && "spare", covered && "covered by a spare", troubled && "needs attention"];
+  const title = [...notes, ...shares.map(([it, number]) => `${number} on ${short(it) || "no director"}`)]
+    .filter(Boolean)
+    .join(", ");
+  return (
+    <li data-server={name}>
+      <Cables a={a} b={b} />
+      <a
+        class={`card machine tile ${tone} ${spare ? "spare" : ""}`}
+        href={href(name)}
+        title={title}
+        aria-current={current}
+        draggable={false}
+      >
+        <span class="clip">{short(name)}</span>
+        {troubled ? <b>!</b> : covered && <Icon name="shield" />}
+        <span class="shares">
+          {shares.map(([it, number]) => (
+            <i key={it} class={hue(it)} style={{ flexGrow: number }} />
+          ))}
+        </span>
+      </a>
+    </li>
+  );
+}

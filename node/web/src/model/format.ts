@@ -1,0 +1,73 @@
+// Names, numbers and times as the UI shows them.
+
+import { type Timestamp, timestampDate } from "@bufbuild/protobuf/wkt";
+
+const collator = new Intl.Collator("en", { numeric: true });
+const numbers = new Intl.NumberFormat("en");
+const times = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium", hourCycle: "h23" });
+
+export function byName(a: { name: string }, b: { name: string }): number {
+  return collator.compare(a.name, b.name);
+}
+
+/** `profiles/web-1/vnics/eth0` becomes `web-1/eth0`, as in the CLI. */
+export function short(name: string): string {
+  return (
+    name
+      .split("/")
+      .filter((_, at) => at % 2 === 1)
+      .join("/") || name
+  );
+}
+
+export function last(name: string): string {
+  return name.slice(name.lastIndexOf("/") + 1);
+}
+
+export function count(number: number, noun: string): string {
+  return `${numbers.format(number)} ${noun}${number === 1 ? "" : "s"}`;
+}
+
+export function capital(text: string): string {
+  return /^v[A-Z]/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+/** `NO_CARRIER` becomes `no carrier`. */
+export function words(constant = "unknown"): string {
+  return constant === "UNSPECIFIED" ? "unknown" : constant.toLowerCase().replaceAll("_", " ");
+}
+
+function scaled(value: number, step: number, units: string[]): string {
+  const power = Math.max(
+    units.findLastIndex((_, at) => value >= step ** at),
+    0,
+  );
+  return `${Number((value / step ** power).toPrecision(3))}\u00a0${units[power]}`;
+}
+
+export function rate(bitsPerSecond: number | bigint = 0): string {
+  return scaled(Number(bitsPerSecond), 1000, ["b/s", "kb/s", "Mb/s", "Gb/s", "Tb/s"]);
+}
+
+/** Empty for 0, which the API uses for "none" and "unknown". */
+export function mbps(value: number): string {
+  return value ? rate(value * 1e6) : "";
+}
+
+export function size(bytes: bigint): string {
+  return scaled(Number(bytes), 1024, ["B", "KiB", "MiB", "GiB", "TiB", "PiB"]);
+}
+
+export function duration(ms: number): string {
+  return scaled(ms, 1000, ["ms", "s"]);
+}
+
+export function time(at?: Timestamp): string {
+  return at ? times.format(timestampDate(at)) : "";
+}
+
+export function labels(map: object): string {
+  return Object.entries(map)
+    .map(([key, value]) => `${key}=${value}`)
+    .join(", ");
+}

@@ -1,0 +1,148 @@
+// Small building blocks of all screens.
+
+import { computed, useSignal } from "@preact/signals";
+import type { ComponentChildren, JSX } from "preact";
+import { capital, short } from "../model/format";
+import type { Condition, Tone } from "../model/health";
+import { href } from "../model/route";
+import { all } from "../model/store";
+
+export function Badge({ is }: { is?: Condition }): JSX.Element | null {
+  return is ? <span class={`badge ${is[0]}`}>{is[1]}</span> : null;
+}
+
+/** A link to the details of a resource. */
+export function Ref({ to, label }: { to?: string; label?: string }): JSX.Element | null {
+  return to ? <a href={href(to)}>{label ?? short(to)}</a> : null;
+}
+
+export function Refs({ to }: { to: string[] }): JSX.Element {
+  return (
+    <div class="inline">
+      <Limited items={to} step={30}>
+        {(it) => <Ref key={it} to={it} />}
+      </Limited>
+    </div>
+  );
+}
+
+/** A string, so that its readers are not notified of other changes to the directors. */
+const directorNames = computed(() =>
+  all("directors")
+    .map((it) => it.name)
+    .join(),
+);
+
+/** The class that gives a director its colour. */
+export function hue(director = ""): string {
+  return director ? `hue-${directorNames.value.split(",").indexOf(director) % 6}` : "hue-none";
+}
+
+export function Home({ director }: { director?: string }): JSX.Element | null {
+  return director ? <span class={`home ${hue(director)}`}>{short(director)}</span> : null;
+}
+
+/** Text in which backticks mark commands, as in the API's messages. */
+export function Prose({ text }: { text: string }): JSX.Element {
+  return <>{text.split("`").map((part, at) => (at % 2 ? <code key={part}>{part}</code> : part))}</>;
+}
+
+export function Callout({ tone, text }: { tone: Tone; text?: string }): JSX.Element | null {
+  return text ? (
+    <p class={`callout ${tone}`}>
+      <Prose text={/^(the|there|this|no|cannot) /.test(text) ? capital(text) : text} />
+    </p>
+  ) : null;
+}
+
+export function Problems({ of }: { of: ({ text: string } | undefined)[] }): JSX.Element {
+  return <>{of.map((it) => it && <Callout key={it.text} tone="warn" text={it.text} />)}</>;
+}
+
+/** Omits facts without a value. */
+export function Facts({ of }: { of: Record<string, ComponentChildren> }): JSX.Element {
+  const known = Object.entries(of).filter(([, value]) => value);
+  return (
+    <dl>
+      {known.map(([label, value]) => (
+        <div key={label}>
+          <dt>{label}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  );
+}
+
+export function Section({ title, children }: { title: string; children: ComponentChildren }): JSX.Element {
+  return (
+    <section class="section">
+      <h3>{title}</h3>
+      {children}
+    </section>
+  );
+}
+
+/** Renders the first items of a list that may be long. */
+export function Limited<T>({
+  items,
+  step,
+  children,
+}: {
+  items: T[];
+  step: number;
+  children(item: T): ComponentChildren;
+}): JSX.Element {
+  const limit = useSignal(step);
+  return (
+    <>
+      {items.slice(0, limit.value).map((it) => children(it))}
+      {items.length > limit.value && (
+        <button
+          type="button"
+          class="quiet"
+          onClick={() => {
+            limit.value *= 4;
+          }}
+        >
+          {items.length - limit.value} more…
+        </button>
+      )}
+    </>
+  );
+}
+
+export function PageHead({
+  title,
+  about,
+  children,
+}: {
+  title: string;
+  about: string;
+  children?: ComponentChildren;
+}): JSX.Element {
+  return (
+    <div class="page-head">
+      <div>
+        <h1>{title}</h1>
+        <p class="muted">{about}</p>
+      </div>
+      <div class="inline">{children}</div>
+    </div>
+  );
+}
+
+export function Filter({ label, text }: { label: string; text: { value: string } }): JSX.Element {
+  return (
+    <input
+      type="search"
+      class="filter"
+      aria-label={label}
+      placeholder={label}
+      value={text.value}
+      onInput={(it) => {
+        text.value = it.currentTarget.value;
+      }}
+    />
+  );
+}

@@ -1,0 +1,53 @@
+import { expect } from "@playwright/test";
+import { answering, commit, fault, field, fill, inspect, open, press, server, test, twinrail } from "../support";
+
+test("faults appear in all tabs, and a form outlives the director that answers", async ({ ui, context, browser }) => {
+  await fault("unplug-b", "s1");
+  await expect(server(ui, "s1").getByRole("img")).toHaveAccessibleName("Rail A up, rail B down");
+
+  const lost = await answering(ui);
+  await twinrail(`vnic move web-1/eth0 --to ${lost}`).catch((error) => expect(String(error)).toContain("already"));
+  await expect(server(ui, "s2")).toContainText(`eth0${lost}`);
+  const form = await context.newPage();
+  await form.goto(ui.url());
+  await open(form, "profiles/profiles/web-1");
+  await press(form, "Edit");
+  await fill(form, { "Labels of the spare": "rack=r1" });
+  const { targetInfos } = await (await browser.newBrowserCDPSession()).send("Target.getTargets");
+  expect(targetInfos.filter((it) => it.url.endsWith("worker.js"))).toHaveLength(1);
+
+  await fault("power-cut", lost);
+  await expect(ui.getByRole("complementary")).toContainText(
+    new RegExp(`Director ${lost} was lost.*Detect.*Commit.*Total`),
+  );
+  await expect(server(ui, "s2")).not.toContainText(lost);
+  await expect(field(form, "Labels of the spare")).toHaveValue("rack=r1");
+  await commit(form);
+  await expect(server(ui, "s2")).toContainText("no spare");
+  await form.close();
+  await inspect(ui, "fabric");
+  await open(ui, "failovers");
+  await expect(ui.getByRole("table")).toBeVisible();
+  await inspect(ui, "failovers");
+  await ui
+    .getByRole("link", { name: `Director ${lost} was lost` })
+    .first()
+    .click();
+  await inspect(ui, "failovers-details");
+
+  await fault("power-on", lost);
+  await open(ui, `fabric/directors/${lost}`);
+  await press(ui, "Drain");
+  await commit(ui);
+  await expect(field(ui, "Directors")).toContainText("drained");
+  await press(ui, "Resume");
+  await commit(ui);
+});
+
+test("many servers are tiles that can be filtered", async ({ ui }) => {
+  await Promise.all(Array.from({ length: 24 }, (_, at) => twinrail(`server create n${at} --label rack=r${at % 2}`)));
+  await expect(ui.locator(".tile")).toHaveCount(27);
+  await inspect(ui, "tiles");
+  await fill(ui, { "Server, label or profile": "rack=r1" });
+  await expect(ui.locator("[data-server]")).toHaveCount(12);
+});

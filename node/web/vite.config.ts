@@ -1,0 +1,32 @@
+import { existsSync, readFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { defineConfig, type Plugin } from "vite";
+import lock from "./package-lock.json";
+
+/** Lists the bundled libraries with their licences. */
+const licences: Plugin = {
+  name: "licences",
+  generateBundle() {
+    const notices = Object.entries(lock.packages).flatMap(([path, it]) => {
+      if ("dev" in it || !("license" in it)) return [];
+      const text = existsSync(`${path}/LICENSE`) ? readFileSync(`${path}/LICENSE`, "utf8") : "";
+      return `${path.replace("node_modules/", "")} ${it.version}: ${it.license}\n\n${text}`;
+    });
+    this.emitFile({ type: "asset", fileName: "licenses.txt", source: notices.join("\n") });
+  },
+};
+
+// The file names are fixed, because `node/cli/src/web/assets.rs` lists them. The worker is a second entry point, so that
+// it shares the Protobuf code with the page.
+export default defineConfig({
+  plugins: [licences],
+  resolve: { alias: [{ find: /^@v1\/(.*)/, replacement: resolve("src/gen/twinrail/v1/$1_pb.ts") }] },
+  build: {
+    target: ["chrome123", "firefox128", "safari17.5"],
+    modulePreload: { polyfill: false },
+    rollupOptions: {
+      input: { app: "index.html", worker: "src/feed/worker.ts" },
+      output: { entryFileNames: "[name].js", chunkFileNames: "shared.js", assetFileNames: "app[extname]" },
+    },
+  },
+});
