@@ -6,9 +6,9 @@ import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { Checkbox, Form } from "../forms/Form";
 import { fromDraft } from "../forms/fields";
-import { time } from "../model/format";
+import { count, time } from "../model/format";
 import { select } from "../model/route";
-import { Callout, Prose } from "../ui/parts";
+import { Badge, Callout, Prose } from "../ui/parts";
 import { type Change, current, notice } from "./change";
 import { Plan } from "./Plan";
 import { Submission } from "./submission";
@@ -52,6 +52,7 @@ function Editor({
 }): JSX.Element {
   const submission = useMemo(() => new Submission(change), [change]);
   const { fields, draft, errors, plan, force, offersForce, busy } = submission;
+  const disruptions = plan.value?.disruptions.length ?? 0;
   const initial = useRef(draft.value);
   const timer = useRef(0);
   useLayoutEffect(() => {
@@ -107,6 +108,7 @@ function Editor({
       </div>
       <div class="dialog-foot">
         <div role="alert">{errors.value[""] && <Callout tone="bad" text={errors.value[""]} />}</div>
+        {disruptions > 0 && <Badge is={["warn", `${count(disruptions, "disruption")} in the plan`]} />}
         <button type="button" onClick={close}>
           Cancel
         </button>

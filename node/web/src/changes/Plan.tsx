@@ -3,7 +3,8 @@
 import { ChangeType, type Effect } from "@v1/common";
 import type { JSX } from "preact";
 import { count, short, words } from "../model/format";
-import { Callout, Limited } from "../ui/parts";
+import type { Condition } from "../model/health";
+import { Badge, Callout, Limited } from "../ui/parts";
 import type { Result } from "./change";
 import { kindOf } from "./kinds";
 
@@ -33,33 +34,40 @@ export function Plan({ plan, outdated }: { plan: Result; outdated: boolean }): J
   );
 }
 
+const BADGES: Partial<Record<ChangeType, Condition>> = {
+  [ChangeType.CREATED]: ["good", "create"],
+  [ChangeType.DELETED]: ["bad", "delete"],
+};
+
+function label(field: string): string {
+  return words(field)
+    .replace(/\b(mac|mtu|v?lan|san|ww[pn]?n|ip|lun|chap)(?=s?\b)/g, (it) => it.toUpperCase())
+    .replace("qos", "QoS");
+}
+
+/** Drops the details of the protocol: epochs, and the intermediate state of a move. */
+function value(text = ""): string {
+  return text.replace(/ \(epoch \d+\)|^\S+ \(releasing(?:, then (\S+))?\)$/, "$1") || "none";
+}
+
 function Group({ resource, effects }: { resource: string; effects: Effect[] }): JSX.Element {
-  const whole = effects.find((it) => !it.field)?.change;
-  const [tone, verb] =
-    whole === ChangeType.CREATED
-      ? ["good", "create"]
-      : whole === ChangeType.DELETED
-        ? ["bad", "delete"]
-        : ["busy", "change"];
-  const value = (text?: string): string =>
-    text?.replace(/\b(directors|servers|lans|sans|pools|templates|qosPolicies)\//g, "") || "none";
   return (
     <div class="effect">
-      <span class={`badge ${tone}`}>{verb}</span>
+      <Badge is={BADGES[effects[0]?.change ?? ChangeType.UPDATED] ?? ["busy", "change"]} />
       <div>
         {kindOf(resource)?.noun} <b>{short(resource)}</b>
         <div class="muted differences">
           {effects
             .filter((it) => it.field)
-            .map(({ field, before, after }) => (
+            .map(({ field, change, before, after }) => (
               <span key={field}>
-                {words(field).replaceAll(".", " ")}:{" "}
-                {before && (
+                {label(field)}: {before && value(before)}
+                {change !== ChangeType.DELETED && (
                   <>
-                    <del>{value(before)}</del> →{" "}
+                    {before && " → "}
+                    <ins>{value(after)}</ins>
                   </>
                 )}
-                <ins>{value(after)}</ins>
               </span>
             ))}
         </div>

@@ -61,6 +61,9 @@ export function place(profile: Profile, server?: string): Change {
   return {
     title: `${verb} profile ${short(profile.name)}`,
     verb,
+    intro:
+      profile.binding &&
+      `Its adapters leave ${short(profile.binding.server)}, and keep their MACs and WWNs on the new server.`,
     method: profile.binding ? ProfileService.method.moveProfile : ProfileService.method.deployProfile,
     request: { name: profile.name, ...(server && { server }) },
     fields: [choice("server", "Server", servers(profile.binding?.server), { required })],
@@ -150,7 +153,7 @@ export function enforce(): Change {
 
 export function joinToken(machine: "server" | "director"): Change {
   const { createServerToken, createDirectorToken } = TokenService.method;
-  const command = machine === "server" ? "twinrail server join" : "twinrail director join --config FILE";
+  const command = `twinrail ${machine} join`;
   return {
     title: `Join a ${machine}`,
     verb: "Create token",

@@ -179,7 +179,7 @@ export const lan: Field[] = [
 ];
 
 function chap(prefix: string, label: string): Field[] {
-  const secret = { secret: true, hint: "If empty, the stored secret is kept." };
+  const secret = { secret: true, hint: "If empty, a stored secret is kept." };
   return [text(`${prefix}user`, `${label} user`), text(`${prefix}secret`, `${label} secret`, secret)];
 }
 
@@ -199,7 +199,7 @@ export const san: Field[] = [
         ["SAN_FENCE_LUN_RESET", "LUN reset"],
         ["SAN_FENCE_LOGIN", "Login only"],
       ],
-      { required, hint: "Login only loses data on most arrays." },
+      { required, hint: "Without the reset, some arrays lose data." },
     ),
     flag("header_digest", "Header digest"),
     flag("data_digest", "Data digest"),

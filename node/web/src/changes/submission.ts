@@ -3,11 +3,12 @@
 import type { JsonObject } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { type Signal, signal } from "@preact/signals";
-import { describe } from "../api/client";
+import { describe, sleep } from "../api/client";
 import { type Draft, type Errors, type Field, fromDraft, locate, toDraft } from "../forms/fields";
 import { BadRequestSchema, ErrorInfoSchema } from "../gen/error_details_pb";
 import { type Change, current, type Result, send } from "./change";
 
+const RETRY_MS = 500;
 /** After these errors, the change may or may not have been made. */
 const UNCERTAIN = [Code.Unavailable, Code.DeadlineExceeded, Code.Unknown, Code.Internal, Code.Canceled];
 
@@ -59,8 +60,13 @@ export class Submission {
       if (plan?.disruptions.some((it) => it.blocking)) this.offerForce();
       return request;
     } catch (error) {
-      if (turn === this.turn) this.fail(ConnectError.from(error));
-      return undefined;
+      if (turn !== this.turn) return undefined;
+      const { code } = ConnectError.from(error);
+      // A stale etag only means that the latest change has not reached this tab yet.
+      if (code !== Code.Aborted) this.fail(ConnectError.from(error));
+      if (code !== Code.Aborted && (this.busy.value || !UNCERTAIN.includes(code))) return undefined;
+      await sleep(RETRY_MS);
+      return turn === this.turn && current.value === this.change ? this.preview() : undefined;
     }
   }
 

@@ -66,7 +66,9 @@ export function Details({ name }: { name: string }): JSX.Element {
           )}
           <Action kind={kind} label="Edit" change={() => edit(kind, name)} />
           <Action kind={kind} label="Rename" change={() => rename(kind, name)} />
-          <Action kind={kind} label="Delete" change={() => remove(kind, name)} look="danger" />
+          {!operations.Undeploy && (
+            <Action kind={kind} label="Delete" change={() => remove(kind, name)} look="danger" />
+          )}
         </div>
       )}
       {body}

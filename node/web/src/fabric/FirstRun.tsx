@@ -62,7 +62,7 @@ export function FirstRun(): JSX.Element {
               {step.done ? <Icon name="check" /> : at + 1}
             </span>
             <div>
-              <b>{step.label}</b> <span class="muted">{!step.done && step.why}</span>
+              <b>{step.label}</b> {step === next && <p class="muted">{step.why}</p>}
             </div>
             {step === next && <Action {...step} look="primary" />}
           </li>

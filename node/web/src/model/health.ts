@@ -128,15 +128,10 @@ function* ofDirector(status: DirectorStatus): Generator<Condition> {
   for (const { text } of status.networkProblems) yield ["warn", text];
 }
 
-function* ofServer(server: Server): Generator<Condition> {
-  for (const { text } of server.problemDetails) yield ["warn", text];
-  if (server.state === ServerState.OFFLINE) yield ["bad", "server is offline"];
-  if (server.state !== ServerState.DEGRADED) return;
-  const down = server.paths.filter((it) => !it.up && statusOf(it.director)?.alive);
-  if (down.length === 0) yield ["warn", "server is degraded"];
-  for (const [rail, paths] of Map.groupBy(down, (it) => Rail[it.rail])) {
-    yield ["warn", `rail ${rail} is down to ${paths.map((it) => short(it.director)).join(", ")}`];
-  }
+function ofServer(server: Server): Condition[] {
+  const [tone, state] = serverCondition(server);
+  if (tone === "bad" || (tone === "warn" && server.problemDetails.length === 0)) return [[tone, `server is ${state}`]];
+  return server.problemDetails.map((it) => ["warn", it.text]);
 }
 
 function* ofCluster(): Generator<Condition> {
@@ -144,6 +139,8 @@ function* ofCluster(): Generator<Condition> {
   const { leader, waitsFor, lossesTolerated, directors, adaptersWithoutSuccessor, guaranteeProblems } = cluster.value;
   if (!leader) yield ["bad", waitsFor || "There is no leader: nothing can be changed, and adapters cannot fail over"];
   else if (lossesTolerated === 0 && directors.length > 1) yield ["warn", "Losing another director stops the cluster"];
+  if (cluster.value.upgradeUnfinalized)
+    yield ["warn", "New features are off until you run `twinrail cluster finalize`"];
   if (adaptersWithoutSuccessor) yield ["warn", `${count(adaptersWithoutSuccessor, "adapter")} cannot fail over`];
   for (const { text } of guaranteeProblems) yield ["warn", text];
 }

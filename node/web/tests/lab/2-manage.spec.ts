@@ -46,7 +46,7 @@ test("resources are created, edited, found, renamed and deleted", async ({ ui })
   await press(ui, "Add LUN");
   await fill(field(ui, "LUN 1"), { WWPN: "5001438000000001", LUN: "1", Disk: "data" });
   await inspect(ui, "new-san");
-  await commit(ui, { Name: "files", Target: `file:${LAB_DIR}/san` });
+  await commit(ui, { Name: "files", Target: `file:${LAB_DIR}` });
   await open(ui, "profiles/profiles/web-2");
   await press(ui, "Add vHBA");
   await commit(ui, { WWPN: "50:01:43:80:00:00:00:01", WWNN: "50:01:43:80:00:00:00:02" });
