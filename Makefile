@@ -1,6 +1,6 @@
 # Twinrail. Start with `make demo` and `make test`. Both require Debian 12, Rust and root.
 
-.PHONY: help demo test test-long test-guest scale deps packages grpcurl bench-deps release sim sim-bugs sim-full sim-full-bugs model model-rules vhba-check chaos bench bench-api bench-lan bench-failover bench-vhba bench-qos bench-web web web-packages
+.PHONY: help demo test test-long test-guest scale deps packages grpcurl bench-deps release sim sim-bugs sim-full sim-full-bugs model model-rules vhba-check chaos bench bench-api bench-lan bench-failover bench-vhba bench-qos bench-web deb deb-packages web web-packages
 
 # Incremental compilation costs time and gigabytes, so use it only if cargo has already created its cache.
 ifeq ($(wildcard target/debug/incremental/*),)
@@ -13,6 +13,7 @@ help:
 	@echo 'make test            run the linters and the regular tests; TEST="lab power_cuts::" selects tests'
 	@echo 'make test-long       run the slow tests: more faults, RDMA rails, the test tools and cargo doc'
 	@echo 'make release         build optimised binaries in target/release'
+	@echo 'make deb             build the Debian packages in target/debian; VERSION=0.3.0 overrides their version'
 	@echo 'make test-guest      run the lab on RDMA rails (Soft-RoCE) under QEMU; TRIAL=rdma_cluster selects tests'
 	@echo 'make sim             simulate clusters with random faults on a virtual clock; SEEDS=1000, or SEED=7 for one run'
 	@echo 'make sim-bugs        check that the simulator finds each deliberate bug'
@@ -38,7 +39,8 @@ demo: | packages $(if $(STAY),grpcurl)
 test: deps
 	@TEST='$(TEST)' chaos-tests/scripts/test
 
-test-long: deps
+test-long: deps deb-packages
+	@chaos-tests/scripts/deps containers
 	@chaos-tests/scripts/test-long
 
 test-guest: deps
@@ -64,6 +66,13 @@ bench-deps:
 release: | packages
 	@cargo build --release --locked -p twinrail -p twinrail-chaos-tests
 	@chaos-tests/scripts/symbols target/release/twinrail
+
+deb-packages:
+	@chaos-tests/scripts/deps deb
+
+deb: deb-packages
+	@cargo build --release --locked -p twinrail
+	@node/debian/build target/release/twinrail target/debian $(VERSION)
 
 SEEDS ?= 1000
 

@@ -8,8 +8,10 @@ pub mod api;
 mod carrier;
 pub mod clock;
 pub mod config;
+pub mod diagnose;
 pub mod director;
 pub mod join;
+mod journal;
 pub mod link;
 mod log_throttle;
 mod metrics;
@@ -18,6 +20,7 @@ mod qos_status;
 mod rail_speed;
 mod reason;
 pub mod stop;
+mod systemd;
 pub mod telemetry;
 mod ways;
 

@@ -9,7 +9,7 @@ use futures::future::LocalBoxFuture;
 use rustix::process::{Resource, Rlimit, configure_io_flusher_behavior, getrlimit, setrlimit};
 use twinrail::config::{DirectorConfig, ServerConfig};
 use twinrail::director::Consent;
-use twinrail::{agent, config, director, join, telemetry};
+use twinrail::{agent, config, diagnose, director, join, telemetry};
 use twinrail_cli as cli;
 use twinrail_datapath::{KernelError, Priority, Role, remove_remnants};
 use twinrail_raft_store::store::disk::damage_behind_panic;
@@ -44,6 +44,14 @@ enum Command {
     Server(ServerArguments),
     #[command(flatten)]
     Client(cli::Client),
+    #[command(flatten)]
+    Diagnose(diagnose::Diagnose),
+    /// Write the manual pages, for packages.
+    #[command(hide = true)]
+    ManPages {
+        /// An existing directory.
+        directory: PathBuf,
+    },
 }
 
 #[derive(Args)]
@@ -60,9 +68,16 @@ struct DirectorArguments {
 enum DirectorVerb {
     #[command(flatten)]
     Client(cli::DirectorCommand),
-    /// Fetch the cluster's certificate authority (CA) using a join token.
+    /// Create a secure cluster with this machine as its first director.
     ///
-    /// Run this on the joining director, with a token from `twinrail token create --director`.
+    /// The command creates the store and the certificate authority (CA), writes the configuration file, and enables the
+    /// systemd unit if it is installed. All other machines join with a token.
+    Init(join::DirectorInit),
+    /// Join this machine to a secure cluster as a director, using a join token.
+    ///
+    /// Run this on the joining director, with a token from `twinrail token create --director`. The command registers the
+    /// director, writes its configuration file, and enables the systemd unit if it is installed. If the configuration
+    /// file exists, it only fetches the cluster's certificate authority (CA).
     Join(join::DirectorJoin),
     /// Create a certificate authority (CA) to secure an existing insecure cluster.
     ///
@@ -92,7 +107,7 @@ enum ServerVerb {
     /// Join this machine to a secure cluster using a join token.
     ///
     /// Run this on the joining server, with a token from `twinrail token create --server`. The command writes the
-    /// server's keys and configuration file, and starts the agent.
+    /// server's keys and configuration file, and starts the agent. It enables the systemd unit if that is installed.
     Join(join::ServerJoin),
     /// Show this server's adapters and whether they are ready.
     ///
@@ -122,6 +137,13 @@ fn main() -> ExitCode {
     match command {
         Command::Director(DirectorArguments { config: Some(config), .. }) => exit_code(run_director(&config)),
         Command::Server(ServerArguments { config: Some(config), .. }) => exit_code(run_server(&config, agent::run)),
+        Command::Diagnose(command) => command.run(&options).unwrap_or_else(|error| exit_code(Err(error.into()))),
+        Command::ManPages { directory } => {
+            exit_code(clap_mangen::generate_to(program(), directory).map_err(Into::into))
+        }
+        Command::Director(DirectorArguments { command: Some(DirectorVerb::Init(arguments)), .. }) => {
+            exit_code(get_keys(&options, join::init_director(arguments)))
+        }
         Command::Director(DirectorArguments { command: Some(DirectorVerb::Join(arguments)), .. }) => {
             exit_code(get_keys(&options, join::join_director(arguments)))
         }
@@ -303,9 +325,13 @@ fn leave(options: &cli::Options, config: Option<PathBuf>) -> anyhow::Result<()> 
          device daemon (twinrail-disks)"
     );
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let file = config.or(Some(PathBuf::from("/etc/twinrail/server.toml")).filter(|it| it.exists()));
-    let unstopped = match file {
-        Some(file) => runtime.block_on(agent::stop_applications(&config::load(&file)?))?,
+    let is_named = config.is_some();
+    let file = config.or(Some(PathBuf::from(config::SERVER_FILE)).filter(|it| it.exists()));
+    let unstopped = match file.map(|it| config::load(&it)) {
+        Some(Ok(config)) => runtime.block_on(agent::stop_applications(&config))?,
+        // A mistake in the file must not keep a shutdown from flushing the disks.
+        Some(Err(error)) if !is_named => vec![format!("cannot stop the profiles' services: {error}")],
+        Some(Err(error)) => return Err(error.into()),
         None => Vec::new(),
     };
     let held = runtime.block_on(agent::stop_holders())?;

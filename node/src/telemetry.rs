@@ -1,4 +1,4 @@
-//! Logs to standard error, and traces over OTLP when the configuration names a collector. Spans carry ids (adapter,
+//! Logs to standard error or the journal, and traces over OTLP when the configuration names a collector. Spans carry ids (adapter,
 //! director, epoch); one failover is one trace across directors, tied together by the `traceparent` in its receipt.
 
 use std::collections::HashMap;
@@ -17,6 +17,7 @@ use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer};
 
 use crate::config::Telemetry;
+use crate::journal::Journal;
 
 /// The filter for dependencies when the configuration gives only a level. `openraft::raft` is off because it logs an
 /// error whenever a caller stops waiting for a response.
@@ -56,7 +57,11 @@ pub fn start(config: &Telemetry, service: &'static str, instance: &str) -> Resul
         (words, _) => EnvFilter::try_new(format!("{},{OF_OTHERS}", words.as_deref().unwrap_or("info")))?,
     };
     let lines = tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_target(false);
-    let lines = if config.log_json { lines.json().boxed() } else { lines.with_ansi(false).boxed() };
+    let lines = match Journal::connect() {
+        _ if config.log_json => lines.json().boxed(),
+        Some(journal) => journal.boxed(),
+        None => lines.with_ansi(false).boxed(),
+    };
     let provider = config.otlp_endpoint.as_deref().map(|it| provider(it, service, instance)).transpose()?;
     let traces = provider.as_ref().map(|provider| {
         let ours = tracing_subscriber::filter::Targets::new().with_target("twinrail", tracing::Level::INFO);

@@ -229,6 +229,7 @@ impl Machine {
             }
         });
         DirectorConfig {
+            path: Default::default(),
             cluster: CLUSTER.to_owned(),
             name: name(self.number),
             data_dir: PathBuf::new(),

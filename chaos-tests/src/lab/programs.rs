@@ -1,8 +1,11 @@
 //! Lookup of the programs that a lab runs: they are beside the calling program, in cargo's target folder.
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{Context, Result, bail};
+
+use super::shell;
 
 /// Overrides where the `twinrail` binary is.
 pub const TWINRAIL_VARIABLE: &str = "TWINRAIL_BIN";
@@ -34,6 +37,21 @@ impl Programs {
             format!("the program 'twinrail' is not beside {}: run `cargo build -p twinrail` first", self.lab.display())
         })
     }
+}
+
+/// Returns the binary of an earlier release.
+pub fn build_release(commit: &str) -> Result<PathBuf> {
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/build-release");
+    Ok(shell::run(Command::new(script).arg(commit))?.trim().into())
+}
+
+/// Copies the product with another version text, which stands in for a second build. Returns that version.
+pub fn copy_as_other_build(program: &Path, copy: &Path) -> Result<String> {
+    let version = shell::run(Command::new(program).arg("--version"))?.trim().replace("twinrail ", "");
+    let other = format!("9{}", &version[1..]);
+    let script = r#"LC_ALL=C sed "s/$0/$1/g" "$2" > "$3"; chmod +x "$3""#;
+    shell::run(Command::new("sh").args(["-ec", script, &version.replace('.', "\\."), &other]).args([program, copy]))?;
+    Ok(other)
 }
 
 /// Tests live one folder deeper (`deps/`) than programs.

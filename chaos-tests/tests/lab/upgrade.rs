@@ -1,19 +1,18 @@
 //! A rolling upgrade from the first release under traffic, as the manual describes it.
 
 use std::path::PathBuf;
-use std::process::Command;
 
 use anyhow::{Result, ensure};
+use twinrail_chaos_tests::lab::programs::build_release;
 use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, Scenario, flowed_on, longest_gap_ms};
-use twinrail_chaos_tests::lab::{Lab, Layout, remnants, shell};
+use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
 use twinrail_chaos_tests::measure::clock;
 
 #[test]
 #[ignore = "it builds the first release: `make test-long` runs it"]
 fn traffic_goes_on_while_directors_and_then_servers_are_upgraded() -> Result<()> {
     let _turn = remnants::turn()?;
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/first-release");
-    let first_release = PathBuf::from(shell::run(&mut Command::new(script))?.trim());
+    let first_release = build_release("f83b268")?;
     let mut lab = Lab::build(Layout { secure: false, ..Layout::with_servers(2).calm() })?;
     for machine in lab.layout.directors_and_servers() {
         lab.launch(&machine)?.program = Some(first_release.clone());
@@ -25,7 +24,7 @@ fn traffic_goes_on_while_directors_and_then_servers_are_upgraded() -> Result<()>
         scenario.cli()?.run_all(limit)?;
         let at = clock::now();
         for director in ["d1", "d2", "d3"] {
-            upgrade_director(scenario, director)?;
+            replace_director(scenario, director, None)?;
             if director == "d1" {
                 let further = "vnic update web-1/eth0 --allow-macs any";
                 scenario.lab.cli("d1")?.run(&format!("director transfer-leadership {director}"))?;
@@ -41,7 +40,7 @@ fn traffic_goes_on_while_directors_and_then_servers_are_upgraded() -> Result<()>
 
         // An agent of the first release takes its devices with it. The other server's traffic goes on.
         scenario.watch(cards[2..].to_vec())?;
-        upgrade(&mut scenario.lab, "s1")?;
+        replace(&mut scenario.lab, "s1", None)?;
         scenario.lab.wait_for_kernel("web-1")?;
         scenario.watch(scenario.lab.address_cards("web-1", "s1")?)?;
         let (home, at) = (scenario.first_home()?, clock::now());
@@ -49,7 +48,7 @@ fn traffic_goes_on_while_directors_and_then_servers_are_upgraded() -> Result<()>
         scenario.lab.return_director(&home)?;
         flowed_on("a power cut with servers of both releases", &scenario.windows(at)?)?;
         scenario.finish_unbroken()?;
-        upgrade(&mut scenario.lab, "s2")?;
+        replace(&mut scenario.lab, "s2", None)?;
         scenario.lab.wait_for_kernel("web-2")?;
         scenario.watch(scenario.lab.address_cards("web-2", "s2")?)?;
         ensure!(scenario.cli()?.run("cluster show")?.contains("kernel"), "the directors do not carry in the kernel");
@@ -61,6 +60,7 @@ fn enforce_with_old_agents(lab: &Lab) -> Result<()> {
     let (cli, show) = (lab.any_cli()?, "vnic show web-2/eth0");
     let before = cli.wait_until(show, RETURNS_WITHIN, |it| it["device"]["traffic"].is_object())?;
     ensure!(before["device"]["traffic"]["maxMbps"].is_null(), "an old policy acts before `qos enforce`: {before}");
+    cli.run_past_refusal("cluster finalize", "does not support", RETURNS_WITHIN)?;
     cli.run("qos enforce")?;
     cli.wait_until(show, RETURNS_WITHIN, |it| {
         it["device"]["traffic"]["maxMbps"] == 1000 && it["device"]["traffic"]["notEnforced"].is_array()
@@ -68,17 +68,18 @@ fn enforce_with_old_agents(lab: &Lab) -> Result<()> {
     Ok(())
 }
 
-fn upgrade_director(scenario: &mut Scenario, director: &str) -> Result<()> {
+pub fn replace_director(scenario: &mut Scenario, director: &str, program: Option<PathBuf>) -> Result<()> {
     let cli = scenario.lab.cli(&scenario.lab.layout.another_director(director)?)?;
     scenario.plan(&format!("director drain {director}"), |homes, _| Ok(!homes.iter().any(|it| it == director)))?;
-    upgrade(&mut scenario.lab, director)?;
+    replace(&mut scenario.lab, director, program)?;
     cli.wait_for_cluster(RETURNS_WITHIN, |cluster| cluster.is_alive(director))?;
     cli.run_all([format!("director resume {director}"), "cluster rebalance".to_owned()])?;
     scenario.wait_for_answers()
 }
 
-fn upgrade(lab: &mut Lab, machine: &str) -> Result<()> {
+/// Restarts a machine with this program, or else the current build.
+pub fn replace(lab: &mut Lab, machine: &str, program: Option<PathBuf>) -> Result<()> {
     lab.stop(machine)?;
-    lab.launch(machine)?.program = None;
+    lab.launch(machine)?.program = program;
     lab.start(machine)
 }

@@ -62,6 +62,12 @@ impl Options {
         self.timeout.unwrap_or(DEFAULT_TIMEOUT)
     }
 
+    /// The arguments with which another `twinrail` process reaches the same cluster.
+    pub fn connection_arguments(&self) -> Vec<std::ffi::OsString> {
+        let endpoints = self.endpoint.iter().flat_map(|it| ["--endpoint".into(), it.into()]);
+        endpoints.chain(self.credentials.iter().flat_map(|it| ["--credentials".into(), it.into()])).collect()
+    }
+
     pub fn format(&self) -> Format {
         self.output
     }

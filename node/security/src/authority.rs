@@ -70,9 +70,10 @@ impl Authority {
 
     /// Creates a CA in a directory without a key. An organisation's certificate there means that its key was forgotten.
     pub fn create(cluster: &str, folder: &Path) -> Result<(), SecurityError> {
-        let is_own = |der: CertificateDer<'_>| der.windows(OWN_NAME.len()).any(|it| it == OWN_NAME.as_bytes());
         let path = folder.join(files::CA_CERTIFICATE);
-        if path.exists() && !files::read(folder, files::CA_CERTIFICATE, first_certificate).is_ok_and(is_own) {
+        if path.exists()
+            && !files::read(folder, files::CA_CERTIFICATE, first_certificate).is_ok_and(|it| has_own_name(&it))
+        {
             return Err(SecurityError::Content { path, source: Box::new(SecurityError::KeyMissing) });
         }
         Self::generate(cluster)?.write(folder)
@@ -162,6 +163,11 @@ impl Authority {
         Self::from_secret_pem(&String::from_utf8_lossy(&passphrase::decrypt(file, passphrase)?))
     }
 
+    /// Whether Twinrail created this CA, as opposed to the operator's organisation.
+    pub fn is_generated(&self) -> bool {
+        has_own_name(&self.subject)
+    }
+
     pub fn fingerprint(&self) -> Fingerprint {
         Fingerprint::of(&self.certificate)
     }
@@ -220,6 +226,10 @@ impl Authority {
     fn root(&self) -> hmac::Key {
         hmac::Key::new(hmac::HMAC_SHA256, self.issuer.key().serialized_der())
     }
+}
+
+fn has_own_name(der: &[u8]) -> bool {
+    der.windows(OWN_NAME.len()).any(|it| it == OWN_NAME.as_bytes())
 }
 
 fn parse(der: &[u8]) -> Result<X509Certificate<'_>, SecurityError> {

@@ -5,7 +5,7 @@ use twinrail_proto::grpc::convert::{
     duration, reference, resource_name, write_admin_state, write_director_role, write_rail, write_timing,
 };
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::State;
+use twinrail_raft_store::state::{State, Vocabulary};
 
 use super::bandwidth::guarantee_problems;
 use crate::director::{AdapterCounts, ClusterStatus, DirectorStatus, PathStatus, UplinkStatus, Vote};
@@ -46,6 +46,7 @@ pub fn write_cluster(
         unhealthy_servers: Vec::new(),
         server_lost_after: Some(duration(state.server_lost_after())),
         spare_coverage: None,
+        upgrade_unfinalized: state.cluster().is_some() && state.level() < Vocabulary::NEWEST,
         adapters_without_guarantee: state.suspended_guarantees().len() as u32,
         guarantee_problems: guarantee_problems(state),
     }

@@ -54,15 +54,16 @@ impl ApplicationConfig {
     }
 }
 
-pub(super) fn check_applications(applications: &[ApplicationConfig]) -> Result<(), Problem> {
+pub(super) fn check_applications(applications: &[ApplicationConfig]) -> Vec<Problem> {
+    let mut found = Vec::new();
     let (mut names, mut units) = (BTreeSet::new(), BTreeSet::new());
     for it in applications {
         let is_new = names.insert(&it.name) && it.unit.as_ref().is_none_or(|unit| units.insert(unit));
         if let Some(problem) = it.problem().or((!is_new).then(|| "another entry has this name or unit".to_owned())) {
-            return Err(Problem::new("applications", format!("application '{}': {problem}", it.name)));
+            found.push(Problem::new("applications", format!("application '{}': {problem}", it.name)));
         }
     }
-    Ok(())
+    found
 }
 
 #[cfg(test)]
@@ -96,6 +97,6 @@ mod tests {
         ] {
             assert!(parsed(keys).problem().is_some_and(|it| it.contains(words)), "{keys}");
         }
-        assert!(check_applications(&[parsed("script = '/a'"), parsed("script = '/b'")]).is_err());
+        assert!(check_applications(&[parsed("script = '/a'"), parsed("script = '/b'")]).len() == 1);
     }
 }

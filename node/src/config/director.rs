@@ -3,15 +3,15 @@ use std::net::{IpAddr, SocketAddr};
 use std::path::PathBuf;
 
 use serde::de::Error;
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize};
 use twinrail_proto::domain::api_address::{self, API_PORT, API_SOCKET};
-use twinrail_proto::domain::{Director, DirectorRole, Name, RailAddresses};
+use twinrail_proto::domain::{AdminState, Director, DirectorId, DirectorRole, Name, RailAddresses};
 
 use super::rail::check_rails;
 use super::security::{DirectorSecurity, Mode, folder};
 use super::{
     CarrierSetting, Check, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, check_cluster,
-    check_directors, check_path,
+    check_directors, check_path, problem_if,
 };
 
 /// `twinrail director --config FILE`.
@@ -52,9 +52,12 @@ pub struct DirectorConfig {
     /// This director's name in the file, if it has since been renamed in the cluster.
     #[serde(skip)]
     pub name_in_file: Option<Name>,
+    /// The file that this was read from.
+    #[serde(skip)]
+    pub path: PathBuf,
 }
 
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct InitialDirector {
     pub name: Name,
@@ -77,6 +80,26 @@ fn read_api_address<'de, D: Deserializer<'de>>(text: D) -> Result<String, D::Err
 impl InitialDirector {
     pub fn rails(&self) -> RailAddresses {
         RailAddresses { a: self.rail_a, b: self.rail_b }
+    }
+
+    pub fn record(&self) -> Director {
+        Director {
+            name: self.name.clone(),
+            id: DirectorId(self.id),
+            role: self.role,
+            admin_state: AdminState::Enabled,
+            rails: self.rails(),
+            api_address: self.api.clone(),
+            store_id: None,
+            rail_mbps: None,
+        }
+    }
+}
+
+impl From<&Director> for InitialDirector {
+    fn from(it: &Director) -> Self {
+        let (name, api) = (it.name.clone(), it.api_address.clone());
+        Self { name, id: it.id.0, role: it.role, rail_a: it.rails.a, rail_b: it.rails.b, api }
     }
 }
 
@@ -173,30 +196,32 @@ impl DirectorConfig {
 }
 
 impl Check for DirectorConfig {
-    fn check(&self) -> Result<(), Problem> {
-        check_cluster(&self.cluster)?;
-        check_path("data_dir", Some(&self.data_dir))?;
-        check_path("security.dir", self.security.as_ref().and_then(|it| it.dir.as_deref()))?;
-        check_path("listen.socket", self.listen.socket.as_deref())?;
-        check_path("trial.flight_recorder", self.trial.flight_recorder.as_deref())?;
-        check_rails(self.rail, &self.verbs)?;
-        check_directors(self.directors.iter().map(|it| (&it.name, Some(it.id), it.rail_a, it.rail_b)))?;
-        let Some(own) = self.own() else {
-            return Err(Problem::new("name", format!("{} is not one of the listed directors", self.name)));
-        };
-        if own.rails() != self.rails.addresses() {
-            return Err(Problem::new(
+    fn problems(&self) -> Vec<Problem> {
+        let (name, own) = (&self.name, self.own());
+        let only_witnesses = !self.join && self.directors.iter().all(|it| it.role == DirectorRole::Witness);
+        let single = [
+            check_cluster(&self.cluster).err(),
+            check_path("data_dir", Some(&self.data_dir)).err(),
+            check_path("security.dir", self.security.as_ref().and_then(|it| it.dir.as_deref())).err(),
+            check_path("listen.socket", self.listen.socket.as_deref()).err(),
+            check_path("trial.flight_recorder", self.trial.flight_recorder.as_deref()).err(),
+            problem_if(own.is_none(), "name", format!("{name} is not one of the listed directors")),
+            problem_if(
+                own.is_some_and(|it| it.rails() != self.rails.addresses()),
                 "rails",
-                format!("must match rail_a and rail_b of {} in [[directors]]", self.name),
-            ));
-        }
-        if !self.join && self.directors.iter().all(|it| it.role == DirectorRole::Witness) {
-            return Err(Problem::new(
+                format!("must match rail_a and rail_b of {name} in [[directors]]"),
+            ),
+            problem_if(
+                only_witnesses,
                 "directors.role",
                 "all directors are witnesses; at least one must be able to serve adapters",
-            ));
-        }
-        self.mode().check(&self.rails)?;
-        self.timing.check()
+            ),
+            self.mode().check(&self.rails).err(),
+            self.timing.check().err(),
+            self.telemetry.check().err(),
+        ];
+        let mut found = check_directors(self.directors.iter().map(|it| (&it.name, Some(it.id), it.rail_a, it.rail_b)));
+        found.extend(check_rails(self.rail, &self.verbs).into_iter().chain(single.into_iter().flatten()));
+        found
     }
 }

@@ -4,14 +4,17 @@
 mod application;
 mod director;
 mod rail;
+mod review;
 mod security;
 mod server;
 
+use std::collections::BTreeSet;
+use std::io::Read;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use twinrail_datapath::rail::RailKind;
 use twinrail_datapath::{RailsConfig, Tempo};
 use twinrail_proto::domain::{MAX_DIRECTORS, Name, RailAddresses, Timing};
@@ -19,11 +22,16 @@ use twinrail_proto::domain::{MAX_DIRECTORS, Name, RailAddresses, Timing};
 pub use application::ApplicationConfig;
 pub use director::{DirectorConfig, DirectorVhba, InitialDirector, Listen};
 pub use rail::{CarrierSetting, RailChoice, Transport, Verbs, VerbsRail, rail_kinds};
+pub use review::review;
 pub use security::{CipherSetting, DirectorSecurity, Mode, Protect, ServerSecurity};
 pub use server::{KnownDirector, ServerConfig, SocketMode, VhbaSettings};
 
 /// The TCP port on which directors serve each other and the agents, on both rails.
 pub const INTERNAL_PORT: u16 = 7402;
+pub const DIRECTOR_FILE: &str = "/etc/twinrail/director.toml";
+pub const SERVER_FILE: &str = "/etc/twinrail/server.toml";
+/// The size limit of a file, in bytes.
+const MAX_FILE: usize = 1 << 20;
 
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
@@ -36,7 +44,8 @@ pub enum ConfigError {
 }
 
 /// An error in one setting. [`load`] adds the file's path.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize, derive_more::Display)]
+#[display("{field}: {problem}")]
 pub struct Problem {
     pub field: String,
     pub problem: String,
@@ -50,7 +59,7 @@ impl Problem {
 
 /// Checks what TOML's types cannot.
 pub trait Check {
-    fn check(&self) -> Result<(), Problem>;
+    fn problems(&self) -> Vec<Problem>;
 }
 
 pub fn load<T: DeserializeOwned + Check>(path: &Path) -> Result<T, ConfigError> {
@@ -58,7 +67,13 @@ pub fn load<T: DeserializeOwned + Check>(path: &Path) -> Result<T, ConfigError> 
 }
 
 pub fn read(path: &Path) -> Result<String, ConfigError> {
-    std::fs::read_to_string(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })
+    let mut bytes = Vec::new();
+    let size = std::fs::File::open(path).and_then(|it| it.take(MAX_FILE as u64 + 1).read_to_end(&mut bytes));
+    let text = size.and_then(|size| match size {
+        ..=MAX_FILE => String::from_utf8(bytes).map_err(|_| std::io::Error::other("it is not UTF-8 text")),
+        _ => Err(std::io::Error::other("it is larger than 1 MiB")),
+    });
+    text.map_err(|source| ConfigError::Read { path: path.to_owned(), source })
 }
 
 /// `path` is for messages. It is not generic, so the program has one copy of this parser.
@@ -68,17 +83,22 @@ pub fn parse_server(path: &Path, text: &str) -> Result<ServerConfig, ConfigError
 
 /// See [`parse_server`].
 pub fn load_director(path: &Path) -> Result<DirectorConfig, ConfigError> {
-    load(path)
+    parse_director(path, &read(path)?)
+}
+
+pub fn parse_director(path: &Path, text: &str) -> Result<DirectorConfig, ConfigError> {
+    Ok(DirectorConfig { path: path.to_owned(), ..parse(path, text)? })
 }
 
 fn parse<T: DeserializeOwned + Check>(path: &Path, text: &str) -> Result<T, ConfigError> {
     let config: T = toml::from_str(text)
         .map_err(|source| ConfigError::Parse { path: path.to_owned(), source: Box::new(source) })?;
-    config.check().map_err(|Problem { field, problem }| ConfigError::Invalid {
-        path: path.to_owned(),
-        field,
-        problem,
-    })?;
+    config
+        .problems()
+        .into_iter()
+        .next()
+        .map_or(Ok(()), Err)
+        .map_err(|Problem { field, problem }| ConfigError::Invalid { path: path.to_owned(), field, problem })?;
     Ok(config)
 }
 
@@ -152,6 +172,22 @@ pub struct Telemetry {
     pub log_json: bool,
 }
 
+impl Telemetry {
+    fn check(&self) -> Result<(), Problem> {
+        let filter = self.log.as_ref().filter(|_| std::env::var("RUST_LOG").is_err());
+        filter
+            .map(tracing_subscriber::EnvFilter::try_new)
+            .transpose()
+            .map(drop)
+            .map_err(|it| Problem::new("telemetry.log", it.to_string()))
+    }
+}
+
+/// A problem if `is_wrong` is true.
+fn problem_if(is_wrong: bool, field: impl Into<String>, problem: impl Into<String>) -> Option<Problem> {
+    is_wrong.then(|| Problem::new(field, problem))
+}
+
 /// Faults on this machine's rails, and a record of what passed: for trying a cluster, not for running one.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -201,29 +237,22 @@ pub(crate) fn check_path(field: &str, path: Option<&Path>) -> Result<(), Problem
 /// Names, ids and addresses in a list of directors must differ, and the list must have one to nine.
 fn check_directors<'a>(
     directors: impl ExactSizeIterator<Item = (&'a Name, Option<u64>, IpAddr, IpAddr)>,
-) -> Result<(), Problem> {
-    if directors.len() == 0 || directors.len() > MAX_DIRECTORS {
-        return Err(Problem::new("directors", format!("1 to {MAX_DIRECTORS} must be listed, not {}", directors.len())));
-    }
-    let (mut names, mut ids, mut addresses) = (Vec::new(), Vec::new(), Vec::new());
+) -> Vec<Problem> {
+    let count = directors.len();
+    let mut found = vec![problem_if(
+        count == 0 || count > MAX_DIRECTORS,
+        "directors",
+        format!("1 to {MAX_DIRECTORS} must be listed, not {count}"),
+    )];
+    let (mut names, mut ids, mut addresses) = (BTreeSet::new(), BTreeSet::from([0]), BTreeSet::new());
     for (name, id, a, b) in directors {
-        if names.contains(&name) {
-            return Err(Problem::new("directors.name", format!("{name} is listed twice")));
+        found.push(problem_if(!names.insert(name), "directors.name", format!("{name} is listed twice")));
+        found.extend(id.map(|id| {
+            problem_if(!ids.insert(id), "directors.id", format!("{id} ({name}) must be unique and greater than zero"))
+        }));
+        for (field, address) in [("directors.rail_a", a), ("directors.rail_b", b)] {
+            found.push(problem_if(!addresses.insert(address), field, format!("{address} ({name}) is listed twice")));
         }
-        if id.is_some_and(|id| ids.contains(&id) || id == 0) {
-            return Err(Problem::new(
-                "directors.id",
-                format!("{} ({name}) must be unique and greater than zero", id.unwrap_or_default()),
-            ));
-        }
-        for (rail, address) in [("rail_a", a), ("rail_b", b)] {
-            if addresses.contains(&address) {
-                return Err(Problem::new(format!("directors.{rail}"), format!("{address} ({name}) is listed twice")));
-            }
-            addresses.push(address);
-        }
-        names.push(name);
-        ids.extend(id);
     }
-    Ok(())
+    found.into_iter().flatten().collect()
 }

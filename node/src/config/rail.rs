@@ -3,7 +3,7 @@ use twinrail_datapath::CarrierChoice;
 use twinrail_datapath::rail::RailKind;
 use twinrail_datapath::rail::verbs::VerbsConfig;
 
-use super::Problem;
+use super::{Problem, problem_if};
 
 /// `carrier`: selects the kernel (eBPF) or the user-space datapath.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -107,21 +107,21 @@ impl VerbsRail {
         VerbsConfig { device, port, gid_index, service_level, traffic_class, pkey_index, mtu, receives }
     }
 
-    fn check(&self, rail: &str) -> Result<(), Problem> {
-        let wrong = |field: &str, problem: String| Err(Problem::new(format!("verbs.{rail}.{field}"), problem));
-        if self.port == Some(0) {
-            return wrong("port", "must be 1 or greater".into());
-        }
-        if self.service_level > 15 {
-            return wrong("service_level", "must be 0 to 15".into());
-        }
-        if self.mtu.is_some_and(|it| VerbsConfig::mtu_code(it).is_none()) {
-            return wrong("mtu", format!("must be one of {:?}", VerbsConfig::MTUS));
-        }
-        if self.receives < VerbsConfig::FEWEST_RECEIVES {
-            return wrong("receives", format!("must be {} to {}", VerbsConfig::FEWEST_RECEIVES, u16::MAX));
-        }
-        Ok(())
+    fn problems(&self, rail: &str) -> [Option<Problem>; 4] {
+        let wrong = |is_wrong, field, allowed: &str| {
+            problem_if(is_wrong, format!("verbs.{rail}.{field}"), format!("must be {allowed}"))
+        };
+        let fewest = VerbsConfig::FEWEST_RECEIVES;
+        [
+            wrong(self.port == Some(0), "port", "1 or greater"),
+            wrong(self.service_level > 15, "service_level", "0 to 15"),
+            wrong(
+                self.mtu.is_some_and(|it| VerbsConfig::mtu_code(it).is_none()),
+                "mtu",
+                &format!("one of {:?}", VerbsConfig::MTUS),
+            ),
+            wrong(self.receives < fewest, "receives", &format!("{fewest} to {}", u16::MAX)),
+        ]
     }
 }
 
@@ -134,18 +134,19 @@ pub fn rail_kinds(choice: RailChoice, verbs: &Verbs) -> [RailKind; 2] {
 }
 
 /// A table for a rail that is carried by UDP would change nothing: it is an error.
-pub(super) fn check_rails(choice: RailChoice, verbs: &Verbs) -> Result<(), Problem> {
+pub(super) fn check_rails(choice: RailChoice, verbs: &Verbs) -> Vec<Problem> {
+    let mut found = Vec::new();
     for (rail, carrier, table) in [("a", choice.a, &verbs.a), ("b", choice.b, &verbs.b)] {
         match (carrier, table) {
             (_, None) => {}
-            (Transport::Verbs, Some(table)) => table.check(rail)?,
+            (Transport::Verbs, Some(table)) => found.extend(table.problems(rail).into_iter().flatten()),
             (Transport::Udp, Some(_)) => {
                 let problem = format!("rail {rail} does not use verbs: set `rail`, or remove this section");
-                return Err(Problem::new(format!("verbs.{rail}"), problem));
+                found.push(Problem::new(format!("verbs.{rail}"), problem));
             }
         }
     }
-    Ok(())
+    found
 }
 
 #[cfg(test)]
@@ -163,7 +164,7 @@ mod tests {
 
     fn kinds(text: &str) -> Result<[RailKind; 2], String> {
         let Part { rail, verbs } = toml::from_str(text).map_err(|error| error.to_string())?;
-        check_rails(rail, &verbs).map_err(|it| format!("{}: {}", it.field, it.problem))?;
+        check_rails(rail, &verbs).pop().map_or(Ok(()), Err).map_err(|it| format!("{}: {}", it.field, it.problem))?;
         Ok(rail_kinds(rail, &verbs))
     }
 

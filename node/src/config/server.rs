@@ -1,5 +1,5 @@
 use std::net::IpAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use twinrail_proto::domain::{Name, RailAddresses};
@@ -9,7 +9,7 @@ use super::rail::check_rails;
 use super::security::{Mode, ServerSecurity, folder};
 use super::{
     CarrierSetting, Check, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, check_cluster,
-    check_directors, check_path,
+    check_directors, check_path, problem_if,
 };
 
 /// `twinrail server --config FILE`.
@@ -111,18 +111,18 @@ impl VhbaSettings {
         self.array_timeout_s.unwrap_or(unset)
     }
 
-    fn check(&self) -> Result<(), Problem> {
-        if !self.run_dir.is_absolute() {
-            return Err(Problem::new("vhba.run_dir", format!("{:?} is not an absolute path", self.run_dir)));
-        }
-        if !(1..=86_400).contains(&self.io_timeout_s) {
-            return Err(Problem::new("vhba.io_timeout_s", "must be 1 to 86400 (a day)"));
-        }
-        if !(self.io_timeout_s..=86_400).contains(&self.array_timeout_s()) {
-            return Err(Problem::new("vhba.array_timeout_s", "must be io_timeout_s to 86400 (a day)"));
-        }
-        Ok(())
+    fn problems(&self) -> [Option<Problem>; 3] {
+        let is_array_wrong = self.array_timeout_s.is_some_and(|it| !(self.io_timeout_s..=86_400).contains(&it));
+        [
+            check_path("vhba.run_dir", Some(&self.run_dir)).err().or(relative("vhba.run_dir", &self.run_dir)),
+            problem_if(!(1..=86_400).contains(&self.io_timeout_s), "vhba.io_timeout_s", "must be 1 to 86400 (a day)"),
+            problem_if(is_array_wrong, "vhba.array_timeout_s", "must be io_timeout_s to 86400 (a day)"),
+        ]
     }
+}
+
+fn relative(field: &str, path: &Path) -> Option<Problem> {
+    problem_if(path.is_relative(), field, format!("{path:?} is not an absolute path"))
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -150,20 +150,20 @@ impl ServerConfig {
 }
 
 impl Check for ServerConfig {
-    fn check(&self) -> Result<(), Problem> {
-        check_cluster(&self.cluster)?;
-        check_path("state_dir", Some(&self.state_dir))?;
-        check_path("security.dir", self.security.as_ref().and_then(|it| it.dir.as_deref()))?;
-        check_path("vhba.run_dir", Some(&self.vhba.run_dir))?;
-        check_path("trial.flight_recorder", self.trial.flight_recorder.as_deref())?;
-        check_rails(self.rail, &self.verbs)?;
-        check_directors(self.directors.iter().map(|it| (&it.name, None, it.rail_a, it.rail_b)))?;
-        self.mode().check(&self.rails)?;
-        self.vhba.check()?;
-        if !self.mount_dir.is_absolute() {
-            return Err(Problem::new("mount_dir", format!("{:?} is not an absolute path", self.mount_dir)));
-        }
-        check_applications(&self.applications)?;
-        self.timing.check()
+    fn problems(&self) -> Vec<Problem> {
+        let single = [
+            check_cluster(&self.cluster).err(),
+            check_path("state_dir", Some(&self.state_dir)).err(),
+            check_path("security.dir", self.security.as_ref().and_then(|it| it.dir.as_deref())).err(),
+            check_path("trial.flight_recorder", self.trial.flight_recorder.as_deref()).err(),
+            self.mode().check(&self.rails).err(),
+            relative("mount_dir", &self.mount_dir),
+            self.timing.check().err(),
+            self.telemetry.check().err(),
+        ];
+        let mut found = check_directors(self.directors.iter().map(|it| (&it.name, None, it.rail_a, it.rail_b)));
+        found.extend(check_rails(self.rail, &self.verbs).into_iter().chain(self.vhba.problems().into_iter().flatten()));
+        found.extend(check_applications(&self.applications).into_iter().chain(single.into_iter().flatten()));
+        found
     }
 }

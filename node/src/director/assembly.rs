@@ -153,6 +153,7 @@ impl Director {
             claims: ClaimBook::default(),
             waits_for: Mutex::default(),
             remembering: Default::default(),
+            restart: Default::default(),
             voters: tokio::sync::Mutex::default(),
             config,
         });
@@ -261,6 +262,7 @@ impl Director {
             Err(error) = found_with_all(core), if !core.config.join => Err(error.into()),
             error = bootstrap(core.clone()) => Err(error.into()),
             () = core.peers.other_branch.notified() => Err(DirectorError::OtherBranch),
+            () = core.restart.notified() => Err(DirectorError::RestartRequested),
             Some(ended) = self.parts.join_next() => {
                 Err(DirectorError::Ended(ended.unwrap_or_else(|error| error.to_string())))
             }

@@ -63,6 +63,8 @@ pub struct Core {
     pub waits_for: Mutex<Problem>,
     /// Servers that hinder a founding.
     pub remembering: Remembering,
+    /// The operator has asked for a restart into the installed program.
+    pub restart: tokio::sync::Notify,
     /// Held while the voters of the Raft group change.
     pub voters: tokio::sync::Mutex<()>,
 }

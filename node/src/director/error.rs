@@ -36,6 +36,8 @@ pub enum DirectorError {
     /// Handled by restarting.
     #[error("the other directors have formed a cluster without this director")]
     OtherBranch,
+    #[error("the operator has requested a restart")]
+    RestartRequested,
     #[error("cannot restart: {0}")]
     StartAnew(std::io::Error),
     #[error(

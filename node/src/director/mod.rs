@@ -37,6 +37,7 @@ mod safety;
 mod servers;
 mod status;
 mod traffic;
+mod upgrade;
 mod vhba;
 
 pub use access::caller::{Caller, Certified, Proof};

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
 use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
 use std::process::Command;
 use std::sync::LazyLock;
 
@@ -25,7 +26,23 @@ pub fn again() -> io::Error {
     let met: Vec<String> = met().iter().map(IpAddr::to_string).collect();
     // Where it does not help it is done ever more rarely.
     let starts = (times() + 1).to_string();
-    Command::new(program).args(std::env::args_os().skip(1)).env(STARTS, starts).env(MET, met.join(",")).exec()
+    command(program).env(STARTS, starts).env(MET, met.join(",")).exec()
+}
+
+/// Like [`again`], but uses the new program if the file was replaced.
+pub fn into_installed() -> io::Error {
+    command(installed()).exec()
+}
+
+/// The path under which this process was started. It may be a link that now leads to another version.
+pub fn installed() -> PathBuf {
+    std::env::args_os().next().unwrap_or_default().into()
+}
+
+fn command(program: PathBuf) -> Command {
+    let mut command = Command::new(program);
+    command.arg0(installed()).args(std::env::args_os().skip(1));
+    command
 }
 
 /// How often this process has done that.

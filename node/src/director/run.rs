@@ -31,7 +31,7 @@ use super::traffic::sample::{sample_adapters, sample_ports};
 use super::vhba::{Setting, Vhbas};
 use crate::config::{DirectorConfig, INTERNAL_PORT, rail_kinds, rails_config};
 use crate::link::prioritize;
-use crate::{metrics, stop};
+use crate::{metrics, stop, systemd};
 
 /// News from the datapath's threads that wait to be taken: an announcement for each vNIC that a director gets from another one. Of more
 /// the receipt does not say when they were announced; paths are looked at as a whole.
@@ -47,6 +47,11 @@ pub fn run(config: DirectorConfig) -> LocalBoxFuture<'static, Result<(), Directo
                 tracing::warn!("{why}: restarting");
                 Err(DirectorError::StartAnew(restart::again()))
             }
+            Err(DirectorError::RestartRequested) => {
+                tracing::info!("restarting into the installed program");
+                // A restart by systemd also applies changes to the unit.
+                if systemd::is_supervised() { Ok(()) } else { Err(DirectorError::StartAnew(restart::into_installed())) }
+            }
             ended => ended,
         }
     })
@@ -57,9 +62,10 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     config.mode().warn();
     let store = open_store(&config, own.id)?;
     let is_new = store.last == 0 && store.view.read().cluster().is_none();
-    let security = wait_for_keys(&config, is_new).await?;
+    let security = systemd::waiting_for("the cluster's CA", wait_for_keys(&config, is_new)).await?;
     let dial = security.dial();
-    let (store, stays) = with_newest_state(&config, &dial, own.id, store).await?;
+    let (store, stays) =
+        systemd::waiting_for("other directors", with_newest_state(&config, &dial, own.id, store)).await?;
     config.follow_names(store.view.read().directors().values().map(|it| &it.value));
     let internal = listen_internal(&config).await?;
     let public = listen("the API", config.listen.api, "check whether the port is in use").await?;
@@ -98,6 +104,7 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
     director.spawn("the API's port", to_public.serve_tcp(public));
     director.serve_internal(internal_callers);
     director.serve_public(public_callers);
+    systemd::ready();
     director
         .run(Box::pin(async {
             let signal = stop::signal().await;

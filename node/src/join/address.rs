@@ -1,9 +1,9 @@
-//! The choice of a joining server's address on a rail.
+//! The choice of a joining machine's address on a rail.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket};
 
 use twinrail_datapath::{InterfaceAddress, device_of_address, interface_addresses};
-use twinrail_proto::domain::Rail;
+use twinrail_proto::domain::{Rail, RailAddresses};
 use twinrail_security::Token;
 
 use super::redeem::JoinError;
@@ -13,7 +13,18 @@ use crate::config::INTERNAL_PORT;
 const NOWHERE_V4: Ipv4Addr = Ipv4Addr::new(203, 0, 113, 254);
 const NOWHERE_V6: Ipv6Addr = Ipv6Addr::new(0x2001, 0xdb8, 0xffff, 0xffff, 0, 0, 0, 1);
 
-pub(super) fn own_address(token: &Token, rail: Rail, given: Option<IpAddr>) -> Result<IpAddr, JoinError> {
+pub(super) fn own_addresses(token: &Token, given: [Option<IpAddr>; 2]) -> Result<RailAddresses, JoinError> {
+    let (a, b) = (own_address(token, Rail::A, given[0])?, own_address(token, Rail::B, given[1])?);
+    if a == b {
+        return Err(JoinError::Unfit(format!(
+            "this machine reaches the directors on both rails from {a}: configure a separate address on each rail, or \
+             specify the addresses with --rail-a and --rail-b"
+        )));
+    }
+    Ok(RailAddresses { a, b })
+}
+
+fn own_address(token: &Token, rail: Rail, given: Option<IpAddr>) -> Result<IpAddr, JoinError> {
     let own = interface_addresses()
         .map_err(|error| JoinError::Unfit(format!("cannot list this machine's addresses: {error}")))?;
     let (director, flag) = (token.directors[0].1.on(rail), format!("--rail-{rail}").to_lowercase());

@@ -6,6 +6,7 @@ use clap::Args;
 use futures::future::LocalBoxFuture;
 use twinrail_security::{Authority, Kind, files};
 
+use super::new_director::Joining;
 use super::redeem::{JoinError, TokenSource};
 use crate::config::{DirectorConfig, load_director};
 use crate::director::{Membership, director_with_another_ca, membership};
@@ -14,15 +15,24 @@ use crate::director::{Membership, director_with_another_ca, membership};
 pub struct DirectorJoin {
     #[command(flatten)]
     token: TokenSource,
-    /// The director's configuration file.
-    #[arg(long, value_name = "FILE")]
-    config: PathBuf,
+    #[command(flatten)]
+    new: Joining,
 }
 
-/// Fetches the cluster's CA with a token. Returns the message for the operator.
+/// Sets up a new director, or only fetches the CA for a configured one. Returns the message for the operator.
 pub fn join_director(arguments: DirectorJoin) -> LocalBoxFuture<'static, Result<String, JoinError>> {
     Box::pin(async move {
-        let config = secure(&arguments.config)?;
+        let path = &arguments.new.setup.config;
+        if !path.exists() {
+            return arguments.new.run(arguments.token.read(Kind::Director)?).await;
+        }
+        if arguments.new.has_settings() {
+            return Err(JoinError::Unfit(format!(
+                "{} exists: edit it instead of giving settings as options",
+                path.display()
+            )));
+        }
+        let config = secure(path)?;
         let (given, folder) = (arguments.token.read(Kind::Director)?, config.security_dir());
         let holder = &given.token.principal;
         if (&holder.cluster, &holder.name) != (&config.cluster, &config.name) {
@@ -41,7 +51,7 @@ pub fn join_director(arguments: DirectorJoin) -> LocalBoxFuture<'static, Result<
         }
         files::check_writable(&folder)?;
         let had_one = folder.join(files::CA_KEY).exists();
-        Authority::from_secret_pem(&given.redeem(Vec::new()).await?.authority)?.write(&folder)?;
+        Authority::from_secret_pem(&given.redeem(Default::default()).await?.authority)?.write(&folder)?;
         let next = if had_one {
             "Restart the director"
         } else {

@@ -1,10 +1,14 @@
-//! The commands by which a machine gets its keys: `server join`, `director join` and `director create-ca`.
+//! The commands that set up a machine: `director init`, `server join`, `director join` and `director create-ca`.
 
 mod address;
+mod config_file;
 mod director;
+mod new_director;
 mod redeem;
 mod server;
+mod unit;
 
 pub use director::{DirectorJoin, create_ca, join_director};
+pub use new_director::{DirectorInit, init_director};
 pub use redeem::JoinError;
 pub use server::{ServerJoin, join_server};

@@ -2,7 +2,7 @@
 
 use std::io::{self, BufRead, IsTerminal, Read};
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
@@ -47,6 +47,17 @@ pub enum JoinError {
     File { operation: &'static str, path: PathBuf, source: io::Error },
     #[error("the server has joined, but its agent exited immediately: see {0}")]
     AgentEnded(PathBuf),
+    #[error("this machine is set up, but `systemctl enable --now {0}` failed: see `journalctl -u {0}`")]
+    Unit(String),
+    #[error(
+        "the bootstrap failed. If this machine belonged to a cluster, use `twinrail director join`. Otherwise fix the \
+         cause above, move {0} away, and try again"
+    )]
+    Bootstrap(PathBuf),
+}
+
+pub(super) fn cannot(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> JoinError {
+    move |source| JoinError::File { operation, path: path.to_owned(), source }
 }
 
 #[derive(Args)]
@@ -106,14 +117,14 @@ fn read_pasted(mut terminal: impl BufRead) -> io::Result<Vec<u8>> {
 
 impl Given {
     /// The token is sent only to a director that has proved to have the CA which the token names.
-    pub async fn redeem(&self, public_key: Vec<u8>) -> Result<JoinResponse, JoinError> {
+    pub async fn redeem(&self, request: JoinRequest) -> Result<JoinResponse, JoinError> {
         let connector = Connector::new(Trust::Joining(self.token.authority))?;
         let addresses = self.token.directors.iter().flat_map(|(_, it)| Rail::ALL.map(|rail| it.on(rail)));
         let mut channels: FuturesUnordered<_> =
             addresses.map(|it| connect(SocketAddr::new(it, INTERNAL_PORT), connector.clone())).collect();
         let mut tried = String::new();
         while let Some((address, channel)) = channels.next().await {
-            let request = JoinRequest { token: self.text.clone(), public_key: public_key.clone() };
+            let request = JoinRequest { token: self.text.clone(), ..request.clone() };
             let problem = match channel {
                 Ok(channel) => match JoinServiceClient::new(channel).join(request).await {
                     Ok(answer) if Fingerprint::of_pem(&answer.get_ref().authority)? == self.token.authority => {

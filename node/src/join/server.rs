@@ -11,10 +11,13 @@ use clap::Args;
 use futures::future::LocalBoxFuture;
 use tokio::process::Command;
 use twinrail_proto::domain::Rail;
+use twinrail_proto::grpc::internal::v1::JoinRequest;
 use twinrail_security::{Credentials, Kind, PrivateKey, Token, files};
 
-use super::address::{describe, own_address};
-use super::redeem::{JoinError, TokenSource};
+use super::address::{describe, own_addresses};
+use super::config_file::Machine;
+use super::redeem::{JoinError, TokenSource, cannot};
+use super::unit;
 use crate::agent;
 use crate::config::{self, Mode, ServerConfig};
 
@@ -29,7 +32,7 @@ pub struct ServerJoin {
     #[command(flatten)]
     token: TokenSource,
     /// Configuration file to create. An existing file is kept, and a `[security]` section is added if missing.
-    #[arg(long, value_name = "FILE", default_value = "/etc/twinrail/server.toml")]
+    #[arg(long, value_name = "FILE", default_value = config::SERVER_FILE)]
     config: PathBuf,
     /// The `state_dir` of a new configuration [default: /var/lib/twinrail-server]
     #[arg(long, value_name = "DIR")]
@@ -40,7 +43,10 @@ pub struct ServerJoin {
     /// This server's address on rail B, for a new configuration [default: its permanent address on that rail]
     #[arg(long, value_name = "ADDRESS")]
     rail_b: Option<IpAddr>,
-    /// Do not start the agent (use this when systemd manages it).
+    /// Make each LUN a block device, in a new configuration.
+    #[arg(long)]
+    device_nodes: bool,
+    /// Do not start the agent, or enable its systemd unit.
     #[arg(long)]
     no_start: bool,
 }
@@ -48,11 +54,16 @@ pub struct ServerJoin {
 /// Returns the message for the operator. All local checks run before the single-use token is sent.
 pub fn join_server(arguments: ServerJoin) -> LocalBoxFuture<'static, Result<String, JoinError>> {
     Box::pin(async move {
-        let ServerJoin { token, config: path, state_dir, rail_a, rail_b, no_start } = arguments;
+        let ServerJoin { token, config: path, state_dir, rail_a, rail_b, device_nodes, no_start } = arguments;
         let (given, path) = (token.read(Kind::Server)?, std::path::absolute(&path).map_err(cannot("find", &path))?);
         let present = if path.exists() { config::read(&path)? } else { String::new() };
         let added = match present.trim() {
-            "" => new_configuration(&given.token, &state_dir.unwrap_or_else(|| STATE_DIR.into()), [rail_a, rail_b])?,
+            "" => {
+                let state_dir = state_dir.unwrap_or_else(|| STATE_DIR.into());
+                config::check_path("state_dir", Some(&state_dir)).map_err(|it| JoinError::Unfit(it.problem))?;
+                let machine = Machine::of(&given.token, own_addresses(&given.token, [rail_a, rail_b])?);
+                machine.server(&state_dir, device_nodes, &given.token)?
+            }
             _ if rail_a.or(rail_b).is_some() => {
                 return Err(JoinError::Unfit(format!(
                     "{} exists: edit its [rails] instead of using --rail-a or --rail-b",
@@ -62,18 +73,27 @@ pub fn join_server(arguments: ServerJoin) -> LocalBoxFuture<'static, Result<Stri
             _ => what_is_missing(&config::parse_server(&path, &present)?, &given.token, &path)?.to_owned(),
         };
         let config = config::parse_server(&path, &(present + &added))?;
+        if device_nodes && !config.vhba.device_nodes {
+            return Err(JoinError::Unfit(format!(
+                "{} exists: set `device_nodes` in its [vhba] section",
+                path.display()
+            )));
+        }
         let folder = config.security_dir();
         refuse_another_ca(&config, &given.token)?;
         check_writable(&config, &path, !added.is_empty())?;
         let key = PrivateKey::generate()?;
-        let answer = given.redeem(key.public().der()).await?;
+        let answer = given.redeem(JoinRequest { public_key: key.public().der(), ..Default::default() }).await?;
         _ = std::fs::remove_file(folder.join(files::RAIL_KEY));
         Credentials::create(&folder, &answer.authority, key, &answer.certificate)?;
         append(&path, &added).map_err(cannot("write", &path))?;
         let next = match agent::is_running(&config.state_dir) {
             true => "Restart its agent to load the new key".to_owned(),
             false if no_start => format!("Start its agent: twinrail server --config {}", path.display()),
-            false => start_agent(&path, &config.state_dir.join(LOG)).await?,
+            false => match unit::enable("server", &path)? {
+                Some(started) => started,
+                None => start_agent(&path, &config.state_dir.join(LOG)).await?,
+            },
         };
         let [a, b] = Rail::ALL.map(|rail| describe(config.rails.addresses().on(rail)));
         Ok(format!(
@@ -113,11 +133,7 @@ fn check_writable(config: &ServerConfig, path: &Path, changes_config: bool) -> R
     }
 }
 
-fn cannot(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> JoinError {
-    move |source| JoinError::File { operation, path: path.to_owned(), source }
-}
-
-fn append(path: &Path, text: &str) -> io::Result<()> {
+pub(super) fn append(path: &Path, text: &str) -> io::Result<()> {
     if text.is_empty() {
         return Ok(());
     }
@@ -139,35 +155,6 @@ fn what_is_missing(present: &ServerConfig, token: &Token, path: &Path) -> Result
     }
 }
 
-fn new_configuration(token: &Token, state_dir: &Path, given: [Option<IpAddr>; 2]) -> Result<String, JoinError> {
-    config::check_path("state_dir", Some(state_dir)).map_err(|it| JoinError::Unfit(it.problem))?;
-    let state_dir = std::path::absolute(state_dir).map_err(cannot("find", state_dir))?;
-    let (holder, state_dir) = (&token.principal, toml::Value::from(state_dir.display().to_string()));
-    let mut text = format!("cluster = \"{}\"\nname = \"{}\"\nstate_dir = {state_dir}\n", holder.cluster, holder.name);
-    if token.verbs.contains(&true) {
-        let [a, b] = token.verbs.map(|verbs| if verbs { "verbs" } else { "udp" });
-        text += &format!("rail = {{ a = \"{a}\", b = \"{b}\" }}\n");
-    }
-    let (a, b) = (own_address(token, Rail::A, given[0])?, own_address(token, Rail::B, given[1])?);
-    if a == b {
-        return Err(JoinError::Unfit(format!(
-            "this machine reaches the directors on both rails from {a}: configure a separate address on each rail, or \
-             specify the addresses with --rail-a and --rail-b"
-        )));
-    }
-    text += &format!("\n[rails]\na = \"{a}\"\nb = \"{b}\"\n");
-    if token.protects_frames {
-        text += "protect = \"frames\"\n";
-    }
-    if token.aes_gcm {
-        text += "cipher = \"aes-gcm\"\n";
-    }
-    for (name, rails) in &token.directors {
-        text += &format!("\n[[directors]]\nname = \"{name}\"\nrail_a = \"{}\"\nrail_b = \"{}\"\n", rails.a, rails.b);
-    }
-    Ok(text + "\n[security]\n")
-}
-
 /// In a process group of its own, so that it outlives this command and its terminal.
 async fn start_agent(config: &Path, log: &Path) -> Result<String, JoinError> {
     let program = std::env::current_exe().map_err(cannot("find", Path::new("this program")))?;
@@ -180,7 +167,7 @@ async fn start_agent(config: &Path, log: &Path) -> Result<String, JoinError> {
     match tokio::time::timeout(STARTS_WITHIN, agent.wait()).await {
         Ok(_) => Err(JoinError::AgentEnded(log.to_owned())),
         Err(_) => Ok(format!(
-            "Its agent runs as process {pid}, and logs to {}. To start it at boot, install twinrail-server.service",
+            "Its agent runs as process {pid}, and logs to {}. To start it at boot, install the package twinrail-server",
             log.display()
         )),
     }

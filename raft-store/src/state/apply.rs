@@ -54,8 +54,6 @@ impl State {
         self.end_quarantines(changes.at, &changes.macs_back, &changes.wwns_back);
         let had_qos = self.is_qos_active();
         self.index_profiles(&changes);
-        let mut profiles = Profile::overlay(&changes.overlays).values().flatten();
-        self.record.has_applications |= profiles.any(|it| !it.application.is_empty());
         for_each_kind!(T => self.commit_table::<T>(&mut changes));
         self.commit_qos(&mut changes, had_qos);
         self.begin_quarantines(&changes);
@@ -81,6 +79,9 @@ impl State {
             && revision > self.told_revision()
         {
             self.tell_more_than(revision);
+        }
+        if let Operation::Finalize { level } = command.operation {
+            self.record.level = self.record.level.max(Some(level));
         }
         if let Operation::StopAwaiting { server } = &command.operation {
             self.record.awaited_servers.retain(|it| server.as_ref().is_some_and(|server| server != it));

@@ -35,6 +35,7 @@ impl State {
         let measured = matches!(command.operation, Operation::CompleteReceipt { .. });
         let refused = matches!(command.operation, Operation::NoteRefusal { .. });
         let unseen = refused
+            || matches!(command.operation, Operation::Finalize { level } if self.cluster().is_some() && Some(level) > self.record.level)
             || matches!(
                 command.operation,
                 Operation::TransferLeadership { .. } | Operation::CorrectTime | Operation::NoteToken { .. }
@@ -92,6 +93,7 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
             ("set", "cluster".to_owned(), format!(" timing to {timing}, server_lost_after_ms = {ms}"))
         }
         SetTiming { timing, .. } => ("set", "cluster".to_owned(), format!(" timing to {timing}")),
+        Finalize { level } => ("finalise", "cluster".to_owned(), format!(" at level {level}")),
         CorrectTime => ("correct", TIME.to_owned(), String::new()),
         CreateDirector(it) => on("create", ResourceKind::Director, &it.name),
         UpdateDirector { director, .. } => on("update", ResourceKind::Director, &director.name),

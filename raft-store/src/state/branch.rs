@@ -146,6 +146,8 @@ impl State {
         self.index = Index::build(&self.record);
         let claimed = self.record.servers.values().filter(|it| it.value.machine_id.is_some());
         self.record.awaited_servers = claimed.map(|it| it.value.name.clone()).collect();
+        // The servers' reports are recorded by operations of 0.3.
+        self.record.level = self.record.level.max(Some(super::Vocabulary::RELEASE_0_3.0));
     }
 
     /// The servers whose reports a restored or recovered cluster awaits. Until there are none, no server gets an assignment:

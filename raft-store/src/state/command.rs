@@ -122,6 +122,11 @@ pub enum Operation {
         cluster: String,
     },
 
+    /// Raises the level up to which operations may be proposed. Older releases cannot read the log from here on.
+    Finalize {
+        level: u32,
+    },
+
     /// Resets the state's time to this command's, after a previous leader's clock ran ahead.
     CorrectTime,
 

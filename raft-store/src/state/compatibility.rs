@@ -1,7 +1,7 @@
 //! Compatibility levels, which keep the state identical on directors of different versions during an upgrade.
 //!
 //! * A [`Vocabulary`] is the set of commands that a director can decode. Each director reports its own, and the leader
-//!   proposes an operation only when all directors support it.
+//!   proposes an operation only when all directors support it and, from 0.3 on, the operator has finalised the upgrade.
 //! * The [`rules`] level selects how a command is applied. The leader writes the highest level that all directors
 //!   support into each command, so every later version replays the log with the same result.
 //!
@@ -102,5 +102,10 @@ mod tests {
     fn released_vocabularies_keep_their_rules() {
         let levels: Vec<u8> = (0..=Vocabulary::RELEASE_0_3.0).map(|it| Vocabulary(it).rules()).collect();
         assert_eq!(levels, [0, 0, 0, 1, 1, 2, 3, 4, 4, 5, 5, 6, 6, 6]);
+        assert_eq!(
+            rules::NEWEST,
+            rules::SHARED_WWNN,
+            "make the leader hold newer rules back until `State::level` allows them"
+        );
     }
 }

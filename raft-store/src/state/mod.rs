@@ -96,6 +96,11 @@ impl State {
         self.record.founded_at
     }
 
+    /// The IDs of present and removed directors.
+    pub fn director_ids(&self) -> impl Iterator<Item = u64> {
+        self.directors().values().map(|it| &it.value.id).chain(&self.record.retired_directors).map(|it| it.0)
+    }
+
     /// The revision of the last accepted command.
     pub fn revision(&self) -> Revision {
         self.record.revision
@@ -108,11 +113,13 @@ impl State {
 
     /// The vocabulary that the contents of this state prove all directors to have, including unreachable ones.
     pub fn vocabulary(&self) -> Vocabulary {
-        let enforces = self.qos_policies().values().any(|it| it.value.enforced);
-        if enforces || self.record.has_applications || !self.record.awaited_servers.is_empty() {
-            return Vocabulary::RELEASE_0_3;
-        }
-        self.record.timing.map_or(Vocabulary::RELEASE_0_1, |_| Vocabulary::CLUSTER_TIMING)
+        let implied = self.record.timing.map_or(Vocabulary::RELEASE_0_1, |_| Vocabulary::CLUSTER_TIMING);
+        self.record.level.map_or(implied, Vocabulary)
+    }
+
+    /// The highest vocabulary that the operator has allowed. Those up to 0.2 are used as soon as all directors have them.
+    pub fn level(&self) -> Vocabulary {
+        self.record.level.map_or(Vocabulary::RELEASE_0_2, Vocabulary)
     }
 
     /// The cluster-wide timing. If `None`, each machine uses its configuration file.

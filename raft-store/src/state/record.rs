@@ -86,9 +86,9 @@ pub(super) struct Record {
     /// None: the default.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub server_lost_after_ms: Option<u64>,
-    /// A profile has had an application, so all directors can read its moves, also those that are down.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub has_applications: bool,
+    /// The finalised vocabulary. None: the cluster was bootstrapped before 0.3, and no upgrade was finalised since.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub level: Option<u32>,
     /// One entry for each recovery or restore, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub branches: Vec<Branch>,

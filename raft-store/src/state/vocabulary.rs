@@ -26,6 +26,7 @@ impl Operation {
     /// The vocabulary that all directors need before this operation may be proposed.
     pub fn vocabulary(&self) -> Vocabulary {
         match self {
+            Self::Finalize { level } => Vocabulary(*level),
             Self::DeferRelease { .. }
             | Self::CancelRelease { .. }
             | Self::KeepBinding { .. }

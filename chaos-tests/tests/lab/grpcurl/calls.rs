@@ -178,6 +178,9 @@ pub const CALLS: &[Call] = &[
     answers("UserService/GetCaller", "{}", &[("/user", r#""users/anna""#), ("/roles/0", r#""ROLE_CLUSTER_ADMIN""#)]),
 
     // Directors and the cluster.
+    answers("ClusterService/FinalizeUpgrade", "{}", &[]).remembering(&[("finalised", "/outcome/revision")]),
+    answers("DirectorService/RestartDirector", r#"{"name": "directors/d1", "validateOnly": true}"#, &[]).remembering(&[("version", "/installedVersion")]),
+    refuses("DirectorService/RestartDirector", r#"{"name": "directors/d1"}"#, &["not drained"]),
     answers("DirectorService/ListDirectors", "{}", &[("/directors/2/name", r#""directors/d3""#), ("/totalSize", "3")]),
     answers("DirectorService/CreateDirector", r#"{"directorId": "d9", "director": {"id": "9", "role": "DIRECTOR_ROLE_WITNESS", "rails": {"a": "10.71.1.9", "b": "10.72.1.9"}, "apiAddress": "10.71.1.9:7400"}}"#, &[("/director/id", r#""9""#)]),
     answers("DirectorService/UpdateDirector", r#"{"director": {"name": "directors/d9", "id": "9", "role": "DIRECTOR_ROLE_SPARE", "adminState": "ADMIN_STATE_ENABLED", "rails": {"a": "10.71.1.9", "b": "10.72.1.9"}, "apiAddress": "d9.example:7400"}}"#, &[("/director/apiAddress", r#""d9.example:7400""#)]),

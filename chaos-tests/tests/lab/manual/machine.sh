@@ -9,9 +9,7 @@ PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 unset "${!TWINRAIL_@}"
 
 # The mounts below may hide the source tree.
-mkdir -p node target/release "$root/etc/systemd/system"
-cp -r "$SRC/node/samples" node/
-cp "$SRC/debian-packages.txt" .
+cp -r "$SRC/node/samples" .
 touch twinrail
 mount -n --bind "$BINARY" twinrail
 
@@ -23,25 +21,19 @@ done
 # The janitor finds a server's loop devices by this file.
 ln -sf var/lib/twinrail-server/machine-id "$root/machine-id"
 
-# The packages must be among those that the program under test was built with.
 apt-get() {
-    [ "$1 $2" = "install --yes" ]
-    for package in "${@:3}"; do
-        grep -q "^$package " debian-packages.txt
-    done
+    ln -s "$PWD/twinrail" /usr/local/bin/
 }
 
-cargo() {
-    [ "$*" = "build --release --locked -p twinrail" ]
-    printf '#!/bin/sh\nexec %s/twinrail "$@"\n' "$PWD" > target/release/twinrail
-}
-
-# Runs the installed unit's command, whose last argument is the configuration file, with timeouts for a busy machine.
-systemctl() {
-    [ "$1 $2" = "enable --now" ]
-    command=$(sed -n 's/^ExecStart=//p' "/etc/systemd/system/$3.service")
-    printf '[timing]\n%s' "$TIMING" >> "${command##* }"
-    setsid --fork $command &> "$MACHINE.log"
-}
+# Runs the unit's command. The first director then gets timeouts for a busy machine.
+cat > /usr/local/bin/systemctl <<'END'
+#!/bin/bash -e
+command=$(sed -n 's/^ExecStart=//p' "samples/$3.service")
+[ "$1 $2" = "enable --now" ] || exec echo "$command"
+setsid --fork $command &> "$MACHINE.log"
+options=$(sed -E 's/(.*)_ms = (.*)/\1 = \2ms/; s/_/-/g; s/(.*) = /--\1=/' <<< "$TIMING")
+while [ "$MACHINE" = d1 ] && ! twinrail cluster update $options; do sleep 0.1; done
+END
+chmod +x /usr/local/bin/systemctl
 
 set -x

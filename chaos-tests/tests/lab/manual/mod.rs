@@ -1,5 +1,8 @@
 //! Runs the commands in the manual. A shell block that begins with `# On d1, d2` runs on those machines of the lab.
 
+mod container;
+mod packages;
+
 use std::path::Path;
 use std::process::Command;
 
@@ -16,18 +19,15 @@ const SOURCE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 /// Ends a block that waits forever, such as a loop that polls for a director that did not start.
 const BLOCK_TIMEOUT: &str = "180s";
 
-/// `machine.sh` replaces apt-get, cargo, systemd and scp.
+/// `machine.sh` replaces apt-get, systemd and scp.
 #[test]
 fn getting_started_leads_to_a_secure_cluster_a_vnic_and_a_mounted_disk() -> Result<()> {
     let page = read_page("getting-started.md")?;
-    let initiator = page.split('`').find(|it| it.starts_with("naa.")).context("the page names no initiator")?;
     in_lab(Layout { san: true, ..Layout::with_servers(1) }, |lab| {
-        let mut array = Array::start(lab, None)?;
-        array.add_target(TARGET, &[(1, 16 << 20)])?;
-        array.admit_initiator(TARGET, initiator)?;
+        let array = array_for(lab, &page)?;
         for block in shell_blocks(&page)? {
             // `machine.sh` sets `N` for each director, as the reader does.
-            let script = include_str!("machine.sh").to_owned() + &block.replace("\nN=1 ", "\n");
+            let script = include_str!("machine.sh").to_owned() + block;
             for machine in machines(block).with_context(|| format!("this block names no machine:\n{block}"))? {
                 run(lab, Some(machine), &script)?;
             }
@@ -70,6 +70,14 @@ fn check_api_clients(is_selected: fn(&str) -> bool, lint: &str, expected: &[&str
         ensure!(expected.iter().all(|it| output.contains(it)), "expected {expected:?} in:\n{output}");
         run(lab, None, &format!("exec >&2; {lint}")).map(drop)
     })
+}
+
+fn array_for(lab: &Lab, page: &str) -> Result<Array> {
+    let initiator = page.split('`').find(|it| it.starts_with("naa.")).context("the page names no initiator")?;
+    let mut array = Array::start(lab, None)?;
+    array.add_target(TARGET, &[(1, 16 << 20)])?;
+    array.admit_initiator(TARGET, initiator)?;
+    Ok(array)
 }
 
 fn read_page(name: &str) -> Result<String> {

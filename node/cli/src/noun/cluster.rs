@@ -9,7 +9,7 @@ use prost_types::FieldMask;
 use twinrail_proto::grpc::v1;
 
 use super::drain::{homes, moved};
-use super::{server, spares};
+use super::{server, spares, upgrade};
 use crate::CaFile;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
@@ -37,6 +37,19 @@ pub enum ClusterCommand {
     Update(Timing),
     /// Redistribute adapters evenly across the active directors.
     Rebalance,
+    /// Restart the directors into their installed version, without interrupting traffic.
+    ///
+    /// Install the new package on all directors first. Each director is drained, restarted, checked and resumed, the
+    /// leader last. The command stops if anything that worked before does not work again within --timeout (default: 2m).
+    /// To roll back, install the previous package and run the command again.
+    Upgrade {
+        /// Also restart directors that run their installed version, for example to apply a changed configuration.
+        #[arg(long)]
+        restart_all: bool,
+    },
+    /// Complete an upgrade: enable the new release's features, and give up the rollback.
+    #[command(alias = "finalise")]
+    Finalize,
     /// Show the audit log, newest entry first.
     Audit {
         /// Maximum number of entries, 1 to 1000.
@@ -165,6 +178,8 @@ impl ClusterCommand {
                 let done = if moved.is_empty() && !session.dry_run() { "already balanced" } else { "rebalanced" };
                 session.print_done(&response, response.outcome.as_ref(), done);
             }
+            Self::Upgrade { restart_all } => upgrade::run(session, restart_all).await?,
+            Self::Finalize => act!(session, cluster.finalize_upgrade(FinalizeUpgradeRequest {}), "finalised"),
             Self::Audit { limit, resource } => {
                 let request = v1::ListAuditEntriesRequest {
                     page_size: limit,
@@ -336,6 +351,9 @@ impl Readable for v1::Cluster {
             waits_for => ("WAITS", format!("{} belongs to no cluster: {waits_for}", short(&self.answered_by))),
         };
         facts.insert(5, lost);
+        let unfinalised = "not finalised, so new features are off and a rollback is possible; when all directors are \
+            upgraded, run `twinrail cluster finalize`";
+        facts.extend(self.upgrade_unfinalized.then(|| ("UPGRADE", unfinalised.to_owned())));
         let servers: Vec<String> =
             self.server_counts.iter().map(|it| format!("{} {}", it.servers, server::state(it.state()))).collect();
         facts.extend((!servers.is_empty()).then(|| ("servers", servers.join(", "))));

@@ -21,6 +21,7 @@ const ALL_PROFILES: &str = "profiles/-";
 pub type Homes = BTreeMap<String, String>;
 
 /// The state before the drain.
+#[derive(Clone)]
 pub struct Before {
     pub homes: Homes,
     led: bool,

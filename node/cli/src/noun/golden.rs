@@ -233,6 +233,7 @@ fn a_cluster() {
         ..own.clone()
     };
     let cluster = v1::Cluster {
+        upgrade_unfinalized: false,
         adapters_without_guarantee: 0,
         guarantee_problems: Vec::new(),
         timing: Some(v1::Timing {

@@ -25,6 +25,7 @@ mod template;
 mod token;
 mod top;
 mod traffic;
+mod upgrade;
 mod user;
 mod verbs;
 mod vhba;

@@ -20,7 +20,7 @@ pub enum QosCommand {
     /// Start to enforce the policies from before the upgrade to 0.3.
     ///
     /// Releases 0.1 and 0.2 only stored policies, so review their values first. The command fails if the guarantees do
-    /// not fit. Policies that you create after upgrading all directors are enforced immediately.
+    /// not fit. Policies that you create after `cluster finalize` are enforced immediately.
     Enforce,
 }
 

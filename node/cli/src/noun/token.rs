@@ -36,13 +36,7 @@ impl TokenCommand {
         } else if let Some(director) = director {
             let director_id = short(&director);
             let response = send!(session, tokens.create_director_token(CreateDirectorTokenRequest { director_id }));
-            print(
-                session,
-                &response,
-                response.token.as_ref(),
-                response.outcome.as_ref(),
-                "director join --config FILE",
-            );
+            print(session, &response, response.token.as_ref(), response.outcome.as_ref(), "director join");
         }
         Ok(())
     }

@@ -18,6 +18,7 @@ const KEPT_OUTPUT: u64 = 600;
 pub async fn run(command: &mut Command, input: &str, timeout: Duration, output: File) -> Result<String, String> {
     let ended = async {
         command.stdin(holding(input)?).stdout(output.try_clone()?).stderr(output.try_clone()?);
+        crate::systemd::VARIABLES.iter().for_each(|it| _ = command.env_remove(it));
         let mut child = command.process_group(0).spawn()?;
         let Ok(status) = tokio::time::timeout(timeout, child.wait()).await else {
             let group = child.id().and_then(|it| Pid::from_raw(it as i32));

@@ -42,7 +42,7 @@ use crate::problems::Problems;
 use crate::rail_speed::RailSpeeds;
 use crate::telemetry::error_text;
 use crate::ways;
-use crate::{clock, stop};
+use crate::{clock, stop, systemd};
 
 /// Assignments that wait to be decided upon; directors wait when the agent is slow.
 const HEARD: usize = 64;
@@ -133,8 +133,8 @@ async fn run_until_told(
     tracing::info!(server = %config.name, cluster = %config.cluster, "running");
     let mut refresh = tokio::time::interval(REFRESH_PATHS);
     let mut look_at_ways = tokio::time::interval(ways::LOOK_EVERY);
-    let stopped = stop::signal();
-    tokio::pin!(stopped);
+    let (mut stopped, mut watchdog) = (Box::pin(stop::signal()), systemd::Watchdog::from_environment());
+    systemd::ready();
     let applications = runner.applications.shared.clone();
     loop {
         runner.follow_applications(&config);
@@ -174,6 +174,7 @@ async fn run_until_told(
                 runner.report_network();
             }
             Some(reply) = status_requests.recv() => drop(reply.send(runner.status(&config))),
+            () = watchdog.feed() => {}
             () = applications.news.notified() => {}
             () = vhba_news.notified() => runner.look_at_vhbas(),
             () = clock::sleep_until(deadline) => {

@@ -8,7 +8,7 @@ use twinrail_proto::grpc::convert::{
     Path, Problems, duration, parse_reference, read_millis, read_timing, resource_name, timestamp, write_timing,
 };
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{AuditEntry, Operation, State};
+use twinrail_raft_store::state::{AuditEntry, Operation, State, Vocabulary};
 
 use crate::api::Api;
 use crate::api::call::{Head, Reply};
@@ -73,6 +73,24 @@ impl v1::cluster_service_server::ClusterService for Api {
         let head = head.change(request_id, validate_only);
         let applied = self.change(&head, Intent::Rebalance).await?;
         Ok(Response::new(v1::RebalanceResponse { outcome: Some(head.outcome(applied)) }))
+    }
+
+    async fn finalize_upgrade(
+        &self,
+        request: Request<v1::FinalizeUpgradeRequest>,
+    ) -> Reply<v1::FinalizeUpgradeResponse> {
+        let (head, v1::FinalizeUpgradeRequest { request_id, validate_only }) = Head::split(request);
+        let (before, level) = (self.read(&head, false).await?.level().0, Vocabulary::NEWEST.0);
+        let head = head.change(request_id, validate_only);
+        let mut outcome = head.outcome(self.change(&head, Intent::Apply(Operation::Finalize { level })).await?);
+        outcome.effects.extend((before < level).then(|| v1::Effect {
+            resource: "cluster".to_owned(),
+            change: v1::ChangeType::Updated.into(),
+            field: "level".to_owned(),
+            before: Some(before.to_string()),
+            after: Some(level.to_string()),
+        }));
+        Ok(Response::new(v1::FinalizeUpgradeResponse { outcome: Some(outcome) }))
     }
 
     async fn list_paths(&self, request: Request<v1::ListPathsRequest>) -> Reply<v1::ListPathsResponse> {

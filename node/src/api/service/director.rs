@@ -7,10 +7,10 @@ use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::Operation;
 
 use super::standard::standard_service;
-use crate::api::Api;
 use crate::api::call::{ChangeHead, Head, Reply};
 use crate::api::page::Page;
 use crate::api::resource::{Changed, addressed, checked};
+use crate::api::{Api, status};
 use crate::director::Intent;
 
 standard_service! {
@@ -37,6 +37,20 @@ standard_service! {
             let head = head.change(request_id, validate_only);
             let (director, outcome) = self.set_admin_state(&head, &name, &etag, AdminState::Enabled).await?;
             Ok(Response::new(v1::ResumeDirectorResponse { director, outcome: Some(outcome) }))
+        }
+
+        async fn restart_director(
+            &self,
+            request: Request<v1::RestartDirectorRequest>,
+        ) -> Reply<v1::RestartDirectorResponse> {
+            let (head, request) = Head::split(request);
+            let (director, _) = addressed(ResourceKind::Director, &request.name, "")?;
+            self.get::<Director>(&head, &request.name, false).await?;
+            let response = self.cluster.restart_director(&director, request).await.map_err(status::of_call)?;
+            if response.restarting {
+                tracing::info!(%director, by = head.actor(), "requested a restart");
+            }
+            Ok(Response::new(response))
         }
 
         async fn transfer_leadership(

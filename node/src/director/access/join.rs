@@ -13,11 +13,14 @@ use twinrail_security::{Kind, PublicKey, Seconds, TOKEN_LIFETIME, Token, now};
 use super::caller::{Caller, Proof};
 use super::permit::Permit;
 use super::security::{Keys, Refusal};
-use crate::config::{CipherSetting, Protect, Transport};
+use crate::config::{CipherSetting, InitialDirector, Protect, Transport};
 use crate::director::calls::cluster::Cluster;
 use crate::director::calls::message::CallError;
 
 const COMMITS_WITHIN: Duration = Duration::from_secs(5);
+
+/// Directors that join together must get different IDs.
+static REGISTERING: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
 pub struct JoinEndpoint {
     pub cluster: Cluster,
@@ -63,7 +66,7 @@ impl JoinEndpoint {
                 Err(Status::unauthenticated("the token belongs to another cluster"))
             }
             Kind::Server => self.admit_server(keys, &token, &request.public_key).await,
-            Kind::Director => self.admit_director(keys, &token),
+            Kind::Director => self.admit_director(keys, &token, &request.director).await,
             Kind::User => Err(Status::unauthenticated("only servers and directors can join with a token")),
         }
     }
@@ -78,21 +81,62 @@ impl JoinEndpoint {
             _ => Status::unavailable(error.to_string()),
         })?;
         let certificate = keys.issue(Kind::Server, name, &key).map_err(|error| Status::internal(error.to_string()))?;
-        Ok(JoinResponse { authority: keys.authority.certificate_pem(), certificate: certificate.pem() })
+        Ok(JoinResponse {
+            authority: keys.authority.certificate_pem(),
+            certificate: certificate.pem(),
+            ..Default::default()
+        })
     }
 
-    fn admit_director(&self, keys: &Keys, token: &Token) -> Result<JoinResponse, Status> {
-        let (_, maker) = keys.unspent_tokens.lock().remove(&token.id).ok_or_else(|| {
+    async fn admit_director(&self, keys: &Keys, token: &Token, entry: &str) -> Result<JoinResponse, Status> {
+        let (ends, maker) = keys.unspent_tokens.lock().remove(&token.id).ok_or_else(|| {
             Status::permission_denied(
                 "this token was already used; create a new one with `twinrail token create --director NAME`",
             )
         })?;
-        if let Some(Err(denial)) = maker.map(|it| self.cluster.permits(&it)) {
+        if let Some(Err(denial)) = maker.as_ref().map(|it| self.cluster.permits(it)) {
             return Err(Status::permission_denied(format!(
                 "the user who created this token is no longer authorized: {denial}"
             )));
         }
-        Ok(JoinResponse { authority: keys.authority.secret_pem(), certificate: String::new() })
+        let registered =
+            if entry.is_empty() { Ok(String::new()) } else { self.register(&token.principal.name, entry).await };
+        let directors = registered.map_err(|error| {
+            keys.unspent_tokens.lock().insert(token.id, (ends, maker));
+            Status::permission_denied(format!("cannot register the director: {error}"))
+        })?;
+        Ok(JoinResponse { authority: keys.authority.secret_pem(), certificate: String::new(), directors })
+    }
+
+    /// Adds the director, unless it is registered and has never run. Returns the entries of all directors.
+    async fn register(&self, name: &Name, entry: &str) -> Result<String, CallError> {
+        let entry: InitialDirector =
+            serde_json::from_str(entry).map_err(|it| CallError::InvalidTarget(it.to_string()))?;
+        let (_one_at_a_time, deadline) = (REGISTERING.lock().await, Instant::now() + COMMITS_WITHIN);
+        let (known, id) = {
+            let state = self.cluster.read(false, deadline).await?;
+            (
+                state.directors().get(name).map(|it| it.value.clone()),
+                state.director_ids().max().unwrap_or(0).saturating_add(1),
+            )
+        };
+        match known {
+            Some(it) if it.store_id.is_none() && it.rails == entry.rails() => {}
+            Some(_) => {
+                let problem =
+                    format!("'{name}' already exists; to replace it, first run `twinrail director remove {name}`");
+                return Err(CallError::InvalidTarget(problem));
+            }
+            None => {
+                let director = InitialDirector { name: name.clone(), id, ..entry }.record();
+                self.cluster
+                    .apply(Operation::CreateDirector(director), format!("token for director {name}"), deadline)
+                    .await?;
+            }
+        }
+        let state = self.cluster.read(false, deadline).await?;
+        let entries: Vec<InitialDirector> = state.directors().values().map(|it| (&it.value).into()).collect();
+        Ok(serde_json::to_string(&entries).expect("an entry is plain data"))
     }
 }
 

@@ -43,8 +43,8 @@ fn renewer(core: &SharedCore) -> Renew {
 fn publish_vnics(core: &Core, problems: &mut Problems) -> BTreeMap<AdapterId, Epoch> {
     let table = {
         let state = core.state.read();
-        // While the cluster is being founded, only the configuration has the whole list.
-        if state.cluster().is_some() {
+        // During a bootstrap, and while a new director replays the log, only the configuration has the whole list.
+        if state.cluster().is_some() && state.director_ids().any(|it| it == core.own_id) {
             core.members.update(state.directors().values().map(|it| &it.value));
         }
         let (members, servers) = (core.members.all(), state.servers().values().map(|it| &it.value));

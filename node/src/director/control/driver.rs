@@ -33,6 +33,7 @@ use crate::director::placement::{jobs, ports};
 use crate::director::raft::peers::Vote;
 use crate::director::servers::spares;
 use crate::link::PathTable;
+use crate::systemd::Watchdog;
 
 /// Runs until the state machine, Raft or the datapath ends. `tables` gets the number of each table to publish.
 pub(crate) async fn drive(core: SharedCore, mut inbox: mpsc::Receiver<Input>, tables: watch::Sender<u64>) {
@@ -40,7 +41,7 @@ pub(crate) async fn drive(core: SharedCore, mut inbox: mpsc::Receiver<Input>, ta
     let (mut applied, mut notices) = (core.state.applied(), core.state.subscribe());
     let (mut adopted, mut admitted) = (core.vhbas.shared.adopted(), core.vhbas.shared.changed());
     let mut driver = Driver::new(core.clone(), tables);
-    let mut inputs = Vec::new();
+    let (mut inputs, mut watchdog) = (Vec::new(), Watchdog::from_environment());
     loop {
         let (path_table, table) = (paths.borrow_and_update().clone(), *adopted.borrow_and_update());
         let facts = driver.known.update(&core, path_table, table);
@@ -52,6 +53,7 @@ pub(crate) async fn drive(core: SharedCore, mut inbox: mpsc::Receiver<Input>, ta
             changed = raft.changed() => if changed.is_ok() { continue } else { return },
             changed = applied.changed() => if changed.is_ok() { continue } else { return },
             changed = paths.changed() => if changed.is_ok() { continue } else { return },
+            () = watchdog.feed() => continue,
             Ok(()) = adopted.changed() => continue,
             Ok(()) = admitted.changed() => Event::Admitted(convert::admitted(core.vhbas.shared.admitted())),
             () = core.vhbas.shared.hurried() => Event::RenewNow,

@@ -5,13 +5,12 @@ use std::convert::Infallible;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use twinrail_proto::domain::{AdminState, Director, DirectorId, Name, Rail};
+use twinrail_proto::domain::{DirectorId, Name, Rail};
 use twinrail_proto::grpc::internal::v1::ReadIndexRequest;
 use twinrail_proto::grpc::internal::v1::leader_service_client::LeaderServiceClient;
 use twinrail_proto::grpc::v1::Reason;
-use twinrail_raft_store::state::{Operation, Rejection, RejectionKind};
+use twinrail_raft_store::state::{Operation, Rejection, RejectionKind, Vocabulary};
 
-use crate::config::InitialDirector;
 use crate::director::calls::cluster::Cluster;
 use crate::director::calls::message::{CallError, NotLeader};
 use crate::director::core::SharedCore;
@@ -21,6 +20,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 /// Longer than a normal bootstrap takes.
 const PROBE_EVERY: Duration = Duration::from_secs(2);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
+/// Enough to ask each of nine directors twice.
+const VERSION_QUERIES: usize = 18;
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, thiserror::Error)]
@@ -55,7 +56,8 @@ pub(crate) async fn bootstrap(core: SharedCore) -> BootstrapError {
 async fn probe(core: &SharedCore) -> Infallible {
     if core.config.join {
         let waits = "waiting to join a cluster. If this director was a member before, check that `data_dir` is \
-                     correct and its disk is mounted. If it is new, run `twinrail director add` on a member. If most \
+                     correct and its disk is mounted. If it is new, run `twinrail director add` on a member. Its \
+                     [[directors]] must list all current directors. If most \
                      directors have lost their stores, see docs/how-to/recovery.md";
         *core.waits_for.lock() = problem(Reason::NotJoined, waits);
     }
@@ -110,9 +112,9 @@ async fn settle(core: &SharedCore) -> BootstrapError {
 async fn found(core: &SharedCore) -> Result<(), NotLeader> {
     let cluster = core.config.cluster.clone();
     tracing::info!(%cluster, "bootstrapping a new cluster");
-    let founders = core.config.directors.iter().map(|it| Operation::CreateDirector(record(it)));
+    let founders = core.config.directors.iter().map(|it| Operation::CreateDirector(it.record()));
     // The cluster name is committed last, so its presence implies that all directors are recorded.
-    for operation in founders.chain([Operation::Found { cluster }]) {
+    for operation in founders.chain(initial_level(core).await).chain([Operation::Found { cluster }]) {
         match core.propose(core.own_command(operation)).await? {
             Ok(_) => {}
             Err(CallError::Rejected(error)) if error.kind() == RejectionKind::AlreadyExists => {
@@ -124,17 +126,15 @@ async fn found(core: &SharedCore) -> Result<(), NotLeader> {
     Ok(())
 }
 
-pub fn record(director: &InitialDirector) -> Director {
-    Director {
-        name: director.name.clone(),
-        id: DirectorId(director.id),
-        role: director.role,
-        admin_state: AdminState::Enabled,
-        rails: director.rails(),
-        api_address: director.api.clone(),
-        store_id: None,
-        rail_mbps: None,
+/// A new cluster has nothing to roll back to, unless one of its directors is older.
+async fn initial_level(core: &SharedCore) -> Option<Operation> {
+    for _ in 0..VERSION_QUERIES {
+        let Some(unconfirmed) = core.director_without(Vocabulary::NEWEST) else {
+            return Some(Operation::Finalize { level: Vocabulary::NEWEST.0 });
+        };
+        core.ask_for_store(&unconfirmed, core.members.id_of(&unconfirmed)?).await;
     }
+    None
 }
 
 async fn claim(core: &SharedCore) -> Result<(), CallError> {

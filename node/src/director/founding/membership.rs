@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use twinrail_raft_store::store::{StoreError, known_directors};
 
-use super::bootstrap::record;
 use super::living;
 use crate::config::DirectorConfig;
 use crate::director::access::start::read_keys;
@@ -34,7 +33,7 @@ pub async fn membership(config: &DirectorConfig) -> Result<Membership, StoreErro
 }
 
 async fn running_director_has_state(config: &DirectorConfig) -> Option<bool> {
-    let (dial, own) = (read_keys(config).ok()?.dial(), [record(config.own()?)]);
+    let (dial, own) = (read_keys(config).ok()?.dial(), [config.own()?.record()]);
     let answer = living::ask_all(&config.cluster, &own, PROBE_TIMEOUT, &dial).await.pop()?;
     // A refusal has no store id.
     (!answer.store.is_empty()).then_some(answer.applied > 0)

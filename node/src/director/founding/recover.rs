@@ -17,7 +17,6 @@ use twinrail_raft_store::store::{Backup, BackupError, Identity, Known, StoreErro
 use twinrail_security::Authority;
 
 use super::backup::is_stream;
-use super::bootstrap::record;
 use super::ca_file::{CaFileError, Place};
 use super::living;
 use super::report::Report;
@@ -244,7 +243,7 @@ async fn refuse_where_enough_are_left(
 /// Commands that apply the configuration's addresses to the state. Either may be outdated, so the operator decides
 /// whether to run them.
 fn address_updates(config: &DirectorConfig, known: &[Director]) -> Vec<String> {
-    let listed = config.directors.iter().map(record);
+    let listed = config.directors.iter().map(|it| it.record());
     let elsewhere = listed.filter(|listed| {
         let same = |it: &Director| it.rails == listed.rails && it.api_address == listed.api_address;
         known.iter().any(|it| it.name == listed.name && !same(it))
@@ -258,7 +257,7 @@ fn address_updates(config: &DirectorConfig, known: &[Director]) -> Vec<String> {
 
 /// The other directors, from both the state and the configuration, because either may be outdated.
 fn others_of(config: &DirectorConfig, known: &[Director]) -> Vec<Director> {
-    let listed = config.directors.iter().map(record);
+    let listed = config.directors.iter().map(|it| it.record());
     listed.chain(known.iter().cloned()).filter(|it| it.name != config.name).collect()
 }
 

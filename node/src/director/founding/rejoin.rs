@@ -15,7 +15,6 @@ use twinrail_raft_store::state::{Branch, Operation, State};
 use twinrail_raft_store::store::{Backup, Checks, Identity as StoreIdentity, Store, StoreError, Survivor, go_on_alone};
 
 use super::backup::{TakeError, fetch};
-use super::bootstrap::record;
 use super::decision::{Choice, choose};
 use super::living::{self, Answer};
 use crate::clock::{self, unix_millis};
@@ -100,7 +99,8 @@ pub(in crate::director) async fn with_newest_state(
 pub(super) fn others(config: &DirectorConfig, state: &State, id: u64, alone: bool) -> Vec<Director> {
     let known = || state.directors().values().map(|it| &it.value);
     // A replaced director has the same addresses under a different id.
-    let listed = config.directors.iter().map(record).filter(|it| !known().any(|known| known.rails == it.rails));
+    let listed =
+        config.directors.iter().map(|it| it.record()).filter(|it| !known().any(|known| known.rails == it.rails));
     let (listed, known) = (listed.map(|it| (it.id, it)), known().map(|it| (it.id, it.clone())));
     let all: BTreeMap<DirectorId, Director> = listed.chain(known).collect();
     let strangers = if alone { strangers(all.values().map(|it| it.rails)) } else { Vec::new() };

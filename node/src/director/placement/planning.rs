@@ -43,7 +43,7 @@ impl Core {
             }
             // During an upgrade, a new policy waits for `qos enforce` like the older ones.
             Intent::Apply(Operation::CreateQosPolicy(policy)) => {
-                let enforced = self.director_without(Vocabulary::RELEASE_0_3).is_none();
+                let enforced = self.state.read().level() >= Vocabulary::RELEASE_0_3;
                 Ok(Operation::CreateQosPolicy(QosPolicy { enforced, ..policy.clone() }))
             }
             Intent::Apply(operation) => {
@@ -53,9 +53,7 @@ impl Core {
                     let checked = self.claims.check((name, machine_id, *rails), &self.state.read(), &path_table, delay);
                     checked.map_err(CallError::Claim)?;
                 }
-                if let Some(older) = self.director_without(operation.vocabulary()) {
-                    return Err(unreadable(&older));
-                }
+                self.check_level(operation)?;
                 match self.director_without(Vocabulary::TAKES_BACK) {
                     Some(_) => Ok(operation.clone()),
                     None => Ok(self.state.read().with_former(operation.clone())),

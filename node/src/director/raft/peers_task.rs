@@ -285,7 +285,7 @@ impl Core {
 
     /// Makes a change that this director wants by itself, as soon as all can read it.
     pub async fn propose_when_all_can_read(&self, operation: Operation) {
-        if self.director_without(operation.vocabulary()).is_none() {
+        if self.check_level(&operation).is_ok() {
             let _ = self.propose(self.own_command(operation)).await;
         }
     }

@@ -11,7 +11,7 @@ use twinrail_proto::grpc::internal::v1::{
     PhaseTime, ReadTrafficRequest, RescanRequest, RescanResponse, VhbaSession, VhbaSessionsRequest,
     VhbaSessionsResponse,
 };
-use twinrail_proto::grpc::v1::Traffic;
+use twinrail_proto::grpc::v1::{RestartDirectorRequest, RestartDirectorResponse, Traffic};
 
 use super::Facts;
 use crate::director::core::SharedCore;
@@ -33,6 +33,13 @@ impl HomeService for HomeEndpoint {
 
     async fn read_traffic(&self, request: Request<ReadTrafficRequest>) -> Result<Response<Traffic>, Status> {
         Ok(Response::new(self.core.own_traffic(request.into_inner())))
+    }
+
+    async fn restart(
+        &self,
+        request: Request<RestartDirectorRequest>,
+    ) -> Result<Response<RestartDirectorResponse>, Status> {
+        self.core.restart_own(request.into_inner()).await.map(Response::new)
     }
 
     async fn rescan(&self, request: Request<RescanRequest>) -> Result<Response<RescanResponse>, Status> {

@@ -82,7 +82,7 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         CreateUser(user) => users::create(draft, user),
         UpdateUser { user, if_match } => users::update(draft, user, *if_match),
         SetUserKey { user, key } => users::set_key(draft, user, *key),
-        NoteToken { .. } | NoteRefusal { .. } => Ok(()),
+        Finalize { .. } | NoteToken { .. } | NoteRefusal { .. } => Ok(()),
         CreateLan(lan) => networks::create_lan(draft, lan),
         UpdateLan { lan, if_match } => networks::update_lan(draft, lan, *if_match),
         CreateSan(san) => networks::create_san(draft, san),

@@ -1,0 +1,38 @@
+//! `doctor` and `support-bundle`.
+
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+use twinrail_chaos_tests::lab::{Layout, shell};
+use twinrail_proto::domain::DirectorRole;
+
+use crate::harness::in_lab;
+
+const SECRET: &str = "a-secret-of-the-test";
+
+#[test]
+fn doctor_finds_a_firewall_and_a_low_mtu_and_the_bundle_has_no_secrets() -> Result<()> {
+    in_lab(Layout::of(&[("d1", DirectorRole::Active)], 1).calm(), |lab| {
+        let cli = lab.start_cluster()?;
+        let directory = lab.run_dir().display();
+        let doctor = format!("{} doctor --config {directory}/s1.toml", cli.program().display());
+        lab.script("s1", &doctor)?;
+        let firewall = "table inet test { chain input { type filter hook input priority 0; iifname railA tcp dport 7404 drop; }; }";
+        lab.script("d1", &format!("ip link set railB mtu 1500; nft '{firewall}'"))?;
+        let report = lab.script("s1", &format!("! {doctor}"))?;
+        for expected in ["cannot reach 7404/tcp of d1 on rail A", "d1 on rail B does not answer packets of 9216 bytes"]
+        {
+            ensure!(report.contains(expected), "{expected:?} is missing from:\n{report}");
+        }
+
+        lab.script("d1", &format!("cd {directory}; echo {SECRET} > chap; echo '# {SECRET}' >> d1.toml"))?;
+        cli.run(&format!("san create array --port iscsi://127.0.0.1/iqn.2026-11.example:a --chap-user chap-anna --chap-secret-file {directory}/chap"))?;
+        let bundle = format!("support-bundle {directory}/bundle.tar.gz --config {directory}/d1.toml");
+        let content = shell::run(Command::new("tar").args(["-xzOf", cli.run(&bundle)?.trim()]))?;
+        for expected in ["chap-anna", "data_dir", "twinrail_insecure", "create sans/array", "railB"] {
+            ensure!(content.contains(expected), "the bundle lacks {expected:?}");
+        }
+        ensure!(!content.contains(SECRET) && !content.contains("PRIVATE KEY"), "the bundle has a secret");
+        cli.must_fail(&bundle, "exists").map(drop)
+    })
+}

@@ -1,0 +1,93 @@
+//! A machine of the lab as a Debian container with its own systemd.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use twinrail_chaos_tests::lab::scenario::wait_until;
+use twinrail_chaos_tests::lab::{Lab, Process, shell};
+
+/// Shorter than systemd's default stop timeout, so that a shutdown that hangs fails the test.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// Loop devices are not namespaced, and a container's /dev has none.
+const LOOP_NODES: &str = "c /dev/fuse 0666 - - - 10:229\nc /dev/loop-control 0600 - - - 10:237\n";
+
+pub struct Container {
+    name: String,
+    root: PathBuf,
+    nspawn: Process,
+}
+
+impl Container {
+    /// Commands run in `/share`, which is the directory `share` of the lab in all containers.
+    pub fn create(lab: &Lab, name: &str, image: &Path) -> Result<Self> {
+        let root = lab.run_dir().join(name).join("root");
+        std::fs::create_dir_all(&root)?;
+        shell::run(Command::new("tar").arg("-xf").arg(image).arg("-C").arg(&root))?;
+        let loops: String = (0..64).map(|it| format!("b /dev/loop{it} 0600 - - - 7:{it}\n")).collect();
+        std::fs::write(root.join("etc/tmpfiles.d/loop.conf"), loops + LOOP_NODES)?;
+        // The janitor finds a server's loop devices by this file.
+        std::os::unix::fs::symlink("root/var/lib/twinrail-server/machine-id", root.with_file_name("machine-id"))?;
+        Self::boot(lab, name.to_owned(), root)
+    }
+
+    fn boot(lab: &Lab, name: String, root: PathBuf) -> Result<Self> {
+        let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/scripts/container"));
+        command.arg(lab.namespace(&name)?.name()).arg(&root).arg(lab.run_dir().join("share"));
+        let container = Self { nspawn: Process::spawn(&name, command, lab.run_dir())?, name, root };
+        wait_until(PATIENCE, "a container to boot", || {
+            Ok(container.run("systemctl is-active multi-user.target").is_ok())
+        })?;
+        Ok(container)
+    }
+
+    /// An orderly shutdown, the removal of what the kernel would forget, and a boot.
+    pub fn reboot(&mut self, lab: &Lab) -> Result<()> {
+        self.power_off()?;
+        lab.boot(&self.name)?;
+        *self = Self::boot(lab, self.name.clone(), self.root.clone())?;
+        Ok(())
+    }
+
+    fn power_off(&mut self) -> Result<()> {
+        // The shutdown may kill the command that requests it.
+        _ = self.run("systemctl --no-block poweroff");
+        self.nspawn.wait(PATIENCE).map(drop)
+    }
+
+    pub fn run(&self, script: &str) -> Result<String> {
+        let child = |pid: &str| shell::run(Command::new("pgrep").args(["--newest", "--parent", pid.trim()]));
+        let init = child(&child(&self.nspawn.pid().to_string())?)?;
+        // Until then, the process may still have the host's root directory.
+        anyhow::ensure!(
+            std::fs::read_to_string(format!("/proc/{}/comm", init.trim()))? == "systemd\n",
+            "still booting"
+        );
+        let mut command = Command::new("timeout");
+        command.env_clear().env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin").env("DEBIAN_FRONTEND", "noninteractive");
+        command.args([
+            "180",
+            "nsenter",
+            "--mount",
+            "--net",
+            "--pid",
+            "--uts",
+            "--ipc",
+            "--root",
+            "--target",
+            init.trim(),
+        ]);
+        command.args(["bash", "-euxo", "pipefail", "-c", &format!("cd /share; N={}\n{script}", &self.name[1..])]);
+        shell::run(&mut command).with_context(|| format!("on {}", self.name))
+    }
+}
+
+impl Drop for Container {
+    fn drop(&mut self) {
+        if self.nspawn.is_running().unwrap_or(false) {
+            _ = self.run(&format!("journalctl --no-pager > {}.journal", self.name));
+            _ = self.power_off();
+        }
+    }
+}

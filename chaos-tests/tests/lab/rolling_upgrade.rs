@@ -1,0 +1,169 @@
+//! `cluster upgrade`, and the upgrade from 0.2 with a rollback, under TCP traffic, disk I/O and API writes.
+
+use std::os::unix::fs::{PermissionsExt, symlink};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use anyhow::{Result, anyhow, ensure};
+use twinrail_chaos_tests::consistency::running::RunningLoad;
+use twinrail_chaos_tests::lab::programs::{build_release, copy_as_other_build};
+use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, Scenario, flowed_on, longest_gap_ms, wait_until};
+use twinrail_chaos_tests::lab::storage::{PROFILE, add_array};
+use twinrail_chaos_tests::lab::{Cli, Lab, Layout, remnants};
+use twinrail_chaos_tests::measure::clock;
+
+use crate::upgrade::{replace, replace_director};
+
+const DIRECTORS: [&str; 3] = ["d1", "d2", "d3"];
+const PAUSE: Duration = Duration::from_millis(100);
+
+#[test]
+fn cluster_upgrade_restarts_the_leader_last_and_stops_at_a_surprise() -> Result<()> {
+    let _place = remnants::place()?;
+    let mut lab = Lab::build(layout())?;
+    let (current, next) = (lab.programs.twinrail()?.to_owned(), lab.run_dir().join("next"));
+    let version = copy_as_other_build(&current, &next)?;
+    for director in DIRECTORS {
+        lab.launch(director)?.program = Some(install(&lab, director, &current)?);
+    }
+    under_load(lab, |scenario| {
+        let cli = scenario.cli()?;
+        scenario.lab.stop("s1")?;
+        wait_until(RETURNS_WITHIN, "the refusal without an agent", || {
+            Ok(cli.must_fail("cluster upgrade --restart-all --dry-run", "s1 cannot follow").is_ok())
+        })?;
+        scenario.lab.start("s1")?;
+        let lab = &scenario.lab;
+        lab.wait_for_kernel("web-1")?;
+        ensure!(cli.json("cluster show")?["upgradeUnfinalized"].is_null(), "a new cluster is not finalised");
+        install(lab, "d2", &next)?;
+        cli.must_fail("cluster upgrade", "install the same version")?;
+        DIRECTORS.iter().try_for_each(|it| install(lab, it, &next).map(drop))?;
+        let leader = cli.leader()?;
+        let planned = cli.json("cluster upgrade --dry-run")?;
+        ensure!(planned["restarted"][2] == leader || cli.leader()? != leader, "{leader} is not last: {planned}");
+        ensure!(!cli.run("director list")?.contains(&version), "the dry run restarted a director");
+        cli.run("cluster upgrade")?;
+        cli.wait_until("director list", RETURNS_WITHIN, |it| {
+            [version.as_str(), "ADMIN_STATE_ENABLED"].iter().all(|word| it.to_string().matches(word).count() == 3)
+        })?;
+        ensure!(cli.run("cluster upgrade")?.contains("already run"), "a second run restarted a director");
+
+        // This version passes the checks, and fails to start.
+        let broken = lab.run_dir().join("broken");
+        std::fs::write(&broken, format!("#!/bin/sh\n[ $1 = check-config ] && exec '{}' \"$@\"\n", current.display()))?;
+        std::fs::set_permissions(&broken, PermissionsExt::from_mode(0o755))?;
+        DIRECTORS.iter().try_for_each(|it| install(lab, it, &broken).map(drop))?;
+        cli.must_fail("cluster upgrade --timeout 10s", "after 0 of 3 directors: it did not answer after its restart")?;
+        workstation(lab)?.must_fail("cluster upgrade", "nothing was changed").map(drop)
+    })
+}
+
+#[test]
+#[ignore = "it builds 0.2: `make test-long` runs it"]
+fn an_upgrade_from_0_2_can_be_rolled_back_until_it_is_finalised() -> Result<()> {
+    let _turn = remnants::turn()?;
+    let (old, mut lab) = (Some(build_release("4c43745")?), Lab::build(layout())?);
+    for machine in lab.layout.directors_and_servers() {
+        lab.launch(&machine)?.program = old.clone();
+    }
+    under_load(lab, |scenario| {
+        let (cli, new_feature) = (scenario.lab.cli("d1")?, "server update s1 --label rack=r1");
+        replace_director(scenario, "d1", None)?;
+        wait_until(RETURNS_WITHIN, "the refusal to restart 0.2", || {
+            Ok(cli.must_fail("cluster upgrade", "older than 0.3").is_ok())
+        })?;
+        cli.must_fail("cluster finalize", "does not support")?;
+        for director in ["d2", "d3"] {
+            replace_director(scenario, director, None)?;
+        }
+        replace(&mut scenario.lab, "s1", None)?;
+        ensure!(cli.run("cluster show")?.contains("cluster finalize"), "`cluster show` has no reminder");
+        wait_until(RETURNS_WITHIN, "the refusal of a new feature", || {
+            Ok(cli.must_fail(new_feature, "cluster finalize").is_ok())
+        })?;
+        cli.run_all([
+            "qos create gold --min 1Mbps",
+            "user create anna --role viewer",
+            "web login ui.example --user anna",
+        ])?;
+        for program in [old.clone(), None] {
+            replace(&mut scenario.lab, "s1", program.clone())?;
+            scenario.lab.wait_for_kernel("web-1")?;
+            for director in DIRECTORS {
+                replace_director(scenario, director, program.clone())?;
+                same_state(&scenario.lab)?;
+            }
+        }
+        cli.run_past_refusal("cluster finalize", "does not support", RETURNS_WITHIN)?;
+        cli.run_all([new_feature, "qos enforce"])?;
+        cli.wait_until("cluster show", RETURNS_WITHIN, |it| it["upgradeUnfinalized"].is_null()).map(drop)
+    })
+}
+
+fn layout() -> Layout {
+    Layout { san: true, ..Layout::with_servers(1) }
+}
+
+fn install(lab: &Lab, director: &str, program: &Path) -> Result<PathBuf> {
+    let link = lab.run_dir().join(format!("twinrail-{director}"));
+    _ = std::fs::remove_file(&link);
+    symlink(program, &link)?;
+    Ok(link)
+}
+
+fn workstation(lab: &Lab) -> Result<Cli> {
+    let endpoints: Result<Vec<String>> = DIRECTORS.iter().map(|it| lab.endpoint(it)).collect();
+    Ok(lab.cli("s1")?.with_endpoint(&endpoints?.join(",")))
+}
+
+fn same_state(lab: &Lab) -> Result<()> {
+    wait_until(RETURNS_WITHIN, "d1 and d3 to be at the same revision", || {
+        let [first, last] = ["d1", "d3"].map(|it| lab.cli(it)?.json("cluster show --state-hash"));
+        let (first, last) = (first?, last?);
+        let is_comparable = first["stateRevision"] == last["stateRevision"];
+        ensure!(!is_comparable || first["stateHash"] == last["stateHash"], "the releases have different states");
+        Ok(is_comparable)
+    })
+}
+
+/// Fails if `work` breaks a TCP connection, fails or corrupts disk I/O, or loses an acknowledged change.
+fn under_load(mut lab: Lab, work: impl FnOnce(&mut Scenario) -> Result<()>) -> Result<()> {
+    let cards = Scenario::deploy_in(&mut lab, &["s1"])?;
+    Scenario::new(lab).check(|scenario| {
+        let (cli, done) = (workstation(&scenario.lab)?, AtomicBool::new(false));
+        let _array = add_array(&scenario.lab, &cli, None, &[(1, 16)])?;
+        cli.run(&format!("profile deploy {PROFILE} --server s1"))?;
+        let disk = RunningLoad::start_paced(&scenario.lab.export(&cli, 1)?, 1, PAUSE)?;
+        scenario.watch(cards)?;
+        let start = clock::now();
+        let written = std::thread::scope(|scope| {
+            let writer = scope.spawn(|| {
+                let names = (0..).map(|it| format!("written-{it}")).take_while(|_| !done.load(Ordering::Relaxed));
+                let names = names.inspect(|_| std::thread::sleep(3 * PAUSE));
+                names.filter(|it| cli.run(&format!("profile create {it}")).is_ok()).collect::<Vec<_>>()
+            });
+            let result = work(scenario);
+            done.store(true, Ordering::Relaxed);
+            result.and(writer.join().map_err(|_| anyhow!("the writer panicked")))
+        })?;
+        let (windows, tally, stored) = (scenario.windows(start)?, disk.finish()?, cli.run("profile list")?);
+        println!(
+            "{} changes, {} disk writes; longest gap {} ms",
+            written.len(),
+            tally.writes,
+            longest_gap_ms(&windows)
+        );
+        let is_stored = |name: &String| stored.split_whitespace().any(|it| it == name);
+        ensure!(!written.is_empty() && written.iter().all(is_stored), "an acknowledged change is lost");
+        ensure!(
+            tally.errors == 0 && tally.violations.is_empty(),
+            "{} I/O errors, {:?}",
+            tally.errors,
+            tally.violations
+        );
+        flowed_on("the upgrade", &windows)?;
+        scenario.finish_unbroken().map(drop)
+    })
+}
