@@ -71,11 +71,11 @@ function Header(): JSX.Element {
       <Search />
       <div class="inline">
         {problems.value > 0 && (
-          <a class="badge warn optional" href="#/fabric">
+          <a class="badge warn" href="#/fabric">
             {count(problems.value, "problem")}
           </a>
         )}
-        <span class={`badge ${offline.value || !answeredBy ? "warn" : "good"}`}>
+        <span class={`badge ${offline.value || !answeredBy ? "warn" : "good optional"}`}>
           {offline.value || !answeredBy ? "connecting" : `live via ${short(answeredBy)}`}
         </span>
         <span class="muted optional">{caller.value?.caCertificate && short(caller.value.user || "root")}</span>

@@ -84,6 +84,7 @@ function Editor({
       }}
     >
       <div class="dialog-body">
+        <Callout tone="warn" text={change.warning} />
         {change.intro && (
           <p class="muted">
             <Prose text={change.intro} />
@@ -97,7 +98,12 @@ function Editor({
             onChange={(it) => submission.edit(it, false)}
           />
         )}
-        {plan.value && !change.token && <Plan plan={plan.value} outdated={submission.isOutdated.value} />}
+        {plan.value && !change.token && (
+          <Plan plan={plan.value} outdated={submission.isOutdated.value} hasSecret={submission.hasSecret} />
+        )}
+        {submission.isWaiting.value && !plan.value && !change.token && (
+          <p class="muted">Waiting for the cluster's plan…</p>
+        )}
         {offersForce.value && (
           <Checkbox
             label="Force the change. Applications that use its disks may lose data."

@@ -8,7 +8,15 @@ import { Badge, Callout, Limited } from "../ui/parts";
 import type { Result } from "./change";
 import { kindOf } from "./kinds";
 
-export function Plan({ plan, outdated }: { plan: Result; outdated: boolean }): JSX.Element {
+export function Plan({
+  plan,
+  outdated,
+  hasSecret,
+}: {
+  plan: Result;
+  outdated: boolean;
+  hasSecret: boolean;
+}): JSX.Element {
   const groups = [...Map.groupBy(plan.effects, (it) => it.resource)];
   const disruptions = plan.disruptions.toSorted((a, b) => Number(b.blocking) - Number(a.blocking));
   return (
@@ -20,7 +28,9 @@ export function Plan({ plan, outdated }: { plan: Result; outdated: boolean }): J
             ? "updating…"
             : groups.length > 0
               ? `changes ${count(groups.length, "resource")}`
-              : "changes nothing"}
+              : hasSecret
+                ? "replaces a secret"
+                : "changes nothing"}
         </span>
       </h3>
       <Limited items={disruptions} step={8}>

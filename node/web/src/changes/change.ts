@@ -12,6 +12,7 @@ export interface Change {
   /** The label of the button that commits. */
   verb: string;
   intro?: string;
+  warning?: string;
   danger?: boolean;
   method: DescMethodUnary;
   request: JsonObject;

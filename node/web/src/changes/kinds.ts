@@ -14,7 +14,7 @@ import { VhbaService } from "@v1/vhba";
 import { VnicService } from "@v1/vnic";
 import { type Field, under } from "../forms/fields";
 import { last, short } from "../model/format";
-import { find } from "../model/store";
+import { caller, find } from "../model/store";
 import type { Change } from "./change";
 import * as settings from "./settings";
 
@@ -60,6 +60,10 @@ function subject(kind: Kind): { name: string; message: DescMessage } {
   return method(kind, "Update").input.fields[0] as { name: string; message: DescMessage };
 }
 
+function ownUser(name: string): string | undefined {
+  return name === caller.value?.user ? "You are logged in as this user, and may lock yourself out." : undefined;
+}
+
 export function create(kind: Kind, initial: JsonObject = {}, request: JsonObject = {}): Change {
   const key = subject(kind).name;
   return {
@@ -88,6 +92,7 @@ export function edit(kind: Kind, name: string): Change {
     verb: "Save",
     method: method(kind, "Update"),
     request: { [key]: original },
+    warning: ownUser(name),
     fields: under(key, kind.fields(original)),
     prepare(request) {
       const [typed, latest] = [request[key] as JsonObject, read()];
@@ -118,5 +123,13 @@ export function rename(kind: Kind, name: string): Change {
 
 export function remove(kind: Kind, name: string): Change {
   const title = `Delete ${kind.noun} ${short(name)}`;
-  return { title, verb: "Delete", danger: true, method: method(kind, "Delete"), request: { name }, shows: () => "" };
+  return {
+    title,
+    verb: "Delete",
+    danger: true,
+    warning: ownUser(name),
+    method: method(kind, "Delete"),
+    request: { name },
+    shows: () => "",
+  };
 }

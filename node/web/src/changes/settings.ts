@@ -13,7 +13,18 @@ import {
   type Rows,
   type Text,
 } from "../forms/fields";
-import { addresses, bandwidth, bytes, integer, integers, keyValues, phrases, seconds, vlan } from "../forms/notations";
+import {
+  addresses,
+  bandwidth,
+  bytes,
+  integer,
+  integers,
+  keyValues,
+  phrases,
+  prefixLength,
+  seconds,
+  vlan,
+} from "../forms/notations";
 import { short } from "../model/format";
 import { all } from "../model/store";
 
@@ -126,8 +137,8 @@ export const application: Field[] = [
   ),
   text("spare_labels", "Labels of the spare", { notation: keyValues, hint: "For example: rack=r1" }),
   rows("mounts", "Mounts", "mount", [
-    name(MAP_KEY),
-    text("vhba", "vHBA", { required }),
+    text(MAP_KEY, "Name", { required, hint: "Mounted as /mnt/twinrail/PROFILE/NAME" }),
+    text("vhba", "vHBA", { required, hint: "For example: hba0" }),
     text("lun", "LUN", { notation: integer, placeholder: "0" }),
     text("partition", "Partition", { notation: integer, placeholder: "Whole LUN" }),
     flag("read_only", "Read-only"),
@@ -170,6 +181,7 @@ function uplinks(port: Field, hint: string): Field {
   return rows("uplinks", "Uplinks", "uplink", [choice("director", "Director", gateways, { required }), port], {
     hint,
     initial,
+    follows: "port",
   });
 }
 
@@ -228,7 +240,7 @@ export function pool(message: JsonObject): Field[] {
   const bounds = [text("first", "First", { required }), text("last", "Last", { required })];
   return [
     kind === "ip"
-      ? text("ip.prefix_length", "Prefix length", { notation: integer, required })
+      ? text("ip.prefix_length", "Prefix length", { notation: prefixLength, required })
       : text("quarantine", "Quarantine", {
           notation: seconds,
           placeholder: "10 min",

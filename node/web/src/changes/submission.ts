@@ -4,7 +4,7 @@ import type { JsonObject } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { type Signal, signal } from "@preact/signals";
 import { describe, sleep } from "../api/client";
-import { type Draft, type Errors, type Field, fromDraft, locate, toDraft } from "../forms/fields";
+import { type Draft, type Errors, type Field, fromDraft, locate, REQUIRED, toDraft } from "../forms/fields";
 import { BadRequestSchema, ErrorInfoSchema } from "../gen/error_details_pb";
 import { type Change, current, type Result, send } from "./change";
 
@@ -25,6 +25,9 @@ export class Submission {
   readonly plan = signal<Result>();
   /** The plan is for earlier values. */
   readonly isOutdated = signal(false);
+  readonly isWaiting = signal(false);
+  /** Plans never show secrets. */
+  hasSecret = false;
   readonly force = signal(false);
   readonly offersForce = signal(false);
   readonly busy = signal(false);
@@ -52,6 +55,8 @@ export class Submission {
     const turn = ++this.turn;
     try {
       const request = this.build();
+      this.isWaiting.value = request !== undefined;
+      this.hasSecret = JSON.stringify(request ?? {}).includes('"secret":');
       const plan = request && (await send(this.change.method, { ...request, validate_only: true }));
       if (turn !== this.turn) return undefined;
       this.plan.value = plan;
@@ -103,7 +108,9 @@ export class Submission {
     const errors: Errors = {};
     const request = fromDraft(this.fields, this.draft.value, errors);
     if (Object.keys(errors).length > 0) {
-      this.errors.value = this.attempted ? errors : {};
+      this.errors.value = Object.fromEntries(
+        Object.entries(errors).filter(([, it]) => this.attempted || it !== REQUIRED),
+      );
       return undefined;
     }
     return { ...(this.change.prepare?.(request) ?? request), ...(this.force.value && { force: true }) };
@@ -124,5 +131,6 @@ export class Submission {
     if (reason === "CHANGE_BLOCKED") this.offerForce();
     this.errors.value = Object.keys(errors).length > 0 ? errors : { [name?.key ?? ""]: describe(error) };
     this.plan.value = undefined;
+    this.isWaiting.value = false;
   }
 }

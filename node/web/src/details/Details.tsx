@@ -138,12 +138,15 @@ function Plain<T extends Resource>({ resource, columns }: { resource: T; columns
 function NetworkDetails({ network }: { network: Lan | San }): JSX.Element {
   return (
     <>
+      {"fence" in network && (
+        <Facts of={{ "CHAP user": network.chap?.user ?? "none", Disks: Object.keys(network.disks).join(", ") }} />
+      )}
       {network.uplinks.map(({ director, port }) => (
         <Section key={director} title={`Uplink of ${short(director)}`}>
           <Facts
             of={{
               State: <Badge is={uplinkCondition(director, network.name)} />,
-              Port: port,
+              ["fence" in network ? "Target" : "Device"]: port,
               Guaranteed: "bandwidth" in network && reserved(network.bandwidth[director]),
             }}
           />

@@ -107,7 +107,9 @@ function DirectorCard({ director }: { director: Director }): JSX.Element {
         </span>
         <span class="inline">
           {count(served.value.get(name) ?? 0, "adapter")}
-          <span class="rate">{ports.length > 0 && rate(bits)}</span>
+          <span class="rate" title="All traffic on both rails, including heartbeats">
+            {ports.length > 0 && rate(bits)}
+          </span>
         </span>
       </a>
       <Cables a={directorRail(name, Rail.A)} b={directorRail(name, Rail.B)} />

@@ -3,7 +3,7 @@
 import type { Profile } from "@v1/profile";
 import type { JSX } from "preact";
 import { byName, last } from "../model/format";
-import { profileCondition, spareCondition } from "../model/health";
+import { adapterCondition, profileCondition, spareCondition } from "../model/health";
 import { href } from "../model/route";
 import { adaptersOf, isVnic, rates } from "../model/store";
 import { Icon } from "../ui/Icon";
@@ -42,7 +42,11 @@ export function AdapterList({ profile, step }: { profile: Profile; step: number 
             <Icon name={isVnic(it) ? "lan" : "san"} />
             <span class="clip">{last(it.name)}</span>
             <Home key={it.home?.director} director={it.home?.director} />
-            <Rate traffic={rates.value.get(it.name)} />
+            {profile.binding && adapterCondition(it)[0] !== "good" ? (
+              <Badge is={adapterCondition(it)} />
+            ) : (
+              <Rate traffic={rates.value.get(it.name)} />
+            )}
           </a>
         )}
       </Limited>

@@ -27,12 +27,12 @@ function cablesOf(server: Server): { a: Tone; b: Tone } {
   return cables.value.get(server) ?? { a: "idle", b: "idle" };
 }
 
-/** The worst condition of a server and its profiles. */
+/** Red is reserved for a server that is offline. */
 export function toneOf(server: Server): Tone {
   const profiles = profilesOn.value.get(server.name) ?? [];
   const own = serverCondition(server)[0];
   const tones = [own, ...profiles.flatMap((it) => [profileCondition(it)[0], spareCondition(it)?.[0]])];
-  return tones.includes("bad") ? "bad" : tones.includes("warn") ? "warn" : own;
+  return own !== "bad" && (tones.includes("bad") || tones.includes("warn")) ? "warn" : own;
 }
 
 export function Servers({ servers }: { servers: Server[] }): JSX.Element {

@@ -132,7 +132,9 @@ export class Feed {
       this.heardAt = Date.now();
       this.report(
         "watch",
-        content.case === "progress" && content.value.cutOff ? "the director has no contact with a leader" : "",
+        content.case === "progress" && content.value.cutOff
+          ? "the director has no quorum, so it serves no adapters"
+          : "",
       );
       if (events.some((it) => it.content.case === "failover")) this.dropOldFailovers();
     }

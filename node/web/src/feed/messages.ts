@@ -5,11 +5,14 @@ import type { Traffic } from "@v1/traffic";
 import type { Caller } from "@v1/user";
 import type { Resource } from "../api/resources";
 
+/** The worker sends a message at least this often. */
+export const HEARTBEAT_MS = 2000;
+
 export interface Status {
   cluster?: Cluster;
   traffic?: Traffic;
   caller?: Caller;
-  /** All collections have been listed once. */
+  /** All collections have been listed. An update with this flag has all resources. */
   loaded?: boolean;
   /** Why the data is out of date. Empty while the stream of changes works. */
   offline?: string;

@@ -11,6 +11,7 @@ import {
   type Errors,
   type Field,
   type Rows,
+  replaceRow,
   type Text,
   toDraft,
   type Value,
@@ -51,6 +52,7 @@ export function Form({ fields, draft, errors, prefix = "", onChange }: FormProps
       {advanced.length > 0 && (
         <details
           class="wide"
+          onToggle={(it) => it.currentTarget.scrollIntoView({ block: "nearest" })}
           ref={(it) => {
             if (it && hidesError) it.open = true;
           }}
@@ -171,7 +173,7 @@ function RowList({ field, value, path, errors, onChange }: Props<Rows, Draft[]>)
             draft={row}
             errors={errors}
             prefix={`${path}[${at}].`}
-            onChange={(it) => onChange(value.with(at, it))}
+            onChange={(it) => onChange(replaceRow(field, value, at, it))}
           />
           <button
             type="button"

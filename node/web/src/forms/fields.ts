@@ -26,10 +26,19 @@ export type Text = Common & { kind: "text"; notation?: Notation; placeholder?: s
 export type Choice = Common & { kind: "choice"; options(): Option[]; none?: string };
 export type Choices = Common & { kind: "choices"; options(): Option[] };
 /** A repeated field, or a map if one of its fields has the key `MAP_KEY`. */
-export type Rows = Common & { kind: "rows"; noun: string; fields: Field[]; initial?(rows: Draft[]): JsonObject };
+export type Rows = Common & {
+  kind: "rows";
+  noun: string;
+  fields: Field[];
+  initial?(rows: Draft[]): JsonObject;
+  /** In later rows that began empty, this field follows the first row until it is edited. */
+  follows?: string;
+};
 export type Field = Text | Choice | Choices | Rows | (Common & { kind: "flag" });
 
 export const MAP_KEY = "$key";
+
+export const REQUIRED = "required";
 
 export type Value = string | boolean | string[] | Draft[];
 
@@ -55,6 +64,14 @@ export function under(prefix: string, fields: Field[]): Field[] {
 
 export function applies(field: Field, draft: Draft): boolean {
   return !field.without || !draft.values[field.without];
+}
+
+export function replaceRow({ follows: key }: Rows, rows: Draft[], at: number, edited: Draft): Draft[] {
+  return rows.map((row, index) => {
+    if (index === at) return edited;
+    if (!key || at > 0 || row.base[key] || row.values[key] !== rows[0]?.values[key]) return row;
+    return { ...row, values: { ...row.values, [key]: edited.values[key] ?? "" } };
+  });
 }
 
 export function toDraft(fields: Field[], base: JsonObject): Draft {
@@ -84,7 +101,7 @@ export function fromDraft(fields: Field[], draft: Draft, errors: Errors, prefix 
   for (const field of fields) {
     try {
       const value = write(field, (applies(field, draft) && draft.values[field.key]) || "", errors, prefix + field.key);
-      if (value === undefined && field.required && applies(field, draft)) throw new Error("required");
+      if (value === undefined && field.required && applies(field, draft)) throw new Error(REQUIRED);
       put(message, field.key.split("."), value);
     } catch (error) {
       errors[prefix + field.key] = (error as Error).message;

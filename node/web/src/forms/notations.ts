@@ -26,6 +26,8 @@ export const integer: Notation = {
   format: String,
 };
 
+export const prefixLength: Notation = { ...integer, parse: (text) => integer.parse(text.replace(/^\//, "")) };
+
 export const bandwidth: Notation = {
   parse(text) {
     if (/B(ps|\/s)?$/.test(text)) throw new Error("B means bytes: give the rate in bits, such as 500 Mb/s");

@@ -73,6 +73,7 @@ function absence(profile?: Profile): Condition | undefined {
 }
 
 export function adapterCondition(adapter: Adapter): Condition {
+  if (statusOf(adapter.home?.director ?? "")?.alive === false) return ["bad", "home down"];
   return absence(get("profiles", profileOf(adapter.name))) ?? deviceCondition(adapter);
 }
 

@@ -9,6 +9,7 @@ import type { Vhba } from "@v1/vhba";
 import type { Vnic } from "@v1/vnic";
 import { COLLECTIONS, type Collection, collectionOf, type Resource, type Resources } from "../api/resources";
 import type { Update } from "../feed/messages";
+import { subscribe } from "../feed/subscribe";
 import { byName } from "./format";
 
 export type Adapter = Vnic | Vhba;
@@ -84,6 +85,7 @@ export function hasRole(roles: Role[]): boolean {
 }
 
 function apply({ resources = [], ...status }: Update): void {
+  if (status.loaded) for (const { items } of tables.values()) items.value = new Map();
   for (const [collection, changes] of Map.groupBy(resources, ([name]) => collectionOf(name))) {
     const { items } = tables.get(collection) as Table;
     const next = new Map(items.value);
@@ -101,15 +103,7 @@ function apply({ resources = [], ...status }: Update): void {
 
 /** Follows the worker of a session. Returns a function that stops doing so. */
 export function connect(key: string): () => void {
-  const options: WorkerOptions = { type: "module", name: key };
-  const port =
-    "SharedWorker" in self ? new SharedWorker("/worker.js", options).port : new Worker("/worker.js", options);
-  for (const { items } of tables.values()) items.value = new Map();
   loaded.value = false;
   loggedOut.value = "";
-  port.onmessage = (event: MessageEvent<Update>) => batch(() => apply(event.data));
-  return () => {
-    port.onmessage = null;
-    port instanceof Worker ? port.terminate() : port.postMessage("close");
-  };
+  return subscribe(key, (update) => batch(() => apply(update)));
 }

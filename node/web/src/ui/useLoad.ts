@@ -3,7 +3,7 @@ import { describe, sleep } from "../api/client";
 
 const REFRESH_MS = 2000;
 
-/** Reads something that the shared worker does not follow, and repeats that while the component is shown. */
+/** Reads something that the worker does not follow, and repeats that while the component is shown. */
 export function useLoad<T>(load: () => Promise<T>, inputs: unknown[]): { value?: T; error?: string } {
   const [state, setState] = useState<{ value?: T; error?: string }>({});
   useEffect(() => {

@@ -2,7 +2,7 @@ import type { Browser } from "@playwright/test";
 import { inspect, SCREENSHOTS, test } from "../support";
 import { quantile, reportFirstPicture } from "./measure";
 
-/** The JavaScript heaps of the page and the shared worker after garbage collection, in MB. */
+/** The JavaScript heaps of the page and its worker after garbage collection, in MB. */
 async function heap(browser: Browser): Promise<number> {
   const cdp = await browser.newBrowserCDPSession();
   const { targetInfos } = await cdp.send("Target.getTargets");

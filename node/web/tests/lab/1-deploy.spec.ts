@@ -12,8 +12,7 @@ test("the first-run view leads from an empty cluster to a deployed profile", asy
   for (const name of ["s1", "s2", "s3"]) await fault("power-on", name);
 
   await press(ui, "Connect a LAN");
-  await fill(ui, { Name: "prod" });
-  for (const device of await field(ui, "Device").all()) await device.fill("lan0");
+  await fill(ui, { Name: "prod", Device: "lan0" });
   await field(ui, "Device").last().fill("far-too-long-for-a-device");
   await expect(field(ui, "Device").last()).toHaveAccessibleDescription(/15/);
   await inspect(ui, "new-lan");

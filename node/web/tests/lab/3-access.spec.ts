@@ -23,6 +23,11 @@ async function status(
   );
 }
 
+async function acceptCertificate(page: Page, link: string): Promise<void> {
+  await expect(page.goto(link)).rejects.toThrow("ERR_CERT");
+  for (const id of ["#details-button", "#proceed-link"]) await page.locator(id).click();
+}
+
 test("a call needs the cookie, the key, and the UI's own host and origin", async ({ page, serve, request }) => {
   const link = await serve("--port", "0");
   await page.goto(link);
@@ -54,7 +59,7 @@ test("each user of a team acts, and is audited, in their own roles", async ({ pa
   ]);
   const url = await serve("--listen", "127.0.0.1:0", "--endpoint", `unix://${LAB_DIR}/d2.sock`);
   const link = await twinrail(`web login ${url} --user anna`);
-  await page.goto(link);
+  await acceptCertificate(page, link);
   await expect(page.getByRole("banner")).toContainText("anna");
   expect(await page.context().cookies()).toMatchObject([{ httpOnly: true, sameSite: "Strict", secure: true }]);
   await open(page, "qos");
@@ -75,7 +80,7 @@ test("each user of a team acts, and is audited, in their own roles", async ({ pa
   await twinrail(`user certificate anna --dir ${LAB_DIR}/anna`, "user create bert --role cluster-admin");
   await expect(page.getByRole("main")).toContainText("revoked");
   const other = await serve("--listen", "127.0.0.1:0", "--tls-cert", certificate, "--tls-key", key);
-  await page.goto(link.replace(url, other));
+  await acceptCertificate(page, link.replace(url, other));
   await expect(page.getByRole("main")).toContainText("already used");
   await expect(twinrail(`web login ${other} --user bert --credentials ${LAB_DIR}/anna`)).rejects.toThrow(
     "cluster-admin",

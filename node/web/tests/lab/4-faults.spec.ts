@@ -1,7 +1,7 @@
 import { expect } from "@playwright/test";
 import { answering, commit, fault, field, fill, inspect, open, press, server, test, twinrail } from "../support";
 
-test("faults appear in all tabs, and a form outlives the director that answers", async ({ ui, context, browser }) => {
+test("faults appear in all tabs, and a form outlives the director that answers", async ({ ui, context }) => {
   await fault("unplug-b", "s1");
   await expect(server(ui, "s1").getByRole("img")).toHaveAccessibleName("Rail A up, rail B down");
 
@@ -13,8 +13,7 @@ test("faults appear in all tabs, and a form outlives the director that answers",
   await open(form, "profiles/profiles/web-1");
   await press(form, "Edit");
   await fill(form, { "Labels of the spare": "rack=r1" });
-  const { targetInfos } = await (await browser.newBrowserCDPSession()).send("Target.getTargets");
-  expect(targetInfos.filter((it) => it.url.endsWith("worker.js"))).toHaveLength(1);
+  expect([ui, form].map((it) => it.workers().length)).toEqual([1, 0]);
 
   await fault("power-cut", lost);
   await expect(ui.getByRole("complementary")).toContainText(
@@ -24,7 +23,6 @@ test("faults appear in all tabs, and a form outlives the director that answers",
   await expect(field(form, "Labels of the spare")).toHaveValue("rack=r1");
   await commit(form);
   await expect(server(ui, "s2")).toContainText("no spare");
-  await form.close();
   await inspect(ui, "fabric");
   await open(ui, "failovers");
   await expect(ui.getByRole("table")).toBeVisible();
@@ -42,6 +40,10 @@ test("faults appear in all tabs, and a form outlives the director that answers",
   await expect(field(ui, "Directors")).toContainText("drained");
   await press(ui, "Resume");
   await commit(ui);
+
+  await ui.close();
+  await twinrail("profile update web-1 --on-server-loss stay");
+  await expect(form.getByRole("complementary")).toContainText("stays");
 });
 
 test("many servers are tiles that can be filtered", async ({ ui }) => {
