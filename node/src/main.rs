@@ -138,9 +138,7 @@ fn main() -> ExitCode {
         Command::Director(DirectorArguments { config: Some(config), .. }) => exit_code(run_director(&config)),
         Command::Server(ServerArguments { config: Some(config), .. }) => exit_code(run_server(&config, agent::run)),
         Command::Diagnose(command) => command.run(&options).unwrap_or_else(|error| exit_code(Err(error.into()))),
-        Command::ManPages { directory } => {
-            exit_code(clap_mangen::generate_to(program(), directory).map_err(Into::into))
-        }
+        Command::ManPages { directory } => exit_code(write_man_pages(&directory)),
         Command::Director(DirectorArguments { command: Some(DirectorVerb::Init(arguments)), .. }) => {
             exit_code(get_keys(&options, join::init_director(arguments)))
         }
@@ -191,6 +189,19 @@ fn main() -> ExitCode {
 
 fn program() -> clap::Command {
     cli::with_examples(Arguments::command())
+}
+
+/// The client options are described once, in twinrail(1).
+fn write_man_pages(directory: &Path) -> anyhow::Result<()> {
+    let mut root = program().disable_help_subcommand(true).mut_args(|it| it.global(false));
+    root.build();
+    let mut commands = vec![root];
+    while let Some(command) = commands.pop() {
+        commands.extend(command.get_subcommands().filter(|it| !it.is_hide_set()).cloned());
+        let page = clap_mangen::Man::new(command.mut_args(|it| it.hide_short_help(false)));
+        page.source(format!("Twinrail {}", twinrail::VERSION)).generate_to(directory)?;
+    }
+    Ok(())
 }
 
 fn consent(options: &cli::Options, yes: bool) -> Consent {

@@ -42,7 +42,8 @@ fn mistakes<T: DeserializeOwned + Check>(table: &Table, sample: &str) -> Vec<Pro
     let mut review = Review::default();
     let repaired = review.table(table, &sample.parse().expect("the sample is TOML"), "", &|it| parse(it).map(drop));
     let is_related = |field: &str| RELATED.contains(&field.split(['.', '[']).next().unwrap_or_default());
-    let is_distorted = review.substituted.iter().any(|it| is_related(it));
+    let is_distorted =
+        review.substituted.iter().any(|it| is_related(it) && !it.ends_with(".api") && !it.ends_with(".role"));
     let further = parse(repaired).map_or_else(|error| vec![Problem::new("file", error)], |it| it.problems());
     review.problems.extend(further.into_iter().filter(|it| !(is_distorted && is_related(&it.field))));
     review.problems
@@ -135,6 +136,8 @@ mod tests {
             [("\"/run/", "\"run/"), ("_s = 60", "_s = 0"), ("\"d2\"", "\"d1\""), ("log = \"info\"", "log = \"a=b\"")];
         let expected = "directors.name vhba.run_dir vhba.io_timeout_s applications telemetry.log";
         assert_eq!(fields(SERVER_SAMPLE, &edits), ("server", expected.to_owned()));
+        let edits = [("1.2:7400", "1.2:74000"), ("id = 3", "id = 1")];
+        assert_eq!(fields(DIRECTOR_SAMPLE, &edits).1, "directors[2].api directors.id");
         assert_eq!(fields("a = dc1\nb = 1\nc = \"x\n", &[]).1, "line 1 line 3");
     }
 }

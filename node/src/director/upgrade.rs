@@ -2,6 +2,7 @@
 //!
 //! Until the operator finalises an upgrade, the leader proposes only what the previous release can read.
 
+use std::path::Path;
 use std::sync::LazyLock;
 use std::time::Duration;
 
@@ -18,7 +19,7 @@ use super::core::{Core, SharedCore};
 use super::placement::planning::unreadable;
 use super::raft::peers::Vote;
 use super::restart;
-use crate::config::Problem;
+use crate::config::{self, Problem};
 use crate::link::LinkError;
 
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
@@ -68,6 +69,16 @@ impl Core {
         if Vocabulary(level) < self.state.read().level() {
             return Err(format!(
                 "the installed version {version} cannot read the store, because a later upgrade was finalised"
+            ));
+        }
+        let file =
+            config::read(&self.config.path).ok().and_then(|it| it.parse::<toml::Table>().ok()).unwrap_or_default();
+        if let Some(other) =
+            file.get("data_dir").and_then(|it| it.as_str()).filter(|it| self.config.data_dir != Path::new(it))
+        {
+            return Err(format!(
+                "data_dir was changed to {other}, but the store is in {}",
+                self.config.data_dir.display()
             ));
         }
         problems.first().map_or(Ok(version), |it| {

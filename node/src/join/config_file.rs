@@ -60,7 +60,7 @@ impl Machine {
     fn common(&self, role: &str, keys: &str) -> String {
         let Self { cluster, name, rails: RailAddresses { a, b }, verbs, .. } = self;
         let mut text = format!(
-            "# Configuration of a Twinrail {role}. After a change, run `twinrail check-config` and restart twinrail-{role}.\n\
+            "# Configuration of a Twinrail {role}. After a change, run `twinrail check-config FILE` and restart twinrail-{role}.\n\
              # /usr/share/doc/twinrail-{role}/examples/{role}.toml describes all settings.\n\n\
              cluster = \"{cluster}\"\nname = \"{name}\"\n{keys}"
         );

@@ -44,7 +44,8 @@ pub fn join_director(arguments: DirectorJoin) -> LocalBoxFuture<'static, Result<
         if given.token.authority.conflicts_with(&folder) {
             let issuer = &given.token.directors[0].0;
             let problem = format!(
-                "the token is from director {issuer}, which has another CA. If {issuer} was reinstalled, run `twinrail token create \
+                "the token is from director {issuer}, which has another CA. If you ran `director init` here by mistake, \
+                 stop this director, and move its data_dir and configuration away. If {issuer} was reinstalled, run `twinrail token create \
                  --director {issuer}` here and `twinrail director join` on {issuer}"
             );
             refuse_if_member(&config, &problem).await?;

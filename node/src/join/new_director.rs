@@ -163,6 +163,9 @@ impl Joining {
 
     pub(super) async fn run(self, given: Given) -> Result<String, JoinError> {
         let machine = Machine::of(&given.token, own_addresses(&given.token, [self.rail_a, self.rail_b])?);
+        if own_addresses(&given.token, [None; 2]).is_ok_and(|it| (it.b, it.a) == (machine.rails.a, machine.rails.b)) {
+            return Err(JoinError::Unfit("--rail-a and --rail-b are swapped".to_owned()));
+        }
         let role = match self.role {
             None | Some(Role::Active) => DirectorRole::Active,
             Some(Role::Spare) => DirectorRole::Spare,

@@ -80,6 +80,9 @@ impl TokenSource {
     pub(super) fn read(self, kind: Kind) -> Result<Given, JoinError> {
         let mut octets = Vec::new();
         match (self.token.filter(|it| it != "-"), self.token_file.filter(|it| it.as_os_str() != "-")) {
+            (Some(text), _) if Path::new(&text).is_file() => {
+                return Err(JoinError::Unfit(format!("to read the token from a file, use --token-file {text}")));
+            }
             (Some(text), _) => octets = text.into_bytes(),
             (_, Some(file)) => {
                 let read = std::fs::File::open(file).and_then(|it| it.take(MOST_READ).read_to_end(&mut octets));

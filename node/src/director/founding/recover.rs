@@ -291,7 +291,8 @@ fn would(config: &DirectorConfig, what: &str) -> String {
 
 fn warn(config: &DirectorConfig, what: &str, all: &[Director]) {
     eprintln!(
-        "This uses {what} to rebuild cluster {}. Any acknowledged change that it does not contain will be lost.",
+        "This uses {what} to rebuild cluster {}. Any acknowledged change that it does not contain will be lost. An \
+         upgrade that is not finalised can no longer be rolled back.",
         config.cluster
     );
     // From here, a network partition looks the same as lost directors.
