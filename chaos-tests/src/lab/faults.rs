@@ -71,6 +71,10 @@ impl Lab {
         if flight.exists() {
             keep_flight_records(&flight)?;
         }
+        if self.layout.applications {
+            // The routing rules of profiles' addresses.
+            self.namespace(name)?.script("for family in -4 -6; do ip $family rule flush priority 7405; done")?;
+        }
         let remove =
             || [Role::Director, Role::Server].into_iter().try_for_each(|it| Ok(remove_remnants(it).map(drop)?));
         self.namespace(name)?.run(remove)

@@ -45,9 +45,14 @@ pub fn build_release(commit: &str) -> Result<PathBuf> {
     Ok(shell::run(Command::new(script).arg(commit))?.trim().into())
 }
 
-/// Copies the product with another version text, which stands in for a second build. Returns that version.
+/// Copies the build that `TWINRAIL_OTHER_BIN` names, or else the product with another version text. Returns its version.
 pub fn copy_as_other_build(program: &Path, copy: &Path) -> Result<String> {
-    let version = shell::run(Command::new(program).arg("--version"))?.trim().replace("twinrail ", "");
+    let version_of = |it: &Path| Ok(shell::run(Command::new(it).arg("--version"))?.trim().replace("twinrail ", ""));
+    if let Some(other) = std::env::var_os("TWINRAIL_OTHER_BIN") {
+        shell::run(Command::new("cp").arg(other).arg(copy))?;
+        return version_of(copy);
+    }
+    let version = version_of(program)?;
     let other = format!("9{}", &version[1..]);
     let script = r#"LC_ALL=C sed "s/$0/$1/g" "$2" > "$3"; chmod +x "$3""#;
     shell::run(Command::new("sh").args(["-ec", script, &version.replace('.', "\\."), &other]).args([program, copy]))?;
