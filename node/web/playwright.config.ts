@@ -14,6 +14,6 @@ export default defineConfig({
     actionTimeout: 30_000,
     viewport: { width: 1280, height: 800 },
     screenshot: "only-on-failure",
-    launchOptions: { executablePath: "/usr/bin/chromium", args: ["--disable-gpu"] },
+    launchOptions: { executablePath: "/usr/bin/chromium", args: ["--disable-gpu", "--js-flags=--expose-gc"] },
   },
 });

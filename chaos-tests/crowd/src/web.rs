@@ -19,7 +19,7 @@ use crate::agents;
 const WORKSTATION: &str = "s2";
 const CHANGE_EVERY: Duration = Duration::from_millis(10);
 /// Further changes wait, so an overloaded cluster lowers the reported rate.
-const MAX_IN_FLIGHT: usize = 32;
+const MAX_IN_FLIGHT: usize = 256;
 
 pub fn measure_failovers() -> Result<String> {
     Lab::with(Layout::with_servers(2), |lab| {
@@ -53,6 +53,7 @@ async fn keep_changing(channel: Channel, servers: usize, done: &AtomicBool) -> f
             committed += u32::from(matches!(calls.join_next().await, Some(Ok(Ok(())))));
         }
     }
+    committed += std::iter::from_fn(|| calls.try_join_next()).filter(|it| matches!(it, Ok(Ok(())))).count() as u32;
     f64::from(committed) / start.elapsed().as_secs_f64()
 }
 

@@ -59,6 +59,7 @@ function LatestFailover(): JSX.Element | null {
           <br />
           {outcomeOf(latest)}
         </small>
+        {latest.cause.case === "profileMove" && <Callout tone="bad" text={latest.cause.value.problem?.text} />}
         <Timeline failover={latest} />
       </div>
     </Section>

@@ -37,7 +37,7 @@ export function toneOf(server: Server): Tone {
 
 export function Servers({ servers }: { servers: Server[] }): JSX.Element {
   const many = servers.length > MAX_CARDS;
-  const longest = Math.max(4, ...servers.map((it) => it.name.length - "servers/".length));
+  const longest = Math.max(servers.length > 150 ? 4 : 10, ...servers.map((it) => it.name.length - "servers/".length));
   return (
     <ul
       class={many ? "servers tiles" : "servers"}

@@ -11,8 +11,6 @@ import { byName } from "../model/format";
 import type { Status } from "./messages";
 import type { Replica } from "./replica";
 
-/** Small pages keep the decoding of a list from delaying events. */
-const PAGE_SIZES: Partial<Record<Collection, number>> = { profiles: 25, failovers: 10 };
 /** Older failovers are read on demand. */
 const RECENT_FAILOVERS = 10;
 /** A director sends a message at least every 5 seconds. */
@@ -90,12 +88,18 @@ export class Feed {
     for (const collection of this.mustList ? [] : collections) await this.read(collection, new Set());
   }
 
+  /** While the watch runs, small pages keep the decoding of a list from delaying events. */
+  private pageSize(collection: Collection): number {
+    if (collection === "failovers") return RECENT_FAILOVERS;
+    return this.mustList ? 1000 : collection === "profiles" ? 25 : 250;
+  }
+
   /** Returns the revision of each page. */
   private async read(collection: Collection, seen: Set<string>): Promise<bigint[]> {
     const revisions: bigint[] = [];
     let token = "";
     do {
-      const page = await list(collection, PAGE_SIZES[collection] ?? 250, token);
+      const page = await list(collection, this.pageSize(collection), token);
       this.replica.applyPage(page);
       for (const item of page.items) seen.add(item.name);
       revisions.push(page.revision);

@@ -43,7 +43,10 @@ export function outcomeOf({ cause, moves }: Failover): string {
 
 export function stepsOf({ cause, moves, lastSeenTime, detectTime, decideTime, commitTime }: Failover): Step[] {
   if (cause.case === "profileMove")
-    return cause.value.steps.map((it) => ({ label: capital(it.phase), ms: Number(it.ms) }));
+    return cause.value.steps.map((it, at, all) => ({
+      label: capital(it.phase) + (all.findIndex(({ phase }) => phase === it.phase) < at ? " again" : ""),
+      ms: Number(it.ms),
+    }));
   const served = (kind: string): (Timestamp | undefined)[] =>
     moves.filter((it) => it.to && it.resource.split("/")[2] === kind).map((it) => it.carryTime);
   const ends = {
