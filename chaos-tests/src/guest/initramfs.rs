@@ -22,9 +22,14 @@ const SERVE: &str = include_str!("serve.sh");
 /// Writes it, and what `init.sh` goes on with.
 pub fn write(folder: &Folder, kernel: &Kernel) -> Result<()> {
     save(&folder.exchange().join("serve.sh"), SERVE.as_bytes())?;
+    save(&folder.initramfs(), &with_busybox(kernel, INIT, &MODULES)?.finish())
+}
+
+/// An archive with this script as `/init`, and these modules in `/modules`, numbered in the order of loading.
+pub fn with_busybox(kernel: &Kernel, init: &str, modules: &[&str]) -> Result<Archive> {
     let mut archive = Archive::default();
     MOUNT_POINTS.iter().for_each(|it| archive.folder(it));
-    archive.file("init", INIT.as_bytes());
+    archive.file("init", init.as_bytes());
     let busybox =
         BUSYBOX.iter().map(Path::new).find(|it| it.is_file()).context("busybox is missing: run `make deps`")?;
     let mut files = libraries(busybox)?;
@@ -35,10 +40,10 @@ pub fn write(folder: &Folder, kernel: &Kernel) -> Result<()> {
         let source = if file.ends_with("busybox") { busybox } else { file };
         archive.file(&inside(file), &read(source)?);
     }
-    for (number, module) in kernel.modules(&MODULES)?.iter().enumerate() {
+    for (number, module) in kernel.modules(modules)?.iter().enumerate() {
         archive.file(&format!("modules/{number:02}.ko"), &read(module)?);
     }
-    save(&folder.initramfs(), &archive.finish())
+    Ok(archive)
 }
 
 /// The shared libraries of a program, its loader among them; none of one that is linked statically.

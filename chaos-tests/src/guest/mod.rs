@@ -18,6 +18,7 @@
 //! * Nothing is installed on this machine or kept outside cargo's target folder; downloads are reported.
 
 mod archive;
+pub mod boot_disk;
 mod folder;
 mod initramfs;
 mod kernel;

@@ -162,7 +162,7 @@ fn server_extra(layout: &Layout, data: &Path) -> toml::Table {
         set_default(&mut extra, "vhba", "run_dir", &data.join(DISKS_FOLDER));
     }
     if layout.applications {
-        extra.extend(web::settings(data));
+        extra = web::settings(data).into_iter().chain(extra).collect();
     }
     extra
 }

@@ -149,9 +149,10 @@ fn obey(machine: &Machine, table: &mut Table, lease: &AtomicBool, line: &str) ->
             let (home, successors) = (directors.next().transpose()?, directors.collect::<Result<_, _>>()?);
             let (mtu, name) = (Mtu::new(mtu.parse()?)?, Name::new(name)?);
             let further_macs = !more.is_empty();
-            table
-                .used
-                .insert(id, ServerAdapter { id, epoch, mac, further_macs, mtu, name, home, successors, paused: false });
+            table.used.insert(
+                id,
+                ServerAdapter { id, epoch, mac, further_macs, mtu, name, home, successors, vm: None, paused: false },
+            );
         }
         ["qos", "off"] => table.qos = None,
         ["qos", mbps] => {

@@ -16,7 +16,7 @@ use super::{Arrival, ArrivalTag, DeviceSpec, Ports, Uplink, UplinkFrame};
 use crate::Cause;
 use crate::arena::{Arena, Lent};
 use crate::error::EdgeError;
-use crate::kernel::{FOR_USER_SPACE, KernelCarrier};
+use crate::kernel::{FOR_USER_SPACE, KernelCarrier, silence};
 use crate::qos::SocketClass;
 
 /// The longest device name (IFNAMSIZ without the closing zero).
@@ -144,7 +144,7 @@ pub fn mac_of(device: &str) -> Option<[u8; 6]> {
 }
 
 /// Whether that is the answer for a device that is not there.
-fn is_missing(error: &io::Error) -> bool {
+pub(super) fn is_missing(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::NotFound || error.raw_os_error() == Some(19 /* ENODEV */)
 }
 
@@ -170,6 +170,9 @@ pub(super) fn check_name(name: &str) -> Result<(), EdgeError> {
 }
 
 pub(super) fn configure(spec: &DeviceSpec, largest_packet: u32) -> Result<(), EdgeError> {
+    if spec.vm.is_some() {
+        silence(&spec.name);
+    }
     let (mac, mtu) = (spec.mac.octets(), u32::from(spec.mtu.get()));
     let settings = LinkSettings { mac, mtu, queue: DEVICE_QUEUE, largest_packet };
     configure_link(&spec.name, &settings).map_err(|source| EdgeError::Configure { name: spec.name.clone(), source })

@@ -20,6 +20,7 @@ pub mod memory;
 pub mod monitor;
 pub(crate) mod pair;
 pub mod tap;
+pub mod vm;
 
 /// A frame for the LAN: offload header and frame, first the head, then the body.
 #[derive(Clone, Copy)]
@@ -96,6 +97,14 @@ pub struct DeviceSpec {
     pub name: String,
     pub mac: MacAddress,
     pub mtu: Mtu,
+    pub vm: Option<vm::VmPort>,
+}
+
+impl DeviceSpec {
+    /// Whether a device of this specification can be changed to the other one.
+    pub(crate) fn is_same_device(&self, other: &Self) -> bool {
+        self.name == other.name && self.vm.map(|it| it.since) == other.vm.map(|it| it.since)
+    }
 }
 
 /// Opens the ports of a director.

@@ -38,7 +38,7 @@ pub(crate) use beacon::{BEACON_EVERY, Beacon, BeaconSockets, FIRST_BEACON, LATEL
 pub(crate) use cells::{Cell, Cells};
 pub(crate) use flights::{KernelFlight, kernel_flights};
 pub use remnants::remove_remnants;
-pub(crate) use remnants::{AGENT_END, agent_ends, silence};
+pub(crate) use remnants::{AGENT_END, PRIORITY, agent_ends, silence};
 pub(crate) use table::Table;
 
 use crate::config::{CarrierChoice, RailsConfig, Role};
@@ -52,7 +52,7 @@ use crate::seal::Demands;
 use attached::Attached;
 use bypass::{Bypass, Part};
 use esp::Esp;
-use remnants::{Claim, PRIORITY};
+use remnants::Claim;
 use upkeep::Upkeep;
 
 /// The mark of frames that the programs hand to the engine.

@@ -13,11 +13,12 @@ use twinrail_proto::domain::AdapterId;
 
 use super::esp::Esp;
 use crate::config::Role;
+use crate::edge::vm::vm_taps;
 use crate::error::KernelError;
 use crate::qos::remove_abandoned_qdiscs;
 
 /// Of the programs among the filters of a device.
-pub(super) const PRIORITY: u16 = 7405;
+pub(crate) const PRIORITY: u16 = 7405;
 
 /// The agent's end of a vNIC's veth pair has this name, and then the adapter's number.
 pub(crate) const AGENT_END: &str = "twr_";
@@ -72,6 +73,9 @@ impl Claim {
 pub fn remove_remnants(role: Role) -> Result<usize, KernelError> {
     let claim = Claim::take(role, false)?;
     remove_abandoned_qdiscs();
+    if role == Role::Server {
+        vm_taps().into_values().try_for_each(remove_link).map_err(KernelError::Remove)?;
+    }
     claim.remove_remnants()
 }
 

@@ -75,6 +75,9 @@ impl Engine for FromDevices {
         if adopted || changes.ways {
             self.say_ready(now);
         }
+        if adopted {
+            self.unpark(now);
+        }
         if changes.courses {
             (self.events)(Event::Steered);
         }
@@ -84,11 +87,11 @@ impl Engine for FromDevices {
         let table = self.adopted.table();
         let Some(adapter) = table.of_token(readiness.token) else { return };
         let Some(device) = &adapter.device else { return };
-        if adapter.paused {
-            return;
-        }
         if self.awaits_director(&table, adapter, now) {
             return self.park(adapter);
+        }
+        if adapter.paused {
+            return;
         }
         let mut octets = 0;
         for _ in 0..FRAMES_A_TURN {
@@ -163,11 +166,13 @@ impl FromDevices {
         }
     }
 
-    /// What a device kept while no agent ran would be dropped, if it were read before a path is up.
+    /// What a device kept while no agent ran would be dropped, if it were read before a path is up. The same
+    /// goes for the first frames of a migrated guest, before its vNIC has a home.
     fn awaits_director(&self, table: &Forwarding, adapter: &Adapter, now: Nanos) -> bool {
         let is_unmet = |director| !table.peers.entry(director).was_ever_reachable();
-        self.started.is_some_and(|it| now < it + MEETS_WITHIN)
-            && director(self.steering.as_ref(), table, adapter).is_some_and(is_unmet)
+        adapter.paused && adapter.home.is_none()
+            || self.started.is_some_and(|it| now < it + MEETS_WITHIN)
+                && director(self.steering.as_ref(), table, adapter).is_some_and(is_unmet)
     }
 
     fn park(&mut self, adapter: &Adapter) {

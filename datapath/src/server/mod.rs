@@ -46,6 +46,7 @@ use crate::config::{Role, ServerConfig};
 use crate::counters::Counters;
 use crate::driver::{Threads, watch};
 use crate::edge::Devices;
+use crate::edge::vm::VmDevices;
 use crate::error::{EdgeError, Problem, PublishReport, StartError};
 use crate::event::Events;
 use crate::exchange::{Adopted, Exchange};
@@ -93,7 +94,7 @@ impl ServerDatapath {
         }
         let devices = kernel.as_ref().map_or(devices, |it| Box::new(Arc::clone(&it.pairs)));
         let Assembly { from_rails, from_devices, publisher } =
-            assemble(parts, devices, kernel.zip(steering), Some(Arc::clone(&edges)))?;
+            assemble(parts, Box::new(VmDevices::new(devices)), kernel.zip(steering), Some(Arc::clone(&edges)))?;
         let rails = from_rails.side.epoll().map_err(StartError::wait)?;
         let mut threads = Threads::new(Arc::clone(&publisher.exchange), tempo);
         threads.spawn("from-rails", rails, from_rails)?;

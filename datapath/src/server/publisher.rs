@@ -124,7 +124,7 @@ impl Publisher {
         adapter: ServerAdapter,
         problems: &mut Vec<Problem>,
     ) -> Adapter {
-        let ServerAdapter { id, epoch, mac, further_macs, mtu, name, home, successors, paused } = adapter;
+        let ServerAdapter { id, epoch, mac, further_macs, mtu, name, home, successors, paused, vm } = adapter;
         let director = |name: &Name| peers.index_of(&Machine::Director(name.clone()));
         let successors = successors.iter().filter(|it| Some(*it) != home.as_ref()).filter_map(director).collect();
         let home = home.and_then(|home| {
@@ -134,9 +134,9 @@ impl Publisher {
             }
             known
         });
-        let mut spec = DeviceSpec { adapter: id, name: name.as_str().into(), mac, mtu };
+        let mut spec = DeviceSpec { adapter: id, name: name.as_str().into(), mac, mtu, vm };
         let known = former.find(id);
-        let device = known.filter(|it| it.spec.name == spec.name).and_then(|it| {
+        let device = known.filter(|it| it.spec.is_same_device(&spec)).and_then(|it| {
             let device = it.device.clone().filter(|device| !device.is_gone())?;
             if it.spec != spec
                 && let Err(source) = self.devices.change(&spec)

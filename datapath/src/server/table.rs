@@ -1,5 +1,6 @@
 use twinrail_proto::domain::{AdapterId, Epoch, MacAddress, Mtu, Name};
 
+use crate::edge::vm::VmPort;
 use crate::peer::Peer;
 use crate::qos::QosTable;
 
@@ -29,6 +30,9 @@ pub struct ServerAdapter {
     pub home: Option<Name>,
     /// The directors that the server may switch to ahead of a commit, best first.
     pub successors: Vec<Name>,
-    /// Its frames wait in the device's queue: its home has stopped, and the next one has not begun. For milliseconds only.
+    /// Its frames wait in the device's queue: its home has stopped, and the next one has not begun. For milliseconds only,
+    /// unless it has no home.
     pub paused: bool,
+    /// Set if the device is for a virtual machine.
+    pub vm: Option<VmPort>,
 }

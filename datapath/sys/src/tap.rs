@@ -51,6 +51,15 @@ impl Tap {
         Ok(String::from_utf8_lossy(&name).into_owned())
     }
 
+    /// Closes the device but keeps it, so that this user can open it by its name.
+    pub fn hand_to(self, user: u32) -> io::Result<()> {
+        for (what, value) in [(libc::TUNSETOFFLOAD, 0), (libc::TUNSETOWNER, user), (libc::TUNSETPERSIST, 1)] {
+            // SAFETY: these calls take their value in place of a pointer.
+            check(unsafe { libc::ioctl(self.file.as_raw_fd(), what, libc::c_ulong::from(value)) })?;
+        }
+        Ok(())
+    }
+
     fn set_header(&self) -> io::Result<()> {
         for (what, value) in [(libc::TUNSETVNETHDRSZ, 10 as c_int), (libc::TUNSETVNETLE, 1)] {
             // SAFETY: both calls read an int, and `value` is one.

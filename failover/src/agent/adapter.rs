@@ -11,6 +11,8 @@ pub(super) struct Followed {
     route: Route,
     pending: Option<Pending>,
     successors: Vec<Name>,
+    /// Set from the preparation of a live move until the first route after it.
+    prepared: bool,
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -30,7 +32,15 @@ pub(super) enum Told {
 
 impl Followed {
     pub fn new(route: Route, successors: Vec<Name>) -> Self {
-        Self { route, pending: None, successors }
+        Self { route, pending: None, successors, prepared: false }
+    }
+
+    pub fn prepare(&mut self) {
+        self.prepared = true;
+    }
+
+    pub fn waits(&self) -> bool {
+        self.prepared || self.pending.is_some()
     }
 
     /// A director told of a route that is at least as new as the newest one.
@@ -59,7 +69,7 @@ impl Followed {
     pub fn on_time(&mut self, paths: &Paths, now: Moment) -> Option<Route> {
         let pending = self.pending.as_ref()?;
         let reached = self.route.home.as_ref().is_some_and(|it| paths.reaches(it));
-        let due = !reached || pending.route.home.is_none() || now >= pending.deadline;
+        let due = !(reached || self.prepared) || pending.route.home.is_none() || now >= pending.deadline;
         due.then(|| self.switch())?
     }
 
@@ -82,6 +92,7 @@ impl Followed {
 
     fn switch(&mut self) -> Option<Route> {
         self.route = self.pending.take()?.route;
+        self.prepared = false;
         Some(self.route.clone())
     }
 }

@@ -24,6 +24,7 @@
 //!   again on every assignment that still asks for it: an acknowledgement may be lost.
 //! * Traffic never waits for the disk: [`Effect::Persist`] comes after every switch.
 //! * An adapter that gets its first home, or loses its last one, does so at once: there is nothing to wait for.
+//! * A prepared adapter has no home. Its frames wait until the home of its next epoch reports, as after any other change.
 
 mod adapter;
 
@@ -65,6 +66,8 @@ pub enum Phase {
     Active,
     /// Remove its devices and say so.
     Releasing,
+    /// This server is the target of a live move: create the devices, and follow no home.
+    Prepared,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -237,9 +240,9 @@ impl Agent {
     }
 
     /// The adapters whose home is out of date, and whose next one has not spoken yet: what they send now would be refused by both,
-    /// so it should wait in their devices.
+    /// so it should wait in their devices. Prepared adapters wait too.
     pub fn waiting(&self) -> impl Iterator<Item = AdapterId> {
-        self.adapters.iter().filter(|(_, followed)| followed.deadline().is_some()).map(|(&adapter, _)| adapter)
+        self.adapters.iter().filter(|(_, followed)| followed.waits()).map(|(&adapter, _)| adapter)
     }
 
     /// Who may be switched to when an adapter's home dies, best first, as committed.
@@ -254,11 +257,15 @@ impl Agent {
     /// Returns whether the memory must be written to disk.
     fn accept(&mut self, assignment: &Assignment, now: Moment, effects: &mut Vec<Effect>) -> bool {
         let in_phase = |phase| assignment.profiles.iter().filter(move |it| it.phase == phase);
+        let prepared: Vec<_> = in_phase(Phase::Prepared).flat_map(|it| &it.adapters).map(without_home).collect();
         let wanted: BTreeMap<AdapterId, &AssignedAdapter> =
-            in_phase(Phase::Active).flat_map(|it| &it.adapters).map(|it| (it.adapter, it)).collect();
+            in_phase(Phase::Active).flat_map(|it| &it.adapters).chain(&prepared).map(|it| (it.adapter, it)).collect();
         let gone = self.adapters.extract_if(.., |adapter, _| !wanted.contains_key(adapter));
         effects.extend(gone.map(|(adapter, _)| Effect::Remove { adapter }));
         effects.extend(wanted.into_values().filter_map(|it| self.follow(&assignment.from, it, now)));
+        for it in &prepared {
+            self.adapters.entry(it.adapter).and_modify(Followed::prepare);
+        }
         for it in in_phase(Phase::Releasing) {
             effects.push(Effect::AcknowledgeRelease { profile: it.profile.clone(), revision: it.revision });
         }
@@ -294,6 +301,11 @@ impl Agent {
         self.memory.revision = revision;
         self.memory.epochs != before
     }
+}
+
+fn without_home(told: &AssignedAdapter) -> AssignedAdapter {
+    let route = Route { home: None, epoch: told.route.epoch };
+    AssignedAdapter { adapter: told.adapter, route, successors: Vec::new(), carrying: false }
 }
 
 #[cfg(test)]

@@ -171,3 +171,21 @@ fn a_cluster_that_was_founded_anew_is_followed_only_where_nothing_is_remembered(
     assert_eq!(hear(of(8, told("d2", 5, "d2", 1, false))), "create 1, persist", "its revisions begin anew");
     assert_eq!((agent.memory().founded, agent.memory().bound_to()), (8, 8));
 }
+
+#[test]
+fn a_prepared_adapter_follows_no_home_and_waits_until_its_next_home_is_ready() {
+    let [mut agent, ..] = agents();
+    let prepared = |revision, epoch| {
+        assignment("d1", revision, vec![profile(Phase::Prepared, vec![assigned(route("d1", epoch), true)])])
+    };
+    for (assignment, effects, home) in [
+        (prepared(50, 5), "create 5, persist", None),
+        (prepared(60, 6), "switch - 6, persist", None),
+        (told("d2", 70, "d1", 7, false), "persist", None),
+        (told("d1", 70, "d1", 7, true), "switch d1 7", Some(name("d1"))),
+    ] {
+        assert_eq!(short(&agent.on_assignment(&assignment, at(1_000))), effects);
+        assert_eq!(agent.waiting().count(), usize::from(home.is_none()));
+        assert_eq!(agent.routes().next().unwrap().1.home, home);
+    }
+}

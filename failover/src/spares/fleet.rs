@@ -122,8 +122,9 @@ impl<'a> Fleet<'a> {
         std::cmp::min_by_key(preferred, regardless, |it| it.iter().filter(|it| it.target.is_err()).count())
     }
 
+    /// The target of a live move does not count: that move needs a running guest.
     fn running_target(&self, profile: &'a Profile) -> Option<&'a Name> {
-        let target = profile.binding.as_ref()?.target()?;
+        let target = profile.binding.as_ref().filter(|it| it.prepared.is_none())?.target()?;
         self.hosts.get(target)?.applications.map(|_| target)
     }
 }

@@ -31,7 +31,7 @@ pub(super) enum Misfit<'a> {
     #[error("would have guarantees of {0} Mb/s, but one rail allows {1} Mb/s")]
     Bandwidth(u64, u64),
     #[error("already has a device named {0}")]
-    DeviceName(&'a Name),
+    DeviceName(Name),
 }
 
 /// A server, with the profiles that are bound to it, moving to it, or planned for it.
@@ -120,6 +120,7 @@ pub(super) fn server_of(profile: &Profile) -> Option<&Name> {
 }
 
 /// A renamed vNIC occupies its old and its new device name.
-fn devices(profile: &Profile) -> impl Iterator<Item = &Name> {
-    profile.vnics.values().flat_map(|it| [it.device(), profile.adapter_there(it.id, it.device())])
+fn devices(profile: &Profile) -> impl Iterator<Item = Name> {
+    let former = profile.vnics.values().filter_map(|it| profile.binding.as_ref()?.renamed.adapters.get(&it.id));
+    profile.devices().chain(former.cloned())
 }

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use twinrail_failover::Moment;
-use twinrail_proto::domain::{AdapterId, Epoch, Name, Resource, ResourceKind, Revision, UnixMillis};
+use twinrail_proto::domain::{AdapterId, Epoch, Name, Profile, Resource, ResourceKind, Revision, UnixMillis};
 use twinrail_raft_store::state::{Change, Event, State};
 
 use crate::reports::Reports;
@@ -35,8 +35,8 @@ pub struct Enforcement {
     touched: Touched,
     /// The last value of [`State::qos_revision`].
     qos_revision: Revision,
-    /// The server of each bound profile. An event has the new binding only.
-    bound: BTreeMap<Name, Name>,
+    /// The servers that have each bound profile in their assignment. An event has the new binding only.
+    bound: BTreeMap<Name, Vec<Name>>,
     under_way: Option<UnderWay>,
     /// The numbers of the newest table, of the one that the vHBAs run on, and of the last [`Effect::Settled`].
     published: u64,
@@ -118,8 +118,7 @@ impl Enforcement {
         }
         let Some(changes) = changes else {
             let profiles = state.profiles().values().map(|it| &it.value);
-            self.bound =
-                profiles.filter_map(|it| Some((it.name.clone(), it.binding.as_ref()?.server.clone()))).collect();
+            self.bound = profiles.filter_map(|it| Some((it.name.clone(), servers_of(it)?))).collect();
             return self.republish();
         };
         changes.into_iter().for_each(|it| self.on_change(it, state));
@@ -133,7 +132,7 @@ impl Enforcement {
             (ResourceKind::Server, _) => self.touch([key.name.clone()]),
             (ResourceKind::Lan | ResourceKind::San, _) => self.touch([]),
             (ResourceKind::Profile, Some(Resource::Profile(profile))) => {
-                self.rebind(&key.name, profile.binding.as_ref().map(|it| it.server.clone()));
+                self.rebind(&key.name, servers_of(profile));
             }
             (ResourceKind::Profile, _) => self.rebind(&key.name, None),
             (ResourceKind::Failover, Some(Resource::Failover(receipt))) if *change == Change::Created => {
@@ -151,13 +150,13 @@ impl Enforcement {
         }
     }
 
-    fn rebind(&mut self, profile: &Name, server: Option<Name>) {
-        let before = match &server {
-            Some(server) => self.bound.insert(profile.clone(), server.clone()),
+    fn rebind(&mut self, profile: &Name, servers: Option<Vec<Name>>) {
+        let before = match &servers {
+            Some(servers) => self.bound.insert(profile.clone(), servers.clone()),
             None => self.bound.remove(profile),
         };
-        if server.is_some() || before.is_some() {
-            self.touch(server.into_iter().chain(before));
+        if servers.is_some() || before.is_some() {
+            self.touch(servers.into_iter().chain(before).flatten());
         }
     }
 
@@ -234,4 +233,9 @@ impl Enforcement {
         effects.push(Effect::NotifyAgents(Some(servers.collect())));
         effects.extend(new.flat_map(|(&id, it)| self.reports.admitted(id, it)).map(Effect::Carrying));
     }
+}
+
+fn servers_of(profile: &Profile) -> Option<Vec<Name>> {
+    let binding = profile.binding.as_ref()?;
+    Some([&binding.server].into_iter().chain(binding.prepared.as_ref().map(|it| &it.server)).cloned().collect())
 }

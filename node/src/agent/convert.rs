@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
+use twinrail_datapath::edge::vm::VmPort;
 use twinrail_datapath::{AdapterQos, QosTable};
 use twinrail_failover::agent::{AssignedAdapter, AssignedProfile, Assignment, Phase, Route};
 use twinrail_proto::domain::{
@@ -13,6 +14,7 @@ use twinrail_proto::grpc::internal::v1 as wire;
 use super::application::{Plan, Plans};
 use super::message_error::MessageError;
 use super::vhba::Assigned as AssignedVhba;
+use crate::config::VmUser;
 
 /// What a device needs to be made.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +25,7 @@ pub struct Device {
     /// Empty: untagged frames only.
     pub trunk: BTreeSet<VlanId>,
     pub further_macs: bool,
+    pub vm: Option<VmPort>,
 }
 
 /// One message of a director.
@@ -35,12 +38,13 @@ pub struct Heard {
     pub devices: BTreeMap<AdapterId, Device>,
     pub vhbas: BTreeMap<AdapterId, AssignedVhba>,
     pub plans: Plans,
+    pub prepared: Vec<wire::AssignedProfile>,
     pub qos: Option<QosTable>,
     /// None: each machine goes by its configuration.
     pub timing: Option<Timing>,
 }
 
-pub fn read(message: wire::DirectorMessage) -> Result<Heard, MessageError> {
+pub fn read(message: wire::DirectorMessage, vm_user: VmUser) -> Result<Heard, MessageError> {
     let wire::DirectorMessage {
         director,
         revision,
@@ -60,7 +64,10 @@ pub fn read(message: wire::DirectorMessage) -> Result<Heard, MessageError> {
     for it in &profiles {
         plans.extend(Some(it.name.parse()?).zip(Plan::read(it)?.map(|plan| (it.revision, plan))));
     }
-    let profiles = profiles.into_iter().map(|it| profile(it, &mut devices, &mut vhbas)).collect::<Result<_, _>>()?;
+    let prepared = profiles.iter().filter(|it| it.prepared).cloned().collect();
+    let vm_user = profiles.iter().any(|it| it.vm).then(|| vm_user.id());
+    let profiles =
+        profiles.into_iter().map(|it| profile(it, vm_user, &mut devices, &mut vhbas)).collect::<Result<_, _>>()?;
     let (mut addresses, mut director_ids) = (BTreeMap::new(), BTreeMap::new());
     for it in directors {
         let (id, name, rails) = self::director(it)?;
@@ -75,6 +82,7 @@ pub fn read(message: wire::DirectorMessage) -> Result<Heard, MessageError> {
         devices,
         vhbas,
         plans,
+        prepared,
         qos,
         timing: timing.map(read_timing),
     })
@@ -91,8 +99,8 @@ pub fn mask(luns: Vec<u32>) -> Result<BTreeSet<u16>, MessageError> {
 
 /// What this server has by an assignment.
 pub fn held(message: &wire::DirectorMessage) -> Vec<wire::HeldAdapter> {
-    let mut held = Vec::new();
-    for wire::AssignedProfile { name: profile, vnics, vhbas, releasing, bound_since, .. } in &message.profiles {
+    let (mut held, profiles) = (Vec::new(), message.profiles.iter().filter(|it| !it.prepared));
+    for wire::AssignedProfile { name: profile, vnics, vhbas, releasing, bound_since, .. } in profiles {
         let adapter = |adapter, name: &str| wire::HeldAdapter {
             adapter,
             profile: profile.clone(),
@@ -132,6 +140,7 @@ fn address(text: String) -> Result<IpAddr, MessageError> {
 
 fn profile(
     profile: wire::AssignedProfile,
+    vm_user: Option<u32>,
     devices: &mut BTreeMap<AdapterId, Device>,
     assigned: &mut BTreeMap<AdapterId, AssignedVhba>,
 ) -> Result<AssignedProfile, MessageError> {
@@ -145,12 +154,21 @@ fn profile(
         mounts,
         service: _,
         stopping_since: _,
+        vm,
+        prepared,
+        prepared_elsewhere: _,
     } = profile;
     let name = Name::new(name)?;
-    let vnics = vnics.into_iter().map(|it| vnic(it, devices));
-    let vhbas = vhbas.into_iter().map(|it| vhba(it, (&name, bound_since, &mounts), assigned));
+    let vm_user = vm_user.filter(|_| vm);
+    let port = vm_user.map(|user| VmPort { user, since: bound_since });
+    let vnics = vnics.into_iter().map(|it| vnic(it, port, devices));
+    let vhbas = vhbas.into_iter().map(|it| vhba(it, (&name, bound_since, &mounts), vm_user, assigned));
     let adapters = vnics.chain(vhbas).collect::<Result<_, _>>()?;
-    let phase = if releasing { Phase::Releasing } else { Phase::Active };
+    let phase = match (prepared, releasing) {
+        (true, _) => Phase::Prepared,
+        (false, true) => Phase::Releasing,
+        (false, false) => Phase::Active,
+    };
     Ok(AssignedProfile { profile: name, revision: Revision(revision), phase, adapters })
 }
 
@@ -158,13 +176,21 @@ fn profile(
 fn vhba(
     vhba: wire::AssignedVhba,
     (profile, bound_since, mounts): (&Name, u64, &[wire::AssignedMount]),
+    vm_user: Option<u32>,
     assigned: &mut BTreeMap<AdapterId, AssignedVhba>,
 ) -> Result<AssignedAdapter, MessageError> {
     let wire::AssignedVhba { adapter, name, epoch, home, successors, carrying, lun_mask, .. } = vhba;
     let (mounted, adapter) = (mounts.iter().any(|it| it.adapter == adapter), AdapterId(adapter));
     assigned.insert(
         adapter,
-        AssignedVhba { profile: profile.clone(), name: Name::new(name)?, mask: mask(lun_mask)?, bound_since, mounted },
+        AssignedVhba {
+            profile: profile.clone(),
+            name: Name::new(name)?,
+            mask: mask(lun_mask)?,
+            bound_since,
+            mounted,
+            vm_user,
+        },
     );
     routed(adapter, epoch, home, successors, carrying)
 }
@@ -181,7 +207,11 @@ fn routed(
     Ok(AssignedAdapter { adapter, route: Route { home, epoch: Epoch(epoch) }, successors, carrying })
 }
 
-fn vnic(vnic: wire::AssignedVnic, devices: &mut BTreeMap<AdapterId, Device>) -> Result<AssignedAdapter, MessageError> {
+fn vnic(
+    vnic: wire::AssignedVnic,
+    vm: Option<VmPort>,
+    devices: &mut BTreeMap<AdapterId, Device>,
+) -> Result<AssignedAdapter, MessageError> {
     let wire::AssignedVnic {
         adapter,
         name,
@@ -199,8 +229,14 @@ fn vnic(vnic: wire::AssignedVnic, devices: &mut BTreeMap<AdapterId, Device>) -> 
     let adapter = AdapterId(adapter);
     let octets: [u8; 6] = mac.as_slice().try_into().map_err(|_| MessageError::MacLength(mac.len()))?;
     let trunk = trunk_vlans.into_iter().map(VlanId::try_from).collect::<Result<_, _>>()?;
-    let device =
-        Device { name: Name::new(name)?, mac: MacAddress::new(octets)?, mtu: Mtu::try_from(mtu)?, trunk, further_macs };
+    let device = Device {
+        name: Name::new(name)?,
+        mac: MacAddress::new(octets)?,
+        mtu: Mtu::try_from(mtu)?,
+        trunk,
+        further_macs,
+        vm,
+    };
     devices.insert(adapter, device);
     routed(adapter, epoch, home, successors, carrying)
 }

@@ -28,14 +28,19 @@ pub fn disabled(devices: &BTreeMap<AdapterId, Device>) -> BTreeMap<AdapterId, Pr
     devices.iter().filter_map(|(id, device)| Some((*id, why_disabled(device)?))).collect()
 }
 
-fn why_disabled(Device { name, mac, further_macs, .. }: &Device) -> Option<Problem> {
+/// Whether the TAP device of a virtual machine was deleted. The datapath does not have it open, and so does not notice.
+pub fn lacks_tap(devices: &BTreeMap<AdapterId, Device>) -> bool {
+    devices.values().any(|it| it.vm.is_some() && port_state(it.name.as_str()) == Some(UplinkState::Missing))
+}
+
+fn why_disabled(Device { name, mac, further_macs, vm, .. }: &Device) -> Option<Problem> {
     if port_state(name.as_str())? == UplinkState::Down {
         return Some(problem(
             Reason::LinkDown,
             format!("the NIC is down on the server; run `ip link set {name} up` there"),
         ));
     }
-    let present = mac_of(name.as_str()).filter(|it| !further_macs && *it != mac.octets())?;
+    let present = mac_of(name.as_str()).filter(|it| !further_macs && vm.is_none() && *it != mac.octets())?;
     let present = present.map(|it| format!("{it:02x}")).join(":");
     let text =
         format!("its MAC was changed to {present} on the server, so its frames are dropped; set it back to {mac}");

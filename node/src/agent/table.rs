@@ -29,6 +29,7 @@ pub fn server_table(
             home: route.home.clone(),
             successors: agent.successors(id).to_vec(),
             paused: waiting.contains(&id),
+            vm: device.vm,
         })
     });
     let directors = directors.iter().map(|(name, &rails)| Peer { name: name.clone(), rails });

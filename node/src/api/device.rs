@@ -47,6 +47,11 @@ impl Api {
         // The response to a change may be newer than the state, and then no report applies to it.
         let found = parse(ResourceKind::Profile, &profile.name).and_then(|it| state.profiles().get(&it));
         let is_current = found.is_some_and(|it| etag(it.modified) == profile.etag);
+        let target = found.filter(|_| is_current).and_then(|it| it.value.prepared());
+        if let Some((live, target)) = binding.live_move.as_mut().zip(target) {
+            live.problem = self.cluster.preparation_problem(target);
+            live.ready = live.problem.is_none();
+        }
         let status = found.and_then(|it| self.cluster.application_status(it));
         profile.application = status.map(|it| if is_current { it } else { Default::default() });
         for vnic in profile.vnics.values_mut() {
@@ -246,14 +251,35 @@ fn write_device(state: v1::DeviceState, v1::Problem { reason, text }: v1::Proble
 }
 
 fn write_lun(lun: internal::Lun) -> v1::VhbaLun {
-    let internal::Lun { lun, octets, block_length, export, device, problem, read_only, product, reason } = lun;
+    let internal::Lun {
+        lun,
+        octets,
+        block_length,
+        export,
+        device,
+        problem,
+        read_only,
+        product,
+        reason,
+        description: _,
+    } = lun;
     let reason = reason_of(reason, &problem).into();
     v1::VhbaLun { lun, octets, block_length, product, read_only, export, device, problem, reason }
 }
 
 fn write_path(path: internal::VhbaPath) -> v1::VhbaPath {
-    let internal::VhbaPath { director, rail, refusal, held, commands, read_octets, written_octets, replayed, errors } =
-        path;
+    let internal::VhbaPath {
+        director,
+        rail,
+        refusal,
+        held,
+        commands,
+        read_octets,
+        written_octets,
+        replayed,
+        errors,
+        ..
+    } = path;
     let director = if director.is_empty() { director } else { format!("directors/{director}") };
     let rail = Rail::ALL.get(rail as usize).filter(|_| !director.is_empty());
     v1::VhbaPath {

@@ -18,6 +18,7 @@ pub fn read_profile(message: v1::Profile, at: &Path<'_>, problems: &mut Problems
         service,
         on_server_loss,
         spare_labels,
+        vm,
         binding: _,
         application: _,
         last_move: _,
@@ -26,7 +27,7 @@ pub fn read_profile(message: v1::Profile, at: &Path<'_>, problems: &mut Problems
         update_time: _,
     } = message;
     let application =
-        read_application(ApplicationFields { mounts, service, on_server_loss, spare_labels }, at, problems);
+        read_application(ApplicationFields { mounts, service, on_server_loss, spare_labels, vm }, at, problems);
     let template = parse_optional_reference(ResourceKind::Template, &template, &at.field("template"), problems);
     let vnics = read_map(vnics, &at.field("vnics"), problems, read_vnic);
     let vhbas = read_map(vhbas, &at.field("vhbas"), problems, read_vhba);
@@ -126,7 +127,7 @@ mod tests {
                 phase: BindingPhase::Active,
                 renamed: Default::default(),
                 since: None,
-                pending: None,
+                pending: None, prepared: None,
             }),
         }
     }

@@ -7,6 +7,7 @@ mod rail;
 mod review;
 mod security;
 mod server;
+mod vm_user;
 
 use std::collections::BTreeSet;
 use std::io::Read;
@@ -25,6 +26,7 @@ pub use rail::{CarrierSetting, RailChoice, Transport, Verbs, VerbsRail, rail_kin
 pub use review::review;
 pub use security::{CipherSetting, DirectorSecurity, Mode, Protect, ServerSecurity};
 pub use server::{KnownDirector, ServerConfig, SocketMode, VhbaSettings};
+pub use vm_user::VmUser;
 
 /// The TCP port on which directors serve each other and the agents, on both rails.
 pub const INTERNAL_PORT: u16 = 7402;

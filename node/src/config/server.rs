@@ -8,7 +8,7 @@ use super::application::{ApplicationConfig, check_applications};
 use super::rail::check_rails;
 use super::security::{Mode, ServerSecurity, folder};
 use super::{
-    CarrierSetting, Check, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, check_cluster,
+    CarrierSetting, Check, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, VmUser, check_cluster,
     check_directors, check_path, problem_if,
 };
 
@@ -40,6 +40,8 @@ pub struct ServerConfig {
     /// A profile's mounts are `PROFILE/NAME` in here.
     #[serde(default = "mount_dir")]
     pub mount_dir: PathBuf,
+    #[serde(default)]
+    pub vm_user: VmUser,
     #[serde(default)]
     pub applications: Vec<ApplicationConfig>,
     #[serde(default)]

@@ -95,11 +95,9 @@ pub struct Vnic {
     pub device_name: Option<Name>,
 }
 
-impl Vnic {
-    /// The name that its device gets when the profile comes to a server.
-    pub fn device(&self) -> &Name {
-        self.device_name.as_ref().unwrap_or(&self.name)
-    }
+/// The default name of a virtual machine's TAP device. It is unique, although every guest has an `eth0`.
+pub fn tap_name(mac: MacAddress) -> Name {
+    Name::new(format!("tap{:012x}", mac.to_u64())).expect("letters and digits are a name")
 }
 
 /// A virtual Fibre Channel host bus adapter. `profiles/{profile}/vhbas/{name}`.
@@ -149,6 +147,17 @@ pub struct Binding {
     /// A release that waits until it is safe. Only while the binding is active.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pending: Option<PendingRelease>,
+    /// The target of a live move, from its preparation until the release is complete. Excludes `pending`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prepared: Option<Prepared>,
+}
+
+/// A server that has a virtual machine's devices before the profile arrives. No director serves them yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Prepared {
+    pub server: Name,
+    /// Identifies this preparation. It becomes [`Binding::since`], so the server keeps the devices.
+    pub since: Revision,
 }
 
 /// A move or undeployment that was requested but would lose data or stop the profile if it began now.
@@ -164,6 +173,10 @@ pub struct PendingRelease {
 }
 
 impl Binding {
+    pub fn active(server: Name, since: Option<Revision>) -> Self {
+        Self { server, phase: BindingPhase::Active, renamed: Renamed::default(), since, pending: None, prepared: None }
+    }
+
     /// See [`PendingRelease::stopping_since`].
     pub fn stopping_since(&self) -> Option<Revision> {
         self.pending.as_ref()?.stopping_since
@@ -171,9 +184,10 @@ impl Binding {
 
     /// The server to which the profile is moving, or is waiting to move.
     pub fn target(&self) -> Option<&Name> {
-        match &self.phase {
-            BindingPhase::Active => self.pending.as_ref()?.to.as_ref(),
-            BindingPhase::Releasing { to } => to.as_ref(),
+        match (&self.phase, &self.prepared) {
+            (BindingPhase::Active, Some(prepared)) => Some(&prepared.server),
+            (BindingPhase::Active, None) => self.pending.as_ref()?.to.as_ref(),
+            (BindingPhase::Releasing { to }, _) => to.as_ref(),
         }
     }
 }
@@ -245,6 +259,20 @@ impl Profile {
     /// An adapter's name, as the server knows it.
     pub fn adapter_there<'a>(&'a self, id: AdapterId, name: &'a Name) -> &'a Name {
         self.binding.as_ref().and_then(|binding| binding.renamed.adapters.get(&id)).unwrap_or(name)
+    }
+
+    /// The name that the vNIC's device gets when the profile comes to a server.
+    pub fn device_of(&self, vnic: &Vnic) -> Name {
+        let default = || if self.application.vm { tap_name(vnic.mac) } else { vnic.name.clone() };
+        vnic.device_name.clone().unwrap_or_else(default)
+    }
+
+    pub fn devices(&self) -> impl Iterator<Item = Name> {
+        self.vnics.values().map(|it| self.device_of(it))
+    }
+
+    pub fn prepared(&self) -> Option<&Prepared> {
+        self.binding.as_ref()?.prepared.as_ref()
     }
 
     /// Whether its server has addresses, mounts or a service to set up.

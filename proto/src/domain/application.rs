@@ -19,6 +19,9 @@ pub struct Application {
     pub service: Option<Name>,
     pub on_server_loss: OnServerLoss,
     pub spare_labels: Labels,
+    /// The adapters belong to a virtual machine.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub vm: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,10 +53,11 @@ impl Application {
 
     /// These settings, overridden by all that `other` sets.
     pub fn with(mut self, other: &Self) -> Self {
-        let Self { mounts, service, on_server_loss, spare_labels } = other.clone();
+        let Self { mounts, service, on_server_loss, spare_labels, vm } = other.clone();
         self.mounts.extend(mounts);
         self.spare_labels.extend(spare_labels);
         self.service = service.or(self.service);
+        self.vm |= vm;
         if on_server_loss != OnServerLoss::default() {
             self.on_server_loss = on_server_loss;
         }
@@ -62,10 +66,11 @@ impl Application {
 
     /// These settings, without those that `other` sets.
     pub fn without(mut self, other: &Self) -> Self {
-        let Self { mounts, service, on_server_loss, spare_labels } = other;
+        let Self { mounts, service, on_server_loss, spare_labels, vm } = other;
         self.mounts.retain(|name, _| !mounts.contains_key(name));
         self.spare_labels.retain(|key, _| !spare_labels.contains_key(key));
         self.service.take_if(|_| service.is_some());
+        self.vm &= !vm;
         if *on_server_loss != OnServerLoss::default() {
             self.on_server_loss = OnServerLoss::default();
         }
@@ -88,6 +93,8 @@ pub struct ProfileMove {
     pub to: Option<Name>,
     pub state: MoveState,
     pub server_lost: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub live: bool,
     pub began: UnixMillis,
     /// The completed steps, in order.
     pub steps: Vec<PhaseTime>,

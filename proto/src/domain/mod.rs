@@ -20,8 +20,8 @@ mod uplink;
 
 pub use access::{KeyId, Role, User};
 pub use adapter::{
-    Adapter, AdapterKind, Binding, BindingPhase, Home, MacSource, PendingRelease, Profile, Renamed, TrafficState, Vhba,
-    VhbaTemplate, Vnic, VnicSettings, VnicTemplate, WwnSource,
+    Adapter, AdapterKind, Binding, BindingPhase, Home, MacSource, PendingRelease, Prepared, Profile, Renamed,
+    TrafficState, Vhba, VhbaTemplate, Vnic, VnicSettings, VnicTemplate, WwnSource, tap_name,
 };
 pub use allowed_macs::{AllowedMacs, AllowedMacsError};
 pub use application::{Application, Labels, Mount, MoveProblem, MoveState, OnServerLoss, ProfileMove};

@@ -68,7 +68,14 @@ fn profile(phase: BindingPhase) -> Profile {
             vnic("eth2", VlanMode::Native, MacSource::Pool(name("macs"))),
         ]),
         vhbas: BTreeMap::from([vhba("hba0", false), vhba("hba1", true)]),
-        binding: Some(Binding { server: name("s1"), phase, renamed: Renamed::default(), since: None, pending: None }),
+        binding: Some(Binding {
+            server: name("s1"),
+            phase,
+            renamed: Renamed::default(),
+            since: None,
+            pending: None,
+            prepared: None,
+        }),
     }
 }
 

@@ -168,9 +168,14 @@ fn application() -> impl Strategy<Value = Application> {
     let mount = (name(), lun(), prop::option::of(1u8..=128), any::<bool>())
         .prop_map(|(vhba, lun, partition, read_only)| Mount { vhba, lun, partition, read_only });
     let on_loss = prop::sample::select(vec![OnServerLoss::Stay, OnServerLoss::Spare]);
-    (prop::collection::btree_map(name(), mount, 0..3), prop::option::of(name()), on_loss, labels()).prop_map(
-        |(mounts, service, on_server_loss, spare_labels)| Application { mounts, service, on_server_loss, spare_labels },
-    )
+    (prop::collection::btree_map(name(), mount, 0..3), prop::option::of(name()), on_loss, labels(), any::<bool>())
+        .prop_map(|(mounts, service, on_server_loss, spare_labels, vm)| Application {
+            mounts,
+            service,
+            on_server_loss,
+            spare_labels,
+            vm,
+        })
 }
 
 fn template() -> impl Strategy<Value = Template> {

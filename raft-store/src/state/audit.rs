@@ -176,6 +176,8 @@ fn describe_step(step: &MoveStep) -> (&'static str, String) {
     match step {
         MoveStep::Stop { to: Some(to), .. } => ("stop", format!(" to move it to {to}")),
         MoveStep::Stop { to: None, .. } => ("stop", " to undeploy it".to_owned()),
+        MoveStep::Prepare { to } => ("prepare a live move of", format!(" to {to}")),
+        MoveStep::Switch(target) => ("move", format!(" to {}, where its guest has resumed", target.server)),
         MoveStep::Release { .. } => ("release", String::new()),
         MoveStep::Return { problem, .. } => ("move", format!(" back: {}", cut(&problem.text))),
         MoveStep::Finish { problem: None, .. } => ("finish the move of", String::new()),

@@ -160,7 +160,8 @@ impl State {
     pub fn has_lost_binding(&self, profile: &Profile, since: Revision) -> bool {
         let after_branch = self.record.branches.last().is_some_and(|it| since > it.from);
         let is_newer = profile.binding.as_ref().is_none_or(|it| it.since < Some(since));
-        after_branch && is_newer
+        // Only the target of a live move that has switched reports the revision of the preparation.
+        after_branch && is_newer || profile.prepared().is_some_and(|it| it.since == since)
     }
 
     /// The revision as servers are told it.

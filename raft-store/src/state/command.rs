@@ -4,8 +4,8 @@ use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
     AdapterId, AdapterKind, AdminState, Application, Director, DirectorId, Epoch, FailoverReceipt, HomeMove,
     HostAddress, KeyId, Lan, LunChoice, MacAddress, MacSource, MoveProblem, Name, PendingRelease, PhaseTime, Pool,
-    QosPolicy, RailAddresses, Renamed, ResourceKey, Revision, SanSpec, Server, Template, Timing, UnixMillis, User,
-    VnicSettings, Wwn, WwnSource,
+    Prepared, QosPolicy, RailAddresses, Renamed, ResourceKey, Revision, SanSpec, Server, Template, Timing, UnixMillis,
+    User, VnicSettings, Wwn, WwnSource,
 };
 
 use super::compatibility::rules;
@@ -99,6 +99,10 @@ pub enum MoveStep {
     Replace { spare: Name, silent_ms: u64 },
     /// The server has been silent for `silent_ms`, but the profile cannot move: files a receipt.
     Stay { problem: MoveProblem, silent_ms: u64 },
+    /// Begins a live move: the target creates its devices, and the binding stays active.
+    Prepare { to: Name },
+    /// The guest has resumed on the prepared target: begins the release.
+    Switch(Prepared),
 }
 
 /// `if_match` is the revision of the resource that the client last saw (its etag); None: whatever it is now.

@@ -182,9 +182,17 @@ impl State {
 
     /// The profiles bound to this server, including those being released but not those moving to it.
     pub fn profiles_on(&self, server: &Name) -> impl Iterator<Item = &Profile> {
-        let occupants = self.index.occupants.get(server).into_iter().flatten();
-        let profiles = occupants.filter_map(|name| self.record.profiles.get(name)).map(|versioned| &versioned.value);
-        profiles.filter(move |profile| profile.binding.as_ref().is_some_and(|binding| binding.server == *server))
+        self.occupants(server).filter(move |it| it.binding.as_ref().is_some_and(|it| it.server == *server))
+    }
+
+    /// The profiles whose live move has this server as its target.
+    pub fn profiles_prepared_on(&self, server: &Name) -> impl Iterator<Item = &Profile> {
+        self.occupants(server).filter(move |it| it.prepared().is_some_and(|it| it.server == *server))
+    }
+
+    fn occupants(&self, server: &Name) -> impl Iterator<Item = &Profile> {
+        let names = self.index.occupants.get(server).into_iter().flatten();
+        names.filter_map(|name| self.record.profiles.get(name)).map(|versioned| &versioned.value)
     }
 
     /// Equal on all directors that have applied the same commands.

@@ -91,7 +91,7 @@ fn profiles_of_one_template_share_a_server_and_follow_the_template() {
          update-template site updating vnic:www=prod,macs,ip-pool=ips,device={profile}-0 service=shop",
     );
     let c = profile(&cluster, "c");
-    assert_eq!(c.vnics.values().map(|it| it.device().as_str()).collect::<Vec<_>>(), ["c-0"]);
+    assert_eq!(c.devices().map(String::from).collect::<Vec<_>>(), ["c-0"]);
     assert_eq!((c.application.service.as_ref().unwrap().as_str(), c.application.spare_labels.len()), ("shop", 1));
     assert_eq!(addresses(&cluster, "c"), ["10.0.0.3/24"]);
     refused(&mut cluster, "update-profile c service=web", "site");
@@ -151,4 +151,50 @@ fn older_directors_are_never_sent_the_new_settings() {
         assert!(is_new(line), "{line}");
     }
     assert!(!is_new("profile b vnic:eth0=prod,macs") && !is_new("server s9"));
+}
+
+/// `a` is on s1 and prepared on s2. Also returns the revision of the preparation.
+fn prepared_vm() -> (Cluster, u64) {
+    let mut cluster = Cluster::new(CLUSTER);
+    cluster.run("profile a vnic:eth0=prod,macs vhba:hba0=fast,wwns service=web vm\nbind a s1 *=d1\nmove a prepare s2");
+    let since = cluster.state.revision().0;
+    (cluster, since)
+}
+
+#[test]
+fn only_the_current_preparation_switches_a_live_move() {
+    let (mut cluster, cancelled) = prepared_vm();
+    cluster.run("cancel a\nmove a prepare s2");
+    let since = cluster.state.revision().0;
+    cluster.run("move a prepare s2");
+    refused(&mut cluster, &format!("move a switch s2 {cancelled}"), "not at this step");
+    refused(&mut cluster, &format!("move a switch s1 {since}"), "not at this step");
+    refused(&mut cluster, "release a", "cancel that move first");
+    refused(&mut cluster, "delete servers/s2", "profiles/a");
+    cluster.run(&format!("move a switch s2 {since}"));
+    refused(&mut cluster, "cancel a", "has begun");
+    cluster.run("complete a . *=d1");
+    assert_eq!(outcome(&cluster), ("s2", MoveState::Done, "release".to_owned()));
+    assert_eq!(profile(&cluster, "a").binding.as_ref().unwrap().since.unwrap().0, since, "s2 keeps its devices");
+}
+
+#[test]
+fn a_lost_source_ends_the_preparation_and_a_restore_recognises_its_switch() {
+    let (mut cluster, since) = prepared_vm();
+    let since = twinrail_proto::domain::Revision(since);
+    assert!(cluster.state.has_lost_binding(profile(&cluster, "a"), since));
+    cluster.run("move a replace s2\ncomplete a . *=d1");
+    assert!(profile(&cluster, "a").binding.as_ref().unwrap().since > Some(since), "a paused guest loses its devices");
+}
+
+#[test]
+fn a_deployed_virtual_machine_keeps_the_names_of_its_devices() {
+    let (mut cluster, _) = prepared_vm();
+    cluster.run("profile b vnic:eth0=prod,macs vm\nbind b s1 *=d1\nprofile c vnic:eth0=prod,macs\nbind c s1 *=d1");
+    for line in ["rename profiles/b d", "update-profile b", "update-profile c vm"] {
+        refused(&mut cluster, line, "undeploy it");
+    }
+    refused(&mut cluster, "update-profile a mount=data:hba0:1 vm", "configure the guest");
+    refused(&mut cluster, "update-vnic b/eth0 prod,macs,address=10.0.0.2/24", "configure the guest");
+    refused(&mut cluster, "move c prepare s2", "virtual machine");
 }

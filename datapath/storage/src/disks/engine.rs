@@ -9,6 +9,7 @@ use twinrail_proto::rail::command::{CommandNumber, Notice, RefusalCause};
 use super::discovery::{Discovery, Question, Units};
 use super::disk::{Away, Disk};
 use super::limits;
+use super::prepared::{Probe, Probes, Requested, is_probe};
 use super::status::{Counts, DiskState, Path};
 use super::unit::Unit;
 use crate::commands::Initiator;
@@ -66,6 +67,9 @@ pub(super) struct Engine<T> {
     closed_since: Option<Nanos>,
     refusal: String,
     counts: Counts,
+    requested: Requested,
+    /// Present while the vHBA is prepared for a live move.
+    probes: Option<Probes<T>>,
     /// What there is to tell has changed.
     changed: bool,
 }
@@ -95,6 +99,8 @@ impl<T> Engine<T> {
             closed_since: None,
             refusal: String::new(),
             counts: Counts::default(),
+            requested: Requested::default(),
+            probes: None,
             changed: true,
         };
         for (lun, unit) in remembered {
@@ -107,8 +113,25 @@ impl<T> Engine<T> {
 
     /// A client's request for this generation of a disk. If that is gone the token is dropped, and a ticket answers with an error.
     pub fn submit(&mut self, lun: u16, generation: u64, request: Request, token: T, now: Nanos) {
-        if let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.generation == generation) {
+        self.changed |= self.requested.note(&request);
+        if self.requested.write {
+            self.set_prepared(false, now);
+        }
+        if let Some(probes) = self.probes.as_mut().filter(|_| is_probe(&request)) {
+            probes.0.push_back(Probe { lun, generation, request, token, came: now });
+        } else if let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.generation == generation) {
             disk.submit(request, token, now);
+        }
+    }
+
+    /// A migration takes any time, so the timeout for a home starts only when the guest resumes.
+    pub fn set_prepared(&mut self, prepared: bool, now: Nanos) {
+        if prepared && !self.requested.write {
+            self.probes.get_or_insert(Probes(Default::default()));
+            self.away.since = None;
+        } else if let Some(probes) = self.probes.take() {
+            self.away.since = self.attachment.is_none().then_some(now);
+            probes.0.into_iter().for_each(|it| self.submit(it.lun, it.generation, it.request, it.token, now));
         }
     }
 
@@ -198,7 +221,7 @@ impl<T> Engine<T> {
             it.translator.next_finished().or_else(|| expired(it))
         });
         self.counts.errors += u64::from(matches!(finished, Some((_, Err(_)))));
-        finished
+        finished.or_else(|| self.probes.as_mut()?.next_finished(now))
     }
 
     pub fn next_deadline(&self) -> Option<Nanos> {
@@ -212,7 +235,7 @@ impl<T> Engine<T> {
             (None, Due::At(at), Some(_)) => Some(at),
             _ => None,
         };
-        disks.chain(discovery).chain(self.farewell()).min()
+        disks.chain(discovery).chain(self.farewell()).chain(self.probes.as_ref().and_then(Probes::deadline)).min()
     }
 
     pub fn in_flight(&self) -> usize {
@@ -235,7 +258,7 @@ impl<T> Engine<T> {
 
     pub fn path(&self) -> Path {
         let attached = self.attachment.map(|it| (it.home, it.rail));
-        Path { attached, refusal: self.refusal.clone(), problem: self.problem.clone() }
+        Path { attached, refusal: self.refusal.clone(), problem: self.problem.clone(), requested: self.requested }
     }
 
     pub fn counts(&self) -> Counts {

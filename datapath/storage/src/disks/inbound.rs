@@ -26,6 +26,7 @@ pub(super) enum Order {
     Own(RailAddresses, DataPorts),
     Mask(BTreeSet<u16>),
     Class(QosClass),
+    Prepared(bool),
     Rescan,
     /// Begin nothing any more.
     Close,

@@ -22,11 +22,13 @@ mod disk;
 mod engine;
 mod inbound;
 pub mod limits;
+mod prepared;
 mod status;
 mod thread;
 mod unit;
 mod vhba;
 
+pub use prepared::Requested;
 pub use status::{Counts, DiskState, Path};
 pub use unit::Unit;
 pub use vhba::{Changed, Vhba, VhbaConfig};

@@ -1,5 +1,6 @@
 use twinrail_proto::domain::Rail;
 
+use super::prepared::Requested;
 use super::unit::Unit;
 use crate::commands::initiator::Home;
 
@@ -25,6 +26,7 @@ pub struct Path {
     pub refusal: String,
     /// Why it is not known which LUNs there are. Empty: it is.
     pub problem: String,
+    pub requested: Requested,
 }
 
 /// What a vHBA has carried since it began.

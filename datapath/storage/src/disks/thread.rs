@@ -144,6 +144,7 @@ impl Thread {
                     self.rails.set_class(class);
                     self.engine.set_limit(class.policy.max_mbps);
                 }
+                Order::Prepared(prepared) => self.engine.set_prepared(prepared, now),
                 Order::Rescan => self.engine.rescan(),
                 Order::Close => self.engine.close(now),
                 Order::Stop => goes_on = false,

@@ -85,6 +85,11 @@ impl Vhba {
         self.shared.inbound.put(Order::Class(class));
     }
 
+    /// Whether this server is the target of a live move, and the guest has not resumed yet.
+    pub fn set_prepared(&self, prepared: bool) {
+        self.shared.inbound.put(Order::Prepared(prepared));
+    }
+
     pub fn set_mask(&self, mask: BTreeSet<u16>) {
         self.shared.inbound.put(Order::Mask(mask));
     }

@@ -219,6 +219,7 @@ pub fn used(id: u32, epoch: u64, home: Option<usize>) -> ServerAdapter {
         home: home.map(director_name),
         successors: Vec::new(),
         paused: false,
+        vm: None,
     }
 }
 

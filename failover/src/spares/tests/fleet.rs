@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use twinrail_proto::domain::{
     AdapterId, Application, Binding, BindingPhase, MacAddress, MacSource, MoveState, OnServerLoss, PendingRelease,
-    Profile, ProfileMove, Server, Vnic, VnicSettings,
+    Prepared, Profile, ProfileMove, Server, Vnic, VnicSettings,
 };
 
 use crate::spares::{Agents, Decision, Fleet, Loss, NO_SPARE, Report, TOO_MANY_SERVERS_LOST, Verdict};
@@ -73,7 +73,8 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
     let (home, addresses, device_name, renamed, since, pending, mut last_move) = Default::default();
     let (id, mac_source) = (AdapterId(1), MacSource::Fixed(mac));
     let mut vnic = Vnic { name: name(called), id, mac, mac_source, settings, home, addresses, device_name };
-    let mut binding = Binding { server: name(server), phase: BindingPhase::Active, renamed, since, pending };
+    let mut binding =
+        Binding { server: name(server), phase: BindingPhase::Active, renamed, since, pending, prepared: None };
     let mut application = Application { on_server_loss: OnServerLoss::Spare, ..Application::default() };
     for (key, value) in options.iter().map(|it| it.split_once('=').unwrap_or((it, ""))) {
         let to = value.parse().ok();
@@ -82,12 +83,14 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
             "app" => application.service = to,
             "min50" => vnic.settings.qos = Some(name(key)),
             "device" => vnic.device_name = to,
+            "prepared" => binding.prepared = to.map(|server| Prepared { server, since: Default::default() }),
             "releasing" => binding.phase = BindingPhase::Releasing { to },
             "pending" => binding.pending = Some(PendingRelease { to, force: false, stopping_since: None }),
             "from" => {
                 let (from, to, state) = (name(value), Some(name(server)), MoveState::Done);
                 let (server_lost, began, steps, problem) = Default::default();
-                last_move = Some(Box::new(ProfileMove { from, to, state, server_lost, began, steps, problem }));
+                last_move =
+                    Some(Box::new(ProfileMove { from, to, state, server_lost, live: false, began, steps, problem }));
             }
             _ => _ = application.spare_labels.insert(key.to_owned(), value.to_owned()),
         }
@@ -136,6 +139,7 @@ fn a_profile_goes_only_to_a_spare_that_fits() {
         ("x1 off, x2, a s1 pending=x1", "a x2"),
         ("x1 mbps=99, x2 mbps=100, a s1 min50, b s1 min50", "a x2, b x2"),
         ("x1 mbps=80, x2 mbps=80, a s1 min50, b s1 min50", "a x1, b x2"),
+        ("x1, a s1 prepared=s2", "a x1"),
         ("x1 mbps=80, a s1 min50, b s1 min50", "a x1, b x1"),
     ] {
         assert_eq!(

@@ -23,13 +23,13 @@ macro_rules! has_application {
     ($($Message:ident),*) => {$(
         impl HasApplication for v1::$Message {
             fn application_fields(&self) -> ApplicationFields {
-                let Self { mounts, service, on_server_loss, spare_labels, .. } = self.clone();
-                ApplicationFields { mounts, service, on_server_loss, spare_labels }
+                let Self { mounts, service, on_server_loss, spare_labels, vm, .. } = self.clone();
+                ApplicationFields { mounts, service, on_server_loss, spare_labels, vm }
             }
 
             fn with_application(self, fields: ApplicationFields) -> Self {
-                let ApplicationFields { mounts, service, on_server_loss, spare_labels } = fields;
-                Self { mounts, service, on_server_loss, spare_labels, ..self }
+                let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm } = fields;
+                Self { mounts, service, on_server_loss, spare_labels, vm, ..self }
             }
         }
     )*};
@@ -63,6 +63,12 @@ pub struct ApplicationOptions {
     /// Stop requiring a label of spare servers (repeatable).
     #[arg(long, value_name = "KEY")]
     remove_spare_label: Vec<String>,
+    /// The adapters belong to a virtual machine. The server provides them to QEMU, and does not use them itself.
+    #[arg(long)]
+    vm: bool,
+    /// The adapters belong to the server (default).
+    #[arg(long, conflicts_with = "vm")]
+    no_vm: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
@@ -82,6 +88,7 @@ impl ApplicationOptions {
         if self.no_service || self.service.is_some() {
             fields.service = self.service.clone().unwrap_or_default();
         }
+        fields.vm = (fields.vm || self.vm) && !self.no_vm;
         fields.on_server_loss = match self.on_server_loss {
             Some(OnServerLoss::Stay) => v1::OnServerLoss::Stay.into(),
             Some(OnServerLoss::Spare) => v1::OnServerLoss::Spare.into(),
@@ -93,6 +100,7 @@ impl ApplicationOptions {
     /// Whether an option undoes a setting, such as one that a new profile would inherit from its template.
     pub fn removes_settings(&self) -> bool {
         self.no_service
+            || self.no_vm
             || self.on_server_loss == Some(OnServerLoss::Stay)
             || !(self.remove_mount.is_empty() && self.remove_spare_label.is_empty())
     }
@@ -113,13 +121,14 @@ fn mount(text: &str) -> Result<(String, v1::Mount), String> {
 
 /// The lines of `show`. A profile or template without an application has none.
 pub fn setting_facts(message: &impl HasApplication) -> Vec<(&'static str, String)> {
-    let ApplicationFields { mounts, service, on_server_loss, spare_labels } = message.application_fields();
+    let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm } = message.application_fields();
     let to_spare = on_server_loss == i32::from(v1::OnServerLoss::Spare);
     let mut facts = Vec::from_iter((!service.is_empty()).then_some(("service", service)));
     if to_spare || !(facts.is_empty() && mounts.is_empty() && spare_labels.is_empty()) {
         facts.push(("on server loss", if to_spare { "spare" } else { "stay" }.to_owned()));
     }
     facts.extend((!spare_labels.is_empty()).then(|| ("spare labels", labels(&spare_labels))));
+    facts.extend(vm.then(|| ("used by", "a virtual machine".to_owned())));
     facts
 }
 

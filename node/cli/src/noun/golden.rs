@@ -83,6 +83,7 @@ fn problem(text: &str) -> Option<v1::Problem> {
 
 fn failed_move() -> v1::ProfileMove {
     v1::ProfileMove {
+        live: false,
         profile: "profiles/web-1".into(),
         from: "servers/s1".into(),
         to: "servers/s2".into(),

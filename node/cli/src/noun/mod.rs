@@ -10,6 +10,8 @@ mod event;
 mod failover;
 #[cfg(test)]
 mod golden;
+mod libvirt;
+mod live_move;
 mod network;
 mod pool;
 mod profile;

@@ -13,7 +13,7 @@ use super::profile_move::{is_unfinished, step_table, summary};
 use super::settle::{Change, Goal, binding, get, mark_done, pending_text, settle};
 use super::vhba::vhba_row;
 use super::vnic::vnic_row;
-use super::{server, stamp_facts};
+use super::{libvirt, live_move, server, stamp_facts};
 use crate::Precondition;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
@@ -82,7 +82,7 @@ pub enum ProfileCommand {
         #[command(flatten)]
         how: Binding,
     },
-    /// Cancel a pending move or undeployment.
+    /// Cancel a pending move or undeployment, or a prepared live move.
     ///
     /// The profile stays on its current server.
     Cancel {
@@ -104,8 +104,20 @@ pub enum ProfileCommand {
         /// Server to move the profile to. It may be a spare.
         #[arg(long)]
         server: String,
+        /// Only prepare the server for the live migration of the profile's virtual machine.
+        ///
+        /// Then migrate the guest, for example with `virsh migrate --live`. The profile follows when the guest resumes.
+        #[arg(long)]
+        live: bool,
         #[command(flatten)]
         how: Binding,
+    },
+    /// Print the network interfaces and disks of a virtual machine's profile, for its libvirt domain.
+    ///
+    /// The profile must be deployed. The XML is the same on every server.
+    LibvirtXml {
+        /// Name of the profile.
+        name: String,
     },
 }
 
@@ -149,9 +161,15 @@ impl ProfileCommand {
             Self::Undeploy { name, how } => undeploy(session, &name, how).await?,
             Self::Cancel { name, precondition } => {
                 let (name, etag) = (full(ResourceKind::Profile, &name), precondition.etag());
-                change!(session, profiles.cancel_release(CancelReleaseRequest { name, etag }), profile, "cancelled");
+                change!(
+                    session,
+                    profiles.cancel_release(CancelReleaseRequest { name, etag, force: session.force() }),
+                    profile,
+                    "cancelled"
+                );
             }
-            Self::Move { name, server, how } => move_to(session, &name, &server, how).await?,
+            Self::Move { name, server, live, how } => move_to(session, &name, &server, live, how).await?,
+            Self::LibvirtXml { name } => libvirt::print(session, &name).await?,
         }
         Ok(())
     }
@@ -180,11 +198,14 @@ async fn undeploy(session: &Session, name: &str, how: Binding) -> Result<(), Fai
     Ok(())
 }
 
-async fn move_to(session: &Session, name: &str, server: &str, how: Binding) -> Result<(), Failure> {
+async fn move_to(session: &Session, name: &str, server: &str, live: bool, how: Binding) -> Result<(), Failure> {
     let (name, server) = (full(ResourceKind::Profile, name), full(ResourceKind::Server, server));
     let (goal, etag) = (Goal::On(server.clone()), how.precondition.etag());
     let mut response =
-        send!(session, profiles.move_profile(MoveProfileRequest { name, server, etag, force: session.force() }));
+        send!(session, profiles.move_profile(MoveProfileRequest { name, server, live, etag, force: session.force() }));
+    if live {
+        return live_move::follow(session, response, how.no_wait).await;
+    }
     let is_done = follow_release(session, how.no_wait, &goal, &mut response.profile, &mut response.outcome).await?;
     let done = if is_done { "moved" } else { "move recorded" };
     session.print_changed(&response, response.profile.as_ref(), response.outcome.as_ref(), done);
@@ -241,6 +262,7 @@ impl Readable for v1::Profile {
             vec![("name", short(&self.name)), ("template", short(&self.template)), ("server", binding(self))];
         facts.extend(self.binding.as_ref().map(|_| ("server state", server_state(self))));
         facts.extend(self.binding.iter().flat_map(|it| &it.blockers).map(|it| ("WAITING", it.text.clone())));
+        facts.extend(live_move::of(self).map(|it| ("live move", live_move::state(it))));
         facts.extend(setting_facts(self));
         facts.extend(self.application.as_ref().map(|it| ("application", state_text(Some(it)))));
         if let Some(record) = &self.last_move {

@@ -91,6 +91,7 @@ fn without_inherited(
     if template.mode() == v1::TemplateMode::Updating {
         let is_complete = template.mounts.keys().all(|it| profile.mounts.contains_key(it))
             && template.spare_labels.keys().all(|it| profile.spare_labels.contains_key(it))
+            && (profile.vm || !template.vm)
             && (template.service.is_empty() || !profile.service.is_empty())
             && [v1::OnServerLoss::Stay, profile.on_server_loss()].contains(&template.on_server_loss());
         let name = short(&template.name);

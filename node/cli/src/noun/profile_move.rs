@@ -20,6 +20,7 @@ pub fn summary(record: &v1::ProfileMove) -> String {
         (true, true) => format!("server {from} lost: {state}"),
         (true, false) => format!("server {from} lost, move to {to}: {state}"),
         (false, true) => format!("undeployment from {from}: {state}"),
+        (false, false) if record.live => format!("live move from {from} to {to}: {state}"),
         (false, false) => format!("move from {from} to {to}: {state}"),
     }
 }

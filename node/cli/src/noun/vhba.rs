@@ -68,7 +68,7 @@ pub struct VhbaContent {
     /// Expose all LUNs that the SAN presents (the default for a new vHBA).
     #[arg(long)]
     all_luns: bool,
-    /// Record the LUN to boot from. This is informational: Twinrail does not boot servers.
+    /// LUN that a virtual machine boots from: see `twinrail profile libvirt-xml`. Twinrail does not boot servers.
     #[arg(long, value_name = "LUN", conflicts_with = "no_boot_lun")]
     boot_lun: Option<u32>,
     /// Clear the boot LUN.

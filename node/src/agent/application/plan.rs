@@ -22,6 +22,8 @@ pub struct Plan {
     pub nics: Vec<Nic>,
     pub mounts: BTreeMap<Name, Disk>,
     pub service: Option<Name>,
+    /// Another server is the target of a live move.
+    pub prepared_elsewhere: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,7 +53,7 @@ pub struct Devices {
 }
 
 impl Plan {
-    /// `None`: the profile has no application, or is being released.
+    /// `None`: the profile has no application, is being released, or is only prepared here.
     pub fn read(profile: &wire::AssignedProfile) -> Result<Option<Self>, MessageError> {
         let nic = |it: &wire::AssignedVnic| -> Result<Nic, MessageError> {
             let addresses = it.addresses.iter().map(|it| it.parse()).collect::<Result<_, _>>()?;
@@ -67,9 +69,10 @@ impl Plan {
             nics: profile.vnics.iter().filter(|it| !it.addresses.is_empty()).map(nic).collect::<Result<_, _>>()?,
             mounts: profile.mounts.iter().map(mount).collect::<Result<_, _>>()?,
             service: (!profile.service.is_empty()).then(|| profile.service.parse()).transpose()?,
+            prepared_elsewhere: profile.prepared_elsewhere,
         };
         let is_empty = plan.nics.is_empty() && plan.mounts.is_empty() && plan.service.is_none();
-        Ok((!profile.releasing && (!is_empty || plan.stopping_since != 0)).then_some(plan))
+        Ok((!profile.releasing && !profile.prepared && (!is_empty || plan.stopping_since != 0)).then_some(plan))
     }
 
     /// A service may use any adapter of its profile. Without one, only the adapters in the plan matter.

@@ -146,6 +146,10 @@ impl Supervisor {
     }
 
     async fn start(&mut self, name: &Name, plan: &Plan) -> Result<(), Problem> {
+        if plan.prepared_elsewhere {
+            let text = "the guest may be paused on the target of a live move; resume it there, or cancel the move";
+            return Err(problem(Reason::LiveMovePrepared, text));
+        }
         let config = self.shared.application(name)?.clone();
         self.shared.claim(&config, &self.profile)?;
         let addresses: Vec<String> =

@@ -42,6 +42,7 @@ pub(super) async fn hold(common: Common, mut channels: Channels) {
             vhbas: vhbas.reports(&names).collect(),
             seals: true,
             qos: true,
+            vms: true,
         });
     }
 }

@@ -40,10 +40,6 @@ use socket::Address;
 
 const HANGS: &str =
     "the server's device daemon `twinrail-disks` does not answer; resume it if it is suspended, otherwise kill it";
-const TOO_OLD: &str = "the server's device daemon `twinrail-disks` is too old to authenticate, so secure directors \
-     reject it. When the disks can be unmounted, stop the agent, run `twinrail server leave`, and start the agent";
-const WITHOUT_QOS: &str = "the server's device daemon `twinrail-disks` is too old to apply QoS policies to vHBAs. When the \
-     disks can be unmounted, stop the agent, run `twinrail server leave`, and start the agent";
 
 /// The agent's end.
 pub struct Holder {
@@ -117,18 +113,32 @@ impl Holder {
 
     pub fn too_old(&self) -> Option<String> {
         let (has_key, report) = (!self.orders.borrow().rail_key.is_empty(), self.reports.borrow());
-        (has_key && !report.seals && !report.vhbas.is_empty()).then(|| TOO_OLD.to_owned())
+        (has_key && !report.seals && !report.vhbas.is_empty())
+            .then(|| too_old_to("authenticate, so secure directors reject it"))
     }
 
     pub fn ignores_qos(&self) -> Option<String> {
         let is_needed = self.orders.borrow().vhbas.iter().any(|it| it.socket_priority != 0 || it.max_mbps != 0);
         let report = self.reports.borrow();
-        (is_needed && !report.qos && !report.vhbas.is_empty()).then(|| WITHOUT_QOS.to_owned())
+        (is_needed && !report.qos && !report.vhbas.is_empty()).then(|| too_old_to("apply QoS policies to vHBAs"))
+    }
+
+    pub fn ignores_vms(&self) -> Option<String> {
+        let is_needed = self.orders.borrow().vhbas.iter().any(|it| it.vm_user.is_some());
+        let report = self.reports.borrow();
+        (is_needed && !report.vms && !report.vhbas.is_empty()).then(|| too_old_to("serve virtual machines"))
     }
 
     pub fn problem(&self) -> Option<String> {
         self.hangs.load(Ordering::Relaxed).then(|| HANGS.to_owned())
     }
+}
+
+fn too_old_to(task: &str) -> String {
+    format!(
+        "the server's device daemon `twinrail-disks` is too old to {task}. When the disks can be unmounted, stop the \
+         agent, run `twinrail server leave`, and start the agent"
+    )
 }
 
 fn note(hangs: Arc<AtomicBool>, news: Arc<Notify>) -> impl Fn(bool) {

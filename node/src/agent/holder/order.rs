@@ -29,6 +29,8 @@ pub struct Wanted {
     /// Whether each path to the home is up. None: it has not been up since this agent started.
     pub up: [Option<bool>; 2],
     pub class: QosClass,
+    /// See [`Way::source_luns`].
+    pub source_luns: Option<BTreeMap<u32, String>>,
 }
 
 impl Order {
@@ -39,20 +41,25 @@ impl Order {
             rail_b: rails.b.to_string(),
             id: id.0,
         });
-        let vhbas = self.vhbas.into_iter().map(|(adapter, Wanted { assigned, home, up, class })| holder_order::Vhba {
-            adapter: adapter.0,
-            profile: assigned.profile.to_string(),
-            name: assigned.name.to_string(),
-            lun_mask: assigned.mask.into_iter().map(u32::from).collect(),
-            home: home.map(|it| it.director.0),
-            epoch: home.map_or(0, |it| it.epoch.0),
-            rail_a_up: up[0],
-            rail_b_up: up[1],
-            bound_since: assigned.bound_since,
-            mounted: assigned.mounted,
-            socket_priority: class.priority,
-            max_mbps: class.policy.max_mbps,
-            burst_kib: class.policy.burst_kib,
+        let vhbas = self.vhbas.into_iter().map(|(adapter, Wanted { assigned, home, up, class, source_luns })| {
+            holder_order::Vhba {
+                adapter: adapter.0,
+                profile: assigned.profile.to_string(),
+                name: assigned.name.to_string(),
+                lun_mask: assigned.mask.into_iter().map(u32::from).collect(),
+                home: home.map(|it| it.director.0),
+                epoch: home.map_or(0, |it| it.epoch.0),
+                rail_a_up: up[0],
+                rail_b_up: up[1],
+                bound_since: assigned.bound_since,
+                mounted: assigned.mounted,
+                socket_priority: class.priority,
+                max_mbps: class.policy.max_mbps,
+                burst_kib: class.policy.burst_kib,
+                vm_user: assigned.vm_user,
+                prepared: source_luns.is_some(),
+                source_luns: source_luns.unwrap_or_default(),
+            }
         });
         let rail_key = self.rail_key.map(|it| it.0.to_vec()).unwrap_or_default();
         HolderOrder {
@@ -108,6 +115,9 @@ impl Order {
                 socket_priority,
                 max_mbps,
                 burst_kib,
+                vm_user,
+                prepared,
+                source_luns,
             } = vhba;
             let assigned = Assigned {
                 profile: Name::new(profile)?,
@@ -115,11 +125,21 @@ impl Order {
                 mask: mask(lun_mask)?,
                 bound_since,
                 mounted,
+                vm_user,
             };
             let home = home.map(|it| Home { director: DirectorId(it), epoch: Epoch(epoch) });
             let policy = AdapterQos { max_mbps, burst_kib, ..AdapterQos::default() };
             let class = QosClass { priority: socket_priority, policy };
-            order.vhbas.insert(AdapterId(adapter), Wanted { assigned, home, up: [rail_a_up, rail_b_up], class });
+            order.vhbas.insert(
+                AdapterId(adapter),
+                Wanted {
+                    assigned,
+                    home,
+                    up: [rail_a_up, rail_b_up],
+                    class,
+                    source_luns: prepared.then_some(source_luns),
+                },
+            );
         }
         Ok((order, own))
     }
@@ -129,7 +149,12 @@ impl Wanted {
     /// A new agent has heard no hello yet, and that must not end a connection that works.
     pub(super) fn way(&self, before: Option<Way>) -> Way {
         let known = before.filter(|it| it.home == self.home).unwrap_or_default().up;
-        Way { home: self.home, up: [0, 1].map(|rail| self.up[rail].unwrap_or(known[rail])), class: self.class }
+        Way {
+            home: self.home,
+            up: [0, 1].map(|rail| self.up[rail].unwrap_or(known[rail])),
+            class: self.class,
+            source_luns: self.source_luns.clone(),
+        }
     }
 }
 
@@ -141,8 +166,10 @@ mod tests {
     fn a_path_that_the_agent_does_not_know_stays_as_it_was_while_the_home_does() {
         let home = |director| Some(Home { director: DirectorId(director), epoch: Epoch(1) });
         let name = || Name::new("x").unwrap();
-        let assigned = Assigned { profile: name(), name: name(), mask: [].into(), bound_since: 1, mounted: true };
-        let wanted = Wanted { assigned, home: home(1), up: [None, Some(false)], class: QosClass::default() };
+        let assigned =
+            Assigned { profile: name(), name: name(), mask: [].into(), bound_since: 1, mounted: true, vm_user: None };
+        let wanted =
+            Wanted { assigned, home: home(1), up: [None, Some(false)], class: QosClass::default(), source_luns: None };
         assert_eq!(wanted.way(Some(Way { home: home(1), up: [true; 2], ..Way::default() })).up, [true, false]);
         assert_eq!(wanted.way(Some(Way { home: home(2), up: [true; 2], ..Way::default() })).up, [false; 2]);
         assert_eq!(wanted.way(None).up, [false; 2]);

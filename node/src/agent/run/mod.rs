@@ -36,7 +36,8 @@ use super::status;
 use super::table::server_table;
 use super::timing::AgentTiming;
 use super::vhba::{Assigned, Common};
-use crate::config::{CarrierSetting, ServerConfig, rail_kinds, rails_config};
+use super::vms::{self, Arrivals};
+use crate::config::{CarrierSetting, ServerConfig, VmUser, rail_kinds, rails_config};
 use crate::link::{Identity, Links, PathTable};
 use crate::problems::Problems;
 use crate::rail_speed::RailSpeeds;
@@ -91,6 +92,7 @@ struct Runner {
     /// Profiles to be released whose vHBAs have not gone yet.
     releasing: BTreeMap<Name, Revision>,
     applications: Applications,
+    arrivals: Arrivals,
     own_rails: RailAddresses,
 }
 
@@ -132,15 +134,20 @@ async fn run_until_told(
     runner.publish();
     tracing::info!(server = %config.name, cluster = %config.cluster, "running");
     let mut refresh = tokio::time::interval(REFRESH_PATHS);
+    let mut watch_guests = tokio::time::interval(vms::WATCH_EVERY);
     let mut look_at_ways = tokio::time::interval(ways::LOOK_EVERY);
     let (mut stopped, mut watchdog) = (Box::pin(stop::signal()), systemd::Watchdog::from_environment());
     systemd::ready();
     let applications = runner.applications.shared.clone();
     loop {
-        runner.follow_applications(&config);
         let deadline = runner.agent.next_deadline();
         tokio::select! {
-            Some(message) = heard.recv() => runner.hear(message),
+            Some(message) = heard.recv() => runner.hear(message, config.vm_user),
+            _ = watch_guests.tick(), if runner.arrivals.is_watching() => {
+                watch_guests.reset();
+                runner.look_for_guests();
+                continue;
+            }
             Some(written) = durable.recv() => runner.wrote(written),
             event = events.recv() => match event.ok_or(AgentError::Closed)? {
                 Event::Stalled { for_ns } => tracing::warn!(stalled_ms = for_ns / 1_000_000, "the datapath stalled"),
@@ -164,7 +171,7 @@ async fn run_until_told(
                 runner.disabled = nics::disabled(&runner.devices);
                 runner.look_at_carriers();
                 // What had the name of a device may be gone.
-                if runner.reported.values().any(Option::is_some) {
+                if runner.reported.values().any(Option::is_some) || nics::lacks_tap(&runner.devices) {
                     runner.publish();
                 }
             }
@@ -186,6 +193,7 @@ async fn run_until_told(
                 return Ok(());
             }
         }
+        runner.follow_applications(&config);
     }
 }
 
@@ -271,13 +279,14 @@ impl Runner {
             assigned_vhbas: None,
             releasing: BTreeMap::new(),
             applications,
+            arrivals: Arrivals::default(),
             own_rails: rails,
         })
     }
 
-    fn hear(&mut self, message: DirectorMessage) {
+    fn hear(&mut self, message: DirectorMessage, vm_user: VmUser) {
         let (has, new_key) = (convert::held(&message), self.keys.hear(&message));
-        let heard = match convert::read(message) {
+        let heard = match convert::read(message, vm_user) {
             Ok(heard) => heard,
             Err(error) => {
                 tracing::error!(%error, "cannot decode an assignment from a director");
@@ -304,6 +313,7 @@ impl Runner {
             self.qos = heard.qos;
             self.attacher.has.lock().clone_from(&has);
             self.assigned_vhbas = Some(heard.vhbas);
+            self.arrivals.assign(heard.prepared);
             self.director_ids = heard.director_ids;
             if let Some(timing) = heard.timing {
                 self.timing.follow(timing, &self.datapath);
@@ -324,6 +334,16 @@ impl Runner {
         }
         self.follow_vhbas();
         self.act(effects);
+        if self.arrivals.is_watching() {
+            self.say();
+        }
+    }
+
+    fn look_for_guests(&mut self) {
+        if self.arrivals.watch(&self.holder.reports(), |id| self.reported.get(&id) == Some(&None)) {
+            self.say();
+            self.follow_vhbas();
+        }
     }
 
     fn follow_applications(&mut self, config: &ServerConfig) {
@@ -392,7 +412,7 @@ impl Runner {
             self.up.contains(&it) && !self.path_table.borrow().is_avoided(&Machine::Director(it.0), it.1)
         };
         let up = Rail::ALL.map(|rail| path(rail).map(is_usable));
-        Wanted { assigned, home, up, class: self.datapath.qos_class(id) }
+        Wanted { assigned, home, up, class: self.datapath.qos_class(id), source_luns: self.arrivals.source_luns(id) }
     }
 
     /// Handles a change in a vHBA, and resumes work that was waiting for its removal.

@@ -36,6 +36,7 @@ impl Runner {
             (Reason::StateDirUnwritable, self.unwritten.clone()),
             (Reason::DeviceDaemonHung, self.holder.problem()),
             (Reason::DeviceDaemonOutdated, self.holder.too_old()),
+            (Reason::DeviceDaemonOutdated, self.holder.ignores_vms()),
             (Reason::ClockSkew, self.keys.problem()),
         ];
         let others = others.into_iter().filter_map(|(reason, text)| Some(problem(reason, text?)));
@@ -53,8 +54,10 @@ impl Runner {
             vhbas.iter_mut().for_each(|it| it.set_reason(Reason::DeviceDaemonHung));
         }
         let problems = self.machine_problems();
+        let devices: Vec<_> = vnics.chain(vhbas).collect();
         DeviceReport {
-            devices: vnics.chain(vhbas).collect(),
+            prepared: self.arrivals.reports(&devices),
+            devices,
             qos: Some(self.qos_report()),
             rails: texts(&problems),
             problems,
@@ -64,7 +67,7 @@ impl Runner {
     }
 
     pub(super) fn status(&self, config: &ServerConfig) -> Status {
-        Status::of(&Facts {
+        self.applications.with_addresses(Status::of(&Facts {
             config,
             directors: &self.directors,
             sessions: &self.attacher.sessions.lock(),
@@ -73,7 +76,7 @@ impl Runner {
             vhbas: self.assigned_vhbas.as_ref(),
             homes: self.agent.routes().filter_map(|(id, route)| Some((id, route.home.clone()?))).collect(),
             report: self.device_report(),
-        })
+        }))
     }
 
     pub(super) fn say(&self) {

@@ -14,9 +14,16 @@ pub struct Assigned {
     pub bound_since: u64,
     /// Its profile mounts one of its LUNs, so it needs device nodes.
     pub mounted: bool,
+    /// Set for a virtual machine: the user who owns the sockets.
+    pub vm_user: Option<u32>,
 }
 
 impl Assigned {
+    /// `by_default`: the server's `device_nodes`. The server must not scan a guest's disks.
+    pub fn has_device_nodes(&self, by_default: bool) -> bool {
+        (by_default || self.mounted) && self.vm_user.is_none()
+    }
+
     /// Under the same path.
     pub(super) fn same_place(&self, other: &Self) -> bool {
         (&self.profile, &self.name) == (&other.profile, &other.name)

@@ -54,6 +54,14 @@ impl Exports {
         }
     }
 
+    pub fn hand_to(&mut self, user: u32) {
+        for (&lun, export) in &self.open {
+            if let Err(error) = std::os::unix::fs::lchown(export.server.path(), Some(user), None) {
+                self.problems.insert(lun, format!("cannot make user {user} the owner of the socket: {error}"));
+            }
+        }
+    }
+
     /// Closes all: clients are hung up on.
     pub fn close(&mut self) {
         self.open.clear();

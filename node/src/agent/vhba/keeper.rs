@@ -179,11 +179,16 @@ impl Thread {
     /// Returns whether to look again after [`RETRY`].
     fn look(&mut self) -> bool {
         self.apply_mask();
-        if self.nodes.is_none() && (self.common.settings.device_nodes || self.shared.assigned.lock().mounted) {
+        let (disks, assigned) = (self.vhba.disks(), self.shared.assigned.lock().clone());
+        // Whether a remembered vHBA is a virtual machine's is known only with its home, which confirms the disks.
+        let is_confirmed = disks.values().any(|it| it.confirmed);
+        if self.nodes.is_none() && is_confirmed && assigned.has_device_nodes(self.common.settings.device_nodes) {
             self.nodes = Some(Nodes::new(&self.common.machine_id, self.adapter, &self.folder));
         }
-        let disks = self.vhba.disks();
         self.exports.follow(&disks, &self.vhba, &self.folder, self.common.settings.socket_mode.0);
+        if let Some(user) = assigned.vm_user {
+            self.exports.hand_to(user);
+        }
         if let Some(nodes) = &mut self.nodes {
             nodes.follow(&disks, &self.vhba);
         }

@@ -85,7 +85,8 @@ impl LunMemory {
 
     /// Durable when it returns.
     pub fn write(&self, adapter: AdapterId, remembered: &Remembered) -> Result<(), LunMemoryError> {
-        let Remembered { assigned: Assigned { profile, name, mask, bound_since, mounted: _ }, units } = remembered;
+        let Remembered { assigned: Assigned { profile, name, mask, bound_since, mounted: _, vm_user: _ }, units } =
+            remembered;
         let luns = units.iter().map(|(&lun, unit)| (lun, unit.into())).collect();
         let stored = Stored {
             profile: profile.clone(),
@@ -113,6 +114,17 @@ impl LunMemory {
     }
 }
 
+/// Describes a unit to the target of a live move.
+pub fn describe(unit: &Unit) -> String {
+    serde_json::to_string(&StoredUnit::from(unit)).expect("names and numbers make JSON")
+}
+
+/// Like remembered units, these get no command until the array has confirmed their identity.
+pub fn described(luns: &BTreeMap<u32, String>) -> BTreeMap<u16, Unit> {
+    let unit = |text| serde_json::from_str::<StoredUnit>(text).ok()?.into_unit();
+    luns.iter().filter_map(|(&lun, text)| lun.try_into().ok().zip(unit(text))).collect()
+}
+
 fn file(adapter: AdapterId) -> String {
     format!("{}.json", adapter.0)
 }
@@ -127,7 +139,14 @@ fn read(path: &Path) -> Option<Remembered> {
     let Stored { profile, name, mask, bound_since, luns } = stored;
     let units = luns.into_iter().filter_map(|(lun, unit)| Some((lun, unit.into_unit()?))).collect();
     Some(Remembered {
-        assigned: Assigned { profile, name, mask, bound_since: bound_since.unwrap_or(0), mounted: false },
+        assigned: Assigned {
+            profile,
+            name,
+            mask,
+            bound_since: bound_since.unwrap_or(0),
+            mounted: false,
+            vm_user: None,
+        },
         units,
     })
 }
@@ -219,6 +238,7 @@ mod tests {
         let unit = Unit { facts, identity: "naa.3".into(), serial: String::new(), product: "A B".into() };
         let assigned = Assigned {
             mounted: false,
+            vm_user: None,
             profile: "web".parse().unwrap(),
             name: "fc0".parse().unwrap(),
             mask: [300].into(),

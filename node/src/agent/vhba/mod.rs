@@ -63,12 +63,14 @@ const LAST_WRITES: Duration = Duration::from_secs(2);
 pub const FLUSH_WITHOUT_DIRECTOR: Duration = Duration::from_secs(10);
 
 /// Where its commands go.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Way {
     pub home: Option<Home>,
     /// Whether each path to the home is up.
     pub up: [bool; 2],
     pub class: QosClass,
+    /// On the target of a live move, until the guest resumes: the description of each LUN on the source.
+    pub source_luns: Option<BTreeMap<u32, String>>,
 }
 
 /// All vHBAs that this server has.
@@ -168,7 +170,7 @@ impl Vhbas {
     }
 
     pub fn way(&self, adapter: AdapterId) -> Option<Way> {
-        self.wanted.get(&adapter).map(|(_, way)| *way)
+        self.wanted.get(&adapter).map(|(_, way)| way.clone())
     }
 
     /// Takes note of those that have gone, and begins what had to wait for that. Call it now and then while one is going.
@@ -176,23 +178,27 @@ impl Vhbas {
         self.running.retain(|_, it| !it.keeper.has_ended());
         for (adapter, running) in &mut self.running {
             match self.wanted.get(adapter).filter(|(it, _)| it.same_stay(&running.assigned)) {
-                Some((assigned, way)) if running.released.is_none() => running.adopt(assigned, *way),
+                Some((assigned, way)) if running.released.is_none() => running.adopt(assigned, way.clone()),
                 _ => running.release(),
             }
         }
         // A new vHBA with the name of an old one waits until the old one is gone.
         let is_free = |place: &Assigned| !self.running.values().any(|it| it.assigned.same_place(place));
         let absent = self.wanted.iter().filter(|(adapter, (it, _))| !self.running.contains_key(adapter) && is_free(it));
-        let absent: Vec<_> = absent.map(|(&adapter, (assigned, _))| (adapter, assigned.clone())).collect();
-        for (adapter, assigned) in absent {
-            self.begin(adapter, Remembered { assigned, units: BTreeMap::new() });
+        let absent: Vec<_> = absent.map(|(&adapter, wanted)| (adapter, wanted.clone())).collect();
+        for (adapter, (assigned, way)) in absent {
+            // A prepared vHBA cannot ask the array, so it waits for the description of its LUNs.
+            match way.source_luns.as_ref().map(memory::described) {
+                Some(units) if units.is_empty() => {}
+                units => self.begin(adapter, Remembered { assigned, units: units.unwrap_or_default() }),
+            }
         }
     }
 
     /// What is to be told of them. `names`: of the directors.
     pub fn reports(&self, names: &BTreeMap<DirectorId, Name>) -> impl Iterator<Item = device_report::Device> {
-        self.running.iter().map(|(&adapter, Running { vhba, keeper, .. })| {
-            report::device(adapter, &keeper.told(), &vhba.path(), vhba.counts(), names)
+        self.running.iter().map(|(&adapter, Running { assigned, vhba, keeper, .. })| {
+            report::device((adapter, assigned), &keeper.told(), &vhba.path(), vhba.counts(), names)
         })
     }
 
@@ -221,7 +227,7 @@ impl Vhbas {
                 let way = Way { up: [true; 2], ..Way::default() };
                 let mut running = Running { assigned, way, vhba, keeper, released: None };
                 if let Some((assigned, way)) = self.wanted.get(&adapter) {
-                    running.adopt(assigned, *way);
+                    running.adopt(assigned, way.clone());
                 }
                 self.running.insert(adapter, running);
             }
@@ -270,6 +276,9 @@ impl Running {
         // Before the home, so that the first command is already in the class.
         if self.way.class != way.class {
             self.vhba.set_class(way.class);
+        }
+        if self.way.source_luns.is_some() != way.source_luns.is_some() {
+            self.vhba.set_prepared(way.source_luns.is_some());
         }
         if self.way.home != way.home {
             self.vhba.set_home(way.home);

@@ -68,7 +68,11 @@ pub fn openers(members: &[Member]) -> Vec<String> {
 pub fn clients(socket: &Path) -> usize {
     let name = socket.file_name().unwrap_or_default().to_string_lossy();
     let bound = format!(" {}", socket.with_file_name(format!(".{name}.")).display());
-    let is_client = |line: &&str| line.contains(&bound) && has_peer(line);
+    // Another mount namespace may have an export with the same path. This server's listens in this network namespace.
+    let own = std::fs::read("/proc/thread-self/net/unix").unwrap_or_default();
+    let own = String::from_utf8_lossy(&own);
+    let is_own = |pid: &str| own.contains(&format!("{bound}{pid}\n"));
+    let is_client = |line: &&str| line.split_once(&bound).is_some_and(|it| is_own(it.1)) && has_peer(line);
     one_process_per_namespace("net").map(|it| read(it, "net/unix").lines().filter(is_client).count()).sum()
 }
 

@@ -10,10 +10,11 @@ use twinrail_storage::disks::{Counts, DiskState, Path};
 
 use super::exports::Place;
 use super::keeper::Told;
+use super::{Assigned, memory};
 use crate::reason::reason_if;
 
 pub fn device(
-    adapter: AdapterId,
+    (adapter, assigned): (AdapterId, &Assigned),
     told: &Told,
     path: &Path,
     counts: Counts,
@@ -21,18 +22,21 @@ pub fn device(
 ) -> wire::device_report::Device {
     let problem = [&path.problem, &told.problem].into_iter().find(|it| !it.is_empty()).cloned().unwrap_or_default();
     let no_place = Place::default();
-    let luns = told.disks.iter().map(|(&lun, state)| self::lun(lun, state, told.places.get(&lun).unwrap_or(&no_place)));
+    let luns = told
+        .disks
+        .iter()
+        .map(|(&lun, state)| self::lun(lun, state, told.places.get(&lun).unwrap_or(&no_place), assigned));
     wire::device_report::Device {
         carrier: None,
         adapter: adapter.0,
         reason: reason_if(Reason::LunDiscoveryFailed, &problem),
         problem,
         luns: luns.collect(),
-        vhba: Some(vhba_path(path, counts, names)),
+        vhba: Some(vhba_path(path, counts, names, assigned.bound_since)),
     }
 }
 
-fn lun(lun: u16, state: &DiskState, place: &Place) -> wire::Lun {
+fn lun(lun: u16, state: &DiskState, place: &Place, assigned: &Assigned) -> wire::Lun {
     let DiskState { generation: _, unit, confirmed: _, problem } = state;
     let Place { socket, device, problem: place_problem } = place;
     let text = |path: &Option<PathBuf>| path.as_ref().map_or_else(String::new, |it| it.display().to_string());
@@ -50,11 +54,12 @@ fn lun(lun: u16, state: &DiskState, place: &Place) -> wire::Lun {
         },
         read_only: facts.is_some_and(|it| it.write_protected),
         product: unit.as_ref().map_or_else(String::new, |it| it.product.clone()),
+        description: assigned.vm_user.and(unit.as_ref()).map(memory::describe).unwrap_or_default(),
     }
 }
 
-fn vhba_path(path: &Path, counts: Counts, names: &BTreeMap<DirectorId, Name>) -> wire::VhbaPath {
-    let Path { attached, refusal, problem: _ } = path;
+fn vhba_path(path: &Path, counts: Counts, names: &BTreeMap<DirectorId, Name>, bound_since: u64) -> wire::VhbaPath {
+    let Path { attached, refusal, problem: _, requested } = path;
     let Counts { held, commands, read_octets, written_octets, replayed, errors } = counts;
     let director = attached.and_then(|(home, _)| names.get(&home.director)).map_or_else(String::new, Name::to_string);
     wire::VhbaPath {
@@ -67,5 +72,8 @@ fn vhba_path(path: &Path, counts: Counts, names: &BTreeMap<DirectorId, Name>) ->
         written_octets,
         replayed,
         errors,
+        write_requested: requested.write,
+        read_requested: requested.read,
+        bound_since,
     }
 }

@@ -81,8 +81,14 @@ impl World {
             None,
             <_>::default(),
         );
-        let assigned =
-            Assigned { profile: name("web"), name: name("fc0"), mask: BTreeSet::new(), bound_since: 1, mounted: false };
+        let assigned = Assigned {
+            profile: name("web"),
+            name: name("fc0"),
+            mask: BTreeSet::new(),
+            bound_since: 1,
+            mounted: false,
+            vm_user: None,
+        };
         vhbas.set([(ADAPTER, (assigned, Way { home: Some(home), up: [true; 2], ..Way::default() }))].into());
     }
 }

@@ -6,7 +6,7 @@ use twinrail_proto::grpc::convert::{
     Path, parse_etag, parse_name, parse_optional_reference, parse_reference, read_map,
 };
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{Operation, ProfileSpec, Versioned};
+use twinrail_raft_store::state::{MoveStep, Operation, ProfileSpec, Versioned};
 
 use crate::api::call::{ChangeHead, Head, Reply};
 use crate::api::input::read_profile;
@@ -130,18 +130,23 @@ impl v1::profile_service_server::ProfileService for Api {
     }
 
     async fn move_profile(&self, request: Request<v1::MoveProfileRequest>) -> Reply<v1::MoveProfileResponse> {
-        let (head, v1::MoveProfileRequest { name, server, etag, request_id, validate_only, force }) =
+        let (head, v1::MoveProfileRequest { name, server, live, etag, request_id, validate_only, force }) =
             Head::split(request);
         let head = head.change(request_id, validate_only).forced(force);
         let (profile, server, if_match) = read_target(&name, &server, &etag)?;
-        let operation = Operation::ReleaseProfile { profile: profile.clone(), to: Some(server), if_match };
+        let operation = match live {
+            true => {
+                Operation::AdvanceMove { profile: profile.clone(), step: MoveStep::Prepare { to: server }, if_match }
+            }
+            false => Operation::ReleaseProfile { profile: profile.clone(), to: Some(server), if_match },
+        };
         let (profile, outcome) = self.change_profile(&head, profile, operation).await?;
         Ok(Response::new(v1::MoveProfileResponse { profile, outcome: Some(outcome) }))
     }
 
     async fn cancel_release(&self, request: Request<v1::CancelReleaseRequest>) -> Reply<v1::CancelReleaseResponse> {
-        let (head, v1::CancelReleaseRequest { name, etag, request_id, validate_only }) = Head::split(request);
-        let head = head.change(request_id, validate_only);
+        let (head, v1::CancelReleaseRequest { name, etag, request_id, validate_only, force }) = Head::split(request);
+        let head = head.change(request_id, validate_only).forced(force);
         let (profile, if_match) = addressed(ResourceKind::Profile, &name, &etag)?;
         let operation = Operation::CancelRelease { profile: profile.clone(), if_match };
         let (profile, outcome) = self.change_profile(&head, profile, operation).await?;

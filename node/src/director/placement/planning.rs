@@ -74,7 +74,11 @@ impl Core {
 
     fn is_pending(&self, profile: &Name) -> bool {
         let state = self.state.read();
-        state.profiles().get(profile).and_then(|it| it.value.binding.as_ref()).is_some_and(|it| it.pending.is_some())
+        state
+            .profiles()
+            .get(profile)
+            .and_then(|it| it.value.binding.as_ref())
+            .is_some_and(|it| it.pending.is_some() || it.prepared.is_some())
     }
 
     fn plan_move(

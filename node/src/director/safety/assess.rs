@@ -29,6 +29,12 @@ impl Cluster {
         let lans = join_all(impact.ports.iter().map(|(lan, ports)| self.assess_lan(lan, ports))).await;
         let directors = impact.readdressed.iter().filter_map(|it| self.assess_addresses(it));
         let mut all: Vec<Disruption> = servers.into_iter().chain(lans).flatten().chain(directors).collect();
+        if let Some(planned) = &impact.prepares {
+            all.extend(self.assess_target(planned, mode.deadline).await);
+        }
+        if let Some((target, inspection)) = &impact.cancels {
+            all.extend(self.assess_cancellation(target, inspection.clone(), mode.deadline).await);
+        }
         // Even a forced change waits for a flush that is making progress.
         all.iter_mut().for_each(|it| it.blocking &= !mode.force || it.reason() == Reason::DiskFlushing);
         all
@@ -40,6 +46,7 @@ impl Cluster {
         let before_stop = impact.stops_first.is_some();
         let inspection = Inspection {
             disks: impact.disks.clone(),
+            taps: impact.taps.clone(),
             flush: flush && !before_stop,
             force,
             before_stop,
@@ -47,7 +54,9 @@ impl Cluster {
         };
         let mut answer = self.inspect_until(server, inspection, deadline).await;
         if impact.stops_first == Some(Stop::Service) {
-            answer.findings.retain(|it| !matches!(it.reason(), Reason::DiskMounted | Reason::DiskInUse));
+            answer
+                .findings
+                .retain(|it| !matches!(it.reason(), Reason::DiskMounted | Reason::DiskInUse | Reason::VmRunning));
         }
         let vhbas = || impact.disks.iter().map(|it| AdapterId(it.adapter));
         let (unknown, blocking) = match answer.contact() {
@@ -95,13 +104,25 @@ impl Cluster {
         let answer = self.inspect_until(to, inspection, deadline).await;
         let (reason, cause) = match answer.contact() {
             Contact::OldAgent if *has_application => {
-                (Reason::ApplicationUnknown, "needs version 0.3 for addresses, mounts and services")
+                (Reason::ApplicationUnknown, "needs version 0.3 for addresses, mounts, services and virtual machines")
             }
             Contact::OldAgent | Contact::Inspected => return self.findings(to, answer.findings),
             _ => (Reason::ServerOffline, "is offline or its agent is not attached"),
         };
         let (resource, text) = (resource_name(ResourceKind::Server, to), format!("the target, server {to}, {cause}"));
         vec![Disruption { resource, reason: reason.into(), text, blocking: true }]
+    }
+
+    /// A migration that completes after its move was cancelled would leave the guest without devices.
+    async fn assess_cancellation(&self, target: &Name, inspection: Inspection, deadline: Instant) -> Vec<Disruption> {
+        let mut answer = self.inspect_until(target, inspection, deadline).await;
+        // A vHBA that the target has not created cannot be in use.
+        answer.findings.retain(|it| it.reason() != Reason::DiskUseUnknown);
+        if matches!(answer.contact(), Contact::Recent | Contact::NoAnswer) {
+            let text = "cannot check whether the guest is migrating there: the agent does not answer".to_owned();
+            answer.findings.push(Finding { adapter: 0, reason: Reason::AgentNotAttached.into(), text });
+        }
+        self.findings(target, answer.findings)
     }
 
     async fn inspect_until(&self, server: &Name, inspection: Inspection, deadline: Instant) -> InspectServerResponse {

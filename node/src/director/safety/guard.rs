@@ -97,6 +97,7 @@ fn can_disrupt(operation: &Operation) -> bool {
         ReleaseProfile { .. } | ForgetMachine { .. } | UpdateServer { .. } | UpdateDirector { .. } => true,
         UpdateLan { .. } | UpdateSan { .. } | UpdateProfile { .. } => true,
         UpdateVnic { .. } | DeleteVnic { .. } | UpdateVhba { .. } | DeleteVhba { .. } => true,
+        AdvanceMove { step: MoveStep::Prepare { .. }, .. } | CancelRelease { .. } => true,
         _ => false,
     }
 }

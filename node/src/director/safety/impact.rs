@@ -6,6 +6,7 @@ use twinrail_proto::domain::{
     AdapterId, AdapterKind, Application, BindingPhase, Director, IscsiLogin, Lan, LunNumber, Name, Profile, Resource,
     San, SanFiles, SanKind, Server, Vhba, VlanMode, Vnic,
 };
+use twinrail_proto::grpc::internal::v1::Inspection;
 use twinrail_proto::grpc::internal::v1::inspection::Disks;
 use twinrail_proto::grpc::v1::Reason;
 use twinrail_raft_store::state::{Event, State};
@@ -18,6 +19,10 @@ pub struct Impact {
     pub ports: BTreeMap<Name, BTreeMap<Name, String>>,
     /// Directors that get other rail addresses.
     pub readdressed: Vec<Name>,
+    /// The live move that is being prepared.
+    pub prepares: Option<Move>,
+    /// The target of a cancelled live move, and the devices that it loses.
+    pub cancels: Option<(Name, Inspection)>,
 }
 
 #[derive(Debug, Default, PartialEq)]
@@ -25,6 +30,8 @@ pub struct OnServer {
     pub stops: Vec<(AdapterId, Reason, String)>,
     /// The disks that leave the server.
     pub disks: Vec<Disks>,
+    /// The TAP devices of virtual machines that leave the server.
+    pub taps: BTreeMap<u32, String>,
     pub moves: Option<Move>,
     /// The profiles whose applications are stopped or restarted, each with a description.
     pub applications: Vec<(Name, String)>,
@@ -53,8 +60,11 @@ pub struct Move {
 
 impl Move {
     pub fn of(profile: &Profile, to: &Name) -> Self {
-        let device_names = profile.vnics.values().map(|it| (it.id.0, it.device().to_string())).collect();
-        let (service, has_application) = (profile.application.service.clone(), profile.has_application());
+        // A device that is named after its MAC can only be the vNIC's own, which the target may still be removing.
+        let named = profile.vnics.values().filter(|it| !profile.application.vm || it.device_name.is_some());
+        let device_names = named.map(|it| (it.id.0, profile.device_of(it).to_string())).collect();
+        let (service, has_application) =
+            (profile.application.service.clone(), profile.has_application() || profile.application.vm);
         Self { to: to.clone(), device_names, service, has_application }
     }
 }
@@ -116,6 +126,7 @@ impl Impact {
             server.stops_first = Some(stop);
             server.applications.push((profile.name.clone(), text));
         }
+        server.taps.extend(taps(profile));
         let Some(to) = to else { return server.remove_all(profile) };
         server.disks.extend(profile.vhbas.values().map(|it| disks(it, [])));
         server.moves = Some(Move::of(profile, to));
@@ -124,6 +135,15 @@ impl Impact {
     fn profile(&mut self, before: &Profile, after: &Profile) {
         if let Some(BindingPhase::Releasing { to }) = after.binding.as_ref().map(|it| &it.phase) {
             return self.release(before, to.as_ref());
+        }
+        match (before.prepared(), after.prepared()) {
+            (None, Some(target)) => self.prepares = Some(Move::of(after, &target.server)),
+            (Some(target), None) => {
+                let disks = before.vhbas.values().map(|it| disks(it, [])).collect();
+                self.cancels =
+                    Some((target.server.clone(), Inspection { disks, taps: taps(before), ..Default::default() }));
+            }
+            _ => {}
         }
         let Some(server) = self.on(before) else { return };
         server
@@ -247,6 +267,11 @@ impl OnServer {
     }
 }
 
+fn taps(profile: &Profile) -> BTreeMap<u32, String> {
+    let vnics = profile.vnics.values().filter(|_| profile.application.vm);
+    vnics.map(|it| (it.id.0, profile.device_of(it).to_string())).collect()
+}
+
 pub fn deployed(state: &State) -> impl Iterator<Item = &Profile> {
     state.profiles().values().map(|it| &it.value).filter(|it| it.binding.is_some())
 }
@@ -345,7 +370,7 @@ mod tests {
             last_move: None,
             vnics: [(name("eth0"), vnic)].into(),
             vhbas: [(name("hba0"), vhba)].into(),
-            binding: Some(Binding { server: name("s1"), phase, renamed, since: None, pending: None }),
+            binding: Some(Binding { server: name("s1"), phase, renamed, since: None, pending: None, prepared: None }),
         }
     }
 

@@ -182,11 +182,13 @@ impl AgentService for AgentEndpoint {
         // In a task, because a call can be dropped at any await, and a session must end.
         tokio::spawn(async move {
             core.control.send(Event::Agent { server: server.clone(), session, event: AgentEvent::Attached }).await;
-            let pushing = push(core.clone(), (&machine, renewal), (server.clone(), session), wake, sender);
+            let (cluster, reported) = (Cluster::new(core.clone()), Notify::new());
+            let pushing = push(core.clone(), (&machine, renewal), (server.clone(), session), (wake, &reported), sender);
             // Stop listening as soon as the machine is no longer registered as the server.
             tokio::select! {
                 () = pushing => {}
-                () = listen(&core, &machine, &server, session, incoming) => {}
+                () = listen(&core, &machine, &server, session, incoming, &reported) => {}
+                never = cluster.follow_live_moves(&server, &reported) => match never {},
             }
             detach(&core, &server, session).await;
             tracing::info!(%server, session, "an agent detached");
@@ -200,7 +202,7 @@ async fn push(
     core: SharedCore,
     (machine, mut renewal): (&Attaching, Option<Renewal>),
     (server, session): (Name, u64),
-    wake: Arc<Notify>,
+    (wake, reported): (Arc<Notify>, &Notify),
     sender: mpsc::Sender<Result<DirectorMessage, Status>>,
 ) {
     let mut last: Option<DirectorMessage> = None;
@@ -230,12 +232,23 @@ async fn push(
         if !(same && message.certificate.is_empty()) && sender.send(Ok(message.clone())).await.is_err() {
             return;
         }
+        // A director that was behind may have received the report on a live move before its preparation.
+        if !same {
+            reported.notify_one();
+        }
         last = Some(message);
     }
 }
 
 /// Takes the agent's reports until its stream ends.
-async fn listen(core: &Core, machine: &Attaching, server: &Name, session: u64, mut incoming: Streaming<AgentMessage>) {
+async fn listen(
+    core: &Core,
+    machine: &Attaching,
+    server: &Name,
+    session: u64,
+    mut incoming: Streaming<AgentMessage>,
+    reported: &Notify,
+) {
     let send = |event| core.control.send(Event::Agent { server: server.clone(), session, event });
     while let Some(Ok(AgentMessage { message: Some(message) })) = incoming.next().await {
         match message {
@@ -249,7 +262,10 @@ async fn listen(core: &Core, machine: &Attaching, server: &Name, session: u64, m
                 let Ok(profile) = Name::new(profile) else { continue };
                 send(AgentEvent::Released { profile, revision: Revision(revision) }).await;
             }
-            Message::Devices(report) => core.agents.on_devices(server, session, report),
+            Message::Devices(report) => {
+                core.agents.on_devices(server, session, report);
+                reported.notify_one();
+            }
             Message::Inspected(result) => core.agents.on_inspected(server, session, result),
             Message::Attach(_) => break,
         }

@@ -13,6 +13,10 @@ use twinrail_raft_store::state::{Link, State};
 use crate::director::carrying::table::adapter_qos;
 use crate::director::core::Core;
 
+/// Limits on what one server can add to the assignment of another, for each vHBA. Real reports are within them.
+const MAX_LUNS: usize = 256;
+const MAX_DESCRIPTION: usize = 1024;
+
 /// The server's assignment as this director has it.
 pub fn assignment(core: &Core, server: &Name) -> DirectorMessage {
     let state = core.state.read();
@@ -23,11 +27,12 @@ pub fn assignment(core: &Core, server: &Name) -> DirectorMessage {
         id: it.value.id.0,
     });
     let profiles = state.profiles_on(server).map(|it| profile(core, it, state.profiles()[&it.name].modified));
+    let prepared = state.profiles_prepared_on(server).map(|it| prepared(core, it, state.profiles()[&it.name].modified));
     DirectorMessage {
         director: core.own.to_string(),
         revision: state.told_revision().0,
         directors: directors.collect(),
-        profiles: profiles.collect(),
+        profiles: profiles.chain(prepared).collect(),
         founded: state.founded_at().unwrap_or_default(),
         timing: state.timing().map(timing),
         qos: state.is_qos_active().then(|| qos(&state, server)),
@@ -55,6 +60,9 @@ fn profile(core: &Core, profile: &Profile, revision: Revision) -> AssignedProfil
         name: profile.name_there().to_string(),
         revision: revision.0,
         releasing,
+        vm: profile.application.vm,
+        prepared: false,
+        prepared_elsewhere: profile.prepared().is_some(),
         bound_since: profile.binding.as_ref().and_then(|it| it.since).map_or(0, |it| it.0),
         stopping_since: profile.binding.as_ref().and_then(Binding::stopping_since).map_or(0, |it| it.0),
         mounts: profile.application.mounts.iter().filter_map(|(name, it)| mount(profile, name, it)).collect(),
@@ -62,6 +70,20 @@ fn profile(core: &Core, profile: &Profile, revision: Revision) -> AssignedProfil
         vnics: profile.vnics.values().map(|it| vnic(core, profile, it)).collect(),
         vhbas: profile.vhbas.values().map(|it| vhba(core, profile, it)).collect(),
     }
+}
+
+/// The profile as the target of its live move gets it.
+fn prepared(core: &Core, found: &Profile, revision: Revision) -> AssignedProfile {
+    let mut assigned = profile(core, found, revision);
+    assigned.vnics.iter_mut().for_each(|it| (it.home, it.successors, it.carrying) = Default::default());
+    for vhba in &mut assigned.vhbas {
+        (vhba.home, vhba.successors, vhba.carrying) = Default::default();
+        let report = found.binding.as_ref().and_then(|it| core.agents.vhba(&it.server, AdapterId(vhba.adapter)));
+        let luns = report.unwrap_or_default().luns.into_iter().take(MAX_LUNS).map(|it| (it.lun, it.description));
+        vhba.source_luns = luns.filter(|(_, text)| (1..=MAX_DESCRIPTION).contains(&text.len())).collect();
+    }
+    let bound_since = found.prepared().map_or(0, |it| it.since.0);
+    AssignedProfile { bound_since, releasing: false, prepared: true, prepared_elsewhere: false, ..assigned }
 }
 
 fn mount(profile: &Profile, name: &Name, Mount { vhba, lun, partition, read_only }: &Mount) -> Option<AssignedMount> {
@@ -76,7 +98,7 @@ fn vnic(core: &Core, profile: &Profile, vnic: &Vnic) -> AssignedVnic {
     };
     AssignedVnic {
         adapter: vnic.id.0,
-        name: profile.adapter_there(vnic.id, vnic.device()).to_string(),
+        name: profile.adapter_there(vnic.id, &profile.device_of(vnic)).to_string(),
         mac: vnic.mac.octets().to_vec(),
         mtu: u32::from(vnic.settings.mtu.get()),
         trunk_vlans,
@@ -104,5 +126,6 @@ fn vhba(core: &Core, profile: &Profile, vhba: &Vhba) -> AssignedVhba {
         carrying: core.control.read(|it| it.carries(vhba.id, vhba.home.epoch)),
         lun_mask,
         boot_lun,
+        source_luns: Default::default(),
     }
 }

@@ -8,12 +8,12 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tonic::Status;
 use twinrail_control::ServerPath;
-use twinrail_proto::domain::{AdapterId, Epoch, Name, Revision};
+use twinrail_proto::domain::{AdapterId, Epoch, Name, Prepared, Revision};
 use twinrail_proto::grpc::internal::v1::device_report::Device;
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::internal::v1::{
     ApplicationReport, DefinedApplication, DeviceReport, DirectorMessage, Inspection, InspectionResult, Lun,
-    PathReport, QosReport, VhbaPath,
+    PathReport, PreparedReport, QosReport, VhbaPath,
 };
 use twinrail_proto::grpc::v1::{Carrier, Problem, Reason};
 use twinrail_security::Seconds;
@@ -50,6 +50,7 @@ struct Attached {
     /// The applications that the server defines, and whether each is exclusive.
     defined: BTreeMap<Name, bool>,
     applications: Vec<ApplicationReport>,
+    prepared: Vec<PreparedReport>,
     /// None: the agent is of a release that cannot inspect.
     outgoing: Option<Outgoing>,
     /// By the number of the inspection.
@@ -125,6 +126,11 @@ impl AgentHub {
     /// The agent's last report on the application of the profile, by the name that the server knows.
     pub fn application(&self, server: &Name, profile: &Name) -> Option<ApplicationReport> {
         self.agents.lock().get(server)?.applications.iter().find(|it| it.profile == profile.as_str()).cloned()
+    }
+
+    /// The last report of a live move's target.
+    pub fn prepared(&self, Prepared { server, since }: &Prepared) -> Option<PreparedReport> {
+        self.agents.lock().get(server)?.prepared.iter().find(|it| it.bound_since == since.0).cloned()
     }
 
     pub(super) fn on_certificate(&self, server: &Name, session: u64, ends: Seconds) {
@@ -228,6 +234,7 @@ impl AgentHub {
         self.update(server, session, |agent| {
             (agent.devices, agent.vhbas, agent.carriers) = Default::default();
             agent.applications = report.applications;
+            agent.prepared = report.prepared;
             agent.rail_mbps = report.rail_mbps.filter(|it| *it > 0);
             agent.problems = match report.problems.is_empty() {
                 true => report.rails.into_iter().map(|text| problem(Reason::Unknown, text)).collect(),

@@ -16,6 +16,7 @@ pub mod claims;
 mod condition;
 pub mod held;
 pub mod hub;
+mod live_moves;
 mod renewal;
 mod reported;
 pub mod spares;

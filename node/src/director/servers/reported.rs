@@ -84,8 +84,10 @@ fn reported(state: &State, has: &[HeldAdapter]) -> BTreeMap<Name, (Revision, Ren
         let other_name = |there: &str, known: &Name| Name::new(there).ok().filter(|it| it != known);
         let (since, renamed) = profiles.entry(profile.name.clone()).or_default();
         (*since, renamed.profile) = (Revision(held.bound_since), other_name(&held.profile, &profile.name));
-        let device = profile.vnics.values().find(|it| it.id == adapter.id).map_or(adapter.name, |it| it.device());
-        renamed.adapters.extend(other_name(&held.name, device).map(|it| (adapter.id, it)));
+        let device = profile.vnics.values().find(|it| it.id == adapter.id).map(|it| profile.device_of(it));
+        renamed
+            .adapters
+            .extend(other_name(&held.name, device.as_ref().unwrap_or(adapter.name)).map(|it| (adapter.id, it)));
     }
     profiles
 }

@@ -17,10 +17,11 @@ pub struct ApplicationFields {
     pub service: String,
     pub on_server_loss: i32,
     pub spare_labels: BTreeMap<String, String>,
+    pub vm: bool,
 }
 
 pub fn write_application(application: &Application) -> ApplicationFields {
-    let Application { mounts, service, on_server_loss, spare_labels } = application;
+    let Application { mounts, service, on_server_loss, spare_labels, vm } = application;
     let on_server_loss = match on_server_loss {
         OnServerLoss::Stay => v1::OnServerLoss::Stay,
         OnServerLoss::Spare => v1::OnServerLoss::Spare,
@@ -30,11 +31,12 @@ pub fn write_application(application: &Application) -> ApplicationFields {
         service: service.as_ref().map(Name::to_string).unwrap_or_default(),
         on_server_loss: on_server_loss.into(),
         spare_labels: spare_labels.clone(),
+        vm: *vm,
     }
 }
 
 pub fn read_application(fields: ApplicationFields, at: &Path<'_>, problems: &mut Problems) -> Option<Application> {
-    let ApplicationFields { mounts, service, on_server_loss, spare_labels } = fields;
+    let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm } = fields;
     let mounts = read_map(mounts, &at.field("mounts"), problems, read_mount);
     let service =
         if service.is_empty() { Some(None) } else { parse_name(&service, &at.field("service"), problems).map(Some) };
@@ -44,7 +46,7 @@ pub fn read_application(fields: ApplicationFields, at: &Path<'_>, problems: &mut
         Err(_) => Err("must be ON_SERVER_LOSS_STAY or ON_SERVER_LOSS_SPARE"),
     };
     let on_server_loss = problems.check(&at.field("on_server_loss"), on_server_loss);
-    Some(Application { mounts: mounts?, service: service?, on_server_loss: on_server_loss?, spare_labels })
+    Some(Application { mounts: mounts?, service: service?, on_server_loss: on_server_loss?, spare_labels, vm })
 }
 
 fn write_mount(Mount { vhba, lun, partition, read_only }: &Mount) -> v1::Mount {
@@ -63,7 +65,7 @@ fn read_mount(message: v1::Mount, at: &Path<'_>, problems: &mut Problems) -> Opt
 }
 
 pub fn write_profile_move(profile: &Name, record: &ProfileMove) -> v1::ProfileMove {
-    let ProfileMove { from, to, state, server_lost, began, steps, problem } = record;
+    let ProfileMove { from, to, state, server_lost, live, began, steps, problem } = record;
     let state = match state {
         MoveState::InProgress => v1::MoveState::InProgress,
         MoveState::Returning => v1::MoveState::Returning,
@@ -77,6 +79,7 @@ pub fn write_profile_move(profile: &Name, record: &ProfileMove) -> v1::ProfileMo
         to: reference(ResourceKind::Server, to.as_ref()),
         state: state.into(),
         server_lost: *server_lost,
+        live: *live,
         begin_time: Some(timestamp(*began)),
         steps: steps.iter().map(|PhaseTime { phase, ms }| v1::PhaseTime { phase: phase.clone(), ms: *ms }).collect(),
         problem: problem.as_ref().map(|MoveProblem { reason, text }| v1::Problem {

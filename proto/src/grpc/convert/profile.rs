@@ -8,7 +8,7 @@ use super::{
 
 pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
     let Profile { name, template, vnics, vhbas, binding, application, last_move } = profile;
-    let ApplicationFields { mounts, service, on_server_loss, spare_labels } = write_application(application);
+    let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm } = write_application(application);
     let modified = stamp.modified;
     let there = |id: &AdapterId| {
         let name = binding.as_ref()?.renamed.adapters.get(id)?.to_string();
@@ -26,6 +26,7 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         service,
         on_server_loss,
         spare_labels,
+        vm,
         application: None,
         last_move: last_move.as_ref().map(|it| write_profile_move(name, it)),
         etag: etag(modified),
@@ -36,12 +37,15 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
 
 /// A pending release shows as RELEASING: clients wait in that state until the profile has left its server.
 fn write_binding(binding: &Binding) -> v1::Binding {
-    let Binding { server, phase, renamed: _, since: _, pending } = binding;
+    let Binding { server, phase, renamed: _, since: _, pending, prepared } = binding;
     let stays = *phase == BindingPhase::Active && pending.is_none();
     v1::Binding {
         server: resource_name(ResourceKind::Server, server),
         state: if stays { v1::BindingState::Active } else { v1::BindingState::Releasing }.into(),
-        target: reference(ResourceKind::Server, binding.target()),
+        target: reference(ResourceKind::Server, binding.target().filter(|_| !stays)),
+        live_move: prepared
+            .as_ref()
+            .map(|it| v1::LiveMove { target: resource_name(ResourceKind::Server, &it.server), ..Default::default() }),
         pending: pending.as_ref().is_some_and(|it| it.stopping_since.is_none()),
         blockers: Vec::new(),
         server_state: v1::ServerState::Unspecified.into(),

@@ -11,7 +11,7 @@ use super::{
 
 pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
     let Template { name, mode, vnics, vhbas, application } = template;
-    let ApplicationFields { mounts, service, on_server_loss, spare_labels } = write_application(application);
+    let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm } = write_application(application);
     let mode = match mode {
         TemplateMode::Initial => v1::TemplateMode::Initial,
         TemplateMode::Updating => v1::TemplateMode::Updating,
@@ -25,6 +25,7 @@ pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
         service,
         on_server_loss,
         spare_labels,
+        vm,
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
@@ -41,6 +42,7 @@ pub fn read_template(message: v1::Template, name: Name, at: &Path<'_>, problems:
         service,
         on_server_loss,
         spare_labels,
+        vm,
         etag: _,
         create_time: _,
         update_time: _,
@@ -49,7 +51,7 @@ pub fn read_template(message: v1::Template, name: Name, at: &Path<'_>, problems:
     let vnics = read_map(vnics, &at.field("vnics"), problems, read_vnic_template);
     let vhbas = read_map(vhbas, &at.field("vhbas"), problems, read_vhba);
     let application =
-        read_application(ApplicationFields { mounts, service, on_server_loss, spare_labels }, at, problems);
+        read_application(ApplicationFields { mounts, service, on_server_loss, spare_labels, vm }, at, problems);
     Some(Template { name, mode: mode?, vnics: vnics?, vhbas: vhbas?, application: application? })
 }
 

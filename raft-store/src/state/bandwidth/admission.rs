@@ -20,7 +20,7 @@ impl Operation {
             Self::ChangeHomes { receipt, .. } => receipt
                 .as_ref()
                 .is_some_and(|it| matches!(it.cause, FailoverCause::Operator | FailoverCause::Rebalance)),
-            Self::AdvanceMove { step, .. } => matches!(step, MoveStep::Stop { .. }),
+            Self::AdvanceMove { step, .. } => matches!(step, MoveStep::Stop { .. } | MoveStep::Prepare { .. }),
             Self::TakeBack { operation, .. } => operation.must_fit(),
             Self::CompleteRelease { .. }
             | Self::KeepBinding { .. }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use twinrail_proto::domain::{AdapterKind, Name, Profile, Server, Vnic};
+use twinrail_proto::domain::{AdapterKind, Name, Profile, Server};
 
 use super::Draft;
 use super::adapters::adapter_path;
@@ -28,7 +28,7 @@ impl Draft<'_> {
             return true;
         };
         before.binding != profile.binding
-            || !before.vnics.values().map(Vnic::device).eq(profile.vnics.values().map(Vnic::device))
+            || !before.devices().eq(profile.devices())
             || !before.vhbas.keys().eq(profile.vhbas.keys())
     }
 
@@ -53,12 +53,12 @@ impl Draft<'_> {
 }
 
 /// What was renamed has both names there: the one that its device has, and the one that it gets with the next binding.
-fn check_device_names<'a>(server: &Name, profiles: &[&'a Profile]) -> Result<(), Rejection> {
+fn check_device_names(server: &Name, profiles: &[&Profile]) -> Result<(), Rejection> {
     // Each name with the scope in which it must be the only one.
-    let mut taken: BTreeMap<(String, &Name), String> = BTreeMap::new();
-    let mut take = |scope: &str, name: &'a Name, there: &'a Name, holder: &str| {
+    let mut taken: BTreeMap<(String, Name), String> = BTreeMap::new();
+    let mut take = |scope: &str, name: &Name, there: &Name, holder: &str| {
         for name in BTreeSet::from([name, there]) {
-            if let Some(first) = taken.insert((scope.to_owned(), name), holder.to_owned()) {
+            if let Some(first) = taken.insert((scope.to_owned(), name.clone()), holder.to_owned()) {
                 let (server, name, second) = (server.clone(), name.clone(), holder.to_owned());
                 return Err(Rejection::DeviceNameTaken { server, name, first, second });
             }
@@ -70,7 +70,8 @@ fn check_device_names<'a>(server: &Name, profiles: &[&'a Profile]) -> Result<(),
         take("", &profile.name, profile.name_there(), &own)?;
         for vnic in profile.vnics.values() {
             let path = adapter_path(&profile.name, AdapterKind::Vnic, &vnic.name);
-            take("device", vnic.device(), profile.adapter_there(vnic.id, vnic.device()), &path)?;
+            let device = profile.device_of(vnic);
+            take("device", &device, profile.adapter_there(vnic.id, &device), &path)?;
         }
         for vhba in profile.vhbas.values() {
             let path = adapter_path(&profile.name, AdapterKind::Vhba, &vhba.name);

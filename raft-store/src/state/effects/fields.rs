@@ -68,11 +68,12 @@ fn label_fields<'a>(name: &'a str, labels: &'a Labels) -> impl Iterator<Item = F
 
 impl Described for Application {
     fn fields(&self) -> Vec<Field> {
-        let Application { mounts, service, on_server_loss, spare_labels } = self;
+        let Application { mounts, service, on_server_loss, spare_labels, vm } = self;
         let mut fields: Vec<Field> = mounts.iter().map(|(name, it)| field(format!("mounts[{name}]"), it)).collect();
         fields.extend(optional("service", service));
         fields.extend((*on_server_loss == OnServerLoss::Spare).then(|| field("on_server_loss", "spare")));
         fields.extend(label_fields("spare_labels", spare_labels));
+        fields.extend(vm.then(|| field("vm", true)));
         fields
     }
 }
@@ -216,10 +217,12 @@ impl Described for Profile {
     }
 }
 
-fn binding_text(Binding { server, phase, renamed: _, since: _, pending }: &Binding) -> String {
+fn binding_text(Binding { server, phase, renamed: _, since: _, pending, prepared }: &Binding) -> String {
     match phase {
         BindingPhase::Active => match pending.as_ref().map(|it| (&it.to, it.stopping_since)) {
-            None => server.to_string(),
+            None => prepared
+                .as_ref()
+                .map_or(server.to_string(), |it| format!("{server} (live move to {} prepared)", it.server)),
             Some((Some(to), None)) => format!("{server} (move to {to} pending)"),
             Some((None, None)) => format!("{server} (undeployment pending)"),
             Some((Some(to), Some(_))) => format!("{server} (stopping, then {to})"),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use twinrail_proto::domain::{BindingPhase, Name, Vnic};
+use twinrail_proto::domain::{BindingPhase, Name};
 
 use crate::state::State;
 use crate::state::index::occupied;
@@ -10,11 +10,11 @@ use crate::state::index::occupied;
 pub(super) fn check(state: &State) -> Vec<String> {
     let mut problems = Vec::new();
     let mut used: BTreeMap<&Name, usize> = BTreeMap::new();
-    let mut devices: BTreeSet<(&Name, &Name)> = BTreeSet::new();
+    let mut devices: BTreeSet<(&Name, Name)> = BTreeSet::new();
     for profile in state.profiles().values().map(|versioned| &versioned.value) {
         for server in occupied(profile) {
             *used.entry(server).or_default() += profile.vnics.len() + profile.vhbas.len();
-            let clash = profile.vnics.values().map(Vnic::device).find(|name| !devices.insert((server, name)));
+            let clash = profile.devices().find(|name| !devices.insert((server, name.clone())));
             problems.extend(clash.map(|name| format!("{server} has two devices {name}")));
         }
         let Some(binding) = &profile.binding else { continue };
@@ -23,6 +23,11 @@ pub(super) fn check(state: &State) -> Vec<String> {
         }
         if binding.stopping_since().is_some() && profile.unfinished_move().is_none() {
             problems.push(format!("{} is being stopped without a move", profile.name));
+        }
+        if let Some(prepared) = &binding.prepared
+            && (binding.pending.is_some() || binding.target() != Some(&prepared.server) || !profile.application.vm)
+        {
+            problems.push(format!("{} is prepared on {} without a live move there", profile.name, prepared.server));
         }
         if binding.pending.is_some() && binding.phase != BindingPhase::Active {
             problems.push(format!("{} has a pending release and one in progress", profile.name));

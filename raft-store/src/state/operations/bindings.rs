@@ -27,9 +27,9 @@ pub(super) fn bind(
 }
 
 fn begin(draft: &mut Draft<'_>, profile: &Name, server: Name, homes: &[HomeMove]) -> Result<(), Rejection> {
-    let since = (draft.rules >= rules::BINDING_REVISION).then_some(draft.revision);
-    let binding = Binding { server, phase: BindingPhase::Active, renamed: Renamed::default(), since, pending: None };
-    draft.edit::<Profile>(profile)?.binding = Some(binding);
+    let prepared = draft.require::<Profile>(profile)?.prepared().map(|it| it.since);
+    let since = prepared.or((draft.rules >= rules::BINDING_REVISION).then_some(draft.revision));
+    draft.edit::<Profile>(profile)?.binding = Some(Binding::active(server, since));
     arrive(draft, profile, homes)
 }
 
@@ -77,6 +77,9 @@ pub(super) fn releasable<'d>(
     let Some(binding) = &mut draft.edit::<Profile>(profile)?.binding else {
         return Err(Rejection::NotBound { profile: profile.clone() });
     };
+    if let Some(prepared) = &binding.prepared {
+        return Err(Rejection::LiveMovePrepared { profile: profile.clone(), target: prepared.server.clone() });
+    }
     if to == Some(&binding.server) {
         return Err(Rejection::SameServer { profile: profile.clone(), server: binding.server.clone() });
     }
@@ -85,8 +88,10 @@ pub(super) fn releasable<'d>(
 
 pub(super) fn cancel(draft: &mut Draft<'_>, profile: &Name, if_match: Option<Revision>) -> Result<(), Rejection> {
     draft.check_etag::<Profile>(profile, if_match)?;
-    let pending = draft.edit::<Profile>(profile)?.binding.as_mut().and_then(|it| it.pending.take());
-    pending.ok_or_else(|| Rejection::NothingPending { profile: profile.clone() })?;
+    let binding = draft.edit::<Profile>(profile)?.binding.as_mut().filter(|it| it.phase == BindingPhase::Active);
+    if binding.is_none_or(|it| it.pending.take().is_none() && it.prepared.take().is_none()) {
+        return Err(Rejection::NothingPending { profile: profile.clone() });
+    }
     move_records::supersede(draft, profile, "the move was cancelled")
 }
 
@@ -106,16 +111,15 @@ pub(super) fn keep(
     }
     // A profile with one of the same device names must have left this server before this one came.
     let is_older = |it: &Profile| it.binding.as_ref().is_some_and(|it| it.since < Some(since));
-    let is_kept = |device: &Name| kept.vnics.values().any(|it| it.device() == device);
-    let clashes = |it: &Profile| it.name != *profile && it.vnics.values().any(|it| is_kept(it.device()));
+    let is_kept = |device: Name| kept.devices().any(|it| it == device);
+    let clashes = |it: &Profile| it.name != *profile && it.devices().any(is_kept);
     let displaced = draft.base.profiles_on(server).filter(|it| is_older(it) && clashes(it));
     for name in displaced.map(|it| it.name.clone()).collect::<Vec<_>>() {
         let displaced = draft.edit::<Profile>(&name)?;
         displaced.binding = None;
         leave(displaced);
     }
-    let (server, renamed, since) = (server.clone(), renamed.clone(), Some(since));
-    let binding = Binding { server, phase: BindingPhase::Active, renamed, since, pending: None };
+    let binding = Binding { renamed: renamed.clone(), ..Binding::active(server.clone(), Some(since)) };
     draft.edit::<Profile>(profile)?.binding = Some(binding);
     arrive(draft, profile, &[])
 }

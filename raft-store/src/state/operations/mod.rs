@@ -20,6 +20,7 @@ mod servers;
 mod templates;
 mod users;
 mod vhbas;
+mod vms;
 mod vnic_settings;
 mod vnics;
 
@@ -45,6 +46,7 @@ pub(super) fn run<'a>(draft: &mut Draft<'a>, command: &'a Command) -> Result<(),
         draft.forget_devices_of_deleted_adapters();
     }
     addresses::settle(draft)?;
+    vms::check_edited(draft)?;
     applications::check_edited(draft)
 }
 

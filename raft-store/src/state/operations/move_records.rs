@@ -31,22 +31,23 @@ pub(super) fn supersede(draft: &mut Draft<'_>, profile: &Name, why: &str) -> Res
     finish(draft, profile, record, Some(&problem))
 }
 
-/// Notes that the old server has released the profile. The move ends here unless there is an application to start.
+/// Notes that the old server has released the profile. The move ends here unless there is an application to start;
+/// after a live move it is already running.
 pub(super) fn on_released(draft: &mut Draft<'_>, profile: &Name) -> Result<(), Rejection> {
     let present = draft.require::<Profile>(profile)?;
     let Some(record) = present.unfinished_move().cloned() else { return Ok(()) };
     let since = draft.record().profiles.get(profile).map_or(draft.now, |it| it.modified_at);
     let record = with_steps(record, &[PhaseTime { phase: "release".to_owned(), ms: draft.now.saturating_sub(since) }]);
-    if present.binding.is_some() && present.has_application() {
+    if present.binding.is_some() && present.has_application() && !record.live {
         keep(draft, profile, record)
     } else {
         finish(draft, profile, record, None)
     }
 }
 
-fn new(draft: &Draft<'_>, from: Name) -> ProfileMove {
-    let (to, server_lost, steps, problem) = Default::default();
-    ProfileMove { from, to, state: MoveState::InProgress, server_lost, began: draft.now, steps, problem }
+pub(super) fn new(draft: &Draft<'_>, from: Name) -> ProfileMove {
+    let (to, server_lost, live, steps, problem) = Default::default();
+    ProfileMove { from, to, state: MoveState::InProgress, server_lost, live, began: draft.now, steps, problem }
 }
 
 pub(super) fn of_loss(draft: &Draft<'_>, from: Name, silent_ms: u64) -> ProfileMove {

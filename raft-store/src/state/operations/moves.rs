@@ -4,6 +4,7 @@
 //!   planned:      Stop ──▶ Release ──▶ (CompleteRelease) ──▶ Finish
 //!                   └──▶ Finish              └──▶ Return ──▶ Release ──▶ (CompleteRelease) ──▶ Finish
 //!   lost server:  Replace ──▶ (CompleteRelease) ──▶ Finish,  or Stay
+//!   live:         Prepare ──▶ Switch ──▶ (CompleteRelease)
 //! ```
 //!
 //! Every way to another server passes through the ordinary release, which fences the old one.
@@ -12,6 +13,7 @@ use twinrail_proto::domain::{Binding, BindingPhase, MoveState, Name, PendingRele
 
 use super::bindings::releasable;
 use super::move_records::{begin, cut, file, finish, keep, of_loss, supersede, with_steps};
+use super::vms;
 use crate::state::draft::Draft;
 use crate::state::{MoveStep, Rejection};
 
@@ -52,12 +54,18 @@ pub(super) fn advance(
         }
         (MoveStep::Replace { spare, silent_ms }, _, BindingPhase::Active) => {
             supersede(draft, profile, "the server was lost")?;
+            draft.edit::<Profile>(profile)?.binding.iter_mut().for_each(|it| it.prepared = None);
             release(draft, profile, Some(spare))?;
             keep(draft, profile, ProfileMove { to: Some(spare.clone()), ..of_loss(draft, binding.server, *silent_ms) })
         }
         (MoveStep::Stay { problem, silent_ms }, None, BindingPhase::Active) => {
             let (state, problem) = (MoveState::Stayed, Some(cut(problem)));
             file(draft, profile, ProfileMove { state, problem, ..of_loss(draft, binding.server, *silent_ms) })
+        }
+        (MoveStep::Prepare { to }, None, BindingPhase::Active) => vms::prepare(draft, profile, to),
+        (MoveStep::Prepare { .. }, ..) => Err(Rejection::MoveInProgress { profile: profile.clone() }),
+        (MoveStep::Switch(target), _, BindingPhase::Active) if binding.prepared.as_ref() == Some(target) => {
+            vms::switch(draft, profile, binding)
         }
         _ => Err(Rejection::StaleMove { profile: profile.clone() }),
     }

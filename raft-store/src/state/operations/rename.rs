@@ -104,7 +104,8 @@ pub(super) fn adapter(
     }
     draft.renamed = Some((adapter_path(profile, kind, from), adapter_path(profile, kind, to)));
     let edited = draft.edit::<Profile>(profile)?;
-    let device = edited.vnics.get(from).filter(|_| kind == AdapterKind::Vnic).map_or(from, Vnic::device).clone();
+    let device =
+        edited.vnics.get(from).filter(|_| kind == AdapterKind::Vnic).map_or(from.clone(), |it| edited.device_of(it));
     match kind {
         AdapterKind::Vnic => {
             let vnic = edited.vnics.remove(from);
@@ -141,6 +142,7 @@ fn visit_profile(profile: &mut Profile, visit: impl Fn(ResourceKind, &mut Name))
         if let BindingPhase::Releasing { to: Some(target) } = &mut binding.phase {
             visit(ResourceKind::Server, target);
         }
+        binding.prepared.iter_mut().for_each(|it| visit(ResourceKind::Server, &mut it.server));
         binding.pending.iter_mut().flat_map(|it| &mut it.to).for_each(|it| visit(ResourceKind::Server, it));
     }
     if let Some(record) = &mut profile.last_move {

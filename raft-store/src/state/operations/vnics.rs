@@ -39,8 +39,9 @@ pub(super) fn update(
     let VnicSpec { settings, mac: mac_source, addresses, device_name: _ } = spec.clone();
     let vnic = Vnic { name: name.clone(), id: before.id, mac, mac_source, settings, home, addresses, device_name };
     let edited = draft.edit::<Profile>(profile)?;
-    if let Some(binding) = edited.binding.as_mut().filter(|_| vnic.device() != before.device()) {
-        binding.renamed.adapters.entry(vnic.id).or_insert_with(|| before.device().clone());
+    let (device, former) = (edited.device_of(&vnic), edited.device_of(&before));
+    if let Some(binding) = edited.binding.as_mut().filter(|_| device != former) {
+        binding.renamed.adapters.entry(vnic.id).or_insert(former);
     }
     edited.vnics.insert(name.clone(), vnic);
     Ok(())

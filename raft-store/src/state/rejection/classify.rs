@@ -50,6 +50,10 @@ impl Rejection {
             Self::StaleEpoch { .. } => (Aborted, "STALE_EPOCH"),
             Self::StaleRelease { .. } => (Aborted, "STALE_RELEASE"),
             Self::StaleMove { .. } => (Aborted, "STALE_MOVE"),
+            Self::MoveInProgress { .. } => (FailedPrecondition, "MOVE_IN_PROGRESS"),
+            Self::LiveMovePrepared { .. } => (FailedPrecondition, "LIVE_MOVE_PREPARED"),
+            Self::NotVm { .. } => (FailedPrecondition, "NOT_A_VM"),
+            Self::VmDeployed { .. } => (FailedPrecondition, "VM_DEPLOYED"),
             Self::SetByTemplate { .. } => (FailedPrecondition, "SET_BY_TEMPLATE"),
             Self::IdentityInUse { .. } => (AlreadyExists, "IDENTITY_IN_USE"),
             Self::IdentityResting { .. } => (FailedPrecondition, "IDENTITY_IN_QUARANTINE"),
@@ -161,6 +165,10 @@ impl Rejection {
             | Self::NotBound { profile }
             | Self::NothingPending { profile }
             | Self::StaleMove { profile }
+            | Self::MoveInProgress { profile }
+            | Self::LiveMovePrepared { profile, .. }
+            | Self::NotVm { profile }
+            | Self::VmDeployed { profile }
             | Self::SameServer { profile, .. } => Some((ResourceKind::Profile, profile)),
             Self::ServerIsSpare { server, .. }
             | Self::ServerFull { server, .. }

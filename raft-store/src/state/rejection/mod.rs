@@ -102,6 +102,18 @@ pub enum Rejection {
     NothingPending { profile: Name },
     #[error("profile '{profile}' is not at this step of a move; read the current state and retry")]
     StaleMove { profile: Name },
+    #[error("profile '{profile}' is still moving; retry when that move has ended")]
+    MoveInProgress { profile: Name },
+    #[error(
+        "profile '{profile}' is prepared for a live move to server '{target}'; migrate the guest, or cancel that move first"
+    )]
+    LiveMovePrepared { profile: Name, target: Name },
+    #[error("profile '{profile}' cannot move live, because it does not belong to a virtual machine")]
+    NotVm { profile: Name },
+    #[error(
+        "profile '{profile}' is deployed; undeploy it before changing `vm`, or the names or MACs of a virtual machine's devices"
+    )]
+    VmDeployed { profile: Name },
     #[error("{field} is set by the updating template '{template}'; change the template instead")]
     SetByTemplate { field: String, template: Name },
     #[error("profile '{profile}' is already on server '{server}'; choose another server")]

@@ -1,6 +1,8 @@
 //! Mounts, services and the steps of a move.
 
-use twinrail_proto::domain::{Application, Labels, LunNumber, Mount, MoveProblem, OnServerLoss, PhaseTime};
+use twinrail_proto::domain::{
+    Application, Labels, LunNumber, Mount, MoveProblem, OnServerLoss, PhaseTime, Prepared, Revision,
+};
 use twinrail_raft_store::state::MoveStep;
 
 use super::line::{Line, name, parse};
@@ -19,6 +21,7 @@ pub fn application(words: &mut Line<'_>) -> Application {
         service: words.option("service").map(|it| name(&it)),
         on_server_loss: if words.flag("spare") { OnServerLoss::Spare } else { OnServerLoss::Stay },
         spare_labels: labels(words),
+        vm: words.flag("vm"),
     }
 }
 
@@ -38,6 +41,8 @@ pub fn move_step(words: &mut Line<'_>) -> MoveStep {
         "fail" => MoveStep::Finish { steps: Vec::new(), problem: Some(problem("it failed")) },
         "replace" => MoveStep::Replace { spare: words.name(), silent_ms: 10_000 },
         "stay" => MoveStep::Stay { problem: problem("no spare"), silent_ms: 10_000 },
+        "prepare" => MoveStep::Prepare { to: words.name() },
+        "switch" => MoveStep::Switch(Prepared { server: words.name(), since: Revision(parse(words.next())) }),
         other => panic!("unknown step {other}"),
     }
 }

@@ -133,11 +133,11 @@ fn bindings() -> impl Strategy<Value = String> {
 }
 
 fn applications() -> impl Strategy<Value = String> {
-    let settings = select(vec!["", " service=web spare", " service=web mount=data:hba0:1"]);
+    let settings = select(vec!["", " vm", " service=web spare", " service=web mount=data:hba0:1"]);
     let steps = select(vec!["stop", "release", "release", "return", "finish", "fail", "stay"]);
     prop_oneof![
         2 => (profile(), settings).prop_map(|(profile, settings)| format!("update-profile {profile}{settings}")),
-        2 => (profile(), select(vec!["stop", "stop", "replace"]), server()).prop_map(|(profile, step, to)| format!("move {profile} {step} {to}")),
+        2 => (profile(), select(vec!["stop", "stop", "replace", "prepare"]), server()).prop_map(|(profile, step, to)| format!("move {profile} {step} {to}")),
         4 => (profile(), steps).prop_map(|(profile, step)| format!("move {profile} {step}")),
     ]
 }

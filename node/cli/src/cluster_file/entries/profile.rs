@@ -29,6 +29,8 @@ pub struct Template {
     pub on_server_loss: OnServerLoss,
     #[serde(skip_serializing_if = "is_default")]
     pub spare_label: Labels,
+    #[serde(skip_serializing_if = "is_default")]
+    pub vm: bool,
 }
 
 fn is_initial(mode: &TemplateMode) -> bool {
@@ -37,15 +39,21 @@ fn is_initial(mode: &TemplateMode) -> bool {
 
 impl Default for Template {
     fn default() -> Self {
-        let (vnic, vhba, mount, service, on_server_loss, spare_label) = Default::default();
-        Self { mode: TemplateMode::Initial, vnic, vhba, mount, service, on_server_loss, spare_label }
+        let (vnic, vhba, mount, service, on_server_loss, spare_label, vm) = Default::default();
+        Self { mode: TemplateMode::Initial, vnic, vhba, mount, service, on_server_loss, spare_label, vm }
     }
 }
 
 impl Template {
     pub fn application(&self) -> Application {
         let (service, spare_labels) = (self.service.clone(), self.spare_label.clone());
-        Application { mounts: read_mounts(&self.mount), service, on_server_loss: self.on_server_loss, spare_labels }
+        Application {
+            mounts: read_mounts(&self.mount),
+            service,
+            on_server_loss: self.on_server_loss,
+            spare_labels,
+            vm: self.vm,
+        }
     }
 
     pub fn message(&self) -> Result<v1::Template, String> {
@@ -61,7 +69,7 @@ impl Template {
 
     pub fn describe(template: &v1::Template) -> Result<Self, Failure> {
         let updating = template.mode() == v1::TemplateMode::Updating;
-        let Application { mounts, service, on_server_loss, spare_labels } = application::describe(template)?;
+        let Application { mounts, service, on_server_loss, spare_labels, vm } = application::describe(template)?;
         Ok(Self {
             mode: if updating { TemplateMode::Updating } else { TemplateMode::Initial },
             vnic: each(&template.vnics, |(name, it)| Ok((read(name)?, Vnic::describe_template(it)?)))?,
@@ -70,6 +78,7 @@ impl Template {
             service,
             on_server_loss,
             spare_label: spare_labels,
+            vm,
         })
     }
 }
@@ -92,19 +101,21 @@ pub struct Profile {
     pub on_server_loss: Option<OnServerLoss>,
     #[serde(skip_serializing_if = "is_default")]
     pub spare_label: Labels,
+    #[serde(skip_serializing_if = "is_default")]
+    pub vm: bool,
 }
 
 impl Profile {
     pub fn application(&self) -> Application {
         let (service, spare_labels) = (self.service.clone(), self.spare_label.clone());
         let on_server_loss = self.on_server_loss.unwrap_or_default();
-        Application { mounts: read_mounts(&self.mount), service, on_server_loss, spare_labels }
+        Application { mounts: read_mounts(&self.mount), service, on_server_loss, spare_labels, vm: self.vm }
     }
 
     pub fn with_application(self, application: Application) -> Self {
-        let Application { mounts, service, on_server_loss, spare_labels } = application;
+        let Application { mounts, service, on_server_loss, spare_labels, vm } = application;
         let on_server_loss = Some(on_server_loss).filter(|it| !is_default(it));
-        Self { mount: write_mounts(mounts), service, on_server_loss, spare_label: spare_labels, ..self }
+        Self { mount: write_mounts(mounts), service, on_server_loss, spare_label: spare_labels, vm, ..self }
     }
 
     pub fn message(&self) -> Result<v1::Profile, String> {

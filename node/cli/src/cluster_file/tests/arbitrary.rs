@@ -63,9 +63,9 @@ fn application() -> impl Strategy<Value = Profile> {
     let mount = mount.prop_map(|(vhba, lun, partition, read_only)| Mount { vhba, lun, partition, read_only });
     let on_loss = prop_oneof![Just(OnServerLoss::Stay), Just(OnServerLoss::Spare)];
     let labels = btree_map("[a-zA-Z0-9._-]{1,5}", "[a-z0-9.]{1,5}", 0..3);
-    (btree_map(name(), mount, 0..3), of(name()), on_loss, labels).prop_map(
-        |(mounts, service, on_server_loss, spare_labels)| {
-            Profile::default().with_application(Application { mounts, service, on_server_loss, spare_labels })
+    (btree_map(name(), mount, 0..3), of(name()), on_loss, labels, any::<bool>()).prop_map(
+        |(mounts, service, on_server_loss, spare_labels, vm)| {
+            Profile::default().with_application(Application { mounts, service, on_server_loss, spare_labels, vm })
         },
     )
 }
@@ -139,7 +139,7 @@ pub fn file() -> impl Strategy<Value = ClusterFile> {
     let template = (mode, vnics(), vhbas(), application()).prop_map(|(mode, vnic, vhba, it)| {
         let (Profile { mount, service, spare_label, .. }, on_server_loss) =
             (it.clone(), it.application().on_server_loss);
-        Template { mode, vnic, vhba, mount, service, on_server_loss, spare_label }
+        Template { mode, vnic, vhba, mount, service, on_server_loss, spare_label, vm: it.vm }
     });
     let profile = (of(name()), of(vnics()), of(vhbas()), application());
     let profile = profile.prop_map(|(template, vnic, vhba, it)| Profile { template, vnic, vhba, ..it });

@@ -20,7 +20,7 @@ use crate::text::{NOTHING, short};
 pub use deadline::Deadline;
 
 /// Polling interval. A move takes tens of milliseconds.
-const LOOK_AGAIN: Duration = Duration::from_millis(25);
+pub const LOOK_AGAIN: Duration = Duration::from_millis(25);
 
 /// Time within which directors and agents normally notice a change.
 const NOTICED_WITHIN: Duration = Duration::from_millis(150);
@@ -54,6 +54,9 @@ pub fn binding(profile: &v1::Profile) -> String {
         Some(binding) if binding.state() == v1::BindingState::Releasing => {
             let to = if binding.target.is_empty() { "nowhere".to_owned() } else { short(&binding.target) };
             format!("{} > {to}{}", short(&binding.server), if binding.pending { " (pending)" } else { "" })
+        }
+        Some(v1::Binding { server, live_move: Some(live), .. }) => {
+            format!("{} > {} (prepared)", short(server), short(&live.target))
         }
         Some(binding) => short(&binding.server),
     }

@@ -1,0 +1,40 @@
+//! What a prepared server's disks do, and what moves the profile there.
+
+use anyhow::{Result, ensure};
+
+use super::{is_on, layout, start};
+use crate::harness::in_lab;
+
+const DISK: &str = "'nbd+unix:///?socket=/run/twinrail/vm1/hba0/lun1.sock'";
+
+#[test]
+fn only_the_guest_moves_a_prepared_profile() -> Result<()> {
+    in_lab(layout(2), |lab| {
+        let (_array, cli) = (start(lab)?, lab.any_cli()?);
+        let io = |commands: &str| format!("qemu-io -f raw {commands} {DISK}");
+        cli.run_all(["profile deploy vm1 --server s1", "profile move vm1 --server s2 --live"])?;
+        ensure!(cli.vhba("vm1/hba0")?.luns.iter().all(|it| it.device.as_os_str().is_empty()), "s1 has a block device");
+        let size = lab.script("s2", &format!("nbdinfo --size {DISK}"))?;
+        ensure!(size.trim() == super::boot_disk::SIZE.to_string(), "the prepared disk has {size} bytes");
+        lab.script("s2", &format!("! {}", io("-c 'read 0 512'")))?;
+        lab.script("s2", &format!("! timeout 1 {}", io("-c 'read 1M 512'")))?;
+        lab.script("s2", "! udhcpc -i twr_v1 -n -t 1 -T 1 -s /bin/true")?;
+        lab.script("s1", &io("-c 'write -P 1 0 8k'"))?;
+        cli.must_fail("profile undeploy vm1", "cancel that move first")?;
+
+        // The write outlasts the agent that should report it.
+        lab.kill("s2")?;
+        let write = io("-c 'write -P 2 0 4k' -c 'read -P 1 4k 4k'");
+        let mut writer = lab.command("s2", "sh".as_ref(), &["-c", &write])?.spawn()?;
+        lab.script("s1", &format!("sleep 1; {}", io("-c 'read -P 1 0 8k'")))?;
+        lab.start("s2")?;
+        ensure!(writer.wait()?.success(), "the first write failed");
+        is_on(lab, "s2")?;
+
+        cli.run_all(["vnic delete vm1/eth0", "profile move vm1 --server s1 --live", "profile cancel vm1"])?;
+        cli.run("profile move vm1 --server s1 --live")?;
+        lab.script("s2", &io("-c 'write -P 3 4k 4k'"))?;
+        lab.script("s1", &io("-c 'read -P 3 4k 4k' -c 'read -P 2 0 4k'"))?;
+        is_on(lab, "s1")
+    })
+}
