@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::candidate::Word;
 use super::failover::Failover;
 use super::rules::Rule;
-use super::state::{Answer, DIRECTORS, Id, Request, Session, State};
+use super::state::{Answer, DIRECTORS, Id, Preparation, Request, Session, State};
 
 type DirectorId = Id;
 type ServerId = Id;
@@ -22,6 +22,12 @@ pub enum Action {
     LookAtRelease,
     /// The acknowledgement of a server reaches the leader.
     Acknowledge(ServerId),
+    Prepare(ServerId),
+    Cancel,
+    /// The guest sends or writes on a prepared server, whose agent requests the switch.
+    Resume(Preparation),
+    /// A switch request reaches the log.
+    RequestSwitch(Preparation),
 
     Apply(DirectorId),
     /// It makes one table of several changes.
@@ -84,7 +90,8 @@ impl Failover {
             return actions;
         }
         self.of_record(state, &mut actions);
-        (0..DIRECTORS).for_each(|director| self.of_director(state, director, &mut actions));
+        self.of_live_move(state, &mut actions);
+        (0..self.lagging()).for_each(|director| self.of_director(state, director, &mut actions));
         (0..self.bounds.servers).for_each(|server| self.of_server(state, server, &mut actions));
         if self.bounds.vnic {
             actions.extend((0..state.ups.len()).map(Action::PassUp));
@@ -216,12 +223,19 @@ pub fn tell(state: &State, action: Action) -> String {
         Action::Release(to) => format!("commit: release from {}, move to {}", s(state.newest().server), s(to)),
         Action::LookAtRelease => "the leader checks whether the release is complete".to_owned(),
         Action::Acknowledge(server) => format!("the leader receives {}'s release acknowledgement", s(server)),
+        Action::Prepare(to) => format!("commit: preparation {} on {}", state.spent.preparations + 1, s(to)),
+        Action::Cancel => "commit: cancel the live move".to_owned(),
+        Action::Resume(it) => format!("the guest of preparation {} resumes on {}", it.number, s(it.server)),
+        Action::RequestSwitch(it) => format!("the leader receives the switch request of preparation {}", it.number),
         Action::Apply(director) => {
             let next = state.record[usize::from(state.director(director).applied) + 1];
             let mut line =
                 format!("{} applies: home {}, epoch {}, {}", d(director), d(next.home), next.epoch, s(next.server));
             if let Some(to) = next.releasing_to {
                 let _ = write!(line, " releasing to {}", s(to));
+            }
+            if let Some(it) = next.prepared {
+                let _ = write!(line, ", {} prepared", s(it.server));
             }
             line
         }

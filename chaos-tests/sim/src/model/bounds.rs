@@ -12,6 +12,12 @@ pub struct Bounds {
     /// Another successor, without a new epoch.
     pub list_changes: u8,
     pub moves: u8,
+    /// Live moves that are prepared. Each may be cancelled or switch.
+    pub preparations: u8,
+    /// After a live move, the first server may be prepared in turn.
+    pub returns: bool,
+    /// Only the home lags and holds a lease; the other directors apply each commit at once. Excludes home changes.
+    pub only_home_lags: bool,
     /// Directors that die and come back.
     pub kills: u8,
     /// Leases that lapse, or grants that come too late. `u8::MAX`: any number.
@@ -41,6 +47,9 @@ impl Bounds {
         home_changes: 0,
         list_changes: 0,
         moves: 0,
+        preparations: 0,
+        returns: false,
+        only_home_lags: false,
         kills: 0,
         lapses: 0,
         breaks: 0,

@@ -43,7 +43,7 @@ impl Failover {
         }
         let window = floor..=shown.epoch + Epoch::from(self.bounds.ahead);
         let in_window = window.contains(&epoch) || self.without(Rule::DirectorEpoch);
-        self.has_entry(state, director) && shown.server == server && in_window
+        self.has_entry(state, director) && self.is_bound(shown, server) && in_window
     }
 
     /// The words of a server that may arrive now and change something.

@@ -40,6 +40,7 @@ impl Model for Failover {
             };
         }
         let mut all = hold!(OneHome, Epochs, Following, LanOrder, ServerOrder, SanAlone, Admission, Blocks);
+        all.extend(hold!(PreparedIdle, RequestedSwitch));
         all.push((Property::Serves, Checked::always(Property::Serves.name(), |it: &Self, state| it.heals(state))));
         all.into_iter().filter(|it| self.only.is_none_or(|only| only == it.0)).map(|it| it.1).collect()
     }

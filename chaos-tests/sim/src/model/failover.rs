@@ -44,6 +44,11 @@ impl Failover {
         self.off == Some(rule)
     }
 
+    /// The number of directors that take steps of their own.
+    pub(super) fn lagging(&self) -> Id {
+        if self.bounds.only_home_lags { 1 } else { DIRECTORS }
+    }
+
     pub(super) fn violate(&self, state: &mut State, property: Property) {
         if self.only.is_none_or(|it| it == property) && state.violated.is_none() {
             state.violated = Some(property);
@@ -52,7 +57,7 @@ impl Failover {
 
     /// Nothing has happened yet: d1 is the home of what s1 has, and nobody knows it.
     pub(super) fn beginning(&self) -> State {
-        let entry = Entry { home: 0, successor: next(0), epoch: 1, server: 0, releasing_to: None };
+        let entry = Entry { home: 0, successor: next(0), epoch: 1, server: 0, releasing_to: None, prepared: None };
         let director = Director {
             alive: true,
             applied: 0,
@@ -71,6 +76,7 @@ impl Failover {
             downs: Vec::new(),
             lan_port: 0,
             storage: Storage::default(),
+            resumed: BTreeSet::new(),
             spent: Spent::default(),
             violated: None,
         };
@@ -88,6 +94,10 @@ impl Failover {
             Action::Release(to) => self.release(&mut state, to),
             Action::LookAtRelease => changed = self.look_at_release(&mut state),
             Action::Acknowledge(server) => changed = acknowledge(&mut state, server),
+            Action::Prepare(to) => self.prepare(&mut state, to),
+            Action::Cancel => self.commit(&mut state, Entry { prepared: None, ..before.newest() }),
+            Action::Resume(preparation) => changed = state.resumed.insert(preparation),
+            Action::RequestSwitch(request) => changed = self.request_switch(&mut state, request),
             Action::Apply(director) => self.apply(&mut state, director, before.director(director).applied + 1),
             Action::ApplyAll(director) => self.apply(&mut state, director, before.last()),
             Action::Round(director) => self.round(&mut state, director),
@@ -136,7 +146,7 @@ impl Failover {
     fn release(&self, state: &mut State, to: Id) {
         let entry = state.newest();
         state.spent.moves += 1;
-        self.commit(state, Entry { releasing_to: Some(to), ..entry });
+        self.commit(state, Entry { releasing_to: Some(to), prepared: None, ..entry });
     }
 
     /// The leader's own decision, on a view of the leases that says no more than that one has certainly ended.
@@ -150,7 +160,7 @@ impl Failover {
             return !same(&before, &state.releases);
         }
         self.note_release(state);
-        self.commit(state, Entry { epoch: entry.epoch + 1, server: to, releasing_to: None, ..entry });
+        self.commit(state, entry.moved_to(to));
         true
     }
 
@@ -177,11 +187,12 @@ impl Failover {
         leases
     }
 
-    fn commit(&self, state: &mut State, entry: Entry) {
+    pub(super) fn commit(&self, state: &mut State, entry: Entry) {
         if entry.epoch < state.newest().epoch {
             self.violate(state, Property::Epochs);
         }
         state.record.push(entry);
+        (self.lagging()..DIRECTORS).for_each(|it| state.director_mut(it).applied = state.last());
         let revision = Revision(u64::from(state.last()) + 1);
         let releasing = entry.releasing_to.map(|_| Releasing {
             profile: names::profile().clone(),

@@ -22,6 +22,7 @@ pub(super) fn new_server() -> Server {
         choice: None,
         newest: 0,
         acknowledged: None,
+        prepared: None,
         life: 0,
         attached: None,
         outstanding: None,
@@ -88,6 +89,9 @@ impl Failover {
         {
             self.seen.note(Event::OldAssignment);
         }
+        if assignment.revision >= before.memory().revision {
+            state.server_mut(server).prepared = state.shown(director).prepared_on(server);
+        }
         self.adopt(state, server, agent, &effects);
         let it = state.server(server);
         !(effects.is_empty() && same(&before, &it.agent) && choice == it.choice)
@@ -98,11 +102,15 @@ impl Failover {
         let shown = state.shown(director);
         let applied = state.director(director).applied;
         let revision = Revision(u64::from(applied) + 1);
-        let phase = if shown.releasing_to.is_some() { Phase::Releasing } else { Phase::Active };
+        let phase = match (self.is_bound(shown, server), shown.releasing_to) {
+            (true, Some(_)) => Some(Phase::Releasing),
+            (true, None) => Some(Phase::Active),
+            (false, _) => shown.prepared_on(server).map(|_| Phase::Prepared),
+        };
         let adapters = [(VNIC, self.bounds.vnic), (VHBA, self.bounds.vhba)].into_iter().filter(|it| it.1);
         let adapters = adapters.map(|(adapter, _)| self.assigned(state, director, adapter, shown)).collect();
-        let profile = AssignedProfile { profile: names::profile().clone(), revision, phase, adapters };
-        let profiles = if shown.server == server { vec![profile] } else { Vec::new() };
+        let profile = |phase| AssignedProfile { profile: names::profile().clone(), revision, phase, adapters };
+        let profiles = Vec::from_iter(phase.map(profile));
         Assignment { from: names::director(director).clone(), founded: 0, revision, profiles }
     }
 

@@ -104,6 +104,7 @@ impl Failover {
 
     /// The record must have this server in this epoch, and this director as a candidate of it or of one beside it.
     fn check_carrier(&self, state: &mut State, director: Id, server: Id, epoch: Epoch) {
+        self.check_not_prepared(state, server, epoch);
         let bound = || state.record.iter().filter(|it| it.server == server);
         let near = |it: &Entry| it.epoch.abs_diff(epoch) <= Epoch::from(self.bounds.ahead);
         if !(bound().any(|it| it.epoch == epoch) && bound().any(|it| near(it) && self.is_candidate(it, director))) {

@@ -107,7 +107,8 @@ impl Failover {
         let entry = state.newest();
         let it = state.director(entry.home);
         let home = it.alive && it.lease && it.applied == state.last();
-        if !home || entry.releasing_to.is_some() {
+        let guest_waits = entry.prepared.is_some_and(|it| state.resumed.contains(&it));
+        if !home || entry.releasing_to.is_some() || guest_waits {
             return false;
         }
         (!self.bounds.vnic || self.frames_serve(state, entry.server))
@@ -156,7 +157,7 @@ fn rank(action: Action) -> Option<u8> {
         Action::PassCommand(_) | Action::PassCompletion(_) => Some(7),
         Action::Assign { director, .. } => Some(8 + director.min(DIRECTORS)),
         Action::Follow(_) | Action::Switch { .. } => Some(20),
-        Action::Acknowledge(_) | Action::LookAtRelease => Some(21),
+        Action::Acknowledge(_) | Action::LookAtRelease | Action::RequestSwitch(_) => Some(21),
         Action::Attach(_) => Some(22),
         Action::Retry(_) => Some(23),
         Action::Hear(word) if !word.late => Some(24),

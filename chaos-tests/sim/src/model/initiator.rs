@@ -68,6 +68,7 @@ impl Failover {
         if connection.initiator == Some((server, life)) || any {
             connection.under_way.push(value);
             connection.requests.push(Request::Write(Write { session, epoch, value }));
+            self.check_not_prepared(state, server, epoch);
         }
     }
 

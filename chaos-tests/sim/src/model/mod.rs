@@ -33,6 +33,8 @@
 //!   are the simulator's part ([`crate::sim`]).
 //! * **A process that is stopped or killed while its kernel goes on** is one that takes no step for a while, and perhaps
 //!   starts again then.
+//! * **Live moves** have one home and no switch ahead of the commit, and only that home lags. The simulator has none of
+//!   these limits.
 //! * **Switching ahead of the commit** has one successor, and all machines do it or none. The simulator has more
 //!   successors, and mixed clusters.
 
@@ -47,6 +49,7 @@ mod frames;
 pub mod heal;
 mod initiator;
 pub mod lease;
+mod live_move;
 mod names;
 pub mod properties;
 pub mod rules;

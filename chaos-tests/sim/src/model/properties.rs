@@ -17,6 +17,8 @@ named! { Property "property" {
     SanAlone "san-alone" "the array never holds writes of two homes at once, or accepts an older home's write after a newer home's",
     Admission "admission" "a home admits commands only if no later home was committed when its login completed",
     Blocks "acknowledged-writes" "a block holds its last acknowledged write or a newer one",
+    PreparedIdle "prepared-idle" "no director forwards a frame or a write of a server that is only prepared",
+    RequestedSwitch "requested-switch" "a live move switches only after the guest of its own preparation has resumed",
     Serves "serves-again" "once faults end, the home serves again, even if failed directors or a departing server never respond",
     LeaseOver "lease-over" "a director never forwards after the leader considers its lease expired",
 } }
@@ -46,6 +48,8 @@ named! { Event "event" {
     MovedByAgent "moved-by-agent" "a release completes on the agent's acknowledgement",
     MovedByLease "moved-by-lease" "a release completes on lease expiry while its agent and a director are unresponsive",
     MovedUnheard "moved-unheard" "a release completes while the old server runs and has not learned of it, as when a spare replaces a server that only seems lost",
+    Switched "switched" "a prepared target's request begins the release",
+    StaleSwitch "stale-switch" "the switch request of an earlier preparation is rejected",
     GrantWaits "grant-waits" "a grant is newer than its director's tables",
     LoginOverLogin "login-over-login" "a login ends the session of another director",
     OldLogin "old-login" "a former home's login ends the current home's session",

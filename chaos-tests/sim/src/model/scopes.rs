@@ -35,12 +35,14 @@ const AHEAD: Bounds = Bounds { ahead: true, late_words: true, lapses: 0, ..FRAME
 const AHEAD_LAN: Bounds = Bounds { lan: true, downs: 0, ..AHEAD };
 const AHEAD_MOVE: Bounds = Bounds { ahead: true, late_words: true, lapses: 0, ..MOVE };
 const DISK_MOVE: Bounds = Bounds { vhba: true, servers: 2, moves: 1, writes: 1, ..Bounds::NONE };
+const LIVE: Bounds = Bounds { moves: 0, lapses: 0, preparations: 2, only_home_lags: true, ..MOVE };
 
 use Event::{
     Admitted, AgentRestarted, Ahead, AheadConfirmed, AheadOverruled, Announced, Delivered, DirectorRestarted,
     GrantWaits, HomeAlive, LateGrant, LateWrite, LeaseEnded, LoginOverLogin, MovedByAgent, MovedByLease, MovedUnheard,
     NoLease, OldAssignment, OldCommand, OldLeader, OldLogin, Passed, PassedEarly, PassedFormer, PassedNext,
-    PassedStandby, Refused, Replayed, ResetKills, Returned, SentWithoutAgent, ServerRefused, UnderWay, UnderWayMove,
+    PassedStandby, Refused, Replayed, ResetKills, Returned, SentWithoutAgent, ServerRefused, StaleSwitch, Switched,
+    UnderWay, UnderWayMove,
 };
 
 const FRAME_EVENTS: &[Event] =
@@ -90,6 +92,34 @@ pub const ALL: &[Scope] = &[
         kind: Kind::Failover(Bounds { vnic: true, ups: 1, writes: 1, ..DISK }),
         events: &[PassedNext, Admitted, Replayed, LateWrite, ResetKills],
         small: true,
+    },
+    Scope {
+        name: "live",
+        what: "a vNIC moves live, 2 preparations, 1 frame in flight; only the home lags",
+        kind: Kind::Failover(LIVE),
+        events: &[Switched, StaleSwitch, MovedByAgent, MovedUnheard, PassedNext, Refused],
+        small: true,
+    },
+    Scope {
+        name: "live-lapses",
+        what: "like 'live', plus a lease expiry",
+        kind: Kind::Failover(Bounds { lapses: 1, ..LIVE }),
+        events: &[Switched, StaleSwitch, MovedByAgent, MovedByLease, PassedNext],
+        small: false,
+    },
+    Scope {
+        name: "live-back",
+        what: "like 'live', plus an agent restart and a live move back",
+        kind: Kind::Failover(Bounds { returns: true, agent_restarts: 1, ..LIVE }),
+        events: &[Switched, StaleSwitch, MovedByAgent, MovedUnheard, PassedNext, AgentRestarted],
+        small: false,
+    },
+    Scope {
+        name: "live-disk",
+        what: "a vHBA moves live, 1 preparation, 2 writes; only the home lags",
+        kind: Kind::Failover(Bounds { vnic: false, vhba: true, writes: 2, preparations: 1, ..LIVE }),
+        events: &[Switched, MovedByAgent, MovedUnheard, Admitted, OldCommand],
+        small: false,
     },
     Scope {
         name: "ahead-lan",
@@ -249,6 +279,9 @@ impl Proof {
             Rule::StandbyLease => failover(Bounds { lapses: 1, ..ahead_move }, Property::LanOrder),
             Rule::StartEndsLease => failover(Bounds { kills: 1, ..ahead_move }, Property::LanOrder),
             Rule::Lease | Rule::CatchUp | Rule::ReleaseWait => failover(MOVE, Property::LanOrder),
+            Rule::SwitchReleases => failover(LIVE, Property::LanOrder),
+            Rule::CurrentRequest => failover(LIVE, Property::RequestedSwitch),
+            Rule::TargetUnserved => failover(LIVE, Property::PreparedIdle),
             Rule::ReleaseEnds => failover(Bounds { kills: 1, ups: 0, ..MOVE }, Property::Serves),
             Rule::Reinstatement | Rule::Fence | Rule::ResetAnswer => failover(DISK, Property::Blocks),
             Rule::Confirmation | Rule::ConfirmationOrder => {

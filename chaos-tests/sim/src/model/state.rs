@@ -1,6 +1,7 @@
 //! The state of the whole model. Everything is small and ordered, so that equal states compare equal however they were
 //! reached.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use twinrail_failover::agent::{Agent, Memory};
@@ -36,6 +37,8 @@ pub struct State {
     /// The director that the LAN's switch sends the vNIC's frames to.
     pub lan_port: Id,
     pub storage: Storage,
+    /// The preparations whose guest has resumed. Their switch requests are in flight.
+    pub resumed: BTreeSet<Preparation>,
     pub spent: Spent,
     pub violated: Option<Property>,
 }
@@ -48,6 +51,14 @@ pub struct Entry {
     pub server: Id,
     /// Its server is to let go of it, for that one.
     pub releasing_to: Option<Id>,
+    pub prepared: Option<Preparation>,
+}
+
+/// The target of a live move.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+pub struct Preparation {
+    pub server: Id,
+    pub number: u8,
 }
 
 #[derive(Clone, Debug, Hash)]
@@ -107,6 +118,8 @@ pub struct Server {
     pub newest: Epoch,
     /// The revision of the profile in the acknowledgement of its release; it is said again and again.
     pub acknowledged: Option<u64>,
+    /// The preparation for which it has devices.
+    pub prepared: Option<Preparation>,
     /// Which life of its process.
     pub life: u8,
     /// The session of its home that it is admitted by.
@@ -244,6 +257,7 @@ pub struct Spent {
     pub home_changes: u8,
     pub list_changes: u8,
     pub moves: u8,
+    pub preparations: u8,
     pub kills: u8,
     pub lapses: u8,
     pub breaks: u8,
@@ -285,6 +299,16 @@ impl State {
 
     pub fn server_mut(&mut self, server: Id) -> &mut Server {
         &mut self.servers[usize::from(server)]
+    }
+}
+
+impl Entry {
+    pub fn prepared_on(self, server: Id) -> Option<Preparation> {
+        self.prepared.filter(|it| it.server == server)
+    }
+
+    pub(super) fn moved_to(self, server: Id) -> Self {
+        Self { epoch: self.epoch + 1, server, releasing_to: None, prepared: None, ..self }
     }
 }
 

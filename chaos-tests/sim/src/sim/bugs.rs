@@ -33,6 +33,8 @@ twinrail_chaos_tests::named! { Bug "bug" {
     WordWithoutNumber "word-without-number" "a re-chosen candidate announces only if it learned that it was deselected",
     NoReturn "no-return" "a server that switched ahead stays with the successor even if no commit follows",
     TrafficIgnored "traffic-ignored" "a server with a silent agent counts as lost although its frames are forwarded",
+    StaleSwitch "stale-switch" "a late switch request counts for a later preparation",
+    TargetServed "target-served" "directors serve the vNICs of a prepared target",
 } }
 
 impl harness::Bug for Bug {

@@ -4,7 +4,7 @@
 use std::rc::Rc;
 
 use twinrail_proto::domain::{MacSource, Name, QosPolicy, Revision, VnicSettings};
-use twinrail_raft_store::state::{Operation, ProfileSpec, VnicSpec};
+use twinrail_raft_store::state::{MoveStep, Operation, ProfileSpec, VnicSpec};
 
 use super::bugs::Bug;
 use super::context::{Context, Event};
@@ -176,11 +176,23 @@ impl Client {
                 let policy = register(self.rng.below(REGISTERS as u64) as usize, value);
                 Intent::Apply(Operation::UpdateQosPolicy { policy, if_match: None })
             }
+            350..500 if self.meddles && ctx.params.vms > 0 => self.draw_live_move(ctx),
             _ if chosen < changes_from || !self.meddles => {
                 Intent::Read { register: register_name(self.rng.below(REGISTERS as u64) as usize) }
             }
             _ => self.draw_change(ctx),
         }
+    }
+
+    /// Unlike the real API, this cancels even if the guest has resumed.
+    fn draw_live_move(&mut self, ctx: &Context) -> Intent {
+        let number = self.rng.below(ctx.params.vms.into());
+        let profile = Name::new(format!("p{number}")).expect("a letter and digits are a name");
+        if self.rng.permille(300) {
+            return Intent::Apply(Operation::CancelRelease { profile, if_match: None });
+        }
+        let to = self.rng.pick(&ctx.names.servers[..usize::from(ctx.params.ordinary_servers())]).clone();
+        Intent::Apply(Operation::AdvanceMove { profile, step: MoveStep::Prepare { to }, if_match: None })
     }
 
     fn draw_change(&mut self, ctx: &Context) -> Intent {

@@ -54,6 +54,10 @@ impl Judge {
         self.invariants.iter().map(|(_, it)| it.tolerated()).sum()
     }
 
+    pub fn live_moves(&self) -> usize {
+        self.invariants.iter().map(|(_, it)| it.live_moves()).sum()
+    }
+
     /// The end of the run: what can only be said then.
     pub fn finish(&mut self, at: Nanos) {
         self.ask_all(at, |it| it.finish());

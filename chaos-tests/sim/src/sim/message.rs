@@ -1,10 +1,11 @@
 //! The messages between simulated machines.
 
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use twinrail_control::{AgentEvent, LeaseGrant, Renewal};
 use twinrail_failover::agent;
-use twinrail_proto::domain::{AdapterId, Epoch, Name, Revision};
+use twinrail_proto::domain::{AdapterId, Epoch, Name, Prepared, Revision};
 use twinrail_raft_store::state::Operation;
 
 use super::consensus;
@@ -37,6 +38,15 @@ pub enum Message {
     },
     Agent(AgentEvent),
     Assigned(Rc<Assigned>),
+    /// An agent reports that the guest of this preparation has resumed.
+    Resumed {
+        since: Revision,
+    },
+    /// A director asks the leader to switch a live move.
+    Switch {
+        profile: Name,
+        target: Prepared,
+    },
     Frame(Frame),
     /// The server follows this epoch.
     Ready {
@@ -115,6 +125,8 @@ pub struct Assigned {
     pub assignment: agent::Assignment,
     /// What else of the adapters the server needs to know.
     pub devices: Vec<(AdapterId, Device)>,
+    /// The adapters of each preparation on this server.
+    pub prepared: BTreeMap<Revision, Vec<AdapterId>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -99,6 +99,11 @@ pub enum Observation<'a> {
     Replaced {
         server: u8,
     },
+    /// The guest of this preparation began to send and write on the target.
+    Resumed {
+        server: u8,
+        since: Revision,
+    },
     /// A frame went into a server's device.
     ToDevice {
         server: u8,

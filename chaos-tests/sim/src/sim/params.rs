@@ -28,6 +28,8 @@ pub struct Params {
     /// The last of the `servers`.
     pub spare_servers: u8,
     pub profiles: u8,
+    /// The first of the `profiles`: virtual machines, which also move live.
+    pub vms: u8,
     /// Of a thousand writes of the array, how many are slow; a fault makes it more.
     pub slow_writes: u64,
     /// The array answers a login only when the former session's writes have ended.
@@ -48,6 +50,7 @@ impl Params {
             servers: rng.between(2, 3) as u8,
             spare_servers: 0,
             profiles: rng.between(3, 5) as u8,
+            vms: 0,
             slow_writes: rng.between(5, 40),
             login_waits: rng.permille(200),
             quarantine_seconds: if mac_rests { QUARANTINE_SECONDS } else { 0 },
@@ -71,6 +74,11 @@ impl Params {
     pub fn with_spare_servers(self, seed: u64) -> Self {
         let spare_servers = if seed % 5 == 2 { 2 } else { 0 };
         Self { servers: self.servers + spare_servers, spare_servers, ..self }
+    }
+
+    /// These seeds include every mix of datapaths, and worlds with spare servers.
+    pub fn with_vms(self, seed: u64) -> Self {
+        Self { vms: if matches!(seed % 10, 0 | 3 | 7) { 2 } else { 0 }, ..self }
     }
 
     pub fn ordinary_servers(&self) -> u8 {

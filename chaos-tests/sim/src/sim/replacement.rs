@@ -64,7 +64,8 @@ fn victim(world: &World) -> Option<(Name, Vec<Name>)> {
 
 /// The error says what is missing, and how long that may take.
 fn check(world: &World, profile: &Profile, lost: &Name, since: Nanos) -> Result<(), (Nanos, String)> {
-    if profile.binding.as_ref().is_some_and(|it| it.server == *lost && it.target().is_none()) {
+    if profile.binding.as_ref().is_some_and(|it| it.server == *lost && (it.target().is_none() || it.prepared.is_some()))
+    {
         return Err((COMMITTED_WITHIN, format!("profile {} has no spare: {:?}", profile.name, profile.last_move)));
     }
     serves_profile(world, profile, since + SERVER_LOST_AFTER).map_err(|it| (SERVES_WITHIN, it))

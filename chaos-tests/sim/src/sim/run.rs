@@ -46,6 +46,8 @@ pub struct Figures {
     pub events: u64,
     /// How often an invariant saw what it tolerates.
     pub tolerated: u64,
+    /// The number of live moves after which I/O of the target passed.
+    pub live_moves: usize,
     /// After the faults, when everything served.
     pub healed: Option<Nanos>,
     /// How long it took until what a dead home had carried served again.
@@ -71,11 +73,12 @@ impl Simulator for Sim {
     fn summary(all: &[Figures]) -> String {
         format!(
             "{} events per seed; recovery time: {}; vNIC failover time: {}; server replacement time: {}; \
-             {} late announcements tolerated",
+             {} live moves completed; {} late announcements tolerated",
             all.iter().map(|it| it.events).sum::<u64>() / all.len().max(1) as u64,
             spread(all.iter().filter_map(|it| it.healed)),
             spread(all.iter().filter_map(|it| it.failover)),
             spread(all.iter().filter_map(|it| it.replacement)),
+            all.iter().map(|it| it.live_moves).sum::<usize>(),
             all.iter().map(|it| it.tolerated).sum::<u64>(),
         )
     }
@@ -109,6 +112,7 @@ fn run(options: &Options, judge: Judge) -> Outcome {
         figures: Figures {
             events: world.events,
             tolerated: world.ctx.judge.tolerated(),
+            live_moves: world.ctx.judge.live_moves(),
             healed,
             failover,
             replacement,
@@ -166,6 +170,11 @@ pub(super) fn serves_profile(world: &World, profile: &Profile, since: Nanos) -> 
     let name = &profile.name;
     if binding.phase != BindingPhase::Active {
         return Err(format!("profile {name} is still being released by {}", binding.server));
+    }
+    if let Some(target) =
+        profile.prepared().filter(|target| world.servers.iter().any(|it| it.has_resumed(target.since)))
+    {
+        return Err(format!("the guest of {name} on {} is still waiting for the switch", target.server));
     }
     if let Some(vnic) = profile.vnics.values().find(|it| world.lan.answered.get(&it.id).is_none_or(|at| *at <= since)) {
         return Err(format!(

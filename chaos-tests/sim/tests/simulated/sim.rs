@@ -1,6 +1,7 @@
 //! The simulator's part of `make test`: all invariants hold, deliberate bugs are found, and bad input is refused.
 
 use std::process::{Command, Output};
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context, Result};
 use twinrail_chaos_tests::harness::{Named, Simulator, in_parallel, parse_schedule};
@@ -26,10 +27,15 @@ const LATE: [(Bug, u64); 8] = [
 
 #[test]
 fn no_world_violates_an_invariant() -> Result<()> {
+    let live_moves = AtomicUsize::new(0);
     in_parallel(1..=WORLDS, 2, |seed| {
-        assert_eq!(SIM.run(&Options::seed(seed))?.finding, None, "seed {seed}; `sim --seed {seed}` says more");
+        let outcome = SIM.run(&Options::seed(seed))?;
+        assert_eq!(outcome.finding, None, "seed {seed}; `sim --seed {seed}` says more");
+        live_moves.fetch_add(outcome.figures.live_moves, Ordering::Relaxed);
         Ok(())
-    })
+    })?;
+    assert!(live_moves.into_inner() >= 10, "too few live moves completed");
+    Ok(())
 }
 
 #[test]

@@ -10,6 +10,7 @@ use twinrail_proto::domain::{Adapter, BindingPhase, Name, Profile, Revision};
 
 use super::Director;
 use super::frames::seen_epoch;
+use crate::sim::bugs::Bug;
 use crate::sim::context::Context;
 use crate::sim::message::{Assigned, Device, Message};
 use crate::sim::network::Node;
@@ -83,15 +84,24 @@ impl Director {
 
     fn assignment(&self, server: u8, ctx: &Context) -> Assigned {
         let name = &ctx.names.servers[usize::from(server)];
-        let (mut profiles, mut devices) = (Vec::new(), Vec::new());
+        let (mut profiles, mut devices, mut prepared) = (Vec::new(), Vec::new(), BTreeMap::new());
         let state = &self.state;
-        for profile in state.profiles_on(name) {
+        for profile in state.profiles_on(name).chain(state.profiles_prepared_on(name)) {
             devices.extend(profile.vnics.values().map(|it| (it.id, Device::Vnic { mac: it.mac.to_u64() })));
             devices.extend(profile.vhbas.values().map(|it| (it.id, Device::Vhba { wwpn: it.wwpn.to_u64() })));
-            profiles.push(self.assigned(profile, state.profiles()[&profile.name].modified, ctx));
+            let mut assigned = self.assigned(profile, state.profiles()[&profile.name].modified, ctx);
+            if let Some(target) = profile.prepared().filter(|it| it.server == *name) {
+                assigned.phase = if ctx.has(Bug::TargetServed) { Phase::Active } else { Phase::Prepared };
+                prepared.insert(target.since, profile.adapters().map(|it| it.id).collect());
+            }
+            profiles.push(assigned);
         }
         let revision = state.told_revision();
-        Assigned { assignment: Assignment { from: self.name.clone(), founded: 0, revision, profiles }, devices }
+        Assigned {
+            assignment: Assignment { from: self.name.clone(), founded: 0, revision, profiles },
+            devices,
+            prepared,
+        }
     }
 
     fn assigned(&self, profile: &Profile, revision: Revision, ctx: &Context) -> AssignedProfile {

@@ -105,7 +105,8 @@ impl Director {
     pub fn on_frame(&mut self, server: u8, frame: Frame, ctx: &mut Context) {
         let Some(row) = self.frames.rows.get(&frame.adapter) else { return };
         let any_source = ctx.has(Bug::NoIsolation);
-        let own = row.server == server && row.mac == frame.mac;
+        let as_target = ctx.has(Bug::TargetServed) && self.is_prepared_on(server, frame.adapter, ctx);
+        let own = (row.server == server || as_target) && row.mac == frame.mac;
         if !(row.admits(frame.epoch) && (own || any_source) && self.passes(row, ctx)) {
             return;
         }

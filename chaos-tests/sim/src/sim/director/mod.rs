@@ -6,6 +6,7 @@
 //! | `log`, `election` | applies what is committed, takes snapshots, stands for election |
 //! | `lease`, `agents` | carry the core's messages to other directors and to servers |
 //! | `calls`, `planning` | the API |
+//! | `live_moves` | requests the switch to a prepared server |
 //! | `frames`, `candidate`, `announce`, `vhbas` | the datapath |
 
 mod agents;
@@ -16,6 +17,7 @@ mod control;
 mod election;
 mod frames;
 mod lease;
+mod live_moves;
 mod log;
 mod planning;
 mod vhbas;
@@ -195,6 +197,8 @@ impl Director {
             (Node::Director(_), Message::GrantLease { .. }) => {}
             (Node::Director(from), Message::AskIndex { question }) => self.on_ask_index(from, question, ctx),
             (Node::Director(_), Message::Index { question, index }) => self.on_index(question, index, ctx),
+            (Node::Director(_), Message::Switch { profile, target }) => self.on_switch(profile, target, ctx),
+            (Node::Server(server), Message::Resumed { since }) => self.on_resumed(server, since, ctx),
             (_, Message::Call(call)) => self.on_call(call, ctx),
             (Node::Server(server), Message::Agent(event)) => self.on_agent(server, event, ctx),
             (Node::Server(server), Message::Frame(frame)) => self.on_frame(server, frame, ctx),

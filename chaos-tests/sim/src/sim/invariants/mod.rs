@@ -12,6 +12,7 @@ mod lan_follows;
 mod lan_order;
 mod lease;
 mod linearizable;
+mod live_move;
 mod needless_replacement;
 mod one_home;
 mod one_server;
@@ -43,12 +44,18 @@ pub trait Invariant {
     fn tolerated(&self) -> u64 {
         0
     }
+
+    /// The number of live moves after which it saw I/O of the target.
+    fn live_moves(&self) -> usize {
+        0
+    }
 }
 
 type Make = fn() -> Box<dyn Invariant>;
 
-pub const ALL: [(&str, Make); 20] = [
+pub const ALL: [(&str, Make); 21] = [
     ("unique-identity", boxed::<unique_identity::UniqueIdentity>),
+    ("live-move", boxed::<live_move::LiveMove>),
     ("one-home", boxed::<one_home::OneHome>),
     ("candidates", boxed::<candidates::Candidates>),
     ("epochs", boxed::<epochs::Epochs>),

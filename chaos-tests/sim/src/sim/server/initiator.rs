@@ -71,6 +71,10 @@ impl Server {
         let incarnation = u64::from(self.me + 1) << 32 | u64::from(self.life);
         let mut initiators = std::mem::take(&mut self.initiators);
         for (&adapter, initiator) in &mut initiators {
+            // The first command of a guest that has resumed waits for the switch.
+            if initiator.under_way.is_empty() && self.has_waiting_guest(adapter) {
+                self.begin(adapter, initiator, ctx);
+            }
             let Some((director, epoch)) = initiator.home else { continue };
             if self.attached[usize::from(director)].is_none() {
                 continue;

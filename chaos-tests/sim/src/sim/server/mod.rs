@@ -2,6 +2,7 @@
 //! and respond; its vHBAs' initiators write and read.
 
 mod choice;
+mod guests;
 mod initiator;
 mod traffic;
 
@@ -20,6 +21,7 @@ use super::observation::Observation;
 use super::queue::{MILLI, Nanos};
 use super::rng::{Rng, Stream};
 use choice::Beacons;
+use guests::Guest;
 use initiator::Initiator;
 use traffic::Vnic;
 
@@ -63,6 +65,8 @@ pub struct Server {
     released: BTreeMap<Name, Revision>,
     vnics: BTreeMap<AdapterId, Vnic>,
     initiators: BTreeMap<AdapterId, Initiator>,
+    /// By the revision of their preparation.
+    guests: BTreeMap<Revision, Guest>,
     rng: Rng,
     /// When each vHBA did something last that was acknowledged, for those who wait until it serves.
     pub acknowledged: BTreeMap<AdapterId, Nanos>,
@@ -87,6 +91,7 @@ impl Server {
             released: BTreeMap::new(),
             vnics: BTreeMap::new(),
             initiators: BTreeMap::new(),
+            guests: BTreeMap::new(),
             rng: ctx.rng_of(Stream::Servers, Node::Server(me), 0),
             acknowledged: BTreeMap::new(),
             values: 0,
@@ -95,7 +100,8 @@ impl Server {
 
     pub fn start(&mut self, kept: AgentMemory, ctx: &mut Context) {
         let (me, life, clock, values) = (self.me, self.life + 1, self.clock.clone(), self.values);
-        *self = Self { vnics: std::mem::take(&mut self.vnics), ..Self::new(me, clock, ctx) };
+        let (vnics, guests) = (std::mem::take(&mut self.vnics), std::mem::take(&mut self.guests));
+        *self = Self { vnics, guests, ..Self::new(me, clock, ctx) };
         (self.life, self.runs, self.values) = (life, true, values);
         self.rng = ctx.rng_of(Stream::Servers, Node::Server(me), life);
         let epochs = kept.0.epochs.iter().map(|(&adapter, &epoch)| (adapter, epoch)).collect();
@@ -120,6 +126,7 @@ impl Server {
     /// The machine has lost its power, so its kernel passes nothing any more.
     pub fn end_kernel(&mut self) {
         self.vnics.clear();
+        self.guests.clear();
     }
 
     pub fn node(&self) -> Node {
@@ -128,6 +135,7 @@ impl Server {
 
     pub fn tick(&mut self, ctx: &mut Context) {
         ctx.queue.push(ctx.now + TICK, Event::Tick { node: self.node(), life: self.life });
+        self.run_guests(ctx);
         if !self.runs {
             return self.speak(ctx);
         }
@@ -172,6 +180,7 @@ impl Server {
         let assignment = &assigned.assignment;
         if assignment.revision >= self.agent.memory().revision {
             self.devices = assigned.devices.iter().copied().collect();
+            self.follow_preparations(assigned, ctx.now);
             if std::mem::take(&mut self.inherited) {
                 self.vnics.clear();
             }

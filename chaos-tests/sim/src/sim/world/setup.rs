@@ -129,7 +129,7 @@ fn profile_spec(number: u8, params: &Params) -> ProfileSpec {
         VhbaSpec { san: name("array"), qos: None, wwn: WwnSource::Pool(name("wwns")), luns: LunChoice::default() };
     let vhbas = if number < 2 { BTreeMap::from([(name(&format!("h{number}")), vhba)]) } else { BTreeMap::new() };
     let on_server_loss = if params.spare_servers > 0 && number != 2 { OnServerLoss::Spare } else { OnServerLoss::Stay };
-    let application = Application { on_server_loss, ..Application::default() };
+    let application = Application { on_server_loss, vm: number < params.vms, ..Application::default() };
     ProfileSpec {
         vnics: BTreeMap::from([(vnic_name(number.into()), vnic_spec())]),
         vhbas,

@@ -54,9 +54,14 @@ fn a_card_and_a_disk_change_their_home_together() {
 }
 
 #[test]
+fn a_live_move_serves_one_server_at_a_time() {
+    holds("live");
+}
+
+#[test]
 fn every_small_model_is_checked_here() {
     let small: Vec<&str> = ALL.iter().filter(|it| it.small).map(|it| it.name).collect();
-    assert_eq!(small, ["lease", "frames", "ahead", "move", "disk", "both"]);
+    assert_eq!(small, ["lease", "frames", "ahead", "move", "disk", "both", "live"]);
 }
 
 /// The checker finds by itself what the stories tell. Those that take a search of more than a second are left to `make model-rules`.
