@@ -7,6 +7,7 @@ pub mod agent;
 pub mod api;
 mod carrier;
 pub mod clock;
+pub mod cni;
 pub mod config;
 pub mod diagnose;
 pub mod director;

@@ -1,4 +1,4 @@
-//! `twinrail director`, `twinrail server`, and the client commands.
+//! `twinrail director`, `twinrail server`, the CNI plugin, and the client commands.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -9,7 +9,7 @@ use futures::future::LocalBoxFuture;
 use rustix::process::{Resource, Rlimit, configure_io_flusher_behavior, getrlimit, setrlimit};
 use twinrail::config::{DirectorConfig, ServerConfig};
 use twinrail::director::Consent;
-use twinrail::{agent, config, diagnose, director, join, telemetry};
+use twinrail::{agent, cni, config, diagnose, director, join, telemetry};
 use twinrail_cli as cli;
 use twinrail_datapath::{KernelError, Priority, Role, remove_remnants};
 use twinrail_raft_store::store::disk::damage_behind_panic;
@@ -132,6 +132,9 @@ enum ServerVerb {
 }
 
 fn main() -> ExitCode {
+    if cni::is_requested() {
+        return cni::run();
+    }
     let parsed = program().try_get_matches().and_then(|matches| Arguments::from_arg_matches(&matches));
     let Arguments { options, command } = parsed.unwrap_or_else(|error| with_reason(error).exit());
     match command {

@@ -28,7 +28,9 @@ mod status;
 mod table;
 mod timing;
 mod vhba;
+mod vms;
 
+pub(crate) use application::addresses;
 pub use application::stop_applications;
 pub(crate) use attach::LONGEST_RETRY;
 pub use error::AgentError;
@@ -36,4 +38,5 @@ pub use holder::{run_holder, stop_holders};
 pub(crate) use memory::remembers_cluster;
 pub use run::{run, run_on};
 pub(crate) use state_dir::is_running;
+pub(crate) use status::{Adapter as AdapterStatus, local_status};
 pub use status::{StatusError, Wait, show_status, wait_until_ready};

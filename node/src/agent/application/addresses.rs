@@ -9,13 +9,14 @@ use std::time::Duration;
 
 use tokio::process::Command;
 use twinrail_datapath::announce_addresses;
-use twinrail_proto::domain::{IpNet, IpRoute};
+use twinrail_proto::domain::{HostAddress, IpNet, IpRoute};
 
 use super::command::tool;
 use super::plan::Nic;
+use crate::agent::status::Adapter;
 
 /// The priority of the routing rules. Added to the adapter ID, it is also the metric.
-const PRIORITY: u32 = 7405;
+pub const PRIORITY: u32 = 7405;
 /// Added to the adapter ID, this is the number of the vNIC's routing table.
 const FIRST_TABLE: u32 = 740_500_000;
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -31,14 +32,23 @@ struct Object {
 
 /// Changes the configuration from `before` to `after`.
 pub async fn configure(before: Option<&Nic>, after: &Nic) -> Result<(), String> {
+    change(after.device.as_str(), &before.map(objects).unwrap_or_default(), &objects(after)).await
+}
+
+/// Configures a vNIC that is named `device` in the calling thread's namespace. The name must be safe in `ip -batch`.
+pub async fn configure_in_container(vnic: &Adapter, device: &str) -> Result<(), String> {
+    // Rules may be left from an earlier attachment.
+    let wanted = objects_of(vnic.id, device, &vnic.addresses, &vnic.routes);
+    change(device, &wanted, &wanted).await
+}
+
+async fn change(device: &str, old: &[Object], wanted: &[Object]) -> Result<(), String> {
     // By default Linux answers ARP for any of its addresses on every NIC, with that NIC's MAC.
     for (setting, value) in [("arp_ignore", "1"), ("arp_announce", "2")] {
-        let path = format!("/proc/sys/net/ipv4/conf/{}/{setting}", after.device);
+        let path = format!("/proc/sys/net/ipv4/conf/{device}/{setting}");
         std::fs::write(&path, value).map_err(|error| format!("cannot write {path}: {error}"))?;
     }
     // A rule cannot be replaced, so it is deleted and added.
-    let wanted = objects(after);
-    let old = before.map(objects).unwrap_or_default();
     _ = apply(old.iter().filter(|it| it.kind == "rule" || !wanted.contains(it)), |_| "delete").await;
     apply(wanted.iter(), |it| if it.kind == "rule" { "add" } else { "replace" }).await
 }
@@ -77,7 +87,11 @@ pub fn check(nic: &Nic, rails: &[IpAddr]) -> Result<(), String> {
 }
 
 fn objects(Nic { adapter, device, addresses, routes }: &Nic) -> Vec<Object> {
-    let (table, metric) = (FIRST_TABLE.saturating_add(*adapter), PRIORITY.saturating_add(*adapter));
+    objects_of(*adapter, device.as_str(), addresses, routes)
+}
+
+fn objects_of(adapter: u32, device: &str, addresses: &[HostAddress], routes: &[IpRoute]) -> Vec<Object> {
+    let (table, metric) = (FIRST_TABLE.saturating_add(adapter), PRIORITY.saturating_add(adapter));
     let mut objects = Vec::new();
     let mut add =
         |network: IpNet, kind, arguments| objects.push(Object { is_ipv4: network.addr().is_ipv4(), kind, arguments });

@@ -11,7 +11,7 @@
 //! * A profile that is no longer assigned has been fenced. Its service is stopped and its mounts are dropped.
 //! * The cluster supplies only names and numbers. Commands and paths come from this server's configuration.
 
-mod addresses;
+pub mod addresses;
 mod command;
 mod mounts;
 mod plan;
@@ -89,6 +89,17 @@ impl Applications {
 
     pub fn assign(&mut self, plans: Plans, rails: Vec<IpAddr>) {
         (self.plans, *self.shared.rails.lock()) = (plans, rails);
+    }
+
+    /// Adds each vNIC's addresses and routes.
+    pub fn with_addresses(&self, mut status: Status) -> Status {
+        let nics: BTreeMap<_, _> = self.plans.values().flat_map(|it| &it.1.nics).map(|it| (it.adapter, it)).collect();
+        for adapter in &mut status.adapters {
+            if let Some(nic) = nics.get(&adapter.id) {
+                (adapter.addresses, adapter.routes) = (nic.addresses.clone(), nic.routes.clone());
+            }
+        }
+        status
     }
 
     pub fn is_idle(&self) -> bool {

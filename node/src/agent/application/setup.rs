@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
+use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 use twinrail_datapath::interface_index;
 use twinrail_proto::domain::Name;
@@ -17,6 +18,9 @@ use super::mounts::Mounted;
 use super::plan::{Devices, Nic, Plan};
 use super::service::Service;
 use crate::reason::problem;
+
+/// The index recorded for a device that is in a container. No device has it, so the device is configured when it returns.
+const ABSENT: i32 = 0;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -82,9 +86,7 @@ impl Setup {
             addresses::check(nic, rails).map_err(failed)?;
             let before = self.nics.insert(nic.adapter, (nic.clone(), None)).map(|it| it.0);
             self.save()?;
-            let index = interface_index(nic.device.as_str()).map_err(|error| failed(error.to_string()))?;
-            addresses::configure(before.as_ref(), nic).await.map_err(failed)?;
-            addresses::announce(nic.clone());
+            let index = configure_nic(before.as_ref(), nic).await.map_err(failed)?;
             self.nics.insert(nic.adapter, (nic.clone(), Some(index)));
         }
         self.save()
@@ -189,6 +191,27 @@ impl Setup {
     fn save_or_warn(&self) {
         self.save().unwrap_or_else(|problem| tracing::warn!("{}", problem.text));
     }
+}
+
+/// Returns the index of the device. A container may take the device at any time, which is not a failure.
+async fn configure_nic(before: Option<&Nic>, nic: &Nic) -> Result<i32, String> {
+    let current_index = || match interface_index(nic.device.as_str()) {
+        Err(error) if Errno::from_io_error(&error) == Some(Errno::NODEV) => Ok(ABSENT),
+        found => found.map_err(|error| error.to_string()),
+    };
+    let index = current_index()?;
+    if index != ABSENT {
+        let configured = addresses::configure(before, nic).await;
+        if current_index()? == index {
+            configured?;
+            addresses::announce(nic.clone());
+            return Ok(index);
+        }
+    }
+    if let Some(before) = before {
+        addresses::remove(before).await;
+    }
+    Ok(ABSENT)
 }
 
 /// A LUN whose device is not reported just now is taken to be the same. Another device means that the mount is dead.

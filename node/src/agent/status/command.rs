@@ -30,7 +30,7 @@ pub enum StatusError {
 }
 
 pub async fn show_status(options: &Options) -> Result<(), StatusError> {
-    print(&status().await?, options.format());
+    print(&local_status().await?, options.format());
     Ok(())
 }
 
@@ -39,7 +39,7 @@ pub async fn wait_until_ready(options: &Options, Wait { profile }: Wait) -> Resu
     let (profile, waited) = (profile.as_deref().map(|it| it.trim_start_matches("profiles/")), options.timeout());
     let started = Instant::now();
     loop {
-        let status = status().await;
+        let status = local_status().await;
         let causes = status.as_ref().map_or_else(|error| vec![error.to_string()], |it| not_ready(it, profile));
         match status {
             Ok(status) if causes.is_empty() => {
@@ -52,7 +52,7 @@ pub async fn wait_until_ready(options: &Options, Wait { profile }: Wait) -> Resu
     }
 }
 
-async fn status() -> Result<Status, StatusError> {
+pub async fn local_status() -> Result<Status, StatusError> {
     fetch().await.map_err(|error| match error.kind() {
         ErrorKind::ConnectionRefused => StatusError::NoAgent,
         _ => StatusError::Fetch(error),

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{AdapterId, Name, Rail};
+use twinrail_proto::domain::{AdapterId, HostAddress, IpRoute, Name, Rail};
 use twinrail_proto::grpc::internal::v1::device_report::Device;
 use twinrail_proto::grpc::internal::v1::{ApplicationReport, DeviceReport, HeldAdapter};
 use twinrail_proto::grpc::v1::Reason;
@@ -83,6 +83,11 @@ pub struct Adapter {
     pub ready: bool,
     pub problem: Option<Problem>,
     pub luns: Vec<Lun>,
+    /// Empty for a vHBA.
+    pub mac: String,
+    /// The addresses and routes in the profile, which are not necessarily applied.
+    pub addresses: Vec<HostAddress>,
+    pub routes: Vec<IpRoute>,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -136,6 +141,8 @@ impl Facts<'_> {
             ready: problem.is_none(),
             problem,
             luns: luns.map(|it| Lun { lun: it.lun, export: it.export.clone(), device: it.device.clone() }).collect(),
+            mac: held.mac.iter().map(|it| format!("{it:02x}")).collect::<Vec<_>>().join(":"),
+            ..Adapter::default()
         }
     }
 
@@ -154,7 +161,7 @@ impl Facts<'_> {
             }
             Some(_) => {
                 let vhba = vhbas.get(&id)?;
-                disk_problem(device, &vhba.mask, self.config.vhba.device_nodes || vhba.mounted)
+                disk_problem(device, &vhba.mask, vhba.has_device_nodes(self.config.vhba.device_nodes))
             }
         }
     }

@@ -15,8 +15,8 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-pub use command::{StatusError, Wait, show_status, wait_until_ready};
-pub use document::{Facts, Status};
+pub use command::{StatusError, Wait, local_status, show_status, wait_until_ready};
+pub use document::{Adapter, Facts, Status};
 
 const SOCKET: &str = "\0twr_status";
 /// The pause between two clients, so that they cannot keep the agent from its work.
