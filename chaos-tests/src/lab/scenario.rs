@@ -195,9 +195,9 @@ impl Lab {
     /// Waits until the agent says that the kernel carries each vNIC of the profile, by its home.
     pub fn wait_for_kernel(&self, profile: &str) -> Result<()> {
         let by_kernel = |it: &Value| {
-            let carrier = |device| &it["vnics"][device]["device"]["carrier"];
-            let at_home = |device| carrier(device)["successor"].as_str().is_none_or(str::is_empty);
-            DEVICES.iter().all(|it| carrier(*it)["kind"] == "CARRIER_KIND_KERNEL" && at_home(*it))
+            let holds =
+                |it: &Value| it["kind"] == "CARRIER_KIND_KERNEL" && it["successor"].as_str().is_none_or(str::is_empty);
+            it["vnics"].as_object().is_some_and(|vnics| vnics.values().all(|it| holds(&it["device"]["carrier"])))
         };
         self.any_cli()?.wait_until(&format!("profile show {profile}"), APPEARS_WITHIN, by_kernel).map(drop)
     }

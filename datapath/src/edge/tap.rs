@@ -79,7 +79,7 @@ impl TapDevices {
         let failed = |source| EdgeError::MakeDevice { name: spec.name.clone(), source };
         check_name(&spec.name)?;
         let open = OpenTap { name: spec.name.clone(), tap: Arc::new(Tap::create(&spec.name).map_err(failed)?) };
-        self.change(spec)?;
+        configure(spec, LARGEST_PACKET)?;
         interface_index(&spec.name).and_then(|it| set_link_alias(it, &alias(spec.adapter))).map_err(failed)?;
         self.register.edit(|all| _ = all.insert(spec.adapter, open.clone()));
         Ok(open)
@@ -104,6 +104,10 @@ impl Devices for TapDevices {
     }
 
     fn change(&self, spec: &DeviceSpec) -> Result<(), EdgeError> {
+        // While the vNIC is in a container, another device may have its name here.
+        if !interface_index(&spec.name).and_then(link_facts).is_ok_and(|it| it.alias == alias(spec.adapter)) {
+            return Err(EdgeError::Configure { name: spec.name.clone(), source: io::ErrorKind::NotFound.into() });
+        }
         configure(spec, LARGEST_PACKET)
     }
 

@@ -71,13 +71,17 @@ impl Devices for VmDevices {
         let Some(port) = spec.vm else { return self.inner.create(spec) };
         let failed = |source| EdgeError::MakeDevice { name: spec.name.clone(), source };
         let inner = self.inner.create(&lower(spec))?;
-        let tap = match lock(&self.inherited).remove(&alias(spec, port)) {
+        let mut inherited = lock(&self.inherited);
+        let tap = match inherited.remove(&alias(spec, port)).filter(|it| link_facts(*it).is_ok()) {
             Some(tap) => tap,
             None => check_name(&spec.name).and_then(|()| create_tap(spec, port).map_err(failed))?,
         };
-        let device = VmDevice { inner, tap, kept: false.into() };
-        wire(tap, spec).and_then(|()| configure(spec)).map_err(failed)?;
-        Ok(Arc::new(device))
+        if let Err(error) = wire(tap, spec).and_then(|()| configure(spec)) {
+            // A guest may have the device open, and would not open a new one.
+            inherited.insert(alias(spec, port), tap);
+            return Err(failed(error));
+        }
+        Ok(Arc::new(VmDevice { inner, tap, kept: false.into() }))
     }
 
     fn change(&self, spec: &DeviceSpec) -> Result<(), EdgeError> {

@@ -127,7 +127,8 @@ mod tests {
                 phase: BindingPhase::Active,
                 renamed: Default::default(),
                 since: None,
-                pending: None, prepared: None,
+                pending: None,
+                prepared: None,
             }),
         }
     }

@@ -7,7 +7,7 @@ use twinrail_failover::spares::{Coverage, Decision};
 use twinrail_proto::domain::{BindingPhase, MoveProblem, Name, Profile, ResourceKind};
 use twinrail_proto::grpc::convert::{Path, parse_optional_reference, parse_reference, reference, resource_name};
 use twinrail_proto::grpc::v1::{self, evacuate_server_response::Move};
-use twinrail_raft_store::state::{Operation, State};
+use twinrail_raft_store::state::{Operation, Rejection, State};
 
 use super::call::ChangeHead;
 use super::resource::checked;
@@ -63,6 +63,9 @@ impl Api {
                 earlier_target = binding.target().or(Some(&binding.server).filter(|it| *it != server));
                 let checked = Checked { applied, pending: binding.pending.is_some(), ..Checked::default() };
                 replayed.push(write_move(head, &profile.name, earlier_target, checked));
+            } else if let Some(prepared) = binding.prepared.as_ref().filter(|_| binding.server == *server) {
+                let (profile, target) = (profile.name.clone(), prepared.server.clone());
+                return Err(status::of_call(CallError::Rejected(Rejection::LiveMovePrepared { profile, target })));
             } else if binding.server == *server && binding.phase != (BindingPhase::Releasing { to: None }) {
                 profiles.push(profile);
             }

@@ -1,5 +1,8 @@
 //! What a prepared server's disks do, and what moves the profile there.
 
+use std::io::Read;
+use std::os::unix::net::UnixStream;
+
 use anyhow::{Result, ensure};
 
 use super::{is_on, layout, start};
@@ -14,6 +17,10 @@ fn only_the_guest_moves_a_prepared_profile() -> Result<()> {
         let io = |commands: &str| format!("qemu-io -f raw {commands} {DISK}");
         cli.run_all(["profile deploy vm1 --server s1", "profile move vm1 --server s2 --live"])?;
         ensure!(cli.vhba("vm1/hba0")?.luns.iter().all(|it| it.device.as_os_str().is_empty()), "s1 has a block device");
+        // This process stands for a QEMU that outlives the move.
+        let socket = format!("/proc/{}/root/run/twinrail/vm1/hba0/lun1.sock", lab.pid("s1")?);
+        let is_admitted = || anyhow::Ok(UnixStream::connect(&socket)?.read(&mut [0])? > 0);
+        ensure!(is_admitted()?, "the source refuses its guest");
         let size = lab.script("s2", &format!("nbdinfo --size {DISK}"))?;
         ensure!(size.trim() == super::boot_disk::SIZE.to_string(), "the prepared disk has {size} bytes");
         lab.script("s2", &format!("! {}", io("-c 'read 0 512'")))?;
@@ -33,6 +40,7 @@ fn only_the_guest_moves_a_prepared_profile() -> Result<()> {
 
         cli.run_all(["vnic delete vm1/eth0", "profile move vm1 --server s1 --live", "profile cancel vm1"])?;
         cli.run("profile move vm1 --server s1 --live")?;
+        ensure!(!is_admitted()?, "a guest from before the move is admitted");
         lab.script("s2", &io("-c 'write -P 3 4k 4k'"))?;
         lab.script("s1", &io("-c 'read -P 3 4k 4k' -c 'read -P 2 0 4k'"))?;
         is_on(lab, "s1")

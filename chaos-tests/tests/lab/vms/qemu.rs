@@ -49,9 +49,9 @@ fn a_guest_boots_from_its_vhba_and_migrates_to_the_other_datapath() -> Result<()
 }
 
 fn qemu(lab: &Lab, server: &str, more: &str) -> Result<Process> {
-    // Without udev, only root can open /dev/net/tun.
+    // Without udev, only root can open /dev/net/tun. At normal priority, the directors of other labs starve QEMU.
     let tun = "mount -t tmpfs net /dev/net; mknod -m 666 /dev/net/tun c 10 200";
-    let script = format!("{tun}; exec setpriv --reuid nobody {} {more}", block("qemu-system")?);
+    let script = format!("{tun}; exec nice -n -10 setpriv --reuid nobody {} {more}", block("qemu-system")?);
     let command =
         lab.command(server, "sh".as_ref(), &["-ec", &format!("cd {}/qemu; {script}", lab.run_dir().display())])?;
     Process::spawn(&format!("{server}-qemu"), command, lab.run_dir())

@@ -1,6 +1,7 @@
 //! The agent from start to stop.
 
 mod reports;
+mod vhbas;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,12 +13,11 @@ use tokio::sync::{Notify, mpsc, watch};
 use tokio::task::JoinSet;
 use twinrail_datapath::edge::Devices;
 use twinrail_datapath::{Event, Machine, QosTable, ServerConfig as DatapathConfig, ServerDatapath};
-use twinrail_failover::agent::{Agent, Assignment, Effect, Refusal, Route};
+use twinrail_failover::agent::{Agent, Assignment, Effect, Refusal};
 use twinrail_failover::ahead;
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses, Revision};
 use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMessage};
 use twinrail_proto::grpc::v1::Problem;
-use twinrail_storage::commands::initiator::Home;
 
 use super::application::Applications;
 use super::attach::{Attacher, stay_attached};
@@ -25,7 +25,7 @@ use super::carriers::Carriers;
 use super::convert::{self, Device};
 use super::copy::CopyMark;
 use super::error::AgentError;
-use super::holder::{Holder, Launch, Order, Wanted};
+use super::holder::{Holder, Launch};
 use super::inspector::Inspector;
 use super::keeper::{Durable, Keeper};
 use super::keys::Keys;
@@ -386,48 +386,6 @@ impl Runner {
             self.low_mtus = low_mtus;
             self.follow_vhbas();
             self.report_network();
-        }
-    }
-
-    /// Gives vHBAs their homes and paths, ends those that this server has no longer.
-    fn follow_vhbas(&mut self) {
-        let Some(assigned) = &self.assigned_vhbas else { return };
-        let director = |(&id, name): (_, &Name)| Some((id, (name.clone(), *self.directors.get(name)?)));
-        let vhba = |(id, route)| Some((id, self.wanted(id, assigned.get(&id)?.clone(), route)));
-        let directors = self.director_ids.iter().filter_map(director).collect();
-        self.holder.order(Order {
-            directors,
-            rail_key: self.keys.rail_key,
-            policy: self.keys.keyring.policy(),
-            polls: self.holder.polls,
-            vhbas: self.agent.newest_routes().filter_map(vhba).collect(),
-        });
-    }
-
-    fn wanted(&self, id: AdapterId, assigned: Assigned, route: &Route) -> Wanted {
-        let director = self.director_ids.iter().find(|(_, it)| Some(*it) == route.home.as_ref());
-        let home = director.map(|(&director, _)| Home { director, epoch: route.epoch });
-        let path = |rail| route.home.clone().map(|it| (it, rail)).filter(|it| self.met.contains(it));
-        let is_usable = |it: (Name, Rail)| {
-            self.up.contains(&it) && !self.path_table.borrow().is_avoided(&Machine::Director(it.0), it.1)
-        };
-        let up = Rail::ALL.map(|rail| path(rail).map(is_usable));
-        Wanted { assigned, home, up, class: self.datapath.qos_class(id), source_luns: self.arrivals.source_luns(id) }
-    }
-
-    /// Handles a change in a vHBA, and resumes work that was waiting for its removal.
-    fn look_at_vhbas(&mut self) {
-        let gone = self.releasing.extract_if(.., |profile, _| !self.holder.may_have(profile));
-        gone.for_each(|(profile, revision)| self.keeper.acknowledge(profile, revision));
-        self.say();
-    }
-
-    /// A release is acknowledged when nothing of the profile is left: its vNICs went with the last table.
-    fn acknowledge_release(&mut self, profile: Name, revision: Revision) {
-        if self.holder.may_have(&profile) {
-            self.releasing.insert(profile, revision);
-        } else {
-            self.keeper.acknowledge(profile, revision);
         }
     }
 

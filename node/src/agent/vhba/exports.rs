@@ -1,7 +1,9 @@
 //! The exports of one vHBA: exactly one for each LUN that is currently known.
 
 use std::collections::BTreeMap;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use twinrail_storage::disks::{DiskState, Unit, Vhba};
 use twinrail_storage::nbd::{self, Offer, Server, ServerConfig};
@@ -17,6 +19,12 @@ pub struct Exports {
     open: BTreeMap<u16, Export>,
     /// Why a LUN has no export.
     pub problems: BTreeMap<u16, String>,
+}
+
+/// Who may connect.
+pub struct Access {
+    pub mode: u32,
+    pub admits: Arc<dyn Fn(&UnixStream) -> bool + Send + Sync>,
 }
 
 struct Export {
@@ -36,7 +44,7 @@ pub struct Place {
 
 impl Exports {
     /// Opens and closes what it takes. What did not work is tried again by the next call.
-    pub fn follow(&mut self, disks: &BTreeMap<u16, DiskState>, vhba: &Vhba, folder: &Path, mode: u32) {
+    pub fn follow(&mut self, disks: &BTreeMap<u16, DiskState>, vhba: &Vhba, folder: &Path, access: &Access) {
         let stays = |lun: &u16, export: &Export| disks.get(lun).is_some_and(|it| it.generation == export.generation);
         for (lun, export) in self.open.extract_if(.., |lun, export| !stays(lun, export)) {
             tracing::info!(lun, socket = ?export.server.path(), "closing an NBD export");
@@ -46,7 +54,7 @@ impl Exports {
             let Some(unit) = &state.unit else { continue };
             let result = match self.open.get_mut(&lun) {
                 Some(export) => export.update(shown(lun, unit)),
-                None => open(lun, state.generation, unit, vhba, folder, mode).map(|it| _ = self.open.insert(lun, it)),
+                None => open(lun, state.generation, unit, vhba, folder, access).map(|it| _ = self.open.insert(lun, it)),
             };
             if let Err(problem) = result {
                 self.problems.insert(lun, problem);
@@ -92,12 +100,13 @@ fn shown(lun: u16, unit: &Unit) -> nbd::Export {
     nbd::Export { description, ..unit.facts.export(format!("lun{lun}")) }
 }
 
-fn open(lun: u16, generation: u64, unit: &Unit, vhba: &Vhba, folder: &Path, mode: u32) -> Result<Export, String> {
+fn open(lun: u16, generation: u64, unit: &Unit, vhba: &Vhba, folder: &Path, access: &Access) -> Result<Export, String> {
     let path = paths::socket(folder, lun).map_err(|it| it.to_string())?;
     let shown = shown(lun, unit);
     let offer = Offer { export: shown.clone(), device: vhba.disk(lun, generation) };
-    let config = ServerConfig { path, mode, owner: None, clients: CLIENTS };
-    let server = Server::start(&config, vec![offer]).map_err(|it| error_text(&it))?;
+    let admits = Arc::clone(&access.admits);
+    let config = ServerConfig { path, mode: access.mode, owner: None, clients: CLIENTS };
+    let server = Server::start_for(&config, vec![offer], move |it| admits(it)).map_err(|it| error_text(&it))?;
     tracing::info!(lun, socket = ?server.path(), size = shown.size, "NBD export opened");
     Ok(Export { generation, shown, server })
 }

@@ -11,10 +11,10 @@ use tokio::sync::Notify;
 use twinrail_proto::domain::AdapterId;
 use twinrail_storage::disks::{DiskState, Vhba};
 
-use super::exports::{Exports, Place};
+use super::exports::{Access, Exports, Place};
 use super::memory::Remembered;
 use super::nodes::Nodes;
-use super::{Assigned, Common, paths};
+use super::{Assigned, Common, paths, stale_guests};
 
 /// How soon what did not work is tried again, and how often the pins of device nodes are checked.
 const RETRY: Duration = Duration::from_secs(1);
@@ -185,7 +185,7 @@ impl Thread {
         if self.nodes.is_none() && is_confirmed && assigned.has_device_nodes(self.common.settings.device_nodes) {
             self.nodes = Some(Nodes::new(&self.common.machine_id, self.adapter, &self.folder));
         }
-        self.exports.follow(&disks, &self.vhba, &self.folder, self.common.settings.socket_mode.0);
+        self.exports.follow(&disks, &self.vhba, &self.folder, &self.access());
         if let Some(user) = assigned.vm_user {
             self.exports.hand_to(user);
         }
@@ -196,6 +196,12 @@ impl Thread {
         let places = disks.keys().map(|&lun| (lun, self.place(lun))).collect();
         self.tell(Told { disks, places, problem: self.problem.clone(), ended: false });
         self.nodes.is_some() || !self.exports.problems.is_empty() || !self.problem.is_empty()
+    }
+
+    fn access(&self) -> Access {
+        let (shared, run_dir) = (Arc::clone(&self.shared), self.common.settings.run_dir.clone());
+        let admits = Arc::new(move |client: &_| stale_guests::admits(client, &shared.assigned.lock(), &run_dir));
+        Access { mode: self.common.settings.socket_mode.0, admits }
     }
 
     /// A LUN takes no writes once the mask hides it, so it is flushed first.

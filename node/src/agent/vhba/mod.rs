@@ -25,6 +25,7 @@ mod pin;
 mod procfs;
 mod report;
 mod stack;
+mod stale_guests;
 #[cfg(test)]
 mod tests;
 pub mod usage;

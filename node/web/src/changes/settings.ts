@@ -125,6 +125,7 @@ export const vhba: Field[] = [
 ];
 
 export const application: Field[] = [
+  flag("vm", "Virtual machine", { hint: "The server provides the adapters to QEMU, and does not use them itself." }),
   text("service", "Service", { hint: "An application that the server's configuration defines" }),
   choice(
     "on_server_loss",

@@ -92,7 +92,7 @@ function describe(it?: Resource | Adapter): [JSX.Element, Operations?] {
       return view(<ProfileDetails profile={it} />, {
         [it.binding ? "Move" : "Deploy"]: () => place(it),
         Undeploy: it.binding && (() => undeploy(it.name)),
-        "Keep on its server": it.binding?.pending && (() => cancelRelease(it.name)),
+        "Keep on its server": (it.binding?.pending || it.binding?.liveMove) && (() => cancelRelease(it.name)),
       });
     case "twinrail.v1.Vnic":
     case "twinrail.v1.Vhba":

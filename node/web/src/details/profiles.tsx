@@ -25,8 +25,9 @@ function ref(name?: string): ComponentChildren {
   return name && <Ref to={name} />;
 }
 
-function applicationFacts({ service, mounts, onServerLoss, spareLabels }: Profile | Template): FactList {
+function applicationFacts({ service, mounts, onServerLoss, spareLabels, vm }: Profile | Template): FactList {
   return {
+    "Used by": vm && "a virtual machine",
     Service: service,
     Mounts: Object.entries(mounts)
       .map(([name, it]) => `${name} (${it.vhba}, LUN ${it.lun})`)
@@ -66,6 +67,7 @@ export function ProfileDetails({ profile }: { profile: Profile }): JSX.Element {
           State: <Badge is={profileCondition(profile)} />,
           Server: ref(binding?.server),
           "Moving to": ref(binding?.target),
+          "Live move prepared on": ref(binding?.liveMove?.target),
           Template: ref(profile.template),
           ...applicationFacts(profile),
           Spare: spare && <Badge is={spare} />,

@@ -5,6 +5,7 @@ mod listen;
 mod loan;
 
 use std::io;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::JoinHandle;
@@ -72,6 +73,15 @@ type Clients = Vec<(Arc<Connection>, JoinHandle<()>)>;
 
 impl Server {
     pub fn start(config: &ServerConfig, offers: Vec<Offer>) -> Result<Self, ServerError> {
+        Self::start_for(config, offers, |_| true)
+    }
+
+    /// Serves only the clients that `admits` accepts.
+    pub fn start_for(
+        config: &ServerConfig,
+        offers: Vec<Offer>,
+        admits: impl Fn(&UnixStream) -> bool + Send + 'static,
+    ) -> Result<Self, ServerError> {
         let (exports, devices): (Vec<_>, Vec<_>) = offers.into_iter().map(|it| (it.export, it.device)).unzip();
         let exports = Arc::new(Exports::new(exports)?);
         let path = config.path.clone();
@@ -80,7 +90,7 @@ impl Server {
         let exports = Mutex::new(exports);
         let shared = Arc::new(Shared { exports, devices, clients: Mutex::default(), most: config.clients, stop });
         let for_thread = Arc::clone(&shared);
-        let thread = std::thread::Builder::new().name("nbd".into()).spawn(move || for_thread.run(&listener));
+        let thread = std::thread::Builder::new().name("nbd".into()).spawn(move || for_thread.run(&listener, &admits));
         let thread = thread.map_err(|source| ServerError::Thread { path: path.clone(), source })?;
         Ok(Self { path, shared, thread: Some(thread) })
     }
@@ -123,12 +133,12 @@ impl Drop for Server {
 
 impl Shared {
     /// Until it is told to stop, or nobody can come any more.
-    fn run(self: Arc<Self>, listener: &Listener) {
+    fn run(self: Arc<Self>, listener: &Listener, admits: &dyn Fn(&UnixStream) -> bool) {
         let both = |listener: &Listener| wait_ready([(listener, Interest::READ), (&self.stop, Interest::READ)], None);
         loop {
             match both(listener) {
                 Ok([_, stop]) if stop.any() => return,
-                Ok(_) => self.welcome(listener),
+                Ok(_) => self.welcome(listener, admits),
                 Err(error) => {
                     tracing::error!(%error, "nbd: cannot poll the socket; no longer accepting clients");
                     return;
@@ -138,10 +148,10 @@ impl Shared {
     }
 
     /// Gives a client its thread.
-    fn welcome(&self, listener: &Listener) {
+    fn welcome(&self, listener: &Listener, admits: &dyn Fn(&UnixStream) -> bool) {
         let stream = match listener.accept() {
-            Ok(Some(stream)) => stream,
-            Ok(None) => return,
+            Ok(Some(stream)) if admits(&stream) => stream,
+            Ok(_) => return,
             Err(error) => {
                 // Out of descriptors, mostly: not again at once.
                 tracing::warn!(%error, "nbd: cannot accept a connection");
