@@ -17,6 +17,7 @@ pub mod nbd;
 pub mod polling;
 pub mod san;
 pub mod scsi;
+pub mod translate;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -7,8 +7,8 @@ use twinrail_datapath::Nanos;
 use super::limits;
 use super::unit::{Inquiry, InquiryError, Learned, Unit, hex};
 use crate::commands::target::parse_luns;
-use crate::nbd::scsi::{Verdict, judge};
 use crate::scsi::{Cdb, Command, Lun, Response};
+use crate::translate::{Verdict, judge};
 
 /// By LUN: the unit, or why it is not served.
 pub(super) type Units = BTreeMap<u16, Result<Unit, String>>;

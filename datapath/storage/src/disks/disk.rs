@@ -5,8 +5,8 @@ use twinrail_datapath::Nanos;
 use super::unit::Unit;
 use crate::commands::initiator::Timeouts;
 use crate::nbd::Request;
-use crate::nbd::scsi::{CommandTag, Patience, Translator};
 use crate::scsi::Command;
+use crate::translate::{CommandTag, Patience, Translator};
 
 /// Whether the vHBA's home is away, and how long that is borne.
 #[derive(Clone, Copy, Debug)]
@@ -143,8 +143,8 @@ impl<T> Disk<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::nbd::scsi::UnitFacts;
     use crate::scsi::Lun;
+    use crate::translate::UnitFacts;
 
     /// A unit with a local name, as tgt reports it.
     fn unit(blocks: u64, serial: &str) -> Unit {

@@ -15,9 +15,9 @@ use super::unit::Unit;
 use crate::commands::Initiator;
 use crate::commands::initiator::{Attachment, Effect, NotTaken, Timeouts, nobody_took_it, timed_out};
 use crate::commands::target::LIST_AGAIN;
-use crate::nbd::scsi::{CommandTag, Patience};
 use crate::nbd::{Errno, Request};
 use crate::scsi::{Response, SenseCode};
+use crate::translate::{CommandTag, Patience};
 
 /// Whose a command is, and since when it is under way.
 #[derive(Clone, Copy, Debug)]

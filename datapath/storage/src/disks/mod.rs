@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   clients of exports ── BlockDevice ──▶ queue ──▶ one thread for the vHBA ═══ rails ═══▶ home director
-//!                      ◀── Ticket ────────────────  Disk for each LUN (nbd::scsi::Translator)
+//!                      ◀── Ticket ────────────────  Disk for each LUN (translate::Translator)
 //!                                                   Discovery (REPORT LUNS, INQUIRY, probe)
 //!                                                   commands::TcpInitiator
 //! ```

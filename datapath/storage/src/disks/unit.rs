@@ -1,9 +1,9 @@
 //! The identity and properties of one logical unit, and the queries that read them.
 
 use super::limits;
-use crate::nbd::scsi::{Probe, ProbeError, Probed, UnitFacts, Verdict, judge};
 use crate::scsi::designators::{Designator, IDENTIFICATION, designators};
 use crate::scsi::{Cdb, Command, Lun, Response, SenseKey, Status};
+use crate::translate::{Probe, ProbeError, Probed, UnitFacts, Verdict, judge};
 
 /// A logical unit that can be a disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +36,7 @@ const SERIAL_NUMBER: u8 = 0x80;
 const ROOM: u16 = 255;
 
 /// ```text
-///   INQUIRY ▶ INQUIRY of the designators ▶ INQUIRY of the serial number ▶ the probe of nbd::scsi ▶ known
+///   INQUIRY ▶ INQUIRY of the designators ▶ INQUIRY of the serial number ▶ the probe of translate ▶ known
 /// ```
 #[derive(Debug)]
 pub(super) struct Inquiry {

@@ -12,7 +12,7 @@
 //! * **Every request is answered once.** A dropped ticket answers with an input/output error.
 //! * **Each client has its own thread**, so one client never delays another. While its load is light, the device's
 //!   thread may read its requests instead ([`Loan`]).
-//! * [`Engine`] is the protocol without I/O; [`Server`] is the socket and the threads; [`scsi`] turns requests into
+//! * [`Engine`] is the protocol without I/O; [`Server`] is the socket and the threads; [`crate::translate`] turns requests into
 //!   commands for a LUN.
 
 mod device;
@@ -22,7 +22,6 @@ mod export;
 pub mod limits;
 mod memory;
 mod request;
-pub mod scsi;
 mod server;
 mod wire;
 

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{AdapterId, Name};
 use twinrail_storage::disks::Unit;
-use twinrail_storage::nbd::scsi::{UnitFacts, Unmap, WriteSame};
 use twinrail_storage::scsi::Lun;
+use twinrail_storage::translate::{UnitFacts, Unmap, WriteSame};
 
 use super::Assigned;
 use crate::agent::state_dir::{FileError, replace};

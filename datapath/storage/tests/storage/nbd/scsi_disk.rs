@@ -8,11 +8,11 @@ use bytes::Bytes;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use tempfile::TempDir;
-use twinrail_storage::nbd::scsi::{CommandTag, Patience, Probe, ProbeError, Probed, Translator, UnitFacts, WriteSame};
 use twinrail_storage::nbd::{MemoryDevice, Request, Ticket, Zeroing};
 use twinrail_storage::san::file::{DiskConfig, LogicalUnit};
 use twinrail_storage::san::{Report, San, Session, Tag};
 use twinrail_storage::scsi::{Command, Lun, Response, Sense, SenseCode, SenseKey, Status};
+use twinrail_storage::translate::{CommandTag, Patience, Probe, ProbeError, Probed, Translator, UnitFacts, WriteSame};
 
 use super::peers::{Served, fio_verifies, succeeds};
 use super::support::{Holding, octets};

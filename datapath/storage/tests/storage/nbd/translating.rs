@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use twinrail_storage::nbd::scsi::{CommandTag, Patience, Translator, UnitFacts, Unmap, Verdict, WriteSame, judge};
 use twinrail_storage::nbd::{Errno, Request, Zeroing};
 use twinrail_storage::scsi::{Command, Lun, Residual, Response, Sense, SenseCode, SenseKey, Status};
+use twinrail_storage::translate::{CommandTag, Patience, Translator, UnitFacts, Unmap, Verdict, WriteSame, judge};
 
 use super::support::octets;
 
