@@ -88,6 +88,12 @@ enum DirectorVerb {
         #[arg(long, value_name = "FILE")]
         config: PathBuf,
     },
+    /// Delete the director's NPIV ports when its lease ends. The director starts this process.
+    #[command(hide = true)]
+    GuardPorts {
+        /// The directory in which the ports are recorded.
+        directory: PathBuf,
+    },
 }
 
 #[derive(Args)]
@@ -150,6 +156,9 @@ fn main() -> ExitCode {
         }
         Command::Director(DirectorArguments { command: Some(DirectorVerb::CreateCa { config }), .. }) => {
             exit_code(get_keys(&options, join::create_ca(config)))
+        }
+        Command::Director(DirectorArguments { command: Some(DirectorVerb::GuardPorts { directory }), .. }) => {
+            exit_code(director::guard_ports(&directory).map_err(Into::into))
         }
         Command::Server(ServerArguments { command: Some(ServerVerb::Join(arguments)), .. }) => {
             exit_code(get_keys(&options, join::join_server(arguments)))

@@ -32,6 +32,7 @@ pub mod cluster;
 pub mod config;
 pub mod dhcp;
 mod faults;
+pub mod fibre_channel;
 pub mod files;
 pub mod fio;
 pub mod flight;

@@ -7,6 +7,7 @@
 //! | network devices | `tap`, `interface`, `ethtool` |
 //! | netlink | `netlink`, `link`, `link_events`, `link_traffic`, `virtual_link`, `address`, `route`, `classifier`, `htb`, `xfrm`, `notrack` |
 //! | memory and files | `pages`, `mapped`, `hole` |
+//! | Fibre Channel | `scsi_generic`, `fc_service` |
 //! | RDMA | `verbs` (only with the feature `verbs`) |
 //!
 //! System calls go through `rustix`. `libc` is used for what `rustix` lacks, and for the clocks.
@@ -21,6 +22,7 @@ mod clock;
 mod epoll;
 mod ethtool;
 mod event;
+mod fc_service;
 mod hole;
 pub mod htb;
 mod interface;
@@ -35,6 +37,7 @@ mod pages;
 mod poll;
 mod redirect;
 mod route;
+mod scsi_generic;
 mod socket;
 mod tap;
 mod tcp;
@@ -53,6 +56,7 @@ pub use clock::{awake_ns, monotonic_ns};
 pub use epoll::{Epoll, Events, Readiness};
 pub use ethtool::{link_speed, switch_offloads_off};
 pub use event::EventFd;
+pub use fc_service::ask_fc_service;
 pub use hole::punch_hole;
 pub use interface::{
     InterfaceFlags, device_of_address, interface_flags, interface_index, interface_name, interfaces, mtu_of_address,
@@ -67,6 +71,7 @@ pub use pages::{Buffer, Pages};
 pub use poll::{Interest, Ready, wait_ready};
 pub use redirect::redirect_program;
 pub use route::device_towards;
+pub use scsi_generic::{ScsiCompletion, ScsiGeneric};
 pub use socket::{mark_control, mark_control_stream, set_priority, unlimit_send_buffer};
 pub use tap::Tap;
 pub use tcp::{begin_connection, discard_on_close, set_backlog, tune_tcp};

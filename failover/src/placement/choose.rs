@@ -97,6 +97,7 @@ pub(super) fn promote_successors(table: &LoadTable, pieces: &[Piece], plan: &mut
 /// An adapter that loses its home goes to the first successor that can carry it. One that has none goes where
 /// its server has least, then where there is least, then to the first by name.
 fn choose(table: &LoadTable, piece: &Piece, is_allowed: impl Fn(Place) -> bool) -> Option<Place> {
+    let is_allowed = |it| is_allowed(it) && table.room.has_port(piece.adapter, it);
     let home = &piece.adapter.home;
     let listed = home.successors.iter().filter(|_| home.director.is_some());
     let successor = listed.filter_map(|it| table.place_of(it)).find(|&it| is_allowed(it));

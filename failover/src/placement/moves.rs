@@ -18,6 +18,8 @@ pub enum MoveRefused {
     NotCarried(AdapterId),
     #[error("director {0} is a spare: it takes adapters only while no active director can serve them")]
     Spare(Name),
+    #[error("director {0} has no NPIV port left on this SAN; move another vHBA away, or raise max-ports in the uplink")]
+    NoNpivPort(Name),
     #[error("the adapter cannot be moved there: {0}")]
     Unfit(#[from] Unfit),
 }
@@ -59,6 +61,9 @@ pub fn move_to(view: &View, adapter: AdapterId, to: &Name) -> Result<HomeMove, M
     if !piece.candidates.contains(place) {
         may_get(director, found, view.reach)?;
         return Err(MoveRefused::Spare(to.clone()));
+    }
+    if piece.home != Some(place) && !table.room.has_port(found, place) {
+        return Err(MoveRefused::NoNpivPort(to.clone()));
     }
     piece.home = None;
     table.seat(&mut piece, place);

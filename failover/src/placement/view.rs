@@ -43,6 +43,8 @@ pub struct Reservable<'a> {
     pub rail: Option<u64>,
     /// The device of each LAN, with its bandwidth. LANs may share a device.
     pub ports: BTreeMap<&'a Name, (&'a str, u64)>,
+    /// The maximum number of vHBAs on each Fibre Channel SAN. Unlike bandwidth, this is never overcommitted.
+    pub npiv_ports: BTreeMap<&'a Name, usize>,
 }
 
 #[derive(Clone, Copy, Debug)]

@@ -25,7 +25,7 @@ impl Uplinks {
     /// Arrays begin as settling: a director that starts while an array is off must not seem to reach it.
     pub fn new(own: Name, state: &State, since: UnixMillis) -> Self {
         let sans = state.sans().values().map(|it| &it.value);
-        let arrays = sans.filter(|it| it.iscsi_port(&own).is_some());
+        let arrays = sans.filter(|it| it.array_port(&own).is_some());
         let keys = arrays.map(|it| ResourceKey { kind: ResourceKind::San, name: it.name.clone() });
         let in_doubt = keys.map(|it| (it, Trouble { state: UplinkState::Settling, since })).collect();
         let (lans, sans) = (Ports::new(ResourceKind::Lan), Ports::new(ResourceKind::San));

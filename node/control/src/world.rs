@@ -136,15 +136,17 @@ fn adapters_of<'s>(
 }
 
 fn reservable_at<'s>(state: &'s State, director: &Name) -> Reservable<'s> {
+    let hbas = state.sans().iter().filter_map(|(san, it)| Some((san, it.value.fc_port(director)?)));
+    let npiv_ports = hbas.map(|(san, port)| (san, port.max_ports.into())).collect();
     if !state.has_guarantees() {
-        return Reservable::default();
+        return Reservable { npiv_ports, ..Reservable::default() };
     }
     let limit = |link| state.link_speed(&link).map(reservable);
     let ports = state.lans().iter().filter_map(|(lan, it)| {
         let device = it.value.uplinks.get(director)?.as_str();
         Some((lan, (device, limit(Link::port(director, device))?)))
     });
-    Reservable { rail: limit(Link::DirectorRail(director.clone())), ports: ports.collect() }
+    Reservable { rail: limit(Link::DirectorRail(director.clone())), ports: ports.collect(), npiv_ports }
 }
 
 #[cfg(test)]

@@ -61,4 +61,4 @@ pub use run::run;
 pub use safety::{Checked, GuardError};
 pub use servers::hub::{DeviceState, VhbaReport};
 pub use status::{AdapterCounts, ClusterStatus, DirectorStatus, PathStatus, UplinkStatus};
-pub use vhba::Vhbas;
+pub use vhba::{Vhbas, guard_ports};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use twinrail_datapath::Machine;
 use twinrail_failover::{Health, Moment};
-use twinrail_proto::domain::{Name, Rail, ResourceKey, ResourceKind, Revision, Timing, UplinkState, join_portals};
+use twinrail_proto::domain::{Name, Rail, ResourceKey, ResourceKind, Revision, Timing, UplinkState};
 use twinrail_proto::grpc::v1::{Carrier, Problem, Reason, Security};
 use twinrail_raft_store::state::State;
 
@@ -216,7 +216,5 @@ fn ports_of<'a>(state: &'a State, director: &'a Name) -> impl Iterator<Item = (R
     let lans = state.lans().values().map(|it| &it.value);
     let lans = lans.filter_map(move |it| Some((key(ResourceKind::Lan, &it.name), it.uplinks.get(director)?.clone())));
     let sans = state.sans().values().map(|it| &it.value);
-    lans.chain(sans.filter_map(move |it| {
-        Some((key(ResourceKind::San, &it.name), join_portals(&it.iscsi_port(director)?.portals)))
-    }))
+    lans.chain(sans.filter_map(move |it| Some((key(ResourceKind::San, &it.name), it.array_port(director)?))))
 }

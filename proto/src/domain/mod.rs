@@ -35,9 +35,9 @@ pub use network::{Mtu, NetworkError, VlanId, VlanMode};
 pub use number::{AdapterId, DirectorId, Epoch, Revision};
 pub use resource::{Lan, Pool, PoolRanges, QosPolicy, Resource, ResourceKey, ResourceKind, Template, TemplateMode};
 pub use san::{
-    ChapSecret, IscsiLogin, IscsiPort, LunChoice, LunNumber, MAX_LUNS, MAX_MASKED_WWPNS, MAX_PORTALS, MAX_SAN_DISKS,
-    San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind, SanMasks, SanPort, SanProblem, SanSpec,
-    join_portals, port_with_addresses, portal_with_addresses, read_portal,
+    ChapSecret, FcHba, FcPort, IscsiLogin, IscsiPort, LunChoice, LunNumber, MAX_LUNS, MAX_MASKED_WWPNS, MAX_PORTALS,
+    MAX_SAN_DISKS, San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind, SanMasks, SanPort, SanProblem,
+    SanSpec, join_portals, port_with_addresses, portal_with_addresses, read_portal,
 };
 pub use timing::Timing;
 pub use uplink::UplinkState;

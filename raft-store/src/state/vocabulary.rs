@@ -11,6 +11,10 @@ fn has_extended_addressing(san: &SanSpec) -> bool {
     san.initiator_prefix.is_some() || san.uplinks.values().any(several)
 }
 
+fn is_fibre_channel(san: &SanSpec) -> bool {
+    san.uplinks.values().any(|it| matches!(it, SanPort::Fc(_)))
+}
+
 fn has_more_chap(san: &SanSpec) -> bool {
     san.target_chap.is_some() || !san.vhba_chap.is_empty()
 }
@@ -34,6 +38,7 @@ impl Operation {
             | Self::UpdateProfile { .. }
             | Self::AdvanceMove { .. } => Vocabulary::RELEASE_0_3,
             _ if self.has_application_settings() || self.has_qos_settings() => Vocabulary::RELEASE_0_3,
+            Self::CreateSan(san) | Self::UpdateSan { san, .. } if is_fibre_channel(san) => Vocabulary::RELEASE_0_3,
             Self::AttachServer { key: Some(_), .. }
             | Self::JoinServer { .. }
             | Self::CreateUser(_)

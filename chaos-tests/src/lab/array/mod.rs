@@ -5,6 +5,7 @@
 mod istgt;
 mod lio;
 mod slowness;
+mod tcm_fc;
 mod tgt;
 
 use std::any::Any;
@@ -20,6 +21,7 @@ use super::layout::{ARRAY, ARRAY_NAME};
 pub use istgt::Istgt;
 pub use lio::{Access, Lio};
 pub use slowness::{Slowness, compile_shim};
+pub use tcm_fc::FcArray;
 pub use tgt::Array;
 
 /// The IANA port of iSCSI.

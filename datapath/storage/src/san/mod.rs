@@ -26,6 +26,7 @@
 //! LUNs is also reported as [`Report::LunsChanged`].
 
 pub mod chaos;
+pub mod fc;
 pub mod file;
 pub mod iscsi;
 
@@ -82,6 +83,18 @@ pub trait San: Send + Sync {
     /// Stands for the disks of this initiator's last login, and is not 0. Another number than elsewhere or earlier: its LUNs may be other
     /// disks.
     fn array(&self, wwpn: Wwn) -> u32;
+    /// The state of this initiator's login, for SANs where it differs between initiators.
+    fn status(&self, _wwpn: Wwn) -> Option<LoginStatus> {
+        None
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoginStatus {
+    /// Replaces [`Character::description`].
+    pub description: String,
+    /// What the login is waiting for.
+    pub problem: Option<String>,
 }
 
 /// See [`San::array`].
@@ -101,6 +114,10 @@ pub trait Session: Send {
     fn log_out(&mut self, now: Nanos);
     /// It will be dropped because an answer did not come: the next login may go another way.
     fn give_up(&mut self) {}
+    /// Replaces [`San::array`] where the login chooses the target.
+    fn array(&self) -> Option<u32> {
+        None
+    }
     /// Since when it has waited in silence for something that a working target answers at once.
     fn unanswered_since(&self) -> Option<Nanos> {
         None

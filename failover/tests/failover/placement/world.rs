@@ -94,6 +94,7 @@ impl World {
             reservable: Reservable {
                 rail: it.rail,
                 ports: it.uplinks.iter().filter_map(|lan| Some((lan, ("eno1", it.port?)))).collect(),
+                ..Reservable::default()
             },
         });
         let adapters = self.adapters.iter().map(Adapter::view);

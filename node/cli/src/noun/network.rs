@@ -87,7 +87,8 @@ impl Content for LanSettings {
 #[derive(Args, Debug)]
 pub struct Uplinks {
     /// Uplink for every director except witnesses. For a LAN, a network interface such as eno1. For a SAN, an iSCSI
-    /// target as `iscsi://HOST:PORT/TARGET` or a directory of disk files as `file:/PATH`.
+    /// target as `iscsi://HOST:PORT/TARGET`, a Fibre Channel HBA as `fc:WWPN` or `fc:host3`, or a directory of disk
+    /// files as `file:/PATH`.
     #[arg(long)]
     port: Option<String>,
     /// Uplink for one director, overriding --port (repeatable).

@@ -192,6 +192,9 @@ fn fence(san: &v1::San) -> &'static str {
 
 /// The pattern of the vHBAs' initiator names.
 fn initiators(san: &v1::San) -> String {
+    if san.uplinks.iter().any(|it| it.port.starts_with("fc:")) {
+        return "NPIV ports".to_owned();
+    }
     if san.initiator_prefix.is_empty() { "naa.WWPN".to_owned() } else { format!("{}:WWPN", san.initiator_prefix) }
 }
 

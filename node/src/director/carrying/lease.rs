@@ -51,6 +51,6 @@ impl Core {
     pub fn extend_lease(&self, Lease { asked_at, until }: Lease) {
         let grant = twinrail_datapath::Grant { asked_at: asked_at.as_nanos(), until: until.as_nanos() };
         self.frames.extend_lease(grant);
-        self.vhbas.shared.grant(grant);
+        self.vhbas.extend_lease(grant);
     }
 }

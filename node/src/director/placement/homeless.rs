@@ -99,11 +99,18 @@ fn obstacle(state: &State, director: &Director, lost: bool, ports: Option<&Troub
             None => "may have no path to the server (see `twinrail cluster paths`)".to_owned(),
         },
         None if network.kind == ResourceKind::San && on_san => match trouble {
+            _ if is_full(state, name, network_name) => "has no NPIV port left (see max-ports in its uplink)".to_owned(),
             Some(_) => "cannot reach the array".to_owned(),
             None => "may have no path to the server (see `twinrail cluster paths`)".to_owned(),
         },
         None => format!("has no port on {noun} {network_name}"),
     }
+}
+
+fn is_full(state: &State, director: &Name, san: &Name) -> bool {
+    let Some(port) = state.sans().get(san).and_then(|it| it.value.fc_port(director)) else { return false };
+    let vhbas = state.profiles().values().flat_map(|it| it.value.vhbas.values());
+    vhbas.filter(|it| it.san == *san && it.home.director.as_ref() == Some(director)).count() >= port.max_ports.into()
 }
 
 fn in_words(trouble: UplinkState) -> &'static str {

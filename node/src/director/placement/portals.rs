@@ -1,4 +1,4 @@
-//! The watch over the arrays of this director's SANs, by connections to their portals.
+//! The watch over the arrays of this director's SANs, by connections to their portals or by the state of its HBAs.
 //!
 //! A working array is mostly left alone, because some complain of connections without a login. It is probed now and
 //! then, while a vHBA waits here for its session, and when another director reports that it cannot reach it. So all
@@ -14,7 +14,8 @@ use rustix::io::Errno;
 use tokio::net::TcpStream;
 use twinrail_control::{Event, PortChange, Troubles};
 use twinrail_failover::Moment;
-use twinrail_proto::domain::{Name, ResourceKind, UplinkState, join_portals};
+use twinrail_proto::domain::{FcHba, Name, ResourceKind, UplinkState};
+use twinrail_storage::san::fc::uplink_state;
 
 use crate::clock;
 use crate::director::core::{Core, SharedCore};
@@ -53,7 +54,8 @@ pub(crate) async fn watch_portals(core: SharedCore) {
         questioned.extend(portals.keys().filter(|san| !looked.contains_key(*san)).cloned());
         looked.extend(questioned.iter().map(|san| (san.clone(), now)));
         let seen = join_all(portals.iter().map(|(san, portals)| look(san, portals, questioned.contains(san)))).await;
-        core.control.send(Event::Ports(ResourceKind::San, seen.into_iter().collect())).await;
+        let hbas = join_all(own_hbas(&core).into_iter().map(look_at_hba)).await;
+        core.control.send(Event::Ports(ResourceKind::San, seen.into_iter().chain(hbas).collect())).await;
     }
 }
 
@@ -90,6 +92,15 @@ fn own_portals(core: &Core) -> BTreeMap<Name, Vec<SocketAddr>> {
     sans.filter_map(|it| Some((it.name.clone(), it.iscsi_port(&core.own)?.portals.clone()))).collect()
 }
 
+fn own_hbas(core: &Core) -> Vec<(Name, FcHba)> {
+    let state = core.state.read();
+    state.sans().iter().filter_map(|(san, it)| Some((san.clone(), it.value.fc_port(&core.own)?.hba))).collect()
+}
+
+async fn look_at_hba((san, hba): (Name, FcHba)) -> (Name, Option<UplinkState>) {
+    (san, tokio::task::spawn_blocking(move || uplink_state(hba)).await.ok())
+}
+
 /// The SANs of vHBAs that have waited here for a while.
 fn waited_for(core: &Core) -> BTreeSet<Name> {
     let waiting = core.vhbas.shared.waiting_since(clock::now(), WAITS_FOR);
@@ -118,7 +129,7 @@ impl Heard {
 
 pub fn log(core: &Core, change: &PortChange) {
     let san = &change.network.name;
-    let portal = join_portals(&own_portals(core).remove(san).unwrap_or_default());
+    let portal = core.state.read().sans().get(san).and_then(|it| it.value.array_port(&core.own)).unwrap_or_default();
     match change.state {
         UplinkState::Up if change.was_in_trouble => tracing::info!(%san, %portal, "the SAN is reachable"),
         UplinkState::Up => tracing::debug!(%san, %portal, "the SAN is reachable"),

@@ -214,17 +214,18 @@ impl Home {
         let held = target.as_ref().map_or(0, |it| it.held().0 as u64);
         let server_connected = target.as_ref().is_some_and(|it| it.link().is_some());
         let counters = target.map_or(self.counted, |it| sum(self.counted, it.counters()));
+        let status = self.wanted.port.status(self.wanted.wwpn);
         Facts {
             epoch: self.wanted.epoch,
             phase: self.phase.0,
             phase_since: self.phase.1,
-            problem: self.problem.clone(),
+            problem: status.problem.unwrap_or_else(|| self.problem.clone()),
             luns: self.luns.clone(),
             counters,
             logins: self.logins,
             sessions_lost: self.sessions_lost,
             held,
-            target: self.wanted.port.description(),
+            target: status.description,
             phases: self.phases(now),
             admitted: self.admission.is_some(),
             server_connected,

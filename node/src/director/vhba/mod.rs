@@ -10,6 +10,7 @@
 mod convert;
 mod home;
 mod homes;
+mod npiv;
 mod sans;
 mod service;
 mod shared_status;
@@ -23,7 +24,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use twinrail_datapath::seal::Keyring;
-use twinrail_datapath::{Bell, Clock, Nanos, Priority, Waiter};
+use twinrail_datapath::{Bell, Clock, Grant, Nanos, Priority, Waiter};
 use twinrail_failover::lease::grantor_wait;
 use twinrail_proto::domain::{AdapterId, Name, RailAddresses, San};
 use twinrail_proto::rail::ClusterTag;
@@ -34,13 +35,14 @@ use twinrail_storage::commands::tcp::{Listening, Refusals, TcpTargets};
 use twinrail_storage::polling::{PollPermit, Polling};
 
 pub use home::Facts;
+pub use npiv::guard_ports;
 pub use sans::Renew;
 pub use service::{HomeEndpoint, phase_times};
 pub use shared_status::{Admitted, SharedStatus};
 
 use home::Place;
 use sans::Sans;
-use table::{sans_in_use, vhba_table};
+use table::{node_names, sans_in_use, vhba_table};
 use thread::Carrier;
 
 /// The thread of the vHBAs, as the rest of the director has it. Dropping it stops the thread: its sessions are cut.
@@ -86,6 +88,8 @@ impl Vhbas {
         }
         let servers = BTreeMap::new();
         let targets = TcpTargets::listen(Listening { addresses: rails, port: COMMAND_PORT, data, servers, keyring })?;
+        // Only after the listener is bound: a second director process must not delete the ports of the first.
+        let sans = Sans::new(npiv::npiv_ports(rails)?, skip_fence);
         let refusals = targets.refusals();
         let waiter = Waiter::new(&targets.fd())?;
         let shared = Arc::new(SharedStatus::new(waiter.bell()));
@@ -103,7 +107,7 @@ impl Vhbas {
             }
         };
         let thread = Some(std::thread::Builder::new().name("vhbas".into()).spawn(run)?);
-        Ok(Self { own, shared, refusals, sans: Sans::new(skip_fence), thread })
+        Ok(Self { own, shared, refusals, sans, thread })
     }
 
     /// Gives the thread what the state says. The numbers of the tables must grow.
@@ -113,6 +117,7 @@ impl Vhbas {
             let names = sans_in_use(&state, &self.own);
             let sans: Vec<&San> = names.iter().filter_map(|it| Some(&state.sans().get(it)?.value)).collect();
             let ports = self.sans.ports(&sans, &self.own, renew);
+            self.sans.npiv.iter().for_each(|it| it.set_node_names(node_names(&state, &self.own)));
             vhba_table(&state, &ports, &self.own)
         };
         table.priorities = table.vhbas.keys().map(|&it| (it, priority(it))).collect();
@@ -120,6 +125,11 @@ impl Vhbas {
         if self.thread.is_none() {
             self.shared.adopt(number);
         }
+    }
+
+    pub fn extend_lease(&self, grant: Grant) {
+        self.sans.npiv.iter().for_each(|it| it.extend_lease(grant.until));
+        self.shared.grant(grant);
     }
 
     /// Closes retired SANs in the background, once no current or future table refers to them.

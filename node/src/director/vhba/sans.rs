@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use twinrail_proto::domain::{
     ChapSecret, IscsiLogin, IscsiPort, LunNumber, Name, San, SanDisk, SanFence, SanFiles, SanKind, Wwn,
 };
+use twinrail_storage::san::fc::{FcSan, NpivPorts};
 use twinrail_storage::san::file::{DiskConfig, FileSan, FileSanConfig};
 use twinrail_storage::san::iscsi::engine::Patience;
 use twinrail_storage::san::iscsi::login::{Chap, DigestOffer, Offer, Secret, TargetProof};
@@ -33,6 +34,8 @@ pub type Renew = Arc<dyn Fn() + Send + Sync>;
 #[derive(Default)]
 pub struct Sans {
     inner: Arc<Mutex<Inner>>,
+    /// `None` in a simulation.
+    pub npiv: Option<Arc<NpivPorts>>,
     /// For proving that tests bite: a former home's session at another portal group is left alone.
     skip_fence: bool,
 }
@@ -61,8 +64,8 @@ struct Used {
 }
 
 impl Sans {
-    pub fn new(skip_fence: bool) -> Self {
-        Self { inner: Arc::default(), skip_fence }
+    pub fn new(npiv: Arc<NpivPorts>, skip_fence: bool) -> Self {
+        Self { inner: Arc::default(), npiv: Some(npiv), skip_fence }
     }
 
     /// The ports by which `own` reaches these SANs; a SAN without an uplink here has no port. `renew` is called when
@@ -88,6 +91,7 @@ impl Sans {
     }
 
     pub fn set_stopped_after(&self, stopped_after: Duration) {
+        self.npiv.iter().for_each(|it| it.set_stopped_after(stopped_after));
         let mut inner = self.inner.lock();
         inner.stopped_after = Some(stopped_after);
         inner.portals.values().for_each(|it| it.set_stopped_after(stopped_after));
@@ -111,6 +115,11 @@ impl Sans {
                 inner.stopped_after.iter().for_each(|it| portals.set_stopped_after(*it));
                 let array = iscsi(&ports[own], login, san.fence, portals.clone(), vhba_chap.clone());
                 (Port::Usable { generation, san: Arc::new(array) }, portals)
+            }
+            SanKind::Fc { ports } => {
+                let Some(npiv) = self.npiv.clone() else { return };
+                let fabric = FcSan { port: ports[own].clone(), ports: npiv };
+                (Port::Usable { generation, san: Arc::new(fabric) }, Portals::default())
             }
             SanKind::Files { folder, files, .. } => {
                 let config = FileSanConfig { disks: disks(files, folder), masks: masks(san) };
@@ -251,6 +260,11 @@ fn settings(san: &San, own: &Name) -> San {
         SanKind::Iscsi { ports, login } => {
             ports.retain(|director, _| director == own);
             login.vhba_chap.clear();
+        }
+        SanKind::Fc { ports } => {
+            ports.retain(|director, _| director == own);
+            // Only placement uses the limit.
+            ports.values_mut().for_each(|it| it.max_ports = u8::MAX);
         }
         SanKind::Files { files, .. } | SanKind::Unreached { files, .. } => files.masks.clear(),
     }

@@ -12,7 +12,7 @@ use twinrail_proto::rail::command::Credits;
 use twinrail_raft_store::state::State;
 use twinrail_storage::commands::target::TargetConfig;
 use twinrail_storage::commands::tcp::MEMORY;
-use twinrail_storage::san::San;
+use twinrail_storage::san::{LoginStatus, San};
 
 /// vHBAs of one director: two for each of 1,000 servers, and as many again from a director that is lost. Each takes two descriptors, one at
 /// the SAN and one at its server. Further ones (by their ids) are not carried, and their sessions say why.
@@ -76,11 +76,11 @@ impl Port {
         }
     }
 
-    /// For people.
-    pub fn description(&self) -> String {
+    pub fn status(&self, wwpn: Wwn) -> LoginStatus {
+        let plain = |description| LoginStatus { description, problem: None };
         match self {
-            Self::Usable { san, .. } => san.character().description,
-            Self::Unusable { .. } => String::new(),
+            Self::Usable { san, .. } => san.status(wwpn).unwrap_or_else(|| plain(san.character().description)),
+            Self::Unusable { .. } => plain(String::new()),
         }
     }
 }
@@ -91,6 +91,11 @@ pub fn sans_in_use(state: &State, own: &Name) -> Vec<Name> {
     sans.sort_unstable();
     sans.dedup();
     sans
+}
+
+/// The WWNN for each WWPN whose home is `own`.
+pub fn node_names(state: &State, own: &Name) -> BTreeMap<Wwn, Wwn> {
+    homed(state, own).map(|it| (it.vhba.wwpn, it.vhba.wwnn)).collect()
 }
 
 /// Of an adapter's first home. Its names may have been another adapter's a moment ago, whose session a login does not replace.
@@ -156,6 +161,7 @@ fn fenced_by(san: &SanSettings) -> FencedBy {
         SanKind::Iscsi { ports, .. } => {
             ports.values().all(|it| it.portals.len() == 1 && Some(it) == ports.values().next())
         }
+        SanKind::Fc { .. } => false,
         SanKind::Files { .. } | SanKind::Unreached { .. } => true,
     };
     match san.fence {

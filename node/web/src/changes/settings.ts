@@ -199,7 +199,7 @@ function chap(prefix: string, label: string): Field[] {
 export const san: Field[] = [
   uplinks(
     text("port", "Target", { required, wide }),
-    "iscsi://ADDRESS/TARGET-NAME, or file:/DIRECTORY on a single director",
+    "iscsi://ADDRESS/TARGET-NAME, fc:HBA-WWPN, or file:/DIRECTORY on a single director",
   ),
   ...[
     ...chap("chap.", "CHAP"),

@@ -2,6 +2,7 @@
 //!
 //! A [`San`] cannot mix the settings of two kinds. Clients write a flat [`SanSpec`], which can; commands and records keep that form.
 
+mod fc;
 mod host_names;
 mod lun;
 mod port;
@@ -13,6 +14,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+pub use fc::{FcHba, FcPort};
 pub use host_names::{port_with_addresses, portal_with_addresses};
 pub use lun::{LunChoice, LunNumber, MAX_LUNS};
 pub use port::{IscsiPort, MAX_PORTALS, SanPort, join_portals, read_portal};
@@ -34,6 +36,8 @@ pub struct San {
 pub enum SanKind {
     /// An array, with the port of each director that reaches it.
     Iscsi { ports: BTreeMap<Name, IscsiPort>, login: IscsiLogin },
+    /// A Fibre Channel fabric, with the HBA of each director that is connected to it.
+    Fc { ports: BTreeMap<Name, FcPort> },
     /// Disks that are files in a folder of one director.
     Files { director: Name, folder: PathBuf, files: SanFiles },
     /// No director has a port. The settings wait for one.
@@ -100,8 +104,15 @@ pub struct SanDisk {
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SanError {
-    #[error("{0:?} is not a valid SAN port; expected iscsi://ADDRESS[,ADDRESS...]/TARGET-NAME or file:/DIRECTORY")]
+    #[error(
+        "{0:?} is not a valid SAN port; expected iscsi://ADDRESS[,ADDRESS...]/TARGET-NAME, fc:HBA or file:/DIRECTORY"
+    )]
     Port(String),
+    #[error(
+        "{0:?} is not a valid Fibre Channel port; expected fc:HBA[,target=WWPN][,max-ports=1..255][,second-login-wins], \
+         where HBA is a WWPN or a name such as host3"
+    )]
+    FcPort(String),
     #[error("a SAN port must not contain credentials; use --chap-user and --chap-secret-file")]
     PortWithSecret,
     #[error("cannot resolve host name {name:?}: {reason}")]
@@ -117,12 +128,13 @@ pub enum SanError {
 impl San {
     /// The directors that have a port.
     pub fn directors(&self) -> impl Iterator<Item = &Name> {
-        let (several, one) = match &self.kind {
-            SanKind::Iscsi { ports, .. } => (Some(ports), None),
-            SanKind::Files { director, .. } => (None, Some(director)),
-            SanKind::Unreached { .. } => (None, None),
+        let (iscsi, fc, one) = match &self.kind {
+            SanKind::Iscsi { ports, .. } => (Some(ports), None, None),
+            SanKind::Fc { ports } => (None, Some(ports), None),
+            SanKind::Files { director, .. } => (None, None, Some(director)),
+            SanKind::Unreached { .. } => (None, None, None),
         };
-        several.into_iter().flat_map(BTreeMap::keys).chain(one)
+        iscsi.into_iter().flat_map(BTreeMap::keys).chain(fc.into_iter().flat_map(BTreeMap::keys)).chain(one)
     }
 
     pub fn is_reached_by(&self, director: &Name) -> bool {
@@ -132,8 +144,19 @@ impl San {
     pub fn iscsi_port(&self, director: &Name) -> Option<&IscsiPort> {
         match &self.kind {
             SanKind::Iscsi { ports, .. } => ports.get(director),
-            SanKind::Files { .. } | SanKind::Unreached { .. } => None,
+            SanKind::Fc { .. } | SanKind::Files { .. } | SanKind::Unreached { .. } => None,
         }
+    }
+
+    pub fn fc_port(&self, director: &Name) -> Option<&FcPort> {
+        let SanKind::Fc { ports } = &self.kind else { return None };
+        ports.get(director)
+    }
+
+    /// The portals or the HBA through which a director reaches an array.
+    pub fn array_port(&self, director: &Name) -> Option<String> {
+        let hba = || self.fc_port(director).map(|it| format!("fc:{}", it.hba));
+        self.iscsi_port(director).map(|it| join_portals(&it.portals)).or_else(hba)
     }
 }
 

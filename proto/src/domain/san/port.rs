@@ -8,7 +8,7 @@ use std::str::FromStr;
 use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
-use super::SanError;
+use super::{FcPort, SanError};
 
 /// The TCP port of an array where none is named.
 pub(super) const ISCSI_PORT: u16 = 3260;
@@ -19,11 +19,12 @@ pub(super) const MAX_ISCSI_NAME: usize = 223;
 /// Octets of a folder's path (Linux: PATH_MAX less the final zero would be 4095; a name in the folder has to fit too).
 const MAX_FOLDER: usize = 1_024;
 
-/// Text: `iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array`, with more portals after commas, or `file:/var/lib/twinrail/san`.
+/// Text: `iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array`, with more portals after commas, `fc:host3`, or `file:/var/lib/twinrail/san`.
 #[derive(Clone, Debug, Display, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum SanPort {
     Iscsi(IscsiPort),
+    Fc(FcPort),
     /// Disks that are files in this folder of the director.
     #[display("file:{}", folder.display())]
     File {
@@ -44,6 +45,9 @@ impl FromStr for SanPort {
     type Err = SanError;
 
     fn from_str(text: &str) -> Result<Self, SanError> {
+        if let Some(rest) = text.strip_prefix("fc:") {
+            return FcPort::parse(rest).map(Self::Fc).ok_or_else(|| SanError::FcPort(text.to_owned()));
+        }
         let port = if let Some(rest) = text.strip_prefix("iscsi://") {
             rest.split_once('/').and_then(|(portals, target)| iscsi(portals, target))
         } else {

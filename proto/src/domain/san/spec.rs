@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::port::MAX_ISCSI_NAME;
 use super::{
-    ChapSecret, IscsiLogin, MAX_LUNS, San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind, SanMasks,
-    SanPort,
+    ChapSecret, FcPort, IscsiLogin, MAX_LUNS, San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind,
+    SanMasks, SanPort,
 };
 use crate::domain::{Name, Wwn};
 
@@ -61,10 +61,11 @@ impl TryFrom<SanSpec> for San {
             spec;
         let (login, files) =
             (IscsiLogin { initiator_prefix, chap, target_chap, vhba_chap, digests }, SanFiles { disks, masks });
-        let (directors, mut ports) = (uplinks.len(), BTreeMap::new());
+        let (directors, mut ports, mut hbas) = (uplinks.len(), BTreeMap::new(), BTreeMap::new());
         for (director, port) in uplinks {
             match port {
-                SanPort::Iscsi(port) => ports.insert(director, port),
+                SanPort::Iscsi(port) => drop(ports.insert(director, port)),
+                SanPort::Fc(port) => drop(hbas.insert(director, port)),
                 SanPort::File { .. } if directors > 1 => {
                     let why = "a file SAN can have only one uplink: its files are not shared between directors, so its vHBAs \
                          cannot fail over";
@@ -80,7 +81,14 @@ impl TryFrom<SanSpec> for San {
                 }
             };
         }
-        let kind = if ports.is_empty() {
+        let kind = if !hbas.is_empty() {
+            if !ports.is_empty() || login != IscsiLogin::default() || files != SanFiles::default() {
+                let why =
+                    "a Fibre Channel SAN cannot have iSCSI ports, CHAP, digests, an initiator prefix, disks or masks";
+                return Err(wrong("uplinks", why));
+            }
+            fc_kind(hbas, fence)?
+        } else if ports.is_empty() {
             SanKind::Unreached { login, files }
         } else if files == SanFiles::default() {
             SanKind::Iscsi { ports, login }
@@ -91,11 +99,25 @@ impl TryFrom<SanSpec> for San {
     }
 }
 
+fn fc_kind(ports: BTreeMap<Name, FcPort>, fence: SanFence) -> Result<SanKind, SanProblem> {
+    if fence == SanFence::Login {
+        return Err(wrong("fence", "a Fibre Channel login does not abort earlier commands; use the LUN reset fence"));
+    }
+    if ports.values().any(|it| it.second_login_wins) && !ports.values().all(|it| it.second_login_wins) {
+        return Err(wrong("uplinks", "second-login-wins describes the fabric; set it on all uplinks or on none"));
+    }
+    Ok(SanKind::Fc { ports })
+}
+
 impl From<San> for SanSpec {
     fn from(San { name, fence, kind }: San) -> Self {
         let (uplinks, login, files) = match kind {
             SanKind::Iscsi { ports, login } => {
                 (ports.into_iter().map(|(at, port)| (at, SanPort::Iscsi(port))).collect(), login, SanFiles::default())
+            }
+            SanKind::Fc { ports } => {
+                let uplinks = ports.into_iter().map(|(at, port)| (at, SanPort::Fc(port))).collect();
+                (uplinks, IscsiLogin::default(), SanFiles::default())
             }
             SanKind::Files { director, folder, files } => {
                 ([(director, SanPort::File { folder })].into(), IscsiLogin::default(), files)

@@ -416,7 +416,10 @@ impl Target {
 
     fn report(&mut self, report: Report, now: Nanos) {
         match report {
-            Report::LoggedIn => self.tell(News::LoggedIn),
+            Report::LoggedIn => {
+                self.config.array = self.session.array().unwrap_or(self.config.array);
+                self.tell(News::LoggedIn);
+            }
             Report::Completed { tag, response } => self.completed(tag, response, now),
             Report::Managed { tag, answer } => self.managed(tag, answer, now),
             Report::LunsChanged => self.luns_changed(),

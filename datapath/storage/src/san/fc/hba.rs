@@ -1,0 +1,107 @@
+//! A physical Fibre Channel port.
+
+use std::io;
+
+use twinrail_datapath_sys::ask_fc_service;
+use twinrail_proto::domain::{FcHba, UplinkState, Wwn};
+
+use super::problem::{Problem, failed};
+use super::sysfs::Node;
+
+const CLASS: &str = "/sys/class/fc_host";
+const DIRECTORY_SERVICE: u32 = 0xff_fffc;
+/// The Common Transport preamble of the name server's GID_PN request (FC-GS): the FC ID of a WWPN.
+const GID_PN: [u8; 16] = [1, 0, 0, 0, 0xfc, 2, 0, 0, 0x01, 0x21, 0, 1, 0, 0, 0, 0];
+
+/// The HBA with this SCSI host number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Hba(pub u32);
+
+/// The state of an HBA for placement. A full HBA keeps its vHBAs and gets no new ones. This call may block.
+pub fn uplink_state(name: FcHba) -> UplinkState {
+    match Hba::find(name).and_then(|it| check(&it.node())) {
+        Ok(()) => UplinkState::Up,
+        Err(Problem::NoHba(_)) => UplinkState::Missing,
+        Err(Problem::LinkDown) => UplinkState::NoCarrier,
+        Err(Problem::HbaFull(_)) => UplinkState::Settling,
+        Err(_) => UplinkState::Down,
+    }
+}
+
+impl Hba {
+    /// Finds the HBA, if it can take another NPIV port.
+    pub fn with_room(name: FcHba) -> Result<Self, Problem> {
+        Self::find(name).and_then(|it| check(&it.node()).map(|()| it))
+    }
+
+    fn find(name: FcHba) -> Result<Self, Problem> {
+        let hosts = Node(CLASS.into()).children("host");
+        let mut hosts = hosts.filter_map(|it| it.name().strip_prefix("host")?.parse().ok()).map(Self);
+        let found = hosts.find(|it| match name {
+            FcHba::Host(number) => it.0 == number,
+            FcHba::Wwpn(wwpn) => it.node().number("port_name") == Some(wwpn.to_u64()),
+        });
+        found.ok_or(Problem::NoHba(name))
+    }
+
+    pub fn node(self) -> Node {
+        Node(format!("{CLASS}/host{}", self.0).into())
+    }
+
+    /// Asks the fabric's name server for the FC ID at which a WWPN is logged in.
+    pub fn look_up(self, wwpn: Wwn) -> Result<Option<u32>, Problem> {
+        let mut request = [0; 24];
+        request[..16].copy_from_slice(&GID_PN);
+        request[16..].copy_from_slice(&wwpn.to_u64().to_be_bytes());
+        let response = ask_fc_service(self.0, DIRECTORY_SERVICE, &request);
+        response.and_then(|it| parse_address(&it)).map_err(failed("query the fabric's name server"))
+    }
+}
+
+fn check(hba: &Node) -> Result<(), Problem> {
+    if hba.text("port_state") != "Online" {
+        return Err(Problem::LinkDown);
+    }
+    match hba.number("max_npiv_vports") {
+        None | Some(0) => Err(Problem::HbaWithoutNpiv),
+        Some(limit) if hba.number("npiv_vports_inuse") >= Some(limit) => Err(Problem::HbaFull(limit)),
+        Some(_) => Ok(()),
+    }
+}
+
+/// Only "unable to perform: port identifier or port name not registered" proves that a port is logged out.
+fn parse_address(response: &[u8; 64]) -> io::Result<Option<u32>> {
+    match response[8..20] {
+        [0x80, 0x02, .., domain, area, port] => Ok(Some(u32::from_be_bytes([0, domain, area, port]))),
+        [0x80, 0x01, _, _, _, 9, 1 | 2, ..] => Ok(None),
+        _ => Err(io::Error::other(format!("unexpected response {:02x?}", &response[8..16]))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_hba_needs_a_link_npiv_and_room() {
+        let directory = tempfile::tempdir().unwrap();
+        let after = |attribute: &str, value: &str| {
+            std::fs::write(directory.path().join(attribute), format!("{value}\n")).unwrap();
+            check(&Node(directory.path().to_owned()))
+        };
+        assert!(matches!(after("port_state", "Linkdown"), Err(Problem::LinkDown)));
+        assert!(matches!(after("port_state", "Online"), Err(Problem::HbaWithoutNpiv)));
+        assert!(matches!(after("max_npiv_vports", "63"), Ok(())));
+        assert!(matches!(after("npiv_vports_inuse", "63"), Err(Problem::HbaFull(63))));
+    }
+
+    #[test]
+    fn a_busy_or_silent_name_server_proves_nothing() {
+        let mut response = [0; 64];
+        assert!(parse_address(&response).is_err());
+        response[8..15].copy_from_slice(&[0x80, 1, 0, 0, 0, 5, 0]);
+        assert!(parse_address(&response).is_err());
+        response[13..15].copy_from_slice(&[9, 2]);
+        assert_eq!(parse_address(&response).unwrap(), None);
+    }
+}

@@ -1,0 +1,64 @@
+//! Fibre Channel: each session is an NPIV port on the director's HBA.
+//!
+//! ```text
+//!   FcSession ── commands ──────────────────────────────▶ /dev/sgN ──▶ NPIV port ═══ fabric ═══ target port
+//!       └─▶ worker thread ── login, scans, LUN RESET, deletion ──────────▲   ▲
+//!   lease ─▶ guard process ── deletion when the lease or the director ends ──┘
+//! ```
+//!
+//! A port outlives its process, and the kernel logs it in again by itself. So a login is reported, and the fence begins,
+//! only when both of these hold (rule 6):
+//! * The previous home's lease has ended. Its guard has then deleted the port, with the commands queued for it.
+//! * The fabric confirms that the previous port is not logged in. Where the first login wins, this login is the proof.
+//!   Where the second login wins, the name server is asked first.
+//!
+//! Any transport error ends the session and deletes the port.
+
+mod guard;
+mod hba;
+mod login;
+mod ports;
+mod problem;
+mod session;
+mod sysfs;
+mod unit;
+mod vport;
+mod worker;
+
+use std::sync::Arc;
+
+use twinrail_datapath::Nanos;
+use twinrail_proto::domain::{FcPort, Wwn};
+
+pub use guard::run_guard;
+pub use hba::uplink_state;
+pub use ports::NpivPorts;
+
+use super::{Character, Identity, LoginStatus, San, Session, SessionEnd, array_named};
+
+/// A fabric, as one director reaches it.
+#[derive(Clone)]
+pub struct FcSan {
+    pub port: FcPort,
+    pub ports: Arc<NpivPorts>,
+}
+
+impl San for FcSan {
+    fn character(&self) -> Character {
+        Character { shared_between_machines: true, login_fences: false, description: self.port.to_string() }
+    }
+
+    fn log_in(&self, identity: Identity, since: Nanos, _now: Nanos) -> Result<Box<dyn Session>, SessionEnd> {
+        let session = session::FcSession::start(self.clone(), identity.wwpn, since);
+        Ok(Box::new(session.map_err(problem::failed("start the port's thread"))?))
+    }
+
+    /// [`Session::array`] replaces this once the target is known.
+    fn array(&self, _wwpn: Wwn) -> u32 {
+        array_named(b"fc")
+    }
+
+    fn status(&self, wwpn: Wwn) -> Option<LoginStatus> {
+        self.ports.status(wwpn)
+    }
+}

@@ -1,0 +1,149 @@
+//! All NPIV ports of one director.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::process::Command;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use std::{fs, io};
+
+use twinrail_datapath::{Nanos, monotonic_ns};
+use twinrail_proto::domain::Wwn;
+
+use super::guard::Guard;
+use super::hba::Hba;
+use super::problem::{Problem, failed};
+use super::vport::{PortName, Vport};
+use crate::san::LoginStatus;
+
+/// The time that another director's guard has to act after the end of the lease.
+const GUARD_MARGIN: Duration = Duration::from_millis(500);
+const RETRY_DELETION: Duration = Duration::from_secs(1);
+
+pub struct NpivPorts {
+    directory: PathBuf,
+    guard_command: Box<dyn Fn() -> Command + Send + Sync>,
+    /// The guard, which starts with the first port, and the end of the lease.
+    guard: Mutex<(Option<Guard>, Nanos)>,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    node_names: BTreeMap<Wwn, Wwn>,
+    stopped_after: Option<Duration>,
+    claims: BTreeMap<Wwn, Option<LoginStatus>>,
+}
+
+/// The exclusive use of a WWPN at this director. Dropping it blocks until the port is deleted.
+pub(super) struct Claim {
+    ports: Arc<NpivPorts>,
+    pub wwpn: Wwn,
+    created: Option<PortName>,
+}
+
+impl NpivPorts {
+    /// Starts to delete the ports that an earlier process recorded in `directory`. `guard_command` must call
+    /// [`super::run_guard`] with the directory, which is appended to its arguments.
+    pub fn new(
+        directory: PathBuf,
+        guard_command: impl Fn() -> Command + Send + Sync + 'static,
+    ) -> io::Result<Arc<Self>> {
+        let (guard, state) = Default::default();
+        let ports = Arc::new(Self { directory, guard_command: Box::new(guard_command), guard, state });
+        for port in PortName::recorded(&ports.directory) {
+            let Some(mut claim) = ports.claim(port.wwpn) else { continue };
+            claim.created = Some(port);
+            std::thread::Builder::new().name("fc-port".into()).spawn(move || drop(claim))?;
+        }
+        Ok(ports)
+    }
+
+    pub fn extend_lease(&self, until: Nanos) {
+        let (guard, lease_end) = &mut *lock(&self.guard);
+        *lease_end = until.max(*lease_end);
+        if let Some(Err(error)) = guard.as_ref().map(|it| it.extend(*lease_end)) {
+            tracing::warn!(%error, "the NPIV guard process has failed; restarting it");
+            *guard = None;
+        }
+    }
+
+    /// Sets the WWNN for each WWPN.
+    pub fn set_node_names(&self, node_names: BTreeMap<Wwn, Wwn>) {
+        lock(&self.state).node_names = node_names;
+    }
+
+    /// Sets how long a previous home's lease may last after this director replaced it.
+    pub fn set_stopped_after(&self, stopped_after: Duration) {
+        lock(&self.state).stopped_after = Some(stopped_after);
+    }
+
+    /// Succeeds once the guard of a home that was replaced at `since` has acted.
+    pub(super) fn check_previous_lease(&self, since: Nanos) -> Result<(), Problem> {
+        let waited = Duration::from_nanos(monotonic_ns().saturating_sub(since));
+        let ended = lock(&self.state).stopped_after.is_some_and(|it| waited >= it + GUARD_MARGIN);
+        if ended { Ok(()) } else { Err(Problem::PreviousLease) }
+    }
+
+    /// Succeeds if the lease is live and a guard is running.
+    pub(super) fn ensure_guard(&self) -> Result<(), Problem> {
+        let (guard, lease_end) = &mut *lock(&self.guard);
+        if guard.is_none() {
+            let mut command = (self.guard_command)();
+            command.arg(&self.directory);
+            *guard = Some(Guard::spawn(command, *lease_end).map_err(failed("start the guard process"))?);
+        }
+        if monotonic_ns() < *lease_end { Ok(()) } else { Err(Problem::Closed) }
+    }
+
+    /// `None` while an earlier session's port exists.
+    pub(super) fn claim(self: &Arc<Self>, wwpn: Wwn) -> Option<Claim> {
+        let claims = &mut lock(&self.state).claims;
+        (!claims.contains_key(&wwpn)).then(|| {
+            claims.insert(wwpn, None);
+            Claim { ports: Arc::clone(self), wwpn, created: None }
+        })
+    }
+
+    pub(super) fn status(&self, wwpn: Wwn) -> Option<LoginStatus> {
+        lock(&self.state).claims.get(&wwpn)?.clone()
+    }
+}
+
+impl Claim {
+    pub fn create(&mut self, hba: Hba) -> Result<Vport, Problem> {
+        let wwnn = lock(&self.ports.state).node_names.get(&self.wwpn).copied().ok_or(Problem::Closed)?;
+        let (port, directory) = (PortName { hba, wwpn: self.wwpn, wwnn }, &self.ports.directory);
+        if port.find().is_some() {
+            return Err(failed("create the port")(io::Error::other("another program uses this WWPN on the HBA")));
+        }
+        self.ports.ensure_guard()?;
+        let recorded = fs::create_dir_all(directory).and_then(|()| fs::write(port.record(directory), ""));
+        recorded.map_err(failed("record the port for the guard process"))?;
+        self.created = Some(port);
+        port.create().map_err(failed("create the port (see the kernel log)"))
+    }
+
+    pub fn show(&self, status: Option<LoginStatus>) {
+        lock(&self.ports.state).claims.insert(self.wwpn, status);
+    }
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        self.show(None);
+        if let Some(port) = self.created {
+            while let Err(error) = port.delete() {
+                tracing::warn!(wwpn = %self.wwpn, %error, "cannot delete an NPIV port yet; retrying");
+                std::thread::sleep(RETRY_DELETION);
+            }
+            // A remaining record is removed at the next start.
+            fs::remove_file(port.record(&self.ports.directory)).ok();
+        }
+        lock(&self.ports.state).claims.remove(&self.wwpn);
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}

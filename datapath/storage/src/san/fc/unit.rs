@@ -1,0 +1,129 @@
+//! The queue of one LUN.
+//!
+//! The sg driver cannot abort a command, and a reset does not reach commands that are still queued in the kernel. So a
+//! task management function waits for the commands before it. If they do not complete, the session ends, and the next
+//! session's fence aborts them.
+
+use std::collections::VecDeque;
+use std::io::ErrorKind;
+
+use twinrail_datapath::Nanos;
+use twinrail_datapath_sys::{ScsiCompletion, ScsiGeneric};
+
+use super::problem::{Problem, failed};
+use super::worker::Job;
+use crate::san::{Report, Tag};
+use crate::scsi::{
+    Cdb, Command, Lun, Residual, Response, Sense, SenseCode, SenseKey, Status, TaskAnswer, TaskFunction,
+};
+
+/// Each open file takes 16 commands. Two give the usual queue depth of a Fibre Channel LUN.
+pub const FILES_PER_LUN: usize = 2;
+/// Longer than Twinrail's own timeouts: the kernel's error handler may reset the HBA, and with it other vHBAs.
+const KERNEL_TIMEOUT_MS: u32 = 2 * 86_400_000;
+
+pub type Device = ScsiGeneric<(Tag, Cdb)>;
+
+pub enum Task {
+    Command(Command),
+    Function { function: TaskFunction, start_by: Nanos },
+}
+
+#[derive(Default)]
+pub struct Unit {
+    pub devices: Vec<Device>,
+    pub queue: VecDeque<(Tag, Task)>,
+    /// The worker has a job for this LUN, and the queue waits for it.
+    pub at_worker: bool,
+}
+
+impl Unit {
+    /// Starts queued tasks in order. Returns a job for the worker, if the next task needs one.
+    pub fn advance(&mut self, lun: Lun, reports: &mut Vec<Report>) -> Result<Option<Job>, Problem> {
+        while let Some(&(tag, ref task)) = self.queue.front().filter(|_| !self.at_worker) {
+            match task {
+                _ if self.devices.is_empty() => return Ok(Some(Job::Open(lun))),
+                Task::Command(command) => {
+                    let Some(device) = self.devices.iter_mut().find(|it| it.has_room()) else { break };
+                    reports.extend(submit(device, tag, command)?.map(|response| Report::Completed { tag, response }));
+                }
+                Task::Function { .. } if !self.devices.iter().all(Device::is_idle) => break,
+                Task::Function { function, .. } => {
+                    let answer = match function {
+                        TaskFunction::LunReset => return Ok(self.queue.pop_front().map(|_| Job::Reset(lun, tag))),
+                        TaskFunction::AbortTask { .. } => TaskAnswer::NoSuchTask,
+                        TaskFunction::AbortTaskSet => TaskAnswer::Complete,
+                        TaskFunction::ClearTaskSet | TaskFunction::ClearAca => TaskAnswer::NotSupported,
+                    };
+                    reports.push(Report::Managed { tag, answer });
+                }
+            }
+            self.queue.pop_front();
+        }
+        Ok(None)
+    }
+
+    pub fn collect(&mut self, reports: &mut Vec<Report>) -> Result<(), Problem> {
+        for device in &mut self.devices {
+            while let Some(done) = device.complete().map_err(failed("read from an sg device"))? {
+                Report::completed(done.context.0, response(done)?, reports);
+            }
+        }
+        Ok(())
+    }
+
+    /// Answers the tasks of a LUN that does not exist.
+    pub fn reject(self, reports: &mut Vec<Report>) {
+        reports.extend(self.queue.into_iter().map(|(tag, task)| match task {
+            Task::Command(_) => Report::Completed { tag, response: illegal(SenseCode::LUN_NOT_SUPPORTED) },
+            Task::Function { .. } => Report::Managed { tag, answer: TaskAnswer::NoSuchLun },
+        }));
+    }
+
+    /// When the first waiting function must have started.
+    pub fn deadline(&self) -> Option<Nanos> {
+        self.queue.iter().filter(|_| !self.at_worker).find_map(|(_, task)| match task {
+            Task::Function { start_by, .. } => Some(*start_by),
+            Task::Command(_) => None,
+        })
+    }
+}
+
+/// Returns a response if the kernel did not accept the command.
+fn submit(device: &mut Device, tag: Tag, command: &Command) -> Result<Option<Response>, Problem> {
+    let Command { cdb, data_out, data_in_length, .. } = command;
+    match device.submit((tag, *cdb), cdb.octets(), data_out, *data_in_length, KERNEL_TIMEOUT_MS) {
+        Ok(()) => Ok(None),
+        Err(error) => match error.kind() {
+            // Bidirectional, or too large for the HBA.
+            ErrorKind::InvalidInput => Ok(Some(illegal(SenseCode::INVALID_FIELD_IN_CDB))),
+            ErrorKind::OutOfMemory | ErrorKind::WouldBlock => Ok(Some(Response::with_status(Status::Busy))),
+            _ => Err(failed("write to an sg device")(error)),
+        },
+    }
+}
+
+fn illegal(code: SenseCode) -> Response {
+    Response::check_condition(Sense::illegal_request(code))
+}
+
+fn response(done: ScsiCompletion<(Tag, Cdb)>) -> Result<Response, Problem> {
+    let ScsiCompletion { context: (_, cdb), status, host_status, sense, mut data_in, residual } = done;
+    let status = Status::try_from(status).map_err(|_| Problem::Status(status))?;
+    match (host_status, status) {
+        // Some drivers, and Linux before 6.1, add a host status to these responses of the target.
+        (0, _) | (_, Status::ReservationConflict) | (0x10..=0x13, Status::CheckCondition) => {}
+        _ => return Err(Problem::Transport(host_status)),
+    }
+    let sense = Sense::parse(&sense).ok().filter(|_| status == Status::CheckCondition);
+    let has_data = status == Status::Good || sense.as_ref().is_some_and(|it| it.key == SenseKey::RecoveredError);
+    let received = data_in.len();
+    data_in.truncate(match (cdb.octets(), data_in.as_slice()) {
+        _ if !has_data => 0,
+        // libfc reports no residual. A VPD page identifies the disk, so it must not depend on the driver.
+        ([0x12, 1, ..], [_, _, high, low, ..]) => 4 + usize::from(u16::from_be_bytes([*high, *low])),
+        _ => received,
+    });
+    let residual = Residual::between(data_in.len(), received + residual as usize);
+    Ok(Response { status, sense, data_in: data_in.into(), residual })
+}

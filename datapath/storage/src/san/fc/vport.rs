@@ -1,0 +1,147 @@
+//! An NPIV port in the kernel, and the targets and LUNs below it.
+//!
+//! ```text
+//!   host3/vport-3:0-7/host9/rport-9:0-1/target9:0:0/9:0:0:1/scsi_generic/sg4
+//! ```
+//!
+//! The kernel reuses host and sg numbers, but not vport numbers. So all access goes through the vport's directory.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use twinrail_datapath_sys::ScsiGeneric;
+use twinrail_proto::domain::Wwn;
+
+use super::hba::Hba;
+use super::problem::{Problem, failed};
+use super::sysfs::Node;
+use crate::scsi::Lun;
+
+/// Identifies a port, whether or not it exists.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PortName {
+    pub hba: Hba,
+    pub wwpn: Wwn,
+    pub wwnn: Wwn,
+}
+
+pub struct Vport(Node);
+
+/// A target port to which an NPIV port is logged in.
+#[derive(Clone, PartialEq, Eq)]
+pub struct TargetPort {
+    pub wwpn: Wwn,
+    host: Node,
+    rport: Node,
+}
+
+impl PortName {
+    /// The empty file that marks the port as Twinrail's. The udev rule depends on its name.
+    pub fn record(self, directory: &Path) -> PathBuf {
+        directory.join(format!("{}-{}", self.hba.0, self.wwns()))
+    }
+
+    pub fn recorded(directory: &Path) -> Vec<Self> {
+        let parse = |record: Node| {
+            let (host, wwns) = record.name().split_once('-')?;
+            let (wwpn, wwnn) = wwns.split_once(':')?;
+            Some(Self { hba: Hba(host.parse().ok()?), wwpn: wwpn.parse().ok()?, wwnn: wwnn.parse().ok()? })
+        };
+        Node(directory.to_owned()).children("").filter_map(parse).collect()
+    }
+
+    pub fn find(self) -> Option<Vport> {
+        let mut vports = self.hba.node().join("device").children("vport-");
+        vports.find(|it| it.class("fc_vports").number("port_name") == Some(self.wwpn.to_u64())).map(Vport)
+    }
+
+    /// Creates the port. The fabric login follows in the background.
+    pub fn create(self) -> io::Result<Vport> {
+        self.hba.node().set("vport_create", &self.wwns())?;
+        self.find().ok_or_else(|| io::ErrorKind::NotFound.into())
+    }
+
+    /// Succeeds if the port no longer exists.
+    pub fn delete(self) -> io::Result<()> {
+        const ENODEV: i32 = 19;
+        match self.hba.node().set("vport_delete", &self.wwns()) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            // A port that another process is deleting gives the same error as a missing one.
+            Err(error) if error.raw_os_error() == Some(ENODEV) && self.find().is_none() => Ok(()),
+            result => result,
+        }
+    }
+
+    fn wwns(self) -> String {
+        format!("{:016x}:{:016x}", self.wwpn.to_u64(), self.wwnn.to_u64())
+    }
+}
+
+impl Vport {
+    pub fn exists(&self) -> bool {
+        self.0.0.exists()
+    }
+
+    /// The FC ID, if the port is logged in to the fabric.
+    pub fn address(&self) -> Result<u32, Problem> {
+        let address = || self.0.children("host").next()?.class("fc_host").number("port_id")?.try_into().ok();
+        match self.0.class("fc_vports").text("vport_state").as_str() {
+            "Active" => address().filter(|it| *it != 0).ok_or(Problem::LoginLost),
+            "Linkdown" => Err(Problem::LinkDown),
+            "No Fabric Support" => Err(Problem::FabricWithoutNpiv),
+            "No Fabric Resources" => Err(Problem::FabricFull),
+            state => Err(Problem::NotAccepted(state.to_owned())),
+        }
+    }
+
+    /// The reachable targets, ordered by WWPN.
+    pub fn targets(&self) -> Vec<TargetPort> {
+        let Some(host) = self.0.children("host").next() else { return Vec::new() };
+        let target = |rport: Node| {
+            let attributes = rport.class("fc_remote_ports");
+            let wwpn = attributes.text("port_name").parse().ok()?;
+            let usable = attributes.text("roles").contains("FCP Target") && attributes.text("port_state") == "Online";
+            usable.then(|| TargetPort { wwpn, host: host.clone(), rport })
+        };
+        let mut targets: Vec<TargetPort> = host.children("rport-").filter_map(target).collect();
+        targets.sort_by_key(|it| it.wwpn);
+        targets
+    }
+}
+
+impl TargetPort {
+    /// Makes the kernel fail queued commands when the target is lost, instead of keeping them for the next login.
+    pub fn fail_fast(&self) -> Result<(), Problem> {
+        self.rport.class("fc_remote_ports").set("fast_io_fail_tmo", "0").map_err(failed("set fast_io_fail_tmo"))
+    }
+
+    pub fn first_lun(&self) -> Option<Lun> {
+        self.devices().map(|it| it.0).min().map(|it| Lun::from_octets(swap_levels(it).to_be_bytes()))
+    }
+
+    /// Opens a LUN, after a scan if the kernel does not know it yet. `None`: the target has no such LUN.
+    pub fn open<T>(&self, lun: Lun) -> Result<Option<ScsiGeneric<T>>, Problem> {
+        let number = swap_levels(u64::from_be_bytes(lun.octets()));
+        let find = || self.devices().find(|it| it.0 == number);
+        if find().is_none() {
+            let id = self.rport.class("fc_remote_ports").text("scsi_target_id");
+            self.host.class("scsi_host").set("scan", &format!("- {id} {number}")).map_err(failed("scan for a LUN"))?;
+        }
+        let Some((_, node)) = find() else { return Ok(None) };
+        let device = ScsiGeneric::open(&Path::new("/dev").join(node.name())).map_err(failed("open an sg device"))?;
+        // If the port was deleted meanwhile, the device's name may belong to another vHBA.
+        if node.0.exists() { Ok(Some(device)) } else { Err(Problem::LoginLost) }
+    }
+
+    /// The kernel's number and the sg device of each LUN.
+    fn devices(&self) -> impl Iterator<Item = (u64, Node)> {
+        self.rport.children("target").flat_map(|it| it.children("")).filter_map(|it| {
+            Some((it.name().rsplit_once(':')?.1.parse().ok()?, it.join("scsi_generic").children("sg").next()?))
+        })
+    }
+}
+
+/// Converts between a LUN and the kernel's number for it, which has the four 16-bit levels in reverse order.
+fn swap_levels(lun: u64) -> u64 {
+    (0..4).fold(0, |swapped, level| swapped << 16 | (lun >> (16 * level)) & 0xffff)
+}
