@@ -53,6 +53,16 @@ impl FcArray {
     }
 }
 
+/// Removing the target's HBA hangs if a write is still in progress.
+impl Drop for FcArray {
+    fn drop(&mut self) {
+        let is_idle = || Ok(script("cat /sys/block/nbd*/inflight")?.split_whitespace().all(|it| it == "0"));
+        if let Err(error) = wait_until(STARTS_WITHIN, "the array's slow writes", is_idle) {
+            eprintln!("{error:#}");
+        }
+    }
+}
+
 impl Drop for Target {
     fn drop(&mut self) {
         let removed = configure(
