@@ -328,7 +328,7 @@ fn run_server(
     runtime()?.block_on(async {
         let _telemetry = telemetry::start(&config.telemetry, "twinrail-server", config.name.as_str())?;
         if let Err(error) = flushes
-            && config.vhba.device_nodes
+            && config.vhba.has_block_devices()
         {
             tracing::warn!(
                 %error,

@@ -1,4 +1,4 @@
-//! fio on a server: it writes a disk over NBD and verifies it, until it is stopped.
+//! fio on a server: it writes a disk over NBD or as a block device, and verifies it, until it is stopped.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use super::{Lab, Process};
 /// fio's status after SIGTERM; an error of verification or of the disk is 1.
 const TERMINATED: i32 = 128;
 const ENDS_WITHIN: Duration = Duration::from_secs(60);
-const JOB: &str = "--name=verify --ioengine=nbd --rw=randwrite --bs=4k --iodepth=32 --size=32m --rate_iops=1000 --loops=1000 \
+const JOB: &str = "--name=verify --rw=randwrite --bs=4k --iodepth=32 --size=32m --rate_iops=1000 --loops=1000 \
                    --verify=crc32c --verify_backlog=256 --verify_fatal=1 --verify_state_save=0 --output-format=json";
 
 pub struct Fio(Process);
@@ -19,9 +19,18 @@ pub struct Fio(Process);
 impl Fio {
     /// The disk must have 32 MiB.
     pub fn start(lab: &Lab, server: &str, socket: &Path) -> Result<Self> {
-        let uri = format!("--uri=nbd+unix:///?socket={}", socket.display());
+        Self::with(lab, server, &format!("--ioengine=nbd --uri=nbd+unix:///?socket={}", socket.display()))
+    }
+
+    /// A light load on the first 4 MiB, for an emulated machine.
+    pub fn on_device(lab: &Lab, server: &str, device: &Path) -> Result<Self> {
+        let options = "--ioengine=libaio --direct=1 --size=4m --rate_iops=25 --iodepth=8 --verify_backlog=64";
+        Self::with(lab, server, &format!("{options} --filename={}", device.display()))
+    }
+
+    fn with(lab: &Lab, server: &str, options: &str) -> Result<Self> {
         let folder = format!("--aux-path={}", lab.run_dir().display());
-        let arguments: Vec<&str> = JOB.split_whitespace().chain([uri.as_str(), folder.as_str()]).collect();
+        let arguments: Vec<&str> = [JOB, options, &folder].into_iter().flat_map(str::split_whitespace).collect();
         lab.spawn(server, "fio", Path::new("fio"), &arguments).map(Self)
     }
 

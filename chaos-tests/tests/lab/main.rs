@@ -49,6 +49,7 @@ mod san;
 mod san_cuts;
 mod san_portals;
 mod scale;
+mod scsi_disks;
 mod security;
 mod server_status;
 mod slips;

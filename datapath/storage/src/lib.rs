@@ -6,7 +6,7 @@
 //! ```
 //!
 //! * [`scsi`] has the types of vHBAs and SANs. vHBAs log in through [`san`], and [`commands`] carries SCSI commands
-//!   there from servers. A server's programs attach disks through [`nbd`]; [`disks`] joins these there.
+//!   there from servers. A server's programs attach disks through [`nbd`] or [`tcmu`]; [`disks`] joins these there.
 //! * Nothing here touches frames. Time, priorities and rails over RDMA come from [`twinrail_datapath`].
 
 pub mod batching;
@@ -17,6 +17,7 @@ pub mod nbd;
 pub mod polling;
 pub mod san;
 pub mod scsi;
+pub mod tcmu;
 pub mod translate;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

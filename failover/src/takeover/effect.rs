@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use twinrail_proto::domain::Epoch;
 
-use super::{Identity, LoginNumber, LoginRefusal, Lun, Phase, Registration};
+use super::{Identity, LoginNumber, LoginRefusal, Lun, Phase};
 
 /// What is to be done, in this order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,15 +24,6 @@ pub enum Effect {
     TestUnitReady(Lun),
     /// Send LUN RESET (SAM-5, clause 7.7).
     ResetLun(Lun),
-    /// Send PERSISTENT RESERVE OUT: REGISTER AND IGNORE EXISTING KEY, then RESERVE if a reservation was held (SPC-4, clause
-    /// 6.16).
-    Register {
-        lun: Lun,
-        registration: Registration,
-    },
-    /// The vHBA may have lost its reservation. Do not replay this LUN's outstanding commands; fail them with a status
-    /// that leaves the decision to the initiator.
-    GiveBack(Lun),
     /// Send what is unanswered for these LUNs as [`super::plan_replay`] says, then say [`super::Heard::Replayed`].
     Replay(BTreeSet<Lun>),
     /// New commands to these LUNs go out from now on. Those to a LUN that is shown, but was not admitted, wait.
@@ -71,8 +62,6 @@ pub enum Report {
     ResetUnanswered(Lun),
     #[error("the array listed {0:?}, but that LUN does not exist")]
     LunGone(Lun),
-    #[error("{0:?} rejected the vHBA's reservation key; its commands will not be replayed")]
-    RegistrationRefused(Lun),
     #[error("the SAN presents {shown} LUNs; only the first {limit} are used")]
     TooManyLuns { shown: usize, limit: usize },
     #[error("the logout timed out; the connection was closed")]

@@ -1,4 +1,4 @@
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use twinrail_proto::domain::{Epoch, Wwn};
@@ -25,21 +25,12 @@ pub enum FencedBy {
     Login,
 }
 
-/// What the vHBA had registered at a logical unit (persistent reservations, SPC-4, clause 5.13).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct Registration {
-    pub key: u64,
-    /// The type of the reservation, if the vHBA held one beside its registration.
-    pub held: Option<u8>,
-}
-
 /// This director is the vHBA's home.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Assignment {
     pub epoch: Epoch,
     pub identity: Identity,
     pub fenced_by: FencedBy,
-    pub registrations: BTreeMap<Lun, Registration>,
 }
 
 /// Counts the logins of one [`super::Takeover`]; tells what was heard in one session from what comes late of another.
@@ -63,11 +54,6 @@ pub enum Event {
     NewerEpoch(Epoch),
     /// A planned move: the home of this epoch must finish its commands in flight and release the vHBA.
     LetGo(Epoch),
-    /// The initiator itself has changed what it has registered.
-    RegistrationChanged {
-        lun: Lun,
-        registration: Option<Registration>,
-    },
     /// Something was heard in the session (or in the attempt) that [`super::Effect::LogIn`] with this number began.
     Session {
         login: LoginNumber,
@@ -95,7 +81,7 @@ pub enum Heard {
     LunsReported(BTreeSet<Lun>),
     /// A unit attention said that other LUNs may be shown now.
     LunsChanged,
-    /// TEST UNIT READY, or a registration, ended with a unit attention.
+    /// TEST UNIT READY ended with a unit attention.
     UnitAttention(Lun),
     /// TEST UNIT READY ended with GOOD or any other result except a unit attention, so no attention is pending. Whether
     /// the unit is ready concerns only the initiator.
@@ -108,9 +94,6 @@ pub enum Heard {
     },
     /// LUN RESET exceeded the session driver's timeout. The driver keeps waiting for the response.
     ResetUnanswered(Lun),
-    Registered(Lun),
-    /// The target did not take the registration, or the reservation with it.
-    RegistrationRefused(Lun),
     /// Everything that the last [`super::Effect::Replay`] named was answered or given back.
     Replayed,
     /// Nothing that was sent in this session is unanswered; said after a hold, and before the end of a session

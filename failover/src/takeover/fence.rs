@@ -1,8 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{
-    Effect, FencedBy, GIVE_UP_RESET, Heard, Lun, MAX_LUNS, Phase, RETRY_RESET, Registration, Report, ResetAnswer, Times,
-};
+use super::{Effect, FencedBy, GIVE_UP_RESET, Heard, Lun, MAX_LUNS, Phase, RETRY_RESET, Report, ResetAnswer, Times};
 use crate::Moment;
 
 /// The fence in one session: the LUNs of a batch go through the phases together. The first batch is what the first list
@@ -37,15 +35,12 @@ enum Step {
     LateReset(Moment),
     /// The time at which a rejected LUN RESET is sent again.
     ResetAgain(Moment),
-    /// The answer to the registration.
-    Register,
     /// The other LUNs.
     Done,
 }
 
 /// What the fence uses beside its own state.
 pub(super) struct Context<'a> {
-    pub registrations: &'a mut BTreeMap<Lun, Registration>,
     pub times: &'a mut Times,
     pub effects: &'a mut Vec<Effect>,
     pub now: Moment,
@@ -96,12 +91,10 @@ impl Fence {
             Heard::LunsReported(luns) => self.on_luns(luns, context),
             Heard::LunsChanged => context.effects.push(Effect::ReportLuns),
             Heard::UnitAttention(lun) => self.on_attention(lun, context),
-            Heard::Ready(lun) => self.on_ready(lun, context),
+            Heard::Ready(lun) => self.on_ready(lun),
             Heard::Busy(lun) => self.on_busy(lun, context),
             Heard::Reset { lun, answer } => self.on_reset(lun, answer, context),
             Heard::ResetUnanswered(lun) => self.on_reset_unanswered(lun, context),
-            Heard::Registered(lun) => self.step_from(lun, Step::Register, Step::Done),
-            Heard::RegistrationRefused(lun) => self.on_registration_refused(lun, context),
             Heard::Replayed => self.on_replayed(context),
             Heard::LoggedIn
             | Heard::LoginRefused { .. }
@@ -161,22 +154,18 @@ impl Fence {
         context.effects.extend(self.batch.keys().map(|&lun| Effect::TestUnitReady(lun)));
     }
 
-    /// What met the unit attention was not executed, and is sent again: a registration after TEST UNIT READY has shown that
-    /// no other one is pending.
-    fn on_attention(&mut self, lun: Lun, context: &mut Context) {
-        if let Some(step @ (Step::Test | Step::Register)) = self.batch.get_mut(&lun) {
-            *step = Step::Test;
+    fn on_attention(&self, lun: Lun, context: &mut Context) {
+        if self.batch.get(&lun) == Some(&Step::Test) {
             context.effects.push(Effect::TestUnitReady(lun));
         }
     }
 
-    fn on_ready(&mut self, lun: Lun, context: &mut Context) {
+    fn on_ready(&mut self, lun: Lun) {
         if self.batch.get(&lun) != Some(&Step::Test) {
             return;
         }
         self.busy.remove(&lun);
-        let next = if self.phase == Phase::Reservations { register(lun, context) } else { Step::Done };
-        self.step_from(lun, Step::Test, next);
+        self.step_from(lun, Step::Test, Step::Done);
     }
 
     /// Defers a busy LUN, so that the other LUNs can proceed.
@@ -223,14 +212,6 @@ impl Fence {
         }
     }
 
-    fn on_registration_refused(&mut self, lun: Lun, context: &mut Context) {
-        if self.batch.get(&lun) == Some(&Step::Register) {
-            context.registrations.remove(&lun);
-            context.effects.extend([Effect::Report(Report::RegistrationRefused(lun)), Effect::GiveBack(lun)]);
-            self.step_from(lun, Step::Register, Step::Done);
-        }
-    }
-
     fn on_replayed(&mut self, context: &mut Context) {
         if self.phase == Phase::Replay {
             let luns: BTreeSet<Lun> = std::mem::take(&mut self.batch).into_keys().collect();
@@ -260,7 +241,7 @@ impl Fence {
             Phase::Login => None,
             Phase::UnitAttentions => batch_done().then_some(Phase::Reset),
             Phase::Reset => batch_done().then_some(Phase::Reservations),
-            Phase::Reservations => batch_done().then_some(Phase::Confirmation),
+            Phase::Reservations => Some(Phase::Confirmation),
             Phase::Confirmation => self.confirmed.then_some(Phase::Replay),
             Phase::Replay => None,
             Phase::Admitted => (!self.later.is_empty()).then_some(Phase::UnitAttentions),
@@ -284,10 +265,9 @@ impl Fence {
                     context.effects.push(Effect::ResetLun(lun));
                 }
             }
-            Phase::Reservations => self.batch.iter_mut().for_each(|(&lun, step)| *step = register(lun, context)),
             Phase::Replay => context.effects.push(Effect::Replay(self.batch.keys().copied().collect())),
             Phase::Admitted => self.past_first = true,
-            Phase::Login | Phase::Reset | Phase::Confirmation => {}
+            Phase::Login | Phase::Reset | Phase::Reservations | Phase::Confirmation => {}
         }
     }
 
@@ -295,16 +275,6 @@ impl Fence {
     /// session, and they are to be dead before they are replayed.
     fn needs_reset(&self) -> bool {
         self.fenced_by == FencedBy::LunReset || self.past_first
-    }
-}
-
-fn register(lun: Lun, context: &mut Context) -> Step {
-    match context.registrations.get(&lun) {
-        Some(&registration) => {
-            context.effects.push(Effect::Register { lun, registration });
-            Step::Register
-        }
-        None => Step::Done,
     }
 }
 

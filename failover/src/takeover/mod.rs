@@ -8,8 +8,8 @@
 //!    │               ▲                  ▼    │  │ unanswered         Reset                                │
 //!    │               │ lease lapsed    Away ─┘  │                      │ LUN RESET answered everywhere,   │
 //!    │               │  (from all)      ▲  ▲    │                      │ and clear again; or not needed   │
-//!    │               │                  │  └────┘                    Reservations                         │
-//!    │               │                  │          session lost        │ registered, or refused           │
+//!    │               │                  │  └────┘                      │                                  │
+//!    │               │                  │          session lost        │                                  │
 //!    │               │                  └─────────────────────────── Confirmation                          │
 //!    │ newer epoch (from all)              confirmed, and            ▲ │ the home is still here           │
 //!    │                                     the time has come    later│Replay                               │
@@ -48,15 +48,13 @@
 //! | LoggingIn | refused, unanswered, lost | Report, Confirm | Away |
 //! | Open | lost | Report, Hold, Confirm | Away |
 //! | UnitAttentions | first list | TestUnitReady each | |
-//! | UnitAttentions, Reset, Reservations | one busy for long | Report; it is one of those not seen before | |
+//! | UnitAttentions, Reset | one busy for long | Report; it is one of those not seen before | |
 //! | UnitAttentions | all ready | ResetLun each, but for those that a clean logout spares | Reset |
 //! | Reset | one complete | TestUnitReady | |
 //! | Reset | one rejected | Report, and ResetLun after RETRY_RESET | |
 //! | Reset | one unanswered in time | Report | |
 //! | Reset, no LUN admitted | GIVE_UP_RESET after that | Stop, Report, Hold, Confirm | Away |
-//! | Reset | all complete and ready | Register each | Reservations |
-//! | Reservations | one refused | Report, GiveBack | |
-//! | Reservations | all answered | | Confirmation |
+//! | Reset | all complete and ready | | Confirmation |
 //! | Confirmation | confirmed | Replay | Replay |
 //! | Replay | replayed | Admit | Admitted |
 //! | Admitted | a list with LUNs not seen before | TestUnitReady each | UnitAttentions, for those |
@@ -95,9 +93,7 @@ use twinrail_proto::domain::Epoch;
 
 use crate::Moment;
 pub use effect::{Effect, Report};
-pub use event::{
-    Assignment, Event, FencedBy, Heard, Identity, LoginNumber, LoginRefusal, Lun, Registration, ResetAnswer,
-};
+pub use event::{Assignment, Event, FencedBy, Heard, Identity, LoginNumber, LoginRefusal, Lun, ResetAnswer};
 use fence::Fence;
 pub use replay::{ReplayPlan, Unanswered, plan_replay};
 pub use times::{Phase, Span, Times};
@@ -210,7 +206,6 @@ impl Takeover {
             Event::Confirmed { .. } => {}
             Event::NewerEpoch(epoch) => self.on_newer_epoch(epoch, now, &mut effects),
             Event::LetGo(epoch) => self.on_let_go(epoch, now, &mut effects),
-            Event::RegistrationChanged { lun, registration } => self.on_registration(lun, registration),
             Event::Session { login, heard } if login == self.login => self.on_heard(heard, now, &mut effects),
             Event::Session { .. } => {}
             Event::Tick => self.on_time(now, &mut effects),
@@ -342,14 +337,6 @@ impl Takeover {
             &State::LoggingOut { deadline, .. } => self.state = State::LoggingOut { deadline, then: Then::Release },
             State::Finishing { .. } => {}
         }
-    }
-
-    fn on_registration(&mut self, lun: Lun, registration: Option<Registration>) {
-        let Some(Assignment { registrations, .. }) = &mut self.assignment else { return };
-        match registration {
-            Some(registration) => registrations.insert(lun, registration),
-            None => registrations.remove(&lun),
-        };
     }
 
     fn on_time(&mut self, now: Moment, effects: &mut Vec<Effect>) {

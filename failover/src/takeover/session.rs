@@ -68,9 +68,8 @@ impl Takeover {
         effects: &mut Vec<Effect>,
         step: impl FnOnce(&mut Fence, &mut Context),
     ) {
-        if let (State::Open(fence), Some(assignment)) = (&mut self.state, &mut self.assignment) {
-            let registrations = &mut assignment.registrations;
-            step(fence, &mut Context { registrations, times: &mut self.times, effects, now });
+        if let (State::Open(fence), Some(assignment)) = (&mut self.state, &self.assignment) {
+            step(fence, &mut Context { times: &mut self.times, effects, now });
             self.fenced = Fenced { epoch: assignment.epoch, luns: fence.admitted().clone() };
         }
     }

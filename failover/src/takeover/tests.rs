@@ -1,6 +1,6 @@
 mod ways;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use twinrail_proto::domain::Wwn;
 
@@ -19,11 +19,9 @@ fn luns(numbers: &[u8]) -> BTreeSet<Lun> {
     numbers.iter().map(|&it| lun(it)).collect()
 }
 
-/// LUN 1 has a registration.
 fn assignment(epoch: u64, fenced_by: FencedBy) -> Assignment {
     let identity = Identity { wwpn: Wwn::new(0x5001_4380_0000_0001).unwrap(), session: [2, 0, 0, 0, 0, 1] };
-    let registrations = BTreeMap::from([(lun(1), Registration { key: 7, held: Some(5) })]);
-    Assignment { epoch: Epoch(epoch), identity, fenced_by, registrations }
+    Assignment { epoch: Epoch(epoch), identity, fenced_by }
 }
 
 fn assigned(epoch: u64) -> Event {
@@ -41,8 +39,6 @@ fn short_effect(effect: &Effect) -> String {
         Effect::ReportLuns => "report LUNs".into(),
         Effect::TestUnitReady(lun) => format!("test {}", lun.0[1]),
         Effect::ResetLun(lun) => format!("reset {}", lun.0[1]),
-        Effect::Register { lun, registration } => format!("register {} key {}", lun.0[1], registration.key),
-        Effect::GiveBack(lun) => format!("give back {}", lun.0[1]),
         Effect::Replay(luns) => format!("replay {}", numbers(luns)),
         Effect::Admit(luns) => format!("admit {}", numbers(luns)),
         Effect::Withdraw(luns) => format!("withdraw {}", numbers(luns)),
@@ -101,7 +97,7 @@ fn ready(takeover: &mut Takeover, numbers: &[u8]) {
 }
 
 /// The way of a takeover whose LUNs are 1 and 2, with the name of what each step reaches.
-const WAY: [(&str, Step); 12] = [
+const WAY: [(&str, Step); 11] = [
     ("Idle", |_| {}),
     ("LoggingIn", |it| {
         told(it, Event::LeaseLive);
@@ -118,8 +114,7 @@ const WAY: [(&str, Step); 12] = [
         ready(it, &[1]);
     }),
     ("Reset, 2 tested", |it| heard(it, complete(2))),
-    ("Reservations, 1 in registration", |it| ready(it, &[2])),
-    ("Confirmation", |it| heard(it, Heard::Registered(lun(1)))),
+    ("Confirmation", |it| ready(it, &[2])),
     ("Replay", |it| {
         confirm(it, REACHED);
     }),
@@ -151,7 +146,7 @@ const BESIDE: [(&str, &str, Step); 9] = [
     ("Reset, 2 rejected", "Reset, 1 done, 2 in reset", |it| {
         heard(it, Heard::Reset { lun: lun(2), answer: ResetAnswer::Rejected });
     }),
-    ("Reservations, confirmed", "Reservations, 1 in registration", |it| {
+    ("Reset, confirmed", "Reset, 2 tested", |it| {
         confirm(it, REACHED);
     }),
     ("LoggingOut for a release", "Finishing", |it| heard(it, Heard::Drained)),
@@ -178,7 +173,7 @@ fn former(takeover: &Takeover, heard: Heard) -> Event {
     Event::Session { login: LoginNumber(takeover.login.0.wrapping_sub(1)), heard }
 }
 
-const EVENTS: [(&str, Make, u64); 35] = [
+const EVENTS: [(&str, Make, u64); 32] = [
     ("assigned, older", |_| assigned(EPOCH - 1), 1001),
     ("assigned again", |_| assigned(EPOCH), 1001),
     ("assigned, newer", |_| assigned(EPOCH + 1), 1001),
@@ -190,7 +185,6 @@ const EVENTS: [(&str, Make, u64); 35] = [
     ("newer epoch", |_| Event::NewerEpoch(Epoch(EPOCH + 2)), 1001),
     ("let go", |_| Event::LetGo(Epoch(EPOCH)), 1001),
     ("let go, older", |_| Event::LetGo(Epoch(EPOCH - 1)), 1001),
-    ("registration gone", |_| Event::RegistrationChanged { lun: lun(1), registration: None }, 1001),
     ("logged in", |it| session(it, Heard::LoggedIn), 1001),
     ("login denied", |it| session(it, Heard::LoginRefused { cause: LoginRefusal::Denied, retry_after: None }), 1001),
     ("login refused for 2 s", |it| session(it, refused_for(2)), 1001),
@@ -208,8 +202,6 @@ const EVENTS: [(&str, Make, u64); 35] = [
     ("reset 2 rejected", |it| session(it, Heard::Reset { lun: lun(2), answer: ResetAnswer::Rejected }), 1001),
     ("reset 2: no such LUN", |it| session(it, Heard::Reset { lun: lun(2), answer: ResetAnswer::NoSuchLun }), 1001),
     ("reset 2 unanswered", |it| session(it, Heard::ResetUnanswered(lun(2))), 1001),
-    ("registered 1", |it| session(it, Heard::Registered(lun(1))), 1001),
-    ("registration of 1 refused", |it| session(it, Heard::RegistrationRefused(lun(1))), 1001),
     ("replayed", |it| session(it, Heard::Replayed), 1001),
     ("drained", |it| session(it, Heard::Drained), 1001),
     ("0.5 s pass", |_| Event::Tick, REACHED + 500),
@@ -254,8 +246,7 @@ fn commands_go_out_only_at_the_end_of_the_way() {
                 let expected = match effect {
                     Effect::Replay(_) => {
                         (name, event) == ("Confirmation", "confirmed")
-                            || name == "Reservations, confirmed" && event.starts_with("regist")
-                            || name == "Reservations, confirmed" && event == "LUNs 2 and 4"
+                            || name == "Reset, confirmed" && ["ready 2", "busy 2"].contains(&event)
                     }
                     Effect::Admit(_) => (name, event) == ("Replay", "replayed"),
                     _ => true,

@@ -10,6 +10,7 @@ pub enum Phase {
     Login,
     UnitAttentions,
     Reset,
+    /// Takes no time, and remains for the released receipts: the server restores its reservations before it replays.
     Reservations,
     /// The rest of the quorum round that began with the login's answer; mostly over by now.
     Confirmation,

@@ -1,7 +1,7 @@
 //! The counterexamples that the model (`chaos-tests/sim/src/model`) finds when a rule is switched off, replayed step by
 //! step against the real code with the rule in force.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use twinrail_failover::Moment;
@@ -32,9 +32,9 @@ impl Home {
     fn in_reset() -> Self {
         let mut home = Self(Takeover::default());
         let identity = Identity { wwpn: Wwn::new(0x5001_4380_0000_0001).unwrap(), session: [1; 6] };
-        let (fenced_by, registrations) = (FencedBy::LunReset, BTreeMap::new());
+        let fenced_by = FencedBy::LunReset;
         home.tell(Event::LeaseLive);
-        home.tell(Event::Assigned(takeover::Assignment { epoch: Epoch(1), identity, fenced_by, registrations }));
+        home.tell(Event::Assigned(takeover::Assignment { epoch: Epoch(1), identity, fenced_by }));
         home.fence_until_reset(1);
         home
     }

@@ -66,6 +66,8 @@ pub struct VhbaSettings {
     pub array_timeout_s: Option<u64>,
     /// Whether each LUN is a block device as well: a loop device on a file that the agent serves.
     pub device_nodes: bool,
+    /// Whether each LUN is a SCSI disk, instead of a loop device.
+    pub scsi_disks: bool,
     /// Who may connect to an export: permissions of its socket, in octal.
     pub socket_mode: SocketMode,
     /// Whether a second process has the disks, so that they outlive the agent.
@@ -81,6 +83,7 @@ impl Default for VhbaSettings {
             io_timeout_s: IO_TIMEOUT_S,
             array_timeout_s: None,
             device_nodes: false,
+            scsi_disks: false,
             socket_mode: SocketMode(0o600),
             holder: true,
             poll: true,
@@ -107,6 +110,10 @@ impl TryFrom<String> for SocketMode {
 }
 
 impl VhbaSettings {
+    pub fn has_block_devices(&self) -> bool {
+        self.device_nodes || self.scsi_disks
+    }
+
     /// Where only `io_timeout_s` was changed, it goes for the array too: it did before there were two.
     pub fn array_timeout_s(&self) -> u64 {
         let unset = if self.io_timeout_s == IO_TIMEOUT_S { ARRAY_TIMEOUT_S } else { self.io_timeout_s };

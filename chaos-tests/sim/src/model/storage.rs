@@ -58,7 +58,7 @@ impl Failover {
         let fenced_by = if self.without(Rule::Fence) { FencedBy::Login } else { FencedBy::LunReset };
         let wwpn = Wwn::new(0x5001_4380_0000_0001).expect("a valid name");
         let identity = Identity { wwpn, session: [1; 6] };
-        Told::Assigned(Assignment { epoch: domain(epoch), identity, fenced_by, registrations: BTreeMap::new() })
+        Told::Assigned(Assignment { epoch: domain(epoch), identity, fenced_by })
     }
 
     pub(super) fn vhba_granted(&self, state: &mut State, director: Id, grant: Grant) {
@@ -123,7 +123,6 @@ impl Failover {
             }
             Effect::Stop | Effect::Released(_) => self.cut(state, director),
             Effect::ReportLuns | Effect::TestUnitReady(_) | Effect::Withdraw(_) | Effect::Report(_) => {}
-            Effect::Register { .. } | Effect::GiveBack(_) => unreachable!("nothing is registered"),
         }
         None
     }

@@ -2,6 +2,7 @@ use std::collections::VecDeque;
 
 use twinrail_datapath::Nanos;
 
+use super::passthrough::Passthrough;
 use super::unit::Unit;
 use crate::commands::initiator::Timeouts;
 use crate::nbd::Request;
@@ -42,6 +43,7 @@ pub(super) struct Disk<T> {
     waiting: VecDeque<(Nanos, Request, T)>,
     /// Has the requests that were begun.
     pub translator: Translator<T>,
+    pub passthrough: Passthrough,
     /// The data of its unanswered commands, in both directions.
     pub bytes_in_flight: u64,
 }
@@ -59,6 +61,7 @@ impl<T> Disk<T> {
             doubted_since: None,
             waiting,
             translator,
+            passthrough: Passthrough::default(),
             bytes_in_flight: 0,
         }
     }
@@ -106,7 +109,7 @@ impl<T> Disk<T> {
 
     /// Requests that were not begun.
     pub fn waiting(&self) -> usize {
-        self.waiting.len()
+        self.waiting.len() + self.passthrough.waiting()
     }
 
     /// Takes requests that have waited for their time.

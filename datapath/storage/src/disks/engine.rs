@@ -9,6 +9,7 @@ use twinrail_proto::rail::command::{CommandNumber, Notice, RefusalCause};
 use super::discovery::{Discovery, Question, Units};
 use super::disk::{Away, Disk};
 use super::limits;
+use super::passthrough::Completion;
 use super::prepared::{Probe, Probes, Requested, is_probe};
 use super::status::{Counts, DiskState, Path};
 use super::unit::Unit;
@@ -16,7 +17,7 @@ use crate::commands::Initiator;
 use crate::commands::initiator::{Attachment, Effect, NotTaken, Timeouts, nobody_took_it, timed_out};
 use crate::commands::target::LIST_AGAIN;
 use crate::nbd::{Errno, Request};
-use crate::scsi::{Response, SenseCode};
+use crate::scsi::{Command, Response, Sense, SenseCode};
 use crate::translate::{CommandTag, Patience};
 
 /// Whose a command is, and since when it is under way.
@@ -31,6 +32,7 @@ struct Sent {
 #[derive(Clone, Copy, Debug)]
 enum Owner {
     Disk { lun: u16, generation: u64, tag: CommandTag },
+    Passthrough { lun: u16, generation: u64, tag: u64 },
     Discovery { serial: u64, question: Question },
 }
 
@@ -60,6 +62,8 @@ pub(super) struct Engine<T> {
     attachment: Option<Attachment>,
     /// The target from which answers come. None: unknown.
     array: Option<u32>,
+    /// See [`Initiator::session`].
+    session: u64,
     sent: BTreeMap<CommandNumber, Sent>,
     generations: u64,
     /// The LUN that has its turn first.
@@ -93,6 +97,7 @@ impl<T> Engine<T> {
             problem: String::new(),
             attachment: None,
             array: None,
+            session: 0,
             sent: BTreeMap::new(),
             generations: 0,
             first: 0,
@@ -121,6 +126,13 @@ impl<T> Engine<T> {
             probes.0.push_back(Probe { lun, generation, request, token, came: now });
         } else if let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.generation == generation) {
             disk.submit(request, token, now);
+        }
+    }
+
+    /// An application's SCSI command for this generation of a disk.
+    pub fn pass_through(&mut self, lun: u16, generation: u64, command: Command, completion: Completion, now: Nanos) {
+        if let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.generation == generation) {
+            disk.passthrough.submit(command, completion, now);
         }
     }
 
@@ -171,19 +183,27 @@ impl<T> Engine<T> {
 
     /// The initiator is attached otherwise than when it was last looked at.
     pub fn is_behind(&self, initiator: &Initiator) -> bool {
-        initiator.attachment() != self.attachment
+        initiator.attachment() != self.attachment || initiator.session() != self.session
     }
 
     /// Gives the initiator what it may have now.
     pub fn feed(&mut self, initiator: &mut Initiator, now: Nanos) {
         self.look_at(initiator.attachment(), now);
         self.array = initiator.array();
+        let is_new_session = std::mem::replace(&mut self.session, initiator.session()) != self.session;
+        for Disk { passthrough, unit, .. } in self.disks.values_mut() {
+            if is_new_session {
+                passthrough.on_new_session();
+            }
+            initiator.withhold_replays(unit.facts.lun, passthrough.reservation.is_registered());
+            self.counts.errors += passthrough.expire(&self.away, now);
+        }
         self.begin_discovery(now);
         self.ask(initiator, now);
         let later: Vec<u16> = self.disks.range(self.first..).map(|it| *it.0).collect();
         let earlier: Vec<u16> = self.disks.range(..self.first).map(|it| *it.0).collect();
         for lun in later.into_iter().chain(earlier) {
-            if !self.feed_disk(lun, initiator, now) {
+            if !self.feed_passthrough(lun, initiator, now) || !self.feed_disk(lun, initiator, now) {
                 self.first = lun;
                 break;
             }
@@ -227,7 +247,13 @@ impl<T> Engine<T> {
     pub fn next_deadline(&self) -> Option<Nanos> {
         let away = &self.away;
         let of_disk = |it: &Disk<T>| {
-            [it.expiry(away), it.commands_expiry(away), it.gives_up_at(away), it.translator.next_deadline()]
+            [
+                it.expiry(away),
+                it.commands_expiry(away),
+                it.gives_up_at(away),
+                it.translator.next_deadline(),
+                it.passthrough.next_deadline(away),
+            ]
         };
         let disks = self.disks.values().flat_map(of_disk).flatten();
         let discovery = match (&self.discovery, self.due, self.attachment) {
@@ -325,8 +351,40 @@ impl<T> Engine<T> {
     }
 
     /// False: the initiator takes no more now.
+    fn feed_passthrough(&mut self, lun: u16, initiator: &mut Initiator, now: Nanos) -> bool {
+        let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.confirmed && self.attachment.is_some()) else {
+            return true;
+        };
+        while disk.bytes_in_flight < self.most_bytes_in_flight
+            && let Some((tag, command)) =
+                disk.passthrough.next_command(disk.unit.facts.lun, self.closed_since.is_none(), now)
+        {
+            let (reads, writes) = (command.data_in_length.into(), command.data_out.len() as u64);
+            match initiator.submit(command, now) {
+                Ok(number) => {
+                    let owner = Owner::Passthrough { lun, generation: disk.generation, tag };
+                    disk.bytes_in_flight += reads + writes;
+                    self.sent.insert(number, Sent { owner, since: now, reads, writes });
+                }
+                Err(NotTaken::Full) => {
+                    disk.passthrough.refused(tag);
+                    return false;
+                }
+                Err(NotTaken::TooLong) => {
+                    let sense = Sense::illegal_request(SenseCode::INVALID_FIELD_IN_CDB);
+                    disk.passthrough.completed(tag, &Response::check_condition(sense), now);
+                }
+            }
+        }
+        true
+    }
+
+    /// False: the initiator takes no more now.
     fn feed_disk(&mut self, lun: u16, initiator: &mut Initiator, now: Nanos) -> bool {
         let Some(disk) = self.disks.get_mut(&lun) else { return true };
+        if disk.passthrough.reservation.is_restoring() && self.attachment.is_some() {
+            return true;
+        }
         let open = self.closed_since.is_none() && self.attachment.is_some();
         while disk.bytes_in_flight < self.most_bytes_in_flight
             && let Some((tag, command)) = disk.next_command(open, now)
@@ -366,14 +424,15 @@ impl<T> Engine<T> {
             self.rescan();
         }
         match owner {
-            Owner::Disk { lun, generation, tag } => {
+            Owner::Disk { lun, generation, .. } | Owner::Passthrough { lun, generation, .. } => {
                 self.count(response, reads, writes);
                 let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.generation == generation) else { return };
                 disk.bytes_in_flight -= reads + writes;
-                if ran_out {
-                    disk.translator.lost(tag)
-                } else {
-                    disk.translator.completed(tag, response, now)
+                match owner {
+                    Owner::Disk { tag, .. } if ran_out => disk.translator.lost(tag),
+                    Owner::Disk { tag, .. } => disk.translator.completed(tag, response, now),
+                    Owner::Passthrough { tag, .. } => disk.passthrough.completed(tag, response, now),
+                    Owner::Discovery { .. } => {}
                 }
                 if response.sense_code().is_some_and(may_mean_another_unit) {
                     // Nothing is sent again before that. An array may say it for one unit and mean all.

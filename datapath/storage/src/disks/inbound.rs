@@ -5,11 +5,12 @@ use twinrail_datapath::QosClass;
 use twinrail_datapath_sys::EventFd;
 use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
 
-use super::limits;
+use super::{Completion, limits};
 use crate::commands::initiator::Home;
 use crate::commands::rdma::DataPorts;
 use crate::lock;
 use crate::nbd::{Loan, Request, Ticket};
+use crate::scsi::Command;
 
 /// What the vHBA's thread is told.
 pub(super) enum Order {
@@ -18,6 +19,12 @@ pub(super) enum Order {
         generation: u64,
         request: Request,
         ticket: Ticket,
+    },
+    Command {
+        lun: u16,
+        generation: u64,
+        command: Command,
+        completion: Completion,
     },
     Client(Loan),
     Home(Option<Home>),

@@ -27,3 +27,6 @@ pub const FAREWELL: Nanos = 1_000_000_000;
 /// the disk. All LUNs share one ordered connection, so a longer queue would delay the other disks, and could delay the
 /// identity check after a unit attention until requests time out.
 pub const IN_FLIGHT_PER_MBPS: u64 = 125_000;
+
+/// The pause before an application's SCSI command is repeated.
+pub const REPEAT_AFTER: Nanos = 10_000_000;

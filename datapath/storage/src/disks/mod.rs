@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   clients of exports ── BlockDevice ──▶ queue ──▶ one thread for the vHBA ═══ rails ═══▶ home director
-//!                      ◀── Ticket ────────────────  Disk for each LUN (translate::Translator)
+//!                      ◀── Ticket ────────────────  Disk for each LUN (translate::Translator, Passthrough)
 //!                                                   Discovery (REPORT LUNS, INQUIRY, probe)
 //!                                                   commands::TcpInitiator
 //! ```
@@ -22,12 +22,15 @@ mod disk;
 mod engine;
 mod inbound;
 pub mod limits;
+mod passthrough;
 mod prepared;
+mod reservation;
 mod status;
 mod thread;
 mod unit;
 mod vhba;
 
+pub use passthrough::{Completion, ScsiDevice};
 pub use prepared::Requested;
 pub use status::{Counts, DiskState, Path};
 pub use unit::Unit;

@@ -134,6 +134,9 @@ impl Thread {
                 Order::Request { lun, generation, request, ticket } => {
                     self.engine.submit(lun, generation, request, ticket, now);
                 }
+                Order::Command { lun, generation, command, completion } => {
+                    self.engine.pass_through(lun, generation, command, completion, now);
+                }
                 Order::Client(loan) => self.clients.add(loan, &self.epoll),
                 Order::Home(home) => self.rails.initiator().set_home(home, now),
                 Order::Path(rail, up) => self.rails.initiator().set_path(rail, up, now),

@@ -7,6 +7,7 @@ use twinrail_datapath::QosClass;
 use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
 
 use super::inbound::{Inbound, Order};
+use super::passthrough::ScsiDevice;
 use super::status::{Counts, DiskState, Path};
 use super::thread::Thread;
 use super::unit::Unit;
@@ -102,6 +103,12 @@ impl Vhba {
     /// What clients of this generation of a LUN's disk talk to. When that is gone, requests fail.
     pub fn disk(&self, lun: u16, generation: u64) -> Arc<dyn BlockDevice> {
         Arc::new(DiskHandle { shared: Arc::clone(&self.shared), lun, generation })
+    }
+
+    /// Like [`Self::disk`], for SCSI commands.
+    pub fn scsi_device(&self, lun: u16, generation: u64) -> ScsiDevice {
+        let shared = Arc::clone(&self.shared);
+        Box::new(move |command, completion| shared.inbound.put(Order::Command { lun, generation, command, completion }))
     }
 
     pub fn disks(&self) -> BTreeMap<u16, DiskState> {

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Assigned at 1000 ms and logged in at 1010 ms; LUN 1, which has a registration, is shown.
+/// Assigned at 1000 ms and logged in at 1010 ms; LUN 1 is shown.
 fn logged_in(fenced_by: FencedBy) -> Takeover {
     let mut takeover = Takeover::default();
     assert_eq!(takeover.on_event(Event::LeaseLive, at(900)), []);
@@ -22,8 +22,7 @@ fn fence(takeover: &mut Takeover) {
     assert_eq!(hear(takeover, Heard::UnitAttention(lun(1)), 1012), "test 1");
     assert_eq!(hear(takeover, Heard::Ready(lun(1)), 1013), "reset 1");
     assert_eq!(hear(takeover, reset_answer(ResetAnswer::Complete), 1200), "test 1");
-    assert_eq!(hear(takeover, Heard::Ready(lun(1)), 1201), "register 1 key 7");
-    assert_eq!(hear(takeover, Heard::Registered(lun(1)), 1203), "");
+    assert_eq!(hear(takeover, Heard::Ready(lun(1)), 1201), "");
     assert_eq!(confirm(takeover, 1204), "replay 1");
     assert_eq!(hear(takeover, Heard::Replayed, 1214), "admit 1");
 }
@@ -41,8 +40,8 @@ fn the_receipt_shows_how_long_each_phase_took() {
         (Phase::Login, 10),
         (Phase::UnitAttentions, 3),
         (Phase::Reset, 188),
-        (Phase::Reservations, 2),
-        (Phase::Confirmation, 1),
+        (Phase::Reservations, 0),
+        (Phase::Confirmation, 3),
         (Phase::Replay, 10),
         (Phase::Admitted, 786),
     ];
@@ -56,9 +55,8 @@ fn the_receipt_shows_how_long_each_phase_took() {
 #[test]
 fn a_san_that_fences_by_its_login_is_not_reset() {
     let mut takeover = logged_in(FencedBy::Login);
-    assert_eq!(hear(&mut takeover, Heard::Ready(lun(1)), 1012), "register 1 key 7");
-    assert_eq!(confirm(&mut takeover, 1013), "");
-    assert_eq!(hear(&mut takeover, Heard::Registered(lun(1)), 1014), "replay 1");
+    assert_eq!(hear(&mut takeover, Heard::Ready(lun(1)), 1012), "");
+    assert_eq!(confirm(&mut takeover, 1013), "replay 1");
     assert_eq!(spans(&takeover)[2], (Phase::Reset, 0));
     assert_eq!(hear(&mut takeover, Heard::Replayed, 1015), "admit 1");
     assert_eq!(hear(&mut takeover, Heard::LunsReported(luns(&[])), 1016), "withdraw 1");
@@ -76,8 +74,7 @@ fn luns_that_appear_later_are_fenced_before_they_are_used() {
     assert_eq!(hear(&mut takeover, Heard::Ready(lun(1)), 1013), "reset 1");
     hear(&mut takeover, complete(1), 1014);
     hear(&mut takeover, Heard::Ready(lun(1)), 1015);
-    confirm(&mut takeover, 1016);
-    assert_eq!(hear(&mut takeover, Heard::Registered(lun(1)), 1017), "replay 1");
+    assert_eq!(confirm(&mut takeover, 1016), "replay 1");
     assert_eq!(hear(&mut takeover, Heard::Replayed, 1018), "admit 1, test 2");
     let before = takeover.times().clone();
     assert_eq!(hear(&mut takeover, Heard::Ready(lun(2)), 1019), "reset 2");
@@ -168,8 +165,7 @@ fn a_busy_lun_holds_up_no_other() {
     let mut takeover = on_the_way("UnitAttentions, 1 ready, 2 tested");
     assert_eq!(hear(&mut takeover, Heard::Busy(lun(2)), 3_000), "(Busy(Lun([2]))), reset 1");
     hear(&mut takeover, complete(1), 3_001);
-    assert_eq!(hear(&mut takeover, Heard::Ready(lun(1)), 3_002), "register 1 key 7");
-    hear(&mut takeover, Heard::Registered(lun(1)), 3_003);
+    assert_eq!(hear(&mut takeover, Heard::Ready(lun(1)), 3_002), "");
     assert_eq!(confirm(&mut takeover, 3_004), "replay 1");
     assert_eq!(hear(&mut takeover, Heard::Replayed, 3_005), "admit 1, test 2");
     assert_eq!(hear(&mut takeover, Heard::Busy(lun(2)), 5_005), "test 2", "it is asked for as long as it is shown");
@@ -196,49 +192,6 @@ fn a_rejected_reset_is_tried_again_for_ever() {
         assert!(short(&takeover.on_event(Event::Tick, at(now))).contains("reset 2"));
     }
     assert_eq!(takeover.phase(), Some(Phase::Reset));
-}
-
-#[test]
-fn a_lost_reservation_gives_back_what_was_unanswered() {
-    let mut takeover = on_the_way("Reservations, 1 in registration");
-    let refused = hear(&mut takeover, Heard::RegistrationRefused(lun(1)), 1001);
-    assert_eq!(refused, "(RegistrationRefused(Lun([1]))), give back 1");
-    assert_eq!(confirm(&mut takeover, 1002), "replay 1+2");
-    hear(&mut takeover, Heard::Lost, 1003);
-    takeover.on_event(Event::Tick, at(2000));
-    confirm(&mut takeover, 2000);
-    hear(&mut takeover, Heard::LoggedIn, 2001);
-    hear(&mut takeover, Heard::LunsReported(luns(&[1])), 2001);
-    hear(&mut takeover, Heard::Ready(lun(1)), 2001);
-    hear(&mut takeover, complete(1), 2001);
-    confirm(&mut takeover, 2001);
-    assert_eq!(
-        hear(&mut takeover, Heard::Ready(lun(1)), 2001),
-        "replay 1",
-        "it is not registered behind the initiator"
-    );
-}
-
-#[test]
-fn the_initiators_own_registration_is_what_is_registered_again() {
-    let mut takeover = on_the_way("Admitted");
-    let registration = Some(Registration { key: 9, held: None });
-    takeover.on_event(Event::RegistrationChanged { lun: lun(2), registration }, at(1001));
-    takeover.on_event(Event::RegistrationChanged { lun: lun(1), registration: None }, at(1001));
-    hear(&mut takeover, Heard::Lost, 1002);
-    confirm(&mut takeover, 1002);
-    hear(&mut takeover, Heard::LoggedIn, 1003);
-    hear(&mut takeover, Heard::LunsReported(luns(&[1, 2])), 1003);
-    for number in [1, 2] {
-        hear(&mut takeover, Heard::Ready(lun(number)), 1003);
-    }
-    for number in [1, 2] {
-        hear(&mut takeover, complete(number), 1003);
-    }
-    hear(&mut takeover, Heard::Ready(lun(1)), 1003);
-    assert_eq!(hear(&mut takeover, Heard::Ready(lun(2)), 1003), "register 2 key 9");
-    assert_eq!(hear(&mut takeover, Heard::UnitAttention(lun(2)), 1003), "test 2");
-    assert_eq!(hear(&mut takeover, Heard::Ready(lun(2)), 1003), "register 2 key 9");
 }
 
 #[test]
@@ -305,7 +258,7 @@ fn a_lun_that_was_spared_is_reset_when_it_is_shown_anew() {
     let mut takeover = on_the_way("Finishing");
     heard(&mut takeover, Heard::Drained);
     heard(&mut takeover, Heard::LoggedOut);
-    let plain = Assignment { registrations: Default::default(), ..assignment(EPOCH + 1, FencedBy::Login) };
+    let plain = assignment(EPOCH + 1, FencedBy::Login);
     told(&mut takeover, Event::Assigned(plain));
     heard(&mut takeover, Heard::LoggedIn);
     heard(&mut takeover, Heard::LunsReported(luns(&[1, 2])));

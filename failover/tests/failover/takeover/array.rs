@@ -22,7 +22,6 @@ pub enum Request {
     ReportLuns,
     Test(Lun),
     Reset(Lun),
-    Register(Lun),
     /// Under this epoch.
     Write(Command, u64),
     LogOut,
@@ -105,7 +104,6 @@ impl Array {
             Request::Test(lun) if self.attentions.remove(&lun) => self.answer(from, Heard::UnitAttention(lun)),
             Request::Test(lun) => self.answer(from, Heard::Ready(lun)),
             Request::Reset(lun) => self.reset(from, lun),
-            Request::Register(lun) => self.answer(from, Heard::Registered(lun)),
             Request::Write(command, epoch) => self.take(from, command, epoch),
             Request::LogOut => {
                 self.session = None;

@@ -4,13 +4,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use twinrail_failover::Moment;
 use twinrail_failover::takeover::{
-    Assignment, Effect, Event, FencedBy, Heard, Identity, LoginNumber, Lun, Registration, ResetAnswer, Takeover,
-    Unanswered, plan_replay,
+    Assignment, Effect, Event, FencedBy, Heard, Identity, LoginNumber, Lun, ResetAnswer, Takeover, Unanswered,
+    plan_replay,
 };
 use twinrail_proto::domain::{Epoch, Wwn};
 
 use super::agent::Say;
-use super::array::{Answer, Array, Command, Request, lun};
+use super::array::{Answer, Array, Command, Request};
 
 /// What is left out of the machine's output, to see whether the model notices.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,9 +107,8 @@ impl Home {
         self.waiting.clear();
         self.unanswered.clear();
         let identity = Identity { wwpn: Wwn::new(0x5001_4380_0000_0001).unwrap(), session: [1; 6] };
-        let registrations = BTreeMap::from([(lun(1), Registration { key: 7, held: None })]);
         let (epoch, fenced_by) = (Epoch(self.epoch), self.fenced_by);
-        self.tell(Event::Assigned(Assignment { epoch, identity, fenced_by, registrations }), reach);
+        self.tell(Event::Assigned(Assignment { epoch, identity, fenced_by }), reach);
     }
 
     pub fn let_go(&mut self, reach: &mut Reach) {
@@ -235,14 +234,13 @@ impl Home {
                 self.pretend(Heard::Reset { lun, answer: ResetAnswer::Complete });
             }
             Effect::ResetLun(lun) => self.send(Request::Reset(lun), reach),
-            Effect::Register { lun, .. } => self.send(Request::Register(lun), reach),
             Effect::Replay(luns) => self.replaying = Some(Replaying { luns, pending: None }),
             Effect::Admit(luns) => self.admitted.extend(luns),
             Effect::Withdraw(luns) => self.admitted.retain(|it| !luns.contains(it)),
             Effect::Hold => self.hold(),
             Effect::Stop => self.disconnect(),
             Effect::LogOut => self.send(Request::LogOut, reach),
-            Effect::GiveBack(_) | Effect::Released(_) | Effect::Report(_) => {}
+            Effect::Released(_) | Effect::Report(_) => {}
         }
     }
 

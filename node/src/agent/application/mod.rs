@@ -198,7 +198,11 @@ pub async fn stop_applications(config: &ServerConfig) -> Result<Vec<String>, Age
         return Ok(Vec::new());
     }
     let _lock = lock(&config.state_dir, LINGERS).await?;
-    let records = records(config, &machine_id(&config.state_dir)?);
+    let machine_id = machine_id(&config.state_dir)?;
+    if config.vhba.scsi_disks {
+        super::holder::remove_abandoned_disks(config, &machine_id).await;
+    }
+    let records = records(config, &machine_id);
     let stop = async |profile: Name| {
         let mut setup = Setup::load(&records, &profile);
         let departed = match setup.stop().await {

@@ -76,6 +76,9 @@ impl Mounted {
     fn device(&self) -> PathBuf {
         match self.disk.partition {
             0 => self.node.clone(),
+            number if self.node.to_string_lossy().ends_with(char::is_alphabetic) => {
+                format!("{}{number}", self.node.display()).into()
+            }
             number => format!("{}p{number}", self.node.display()).into(),
         }
     }

@@ -18,7 +18,7 @@ use twinrail_proto::grpc::internal::v1::{HolderGreeting, HolderOrder, HolderRepo
 use super::channels::Channels;
 use super::flush::flush_disks;
 use super::socket::{ANSWERS_WITHIN, Address, Connection};
-use crate::agent::vhba::Common;
+use crate::agent::vhba::{self, Common};
 use crate::config::{ServerConfig, VhbaSettings, parse_server};
 
 /// While a holder starts, or has not noticed yet that the former agent is gone.
@@ -132,6 +132,15 @@ pub fn stop_holders() -> LocalBoxFuture<'static, io::Result<Held>> {
         }
         Ok(held)
     })
+}
+
+/// Removes the SCSI disks of a daemon that was killed. No agent may be running.
+pub async fn remove_abandoned_disks(config: &ServerConfig, machine_id: &str) {
+    if let Ok(address) = Address::of(&config.state_dir)
+        && let Ok(None) = greet(&address).await
+    {
+        vhba::remove_abandoned_disks(machine_id);
+    }
 }
 
 /// Notes whether the holder answers. One that has its agent says that it is busy.

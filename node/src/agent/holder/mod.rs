@@ -33,7 +33,7 @@ use twinrail_proto::grpc::internal::v1::{HolderOrder, HolderReport, device_repor
 
 use super::vhba::Common;
 use channels::Channels;
-pub use link::{Launch, stop_holders};
+pub use link::{Launch, remove_abandoned_disks, stop_holders};
 pub use order::{Order, Wanted};
 pub use process::run_holder;
 use socket::Address;

@@ -69,7 +69,7 @@ pub fn run_holder(config: ServerConfig, text: String) -> LocalBoxFuture<'static,
 /// Killing this process would free little memory, and would discard every dirty page of its disks.
 fn avoid_oom_killer(config: &ServerConfig) {
     if let Err(error) = std::fs::write("/proc/self/oom_score_adj", "-1000")
-        && config.vhba.device_nodes
+        && config.vhba.has_block_devices()
     {
         tracing::warn!(%error, "cannot protect `twinrail-disks` from the OOM killer; it needs CAP_SYS_RESOURCE");
     }

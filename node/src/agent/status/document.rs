@@ -161,7 +161,7 @@ impl Facts<'_> {
             }
             Some(_) => {
                 let vhba = vhbas.get(&id)?;
-                disk_problem(device, &vhba.mask, vhba.has_device_nodes(self.config.vhba.device_nodes))
+                disk_problem(device, &vhba.mask, vhba.has_device_nodes(self.config.vhba.has_block_devices()))
             }
         }
     }

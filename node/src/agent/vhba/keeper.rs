@@ -182,8 +182,8 @@ impl Thread {
         let (disks, assigned) = (self.vhba.disks(), self.shared.assigned.lock().clone());
         // Whether a remembered vHBA is a virtual machine's is known only with its home, which confirms the disks.
         let is_confirmed = disks.values().any(|it| it.confirmed);
-        if self.nodes.is_none() && is_confirmed && assigned.has_device_nodes(self.common.settings.device_nodes) {
-            self.nodes = Some(Nodes::new(&self.common.machine_id, self.adapter, &self.folder));
+        if self.nodes.is_none() && is_confirmed && assigned.has_device_nodes(self.common.settings.has_block_devices()) {
+            self.nodes = Some(Nodes::new(&self.common, self.adapter, &self.folder));
         }
         self.exports.follow(&disks, &self.vhba, &self.folder, &self.access());
         if let Some(user) = assigned.vm_user {

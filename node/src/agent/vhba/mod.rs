@@ -107,6 +107,7 @@ impl Vhbas {
         {
             tracing::warn!(%error, "cannot remove the device nodes left by a previous agent");
         }
+        remove_abandoned_disks(&common.machine_id);
         let mut vhbas = Self {
             rails: common.rails,
             data: common.data.clone(),
@@ -289,6 +290,11 @@ impl Running {
         }
         self.way = way;
     }
+}
+
+/// Removes the SCSI disks of a killed device daemon. Their I/O hangs until then.
+pub fn remove_abandoned_disks(machine_id: &str) {
+    twinrail_storage::tcmu::remove_abandoned(&nodes::prefix(machine_id));
 }
 
 fn timeouts(settings: &VhbaSettings) -> Timeouts {

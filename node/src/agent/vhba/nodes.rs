@@ -1,4 +1,4 @@
-//! The device nodes of one vHBA: a file for each LUN, and a loop device on it.
+//! The device nodes of one vHBA: a SCSI disk for each LUN ([`twinrail_storage::tcmu`]), or a file with a loop device.
 //!
 //! ```text
 //!   /dev/loopN ── loop driver, direct I/O ──▶ FOLDER/disks/twinrail-MACHINE-ADAPTER-lunM ── FUSE ──▶ BlockDevice
@@ -17,17 +17,22 @@ use std::time::{Duration, Instant};
 
 use twinrail_proto::domain::AdapterId;
 use twinrail_storage::disks::{DiskState, Unit, Vhba};
+use twinrail_storage::tcmu::ScsiDisk;
 
 use super::closes::Closes;
 use super::files::{DiskFile, Files};
 use super::pin::Pin;
-use super::{FLUSH_WITHOUT_DIRECTOR, loops, usage};
+use super::{Common, FLUSH_WITHOUT_DIRECTOR, loops, usage};
 
 /// How often a flush checks whether a director still serves the vHBA.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The largest block of a loop device: a page.
 const LARGEST_BLOCK: u32 = 4096;
+
+/// Added to our own timeouts for a SCSI disk, so that the kernel does not give up first. A home waits up to 120 s for a
+/// lost command.
+const SCSI_TIMEOUT_MARGIN: Duration = Duration::from_secs(150);
 
 /// What names of this machine begin with.
 pub fn prefix(machine_id: &str) -> String {
@@ -38,17 +43,21 @@ struct Node {
     generation: u64,
     size: u64,
     read_only: bool,
-    /// What the loop device is on.
-    file: PathBuf,
     device: PathBuf,
-    pin: Pin,
+    driver: Driver,
+}
+
+enum Driver {
+    Loop { file: PathBuf, pin: Pin },
+    Scsi(ScsiDisk),
 }
 
 impl Node {
     /// A loop device that was made to be read is never written to: a unit that may be written to now needs another one.
     fn serves(&self, state: Option<&DiskState>) -> bool {
         let writable = |state: &DiskState| state.unit.as_ref().is_some_and(|it| !it.facts.write_protected);
-        state.is_some_and(|it| it.generation == self.generation && !(self.read_only && writable(it)))
+        let is_fixed = self.read_only && matches!(self.driver, Driver::Loop { .. });
+        state.is_some_and(|it| it.generation == self.generation && !(is_fixed && writable(it)))
     }
 }
 
@@ -57,6 +66,8 @@ pub struct Nodes {
     prefix: String,
     /// Of the vHBA.
     folder: PathBuf,
+    /// Set if the devices are SCSI disks.
+    scsi_timeout: Option<Duration>,
     files: Option<Files>,
     closes: Option<Closes>,
     devices: BTreeMap<u16, Node>,
@@ -65,10 +76,12 @@ pub struct Nodes {
 }
 
 impl Nodes {
-    pub fn new(machine_id: &str, adapter: AdapterId, folder: &Path) -> Self {
+    pub fn new(Common { machine_id, settings, .. }: &Common, adapter: AdapterId, folder: &Path) -> Self {
         let prefix = format!("{}{}", prefix(machine_id), adapter.0);
         let (devices, problems) = (BTreeMap::new(), BTreeMap::new());
-        Self { prefix, folder: folder.to_owned(), files: None, closes: None, devices, problems }
+        let timeout = Duration::from_secs(settings.array_timeout_s()) + SCSI_TIMEOUT_MARGIN;
+        let scsi_timeout = settings.scsi_disks.then_some(timeout);
+        Self { prefix, scsi_timeout, folder: folder.to_owned(), files: None, closes: None, devices, problems }
     }
 
     /// Makes and removes what it takes. What did not work is tried again by the next call.
@@ -139,12 +152,21 @@ impl Nodes {
 
     /// A unit that has grown keeps its device node; file systems and partitions on it are left as they are.
     fn resize(&mut self, lun: u16, unit: &Unit, vhba: &Vhba) -> Result<(), String> {
-        let (Some(node), Some(files)) = (self.devices.get_mut(&lun), &self.files) else { return Ok(()) };
+        let Some(node) = self.devices.get_mut(&lun) else { return Ok(()) };
         let shown = file(&self.prefix, lun, node.generation, unit, vhba);
-        if shown.size != node.size {
-            let size = shown.size;
-            files.show(lun, shown);
-            loops::resize(&node.device, &node.file).map_err(|it| it.to_string())?;
+        let size = shown.size;
+        match (&node.driver, &self.files) {
+            (Driver::Scsi(disk), _) if (size, shown.read_only) != (node.size, node.read_only) => {
+                disk.rescan().map_err(|error| format!("cannot rescan {}: {error}", node.device.display()))?;
+                node.read_only = shown.read_only;
+            }
+            (Driver::Loop { file, .. }, Some(files)) if size != node.size => {
+                files.show(lun, shown);
+                loops::resize(&node.device, file).map_err(|it| it.to_string())?;
+            }
+            _ => {}
+        }
+        if size != node.size {
             tracing::info!(lun, device = ?node.device, size, was = node.size, "device node resized");
             node.size = size;
         }
@@ -154,27 +176,38 @@ impl Nodes {
     fn make(&mut self, lun: u16, generation: u64, unit: &Unit, vhba: &Vhba) -> Result<Node, String> {
         let block = unit.facts.block_length;
         if block > LARGEST_BLOCK {
-            return Err(format!("loop devices do not support {block}-byte blocks; use the NBD export instead"));
+            return Err(format!("block devices do not support {block}-byte blocks; use the NBD export instead"));
         }
+        let (driver, device) = match self.scsi_timeout {
+            Some(timeout) => {
+                ScsiDisk::create((&self.prefix, lun), &unit.facts, timeout, vhba.scsi_device(lun, generation))
+                    .map(|(disk, device)| (Driver::Scsi(disk), device))
+                    .map_err(|error| format!("cannot create a SCSI disk: {error}"))?
+            }
+            None => self.make_loop(lun, file(&self.prefix, lun, generation, unit, vhba), block)?,
+        };
+        tracing::info!(lun, ?device, "device node created");
+        if let Err(error) = link(&self.folder, lun, &device) {
+            tracing::warn!(lun, ?device, %error, "cannot create the symlink to a device node");
+        }
+        Ok(Node { generation, size: unit.facts.export("").size, read_only: unit.facts.write_protected, device, driver })
+    }
+
+    fn make_loop(&mut self, lun: u16, shown: DiskFile, block: u32) -> Result<(Driver, PathBuf), String> {
         if self.files.is_none() {
             let folder = self.folder.join("disks");
             let mounted = Files::mount(&folder, &self.prefix);
             self.files = Some(mounted.map_err(|error| format!("cannot mount {folder:?}: {error}"))?);
         }
         let Some(files) = &self.files else { unreachable!("it was mounted just now") };
-        let shown = file(&self.prefix, lun, generation, unit, vhba);
-        let (size, read_only) = (shown.size, shown.read_only);
+        let (generation, read_only) = (shown.generation, shown.read_only);
         let file = files.show(lun, shown);
         let (device, pin) = attach(&file, block, read_only, &link_of(&self.folder, lun))
             .inspect_err(|_| files.hide(lun, generation))?;
-        tracing::info!(lun, ?device, "device node created");
         if let Err(error) = self.watch(&device) {
             tracing::warn!(lun, ?device, %error, "cannot watch a device node; closing it will not flush its cache");
         }
-        if let Err(error) = link(&self.folder, lun, &device) {
-            tracing::warn!(lun, ?device, %error, "cannot create the symlink to a device node");
-        }
-        Ok(Node { generation, size, read_only, file, device, pin })
+        Ok((Driver::Loop { file, pin }, device))
     }
 
     fn watch(&mut self, device: &Path) -> std::io::Result<()> {
@@ -185,26 +218,31 @@ impl Nodes {
     /// Replaces pins whose process was killed. A device that was detached meanwhile is removed, to be created again.
     fn restore_pins(&mut self) {
         let mut detached = Vec::new();
-        for (&lun, node) in &mut self.devices {
-            if node.pin.holds() {
-                continue;
-            }
-            match Pin::new(&node.device, &node.file, &link_of(&self.folder, lun)) {
-                Ok(pin) => node.pin = pin,
-                Err(_) if !loops::is_attached(&node.device, &node.file) => detached.push(lun),
-                Err(error) => tracing::warn!(lun, device = ?node.device, %error, "cannot pin a device node"),
+        for (&lun, Node { device, driver, .. }) in &mut self.devices {
+            match driver {
+                Driver::Scsi(disk) => detached.extend((disk.node().as_ref() != Some(device)).then_some(lun)),
+                Driver::Loop { file, pin } => {
+                    match (!pin.holds()).then(|| Pin::new(device, file, &link_of(&self.folder, lun))) {
+                        None => {}
+                        Some(Ok(new)) => *pin = new,
+                        Some(Err(_)) if !loops::is_attached(device, file) => detached.push(lun),
+                        Some(Err(error)) => tracing::warn!(lun, ?device, %error, "cannot pin a device node"),
+                    }
+                }
             }
         }
         detached.into_iter().for_each(|lun| self.remove(lun, false));
     }
 
     fn remove(&mut self, lun: u16, hide: bool) {
-        let Some(Node { generation, file, device, pin, .. }) = self.devices.remove(&lun) else { return };
+        let Some(Node { generation, device, driver, .. }) = self.devices.remove(&lun) else { return };
         // Before another disk can have the number.
         let _gone = std::fs::remove_file(link_of(&self.folder, lun));
         self.closes.iter().for_each(|it| it.forget(&device));
-        detach(&device, &file);
-        drop(pin);
+        if let Driver::Loop { file, .. } = &driver {
+            detach(&device, file);
+        }
+        drop(driver);
         tracing::info!(lun, ?device, "device node removed");
         if let Some(files) = self.files.as_ref().filter(|_| hide) {
             files.hide(lun, generation);

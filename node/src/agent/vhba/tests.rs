@@ -56,6 +56,7 @@ impl World {
             io_timeout_s: 60,
             array_timeout_s: None,
             device_nodes: self.device_nodes,
+            scsi_disks: false,
             socket_mode: SocketMode(0o600),
             holder: false,
             poll: true,

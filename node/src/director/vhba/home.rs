@@ -245,8 +245,7 @@ impl Home {
         self.assigned = true;
         let fenced_by = if self.port_changed { FencedBy::LunReset } else { fenced_by };
         let identity = Identity { wwpn, session: SessionId::of(self.adapter).0 };
-        let registrations = Default::default();
-        self.tell(Event::Assigned(Assignment { epoch, identity, fenced_by, registrations }), place);
+        self.tell(Event::Assigned(Assignment { epoch, identity, fenced_by }), place);
     }
 
     /// With nothing of what there was.
@@ -318,9 +317,6 @@ impl Home {
             Effect::Stop => self.drop_target(self.cause(), place),
             Effect::Released(epoch) => self.released(epoch, place),
             Effect::Report(report) => self.report(report, place),
-            Effect::Register { .. } | Effect::GiveBack(_) => {
-                unreachable!("no registrations were named in the assignment")
-            }
             of_session => return self.act_in_session(of_session, place),
         }
         None

@@ -39,7 +39,7 @@ use twinrail_proto::rail::{ClusterTag, Incarnation};
 
 use super::{LinkId, Parcel, convert};
 use crate::scsi::replay::{Replay, replay};
-use crate::scsi::{Command, Response, Status, TaskAnswer, TaskFunction, TaskManagement};
+use crate::scsi::{Command, Lun, Response, Status, TaskAnswer, TaskFunction, TaskManagement};
 use connection::Connection;
 pub use connection::{ATTACH_TIMEOUT, Attachment, Home, RETRY};
 pub use outcome::{answer_without_sense, nobody_took_it, other_array, outcome_unknown, timed_out};
@@ -117,6 +117,8 @@ pub struct Initiator {
     /// The home takes [`Released`](twinrail_proto::rail::command::Released).
     takes_released: bool,
     replayed: u64,
+    session: u64,
+    withheld: BTreeSet<Lun>,
     /// A home was attached until now.
     was_attached: bool,
     /// When the home last said that its fence is not over.
@@ -136,6 +138,8 @@ impl Initiator {
             functions_acknowledged: 0,
             takes_released: false,
             replayed: 0,
+            session: 0,
+            withheld: BTreeSet::new(),
             was_attached: false,
             fencing: None,
             effects: Vec::new(),
@@ -278,6 +282,17 @@ impl Initiator {
         self.replayed
     }
 
+    /// Changes whenever the vHBA gets another session at the array, before any command is sent in it.
+    pub fn session(&self) -> u64 {
+        self.session
+    }
+
+    /// Whether a new session returns the LUN's commands with a unit attention instead of replaying them, so that the caller
+    /// can restore its reservation first.
+    pub fn withhold_replays(&mut self, lun: Lun, withhold: bool) {
+        _ = if withhold { self.withheld.insert(lun) } else { self.withheld.remove(&lun) };
+    }
+
     fn attached(&mut self, link: LinkId, attached: Attached, now: Nanos) {
         if !self.connection.attach(attached.attempt) {
             return self.give_up(link, now);
@@ -366,6 +381,11 @@ impl Initiator {
         let ending = self.table.commands.iter().filter(|(_, it)| over(it)).map(|(&number, _)| number);
         for number in ending.collect::<Vec<_>>() {
             self.complete(number, outcome_unknown());
+        }
+        self.session += 1;
+        let withheld = self.table.commands.iter().filter(|(_, it)| self.withheld.contains(&it.command.lun));
+        for number in withheld.map(|(&number, _)| number).collect::<Vec<_>>() {
+            self.complete(number, outcome::not_replayed());
         }
     }
 

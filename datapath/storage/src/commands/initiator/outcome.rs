@@ -33,3 +33,8 @@ pub fn nobody_took_it() -> Response {
 pub fn answer_without_sense() -> Response {
     Response::check_condition(Sense::new(SenseKey::AbortedCommand, SenseCode::DATA_PHASE_ERROR))
 }
+
+/// For a command that its owner may send again: see [`super::Initiator::withhold_replays`].
+pub fn not_replayed() -> Response {
+    Response::check_condition(Sense::unit_attention(SenseCode::NEXUS_LOSS))
+}

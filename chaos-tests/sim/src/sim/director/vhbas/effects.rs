@@ -65,7 +65,6 @@ impl Director {
             }
             Effect::Stop | Effect::Released(_) => self.drop_session(adapter, ctx),
             Effect::Report(_) => {}
-            Effect::Register { .. } | Effect::GiveBack(_) => unreachable!("nothing is registered"),
         }
         None
     }

@@ -132,8 +132,8 @@ impl Director {
         }
         ctx.observe(&Observation::TableCarries { director: self.me, adapter, epoch, server });
         let identity = Identity { wwpn, session: [1; 6] };
-        let (fenced_by, registrations) = (FencedBy::LunReset, BTreeMap::new());
-        let assignment = Assignment { epoch, identity, fenced_by, registrations };
+        let fenced_by = FencedBy::LunReset;
+        let assignment = Assignment { epoch, identity, fenced_by };
         self.tell_vhba(adapter, Event::Assigned(assignment), ctx);
     }
 

@@ -1,0 +1,183 @@
+//! LUNs as SCSI disks of the server's kernel. Each vHBA is one SCSI host.
+//!
+//! ```text
+//!   /dev/sdX ── tcm_loop ── LIO ── TCMU ring ── Handler ──▶ ScsiDevice
+//! ```
+//!
+//! LIO answers only REPORT LUNS. The objects in configfs outlive the process, and other programs share that tree, so all
+//! names begin with the caller's prefix.
+
+mod handler;
+mod ring;
+
+use std::ffi::OsStr;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::{Duration, Instant};
+
+use crate::disks::ScsiDevice;
+use crate::translate::UnitFacts;
+use handler::Handler;
+
+const CONFIGFS: &str = "/sys/kernel/config";
+const BACKSTORES: &str = "/sys/kernel/config/target/core/user_7405";
+const HOSTS: &str = "/sys/kernel/config/target/loopback";
+/// The data of one disk's outstanding commands. Further commands wait in the kernel.
+const DATA_MIB: u32 = 32;
+const PROBED_WITHIN: Duration = Duration::from_secs(30);
+const POLL: Duration = Duration::from_millis(5);
+const NO_MODULES: &str = "`scsi_disks` needs the kernel modules target_core_user, tcm_loop and sd_mod; load them with \
+                          modprobe, or turn the setting off";
+
+/// Dropping it removes the disk, after its outstanding commands have ended.
+pub struct ScsiDisk {
+    host: String,
+    lun: u16,
+    handler: Option<Handler>,
+}
+
+impl ScsiDisk {
+    /// Also returns its block device. The kernel aborts commands after `timeout`.
+    pub fn create(
+        (host, lun): (&str, u16),
+        facts: &UnitFacts,
+        timeout: Duration,
+        device: ScsiDevice,
+    ) -> io::Result<(Self, PathBuf)> {
+        load()?;
+        let mut disk = Self { host: host.to_owned(), lun, handler: None };
+        disk.create_backstore(facts)?;
+        disk.serve(device)?;
+        std::fs::create_dir_all(disk.port())?;
+        if std::fs::read(disk.group().join("nexus")).is_err() {
+            set(&disk.group().join("nexus"), &format!("iqn.{host}"))?;
+        }
+        run("ln", &["-s".as_ref(), disk.backstore().as_ref(), disk.port().join("disk").as_ref()])?;
+        set(&disk.sysfs()?.join("timeout"), &timeout.as_secs().to_string())?;
+        let node = disk.wait_for_node()?;
+        Ok((disk, node))
+    }
+
+    /// None: the kernel has no block device for it, for example because an administrator has deleted that.
+    pub fn node(&self) -> Option<PathBuf> {
+        Some(Path::new("/dev").join(entries(&self.sysfs().ok()?.join("block")).next()?))
+    }
+
+    /// Makes the kernel read the size and the write protection again.
+    pub fn rescan(&self) -> io::Result<()> {
+        run("sh", &["-c".as_ref(), r#"echo 1 > "$0/rescan""#.as_ref(), self.sysfs()?.as_ref()])
+    }
+
+    fn create_backstore(&self, facts: &UnitFacts) -> io::Result<()> {
+        let (size, block) = (facts.export("").size, facts.block_length);
+        let control = format!(
+            "dev_config=twinrail/,dev_size={size},hw_block_size={block},max_data_area_mb={DATA_MIB},nl_reply_supported=-1"
+        );
+        std::fs::create_dir(self.backstore())?;
+        set(&self.backstore().join("control"), &control)?;
+        // Reservations and timeouts are not left to LIO.
+        for attribute in ["cmd_time_out", "pgr_support", "alua_support"] {
+            set(&self.backstore().join("attrib").join(attribute), "0")?;
+        }
+        set(&self.backstore().join("enable"), "1")
+    }
+
+    fn serve(&mut self, device: ScsiDevice) -> io::Result<()> {
+        let (class, name) = (Path::new("/sys/class/uio"), format!("/{}-lun{}/", self.host, self.lun));
+        let read = |uio: &str, file| std::fs::read_to_string(class.join(uio).join(file));
+        let uio = entries(class).find(|it| read(it, "name").is_ok_and(|it| it.contains(&name)));
+        let uio = uio.ok_or_else(|| io::Error::other("the kernel has no UIO device for it"))?;
+        let size = usize::from_str_radix(read(&uio, "maps/map0/size")?.trim().trim_start_matches("0x"), 16);
+        self.handler = Some(Handler::start(&Path::new("/dev").join(uio), size.map_err(io::Error::other)?, device)?);
+        Ok(())
+    }
+
+    /// The kernel probes a disk in the background. A rescan waits for the end of that, including the partitions.
+    fn wait_for_node(&self) -> io::Result<PathBuf> {
+        let deadline = Instant::now() + PROBED_WITHIN;
+        while Instant::now() < deadline {
+            if let Some(node) = self.node() {
+                return self.rescan().map(|()| node);
+            }
+            std::thread::sleep(POLL);
+        }
+        Err(io::Error::other("the kernel created no block device; check `dmesg`, and that the module sd_mod is loaded"))
+    }
+
+    fn backstore(&self) -> PathBuf {
+        Path::new(BACKSTORES).join(format!("{}-lun{}", self.host, self.lun))
+    }
+
+    fn group(&self) -> PathBuf {
+        Path::new(HOSTS).join(format!("iqn.{}/tpgt_1", self.host))
+    }
+
+    fn port(&self) -> PathBuf {
+        self.group().join(format!("lun/lun_{}", self.lun))
+    }
+
+    fn sysfs(&self) -> io::Result<PathBuf> {
+        let address = std::fs::read_to_string(self.group().join("address"))?;
+        Ok(format!("/sys/bus/scsi/devices/{}:{}", address.trim(), self.lun).into())
+    }
+}
+
+impl Drop for ScsiDisk {
+    /// Any step may find nothing to remove, because the creation may have failed or been interrupted.
+    fn drop(&mut self) {
+        // Otherwise the kernel sends a last flush, which may wait for a director.
+        _ = self.sysfs().and_then(|it| set(&it.join("state"), "offline\n"));
+        _ = run("rm", &[self.port().join("disk").as_ref()]);
+        _ = std::fs::remove_dir(self.port());
+        self.handler = None;
+        // These stay while they have other LUNs.
+        _ = self.group().ancestors().take(2).try_for_each(std::fs::remove_dir);
+        if let Some(error) = std::fs::remove_dir(self.backstore()).err().filter(|_| self.backstore().exists()) {
+            tracing::warn!(path = ?self.backstore(), %error, "cannot remove a SCSI disk");
+        }
+    }
+}
+
+/// Removes the disks of a process that was killed. Their commands fail: they may be from before a move of the profile.
+pub fn remove_abandoned(prefix: &str) {
+    mount_configfs();
+    for name in entries(Path::new(BACKSTORES)).filter(|it| it.starts_with(prefix)) {
+        let Some((host, Ok(lun))) = name.rsplit_once("-lun").map(|it| (it.0.to_owned(), it.1.parse())) else {
+            continue;
+        };
+        let mut disk = ScsiDisk { host, lun, handler: None };
+        _ = set(&disk.backstore().join("action/reset_ring"), "2");
+        _ = disk.serve(Box::new(|_, _| ()));
+    }
+}
+
+/// Creating these directories makes the kernel load the other modules, if it has `target_core_mod`.
+fn load() -> io::Result<()> {
+    mount_configfs();
+    [BACKSTORES, HOSTS].iter().try_for_each(std::fs::create_dir_all).map_err(|_| io::Error::other(NO_MODULES))
+}
+
+fn mount_configfs() {
+    if Path::new("/sys/module/target_core_mod").exists() && entries(Path::new(CONFIGFS)).next().is_none() {
+        _ = run("mount", &["-t", "configfs", "configfs", CONFIGFS].map(OsStr::new));
+    }
+}
+
+fn set(file: &Path, value: &str) -> io::Result<()> {
+    std::fs::write(file, value).map_err(|error| io::Error::other(format!("cannot write {}: {error}", file.display())))
+}
+
+/// For steps that wait for the disk's commands. If this process were killed during such a step, it could never exit.
+fn run(program: &str, arguments: &[&OsStr]) -> io::Result<()> {
+    let output = Command::new(program).args(arguments).output()?;
+    output
+        .status
+        .success()
+        .then_some(())
+        .ok_or_else(|| io::Error::other(String::from_utf8_lossy(&output.stderr).trim()))
+}
+
+fn entries(directory: &Path) -> impl Iterator<Item = String> + use<> {
+    std::fs::read_dir(directory).into_iter().flatten().flatten().filter_map(|it| it.file_name().into_string().ok())
+}
