@@ -12,7 +12,7 @@ fn no_director_gets_more_vhbas_than_its_hba_allows() -> Result<()> {
     let _place = remnants::place()?;
     Lab::with(Layout { san: true, ..Layout::with_servers(1) }, |lab| {
         let cli = lab.start_cluster()?;
-        cli.run("san create fabric --port fc:20:00:02:00:00:00:00:01,max-ports=1")?;
+        cli.run("san create fabric --port fc:host99999,max-ports=1")?;
         cli.run(POOL_LINE)?;
         let deploy = |number| {
             cli.run(&format!("profile create db-{number} --vhba hba0,san=fabric,wwn-pool=wwns"))?;

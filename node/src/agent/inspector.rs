@@ -59,8 +59,10 @@ impl Inspector {
         let Inspection { number, disks, flush, force, device_names, service, before_stop, taps } = inspection;
         let mut findings = taken_names(device_names, has);
         let open = taps.into_iter().filter(|(_, tap)| port_state(tap) == Some(UplinkState::Up));
-        findings
-            .extend(open.map(|(id, tap)| finding(id, Reason::VmRunning, format!("a virtual machine is using {tap}"))));
+        let advice = "shut it down, move it with --live, or abort its migration";
+        findings.extend(
+            open.map(|(id, tap)| finding(id, Reason::VmRunning, format!("a virtual machine is using {tap}; {advice}"))),
+        );
         let unavailable = service.parse().ok().and_then(|it| self.applications.check_arrival(&it).err());
         findings.extend(unavailable.map(|it| finding(0, it.reason(), it.text)));
         let (disks, unreported) = self.find(&disks).await;

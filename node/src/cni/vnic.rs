@@ -29,8 +29,14 @@ async fn find(selector: &str) -> Result<AdapterStatus, CniError> {
     // The agent does not answer while it creates a device, so a device that is listed before the answer is complete.
     let links = Link::all()?;
     let status = local_status().await.map_err(|error| unavailable(&error.to_string()))?;
+    let profile = selector.split_once('/').map_or(selector, |it| it.0);
+    let vnics = status.adapters.iter().filter(|it| is_selected(it, profile));
+    let absent = match vnics.map(|it| it.name.as_str()).collect::<Vec<_>>().join(", ").as_str() {
+        "" => "it is not deployed on this server".to_owned(),
+        devices => format!("the profile has no such device; it has {devices}"),
+    };
     let mut selected = status.adapters.into_iter().filter(|it| is_selected(it, selector));
-    let vnic = selected.next().ok_or_else(|| unavailable("it is not deployed on this server"))?;
+    let vnic = selected.next().ok_or_else(|| unavailable(&absent))?;
     if selected.next().is_some() {
         return Err(CniError::Config("the profile has several vNICs; select PROFILE/DEVICE"));
     }

@@ -176,6 +176,12 @@ impl Doctor {
             let problems =
                 devices.iter().filter_map(|it| Some(format!("cannot open {it}: {}", std::fs::File::open(it).err()?)));
             self.report(Error, "permissions", &format!("can open {}", devices.join(", ")), problems);
+            if server.vhba.scsi_disks {
+                let modules = ["target_core_user", "tcm_loop", "sd_mod"].into_iter();
+                let missing = modules.filter(|it| !Path::new("/sys/module").join(it).exists());
+                let problems = missing.map(|it| format!("`scsi_disks` needs the module {it}; load it with modprobe"));
+                self.report(Warning, "kernel", "the modules for SCSI disks are loaded", problems);
+            }
             self.own_ports(&[]);
             self.rails(
                 server.rails.addresses(),

@@ -19,6 +19,7 @@ struct Case {
 const WEB: &str = "profile web-1 template=web";
 const BOUND: &str = "profile web-1 template=web\nbind web-1 s1 eth0=d1>d2 eth1=d1>d2";
 const RELEASING: &str = "profile web-1 template=web\nbind web-1 s1 eth0=d1>d2\nrelease web-1 s2";
+const VM: &str = "profile v vnic:eth0=prod,macs vm\nbind v s1 eth0=d1";
 const STORED: &str = "profile db vhba:hba0=fast,wwns\nbind db s1 hba0=d1>d2";
 
 macro_rules! case {
@@ -142,6 +143,11 @@ const BINDINGS: &[Case] = &[
     case!(RELEASING, "complete web-1 s1 revision=1" => Aborted, "STALE_RELEASE", None, Some("profiles/web-1"), "after 1"),
     case!(BOUND, "complete web-1 s1" => Aborted, "STALE_RELEASE", None, Some("profiles/web-1"), "active"),
     case!(BOUND, "move web-1 release" => Aborted, "STALE_MOVE", None, Some("profiles/web-1"), "not at this step"),
+    case!(BOUND, "move web-1 prepare s2" => FailedPrecondition, "NOT_A_VM", None, Some("profiles/web-1"), "virtual machine"),
+    case!(RELEASING, "move web-1 prepare s2" => FailedPrecondition, "MOVE_IN_PROGRESS", None, Some("profiles/web-1"), "moving"),
+    case!(VM, "update-profile v" => FailedPrecondition, "VM_DEPLOYED", None, Some("profiles/v"), "undeploy it"),
+    case!("profile v vm\nbind v s1\nmove v prepare s2", "release v" => FailedPrecondition, "LIVE_MOVE_PREPARED", None,
+        Some("profiles/v"), "'s2'"),
     case!("template t updating service=web\nprofile p template=t", "update-profile p service=db" => FailedPrecondition,
         "SET_BY_TEMPLATE", None, Some("templates/t"), "service"),
     case!(BOUND, "homes web-1/eth0=d2@9" => Aborted, "STALE_EPOCH", None, Some("profiles/web-1/vnics/eth0"), "epoch 1"),

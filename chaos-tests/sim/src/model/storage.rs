@@ -1,7 +1,7 @@
 //! The model's storage: the array and its sessions, the vHBA's home as `failover::takeover` decides, and the one block
 //! that a server writes. REPORT LUNS and TEST UNIT READY complete at once: nothing depends on their duration.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use twinrail_failover::takeover::{

@@ -37,7 +37,7 @@ impl Noun for v1::San {
     type Update = NetworkChange<Self>;
     const NOUN: &str = "SAN";
     const ABOUT_LIST: &str = "List SANs";
-    const ABOUT_CREATE: &str = "Create a SAN backed by an iSCSI array or by files";
+    const ABOUT_CREATE: &str = "Create a SAN backed by an iSCSI array, a Fibre Channel fabric or files";
     const ABOUT_UPDATE: &str = "Change the given uplinks and settings of a SAN";
     const ABOUT_RENAME: &str = "Rename a SAN and update all references to it";
     const ABOUT_DELETE: &str = "Delete an unused SAN";

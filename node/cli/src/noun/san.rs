@@ -190,9 +190,13 @@ fn fence(san: &v1::San) -> &'static str {
     }
 }
 
+fn is_fibre_channel(san: &v1::San) -> bool {
+    san.uplinks.iter().any(|it| it.port.starts_with("fc:"))
+}
+
 /// The pattern of the vHBAs' initiator names.
 fn initiators(san: &v1::San) -> String {
-    if san.uplinks.iter().any(|it| it.port.starts_with("fc:")) {
+    if is_fibre_channel(san) {
         return "NPIV ports".to_owned();
     }
     if san.initiator_prefix.is_empty() { "naa.WWPN".to_owned() } else { format!("{}:WWPN", san.initiator_prefix) }
@@ -208,14 +212,13 @@ impl Readable for v1::San {
     }
 
     fn facts(&self, now: SystemTime) -> Vec<(&'static str, String)> {
-        let mut facts = vec![
-            ("name", short(&self.name)),
-            ("fence", fence(self).to_owned()),
-            ("initiators", initiators(self)),
-            ("CHAP user", or_nothing(self.chap.as_ref().map_or("", |it| &it.user))),
-        ];
-        facts.extend(self.target_chap.as_ref().map(|it| ("array's CHAP user", it.user.clone())));
-        facts.extend([("header digest", yes(self.header_digest)), ("data digest", yes(self.data_digest))]);
+        let mut facts =
+            vec![("name", short(&self.name)), ("fence", fence(self).to_owned()), ("initiators", initiators(self))];
+        if !is_fibre_channel(self) {
+            facts.push(("CHAP user", or_nothing(self.chap.as_ref().map_or("", |it| &it.user))));
+            facts.extend(self.target_chap.as_ref().map(|it| ("array's CHAP user", it.user.clone())));
+            facts.extend([("header digest", yes(self.header_digest)), ("data digest", yes(self.data_digest))]);
+        }
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts
     }

@@ -89,6 +89,9 @@ mod tests {
         for other in ["fc:host4,second-login-wins", "iscsi://192.0.2.7/iqn.a", "file:/san"] {
             assert_eq!(spec(other).check().unwrap_err().field, "uplinks", "{other}");
         }
+        let mut shared = spec("fc:host4");
+        shared.uplinks.values_mut().for_each(|it| *it = "fc:21:00:00:24:ff:00:00:01".parse().unwrap());
+        assert_eq!(shared.check().unwrap_err().field, "uplinks");
         assert_eq!(SanSpec { fence: SanFence::Login, ..spec("fc:host4") }.check().unwrap_err().field, "fence");
     }
 }

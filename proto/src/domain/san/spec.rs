@@ -2,14 +2,14 @@
 //!
 //! The log has refused commands too, so a command must be able to hold what a `San` cannot.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use super::port::MAX_ISCSI_NAME;
 use super::{
-    ChapSecret, FcPort, IscsiLogin, MAX_LUNS, San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind,
+    ChapSecret, FcHba, FcPort, IscsiLogin, MAX_LUNS, San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind,
     SanMasks, SanPort,
 };
 use crate::domain::{Name, Wwn};
@@ -105,6 +105,10 @@ fn fc_kind(ports: BTreeMap<Name, FcPort>, fence: SanFence) -> Result<SanKind, Sa
     }
     if ports.values().any(|it| it.second_login_wins) && !ports.values().all(|it| it.second_login_wins) {
         return Err(wrong("uplinks", "second-login-wins describes the fabric; set it on all uplinks or on none"));
+    }
+    let mut wwpns = BTreeSet::new();
+    if ports.values().any(|it| matches!(it.hba, FcHba::Wwpn(wwpn) if !wwpns.insert(wwpn))) {
+        return Err(wrong("uplinks", "two directors have the same HBA WWPN; give each director its own uplink"));
     }
     Ok(SanKind::Fc { ports })
 }

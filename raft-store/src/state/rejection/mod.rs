@@ -111,7 +111,7 @@ pub enum Rejection {
     #[error("profile '{profile}' cannot move live, because it does not belong to a virtual machine")]
     NotVm { profile: Name },
     #[error(
-        "profile '{profile}' is deployed; undeploy it before changing `vm`, or the names or MACs of a virtual machine's devices"
+        "profile '{profile}' is deployed; undeploy it before changing `vm`, or a virtual machine's name, adapter names or MACs"
     )]
     VmDeployed { profile: Name },
     #[error("{field} is set by the updating template '{template}'; change the template instead")]

@@ -1,12 +1,14 @@
 //! The engine of one vHBA's disks, without sockets or threads. It turns requests into commands and handles responses.
 
+mod luns;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use twinrail_datapath::Nanos;
 use twinrail_proto::rail::command::{CommandNumber, Notice, RefusalCause};
 
-use super::discovery::{Discovery, Question, Units};
+use super::discovery::{Discovery, Question};
 use super::disk::{Away, Disk};
 use super::limits;
 use super::passthrough::Completion;
@@ -15,7 +17,6 @@ use super::status::{Counts, DiskState, Path};
 use super::unit::Unit;
 use crate::commands::Initiator;
 use crate::commands::initiator::{Attachment, Effect, NotTaken, Timeouts, nobody_took_it, timed_out};
-use crate::commands::target::LIST_AGAIN;
 use crate::nbd::{Errno, Request};
 use crate::scsi::{Command, Response, Sense, SenseCode};
 use crate::translate::{CommandTag, Patience};
@@ -316,40 +317,6 @@ impl<T> Engine<T> {
         self.attachment = attachment;
     }
 
-    fn begin_discovery(&mut self, now: Nanos) {
-        if !self.has_work() {
-            self.discovery = None;
-        }
-        let due = match self.due {
-            Due::Nothing => false,
-            Due::Now => true,
-            Due::At(at) => now >= at,
-        };
-        if due && self.has_work() && self.discovery.is_none() && self.attachment.is_some() {
-            self.due = Due::Nothing;
-            self.serial += 1;
-            self.discovery = Some(Discovery::new(self.mask.clone()));
-        }
-    }
-
-    /// One that is closed has to know only whether a disk for which something was begun is still the same.
-    fn has_work(&self) -> bool {
-        self.closed_since.is_none() || self.disks.values().any(|it| !it.confirmed && !it.translator.is_idle())
-    }
-
-    fn ask(&mut self, initiator: &mut Initiator, now: Nanos) {
-        let Some(discovery) = &mut self.discovery else { return };
-        while let Some((question, command)) = discovery.next_question(now) {
-            match initiator.submit(command, now) {
-                Ok(number) => {
-                    let owner = Owner::Discovery { serial: self.serial, question };
-                    self.sent.insert(number, Sent { owner, since: now, reads: 0, writes: 0 });
-                }
-                Err(_) => discovery.refused(question, now),
-            }
-        }
-    }
-
     /// False: the initiator takes no more now.
     fn feed_passthrough(&mut self, lun: u16, initiator: &mut Initiator, now: Nanos) -> bool {
         let Some(disk) = self.disks.get_mut(&lun).filter(|it| it.confirmed && self.attachment.is_some()) else {
@@ -469,66 +436,10 @@ impl<T> Engine<T> {
             self.counts.written_octets += writes;
         }
     }
-
-    fn discovered(&mut self, outcome: Result<Units, String>, now: Nanos) {
-        self.changed = true;
-        let units = match outcome {
-            Ok(units) => units,
-            Err(problem) => {
-                self.problem = problem;
-                self.due = Due::At(now + limits::REDISCOVER);
-                return;
-            }
-        };
-        self.problem.clear();
-        self.problems.clear();
-        self.remove_absent(&units, now);
-        let array = self.array;
-        for (lun, found) in units {
-            match (self.disks.get_mut(&lun), found) {
-                (Some(disk), Ok(unit)) if disk.is(&unit, array) => disk.confirm(unit, array),
-                (_, Ok(unit)) => self.insert(lun, unit.clone()).confirm(unit, array),
-                (Some(disk), Err(problem)) => disk.problem = problem,
-                (None, Err(problem)) => _ = self.problems.insert(lun, problem),
-            }
-        }
-        let troubled = !self.problems.is_empty() || self.disks.values().any(|it| !it.problem.is_empty());
-        // An array tells of a first LUN only in an answer, and without a disk nothing is asked.
-        if (troubled || self.disks.is_empty()) && self.due == Due::Nothing {
-            self.due = Due::At(now + limits::REDISCOVER);
-        }
-    }
-
-    /// What the mask hides goes at once. What an array does not list has to be missing for a while: some forget it for a moment.
-    fn remove_absent(&mut self, units: &Units, now: Nanos) {
-        let absent = self.disks.keys().filter(|it| !units.contains_key(it) && is_served(&self.mask, **it));
-        self.lacking = absent.map(|&lun| (lun, self.lacking.get(&lun).copied().unwrap_or(now))).collect();
-        self.lacking.retain(|_, since| now < *since + LIST_AGAIN);
-        self.disks.retain(|lun, _| units.contains_key(lun) || self.lacking.contains_key(lun));
-        if let Some(&since) = self.lacking.values().min() {
-            self.due = Due::At(since + LIST_AGAIN);
-        }
-    }
-
-    /// Takes the place of whatever had this LUN: its requests end with errors, as it is gone.
-    fn insert(&mut self, lun: u16, unit: Unit) -> &mut Disk<T> {
-        self.generations += 1;
-        if let Some(former) = self.disks.get(&lun) {
-            let (was, is) = (describe(&former.unit), describe(&unit));
-            tracing::warn!(lun, was, is, "the LUN now refers to a different logical unit; replacing its export");
-        }
-        self.disks.remove(&lun);
-        self.disks.entry(lun).or_insert(Disk::new(self.generations, unit, self.patience))
-    }
 }
 
 fn is_served(mask: &BTreeSet<u16>, lun: u16) -> bool {
     mask.is_empty() || mask.contains(&lun)
-}
-
-fn describe(unit: &Unit) -> String {
-    let facts = &unit.facts;
-    format!("{} blocks of {} bytes, {:?}, {}", facts.blocks, facts.block_length, unit.identity, unit.product)
 }
 
 /// The array may have given numbers to other volumes.
