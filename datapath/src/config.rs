@@ -45,6 +45,8 @@ pub struct RailsConfig {
     pub keyring: Keyring,
     /// If not, peers segment UDP super-frames before they send them here.
     pub accepts_udp_super_frames: bool,
+    /// If not, a director's user-space datapath does not offer the switch ahead of the commit, as in release 0.2.
+    pub stands_by: bool,
     /// How long a server still accepts frames from the director that a vNIC has left, while the LAN's switch learns the
     /// new port. It also limits a handover to the next epoch.
     pub overlap: Duration,
@@ -63,6 +65,7 @@ impl RailsConfig {
             tempo: Tempo::default(),
             keyring: Keyring::default(),
             accepts_udp_super_frames: kernel_accepts_udp_super_frames(),
+            stands_by: true,
             overlap: Duration::from_millis(100),
             faults: None,
         }

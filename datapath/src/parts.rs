@@ -11,7 +11,7 @@ use crate::config::{CarrierChoice, RailsConfig, Role};
 use crate::counters::MachineTally;
 use crate::error::StartError;
 use crate::event::Events;
-use crate::kernel::{Carrier, KernelCarrier};
+use crate::kernel::{Carrier, Cells, KernelCarrier};
 use crate::learned::Learned;
 use crate::outbox::Outbox;
 use crate::qos::OwnGrants;
@@ -38,6 +38,8 @@ pub(crate) struct Shared {
     pub recorder: Option<Arc<Recorder>>,
     /// Err: why the kernel does not carry.
     pub kernel: Result<Arc<KernelCarrier>, String>,
+    pub cells: Arc<Cells>,
+    pub stands_by: bool,
     pub learned: Arc<Learned>,
     pub events: Arc<Events>,
     pub tally: Arc<MachineTally>,
@@ -57,6 +59,7 @@ impl Parts {
         shared.recorder = recorder.map(Recorder::open).transpose()?.map(Arc::new);
         shared.kernel = start_kernel(role, config, shared.recorder.as_deref())?;
         if let Ok(kernel) = &shared.kernel {
+            shared.cells = Arc::clone(&kernel.cells);
             shared.learned = Arc::clone(&kernel.learned);
         }
         Ok(Self::new(role, rails, shared))
@@ -117,6 +120,8 @@ impl Shared {
             clock,
             recorder: None,
             kernel: Err("the machine is simulated".into()),
+            cells: Cells::private(),
+            stands_by: config.stands_by,
             learned: Arc::default(),
             events: Arc::new(events),
             tally: Arc::default(),

@@ -85,6 +85,10 @@ pub(crate) struct PathCell {
     pub accepts_udp_super_frames: AtomicBool,
     /// From the peer's last hello; 0 for none.
     pub grant_kbps: AtomicU32,
+    /// The peer's user-space datapath follows this server's choices.
+    pub stands_by: AtomicBool,
+    /// It also has a lease, and its next hello is not overdue.
+    pub prompt: AtomicBool,
     tunnel: AtomicU8,
 }
 
@@ -94,7 +98,7 @@ pub(crate) struct PeerEntry {
     pub addresses: RailAddresses,
     /// A server that is called otherwise from now on has them too.
     pub paths: Arc<[PathCell; 2]>,
-    /// Where the kernel notes its beacons; None: the kernel does not carry, or has no cell left.
+    /// Where the kernel notes its beacons; None: no cell was left.
     pub cell: Option<Cell>,
 }
 
@@ -188,6 +192,13 @@ impl PeerEntry {
         prefer(rails(PathCell::is_up), rails(|it| it.reduced().is_none()))
     }
 
+    /// A bit for each usable rail that is [`PathCell::prompt`]. None: the peer does not stand by in user space.
+    pub fn prompt_rails(&self) -> Option<u8> {
+        let [a, b] = self.paths.each_ref().map(|it| u8::from(it.prompt.load(Ordering::Relaxed)));
+        let stands_by = self.paths.iter().any(|it| it.is_up() && it.stands_by.load(Ordering::Relaxed));
+        stands_by.then(|| (a | b << 1) & self.usable_rails())
+    }
+
     pub fn is_reachable(&self) -> bool {
         self.paths.iter().any(PathCell::is_up)
     }
@@ -229,17 +240,17 @@ impl PeerTable {
     pub fn build(
         machines: impl Iterator<Item = (Machine, RailAddresses)>,
         previous: &Self,
-        cells: Option<&Arc<Cells>>,
+        cells: &Arc<Cells>,
         problems: &mut Vec<Problem>,
     ) -> Self {
         let mut table = Self::default();
         for (machine, addresses) in machines {
             let known = previous.find(&machine).filter(|it| it.addresses == addresses);
             let entry = match known.or_else(|| previous.renamed(&machine, addresses)) {
-                Some(it) if it.machine == machine && it.cell.is_some() == cells.is_some() => Arc::clone(it),
+                Some(it) if it.machine == machine && it.cell.is_some() => Arc::clone(it),
                 known => {
                     let paths = known.map(|it| Arc::clone(&it.paths)).unwrap_or_default();
-                    let cell = known.and_then(|it| it.cell.clone()).or_else(|| cells?.take());
+                    let cell = known.and_then(|it| it.cell.clone()).or_else(|| cells.take());
                     Arc::new(PeerEntry { machine, addresses, paths, cell })
                 }
             };

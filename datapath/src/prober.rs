@@ -47,6 +47,8 @@ pub(crate) struct Prober {
     accepts_udp_super_frames: bool,
     grants: Arc<OwnGrants>,
     sequence: u32,
+    /// See [`Hello::forwards`].
+    pub forwards: Option<bool>,
     peers: Vec<Peer>,
     entries: Vec<Arc<PeerEntry>>,
     events: Arc<Events>,
@@ -62,6 +64,8 @@ struct Peer {
     process: Option<Incarnation>,
     /// When each path last brought a message that is trusted.
     trusted_at: [Nanos; 2],
+    /// For each path, if its last hello offered to forward.
+    overdue_after: [Option<Nanos>; 2],
     mtus: [PathMtu; 2],
     backoffs: [Backoff; 2],
 }
@@ -96,6 +100,7 @@ impl Prober {
             accepts_udp_super_frames: shared.accepts_udp_super_frames,
             grants: Arc::clone(&shared.grants),
             sequence: 0,
+            forwards: (role == Role::Director && kernel.is_none() && shared.stands_by).then_some(false),
             peers: Vec::new(),
             entries: Vec::new(),
             events,
@@ -119,6 +124,7 @@ impl Prober {
             paths: [self.new_path(), self.new_path()],
             process: None,
             trusted_at: [0; 2],
+            overdue_after: [None; 2],
             mtus: Default::default(),
             backoffs: Default::default(),
         };
@@ -171,7 +177,8 @@ impl Prober {
         if self.role == Role::Director && path.was_set_back(hello, now) {
             (self.events)(Event::SetBack);
         }
-        path.set_patience(self.tempo.patience(u64::from(hello.interval_us) * 1_000));
+        let interval = u64::from(hello.interval_us) * 1_000;
+        path.set_patience(self.tempo.patience(interval));
         let change = path.on_hello(hello, now);
         if change == Some(Change::Up) {
             outbox.sender(rail).refresh();
@@ -180,6 +187,9 @@ impl Prober {
         self.entries[peer as usize].paths.iter().for_each(|it| it.goodbye.store(hello.going, Relaxed));
         let cell = &self.entries[peer as usize].paths[rail.index()];
         cell.accepts_udp_super_frames.store(hello.udp_super_frames, Relaxed);
+        cell.stands_by.store(hello.forwards.is_some(), Relaxed);
+        self.peers[peer as usize].overdue_after[rail.index()] =
+            (hello.forwards == Some(true)).then(|| self.tempo.overdue_after(interval));
         cell.grant_kbps.store(hello.grant_kbps.unwrap_or(0), Relaxed);
         let ignores_mtu = hello.probed.is_none() && outbox.sender(rail).limit() != hello.receives;
         cell.set_tunnel(match hello.tunnel {
@@ -247,6 +257,18 @@ impl Prober {
         }
     }
 
+    /// Updates [`PathCell::prompt`], and returns whether it has changed for any path.
+    pub fn judge_promptness(&self, now: Nanos) -> bool {
+        let mut changed = false;
+        for (known, entry) in self.peers.iter().zip(&self.entries) {
+            for (rail, path) in entry.paths.iter().enumerate() {
+                let prompt = known.overdue_after[rail].is_some_and(|it| now < known.paths[rail].last_heard() + it);
+                changed |= path.prompt.swap(prompt, Relaxed) != prompt;
+            }
+        }
+        changed
+    }
+
     /// Tells every peer that this machine stops, so that nobody waits for the missed hellos.
     pub fn say_goodbye(&mut self, arena: &mut Arena, outbox: &mut Outbox, now: Nanos) {
         for peer in 0..self.peers.len() as u32 {
@@ -291,6 +313,7 @@ impl Prober {
             interval_us: (self.tempo.hello_interval() / 1_000) as u32,
             hears: liveness.hears(),
             going,
+            forwards: self.forwards,
             director: self.role == Role::Director,
             tunnel: self.tunnel(peer, rail, now),
             sent: now,

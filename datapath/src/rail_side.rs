@@ -196,6 +196,15 @@ impl RailSide {
         self.prober.tick(&mut self.arena, &mut self.outbox, !self.more, now);
     }
 
+    /// See [`Prober::judge_promptness`]. Unread messages postpone the judgement.
+    pub fn judge_promptness(&self, now: Nanos) -> bool {
+        !self.more && self.prober.judge_promptness(now)
+    }
+
+    pub fn set_forwarding(&mut self, forwards: bool) {
+        self.prober.forwards = self.prober.forwards.and(Some(forwards));
+    }
+
     pub fn flush(&mut self, now: Nanos) {
         self.outbox.flush(&mut self.arena, now);
     }

@@ -59,7 +59,15 @@ impl SharedTempo {
 
     /// How long a peer may be silent that says hello so often: a machine that goes by another tempo is not taken for dead.
     pub fn patience(&self, peer_interval: Nanos) -> Nanos {
-        let interval = self.hello_interval().max(peer_interval.min(RAREST_HELLO));
-        interval * u64::from(self.missed_hellos.load(Ordering::Relaxed))
+        self.interval_with(peer_interval) * u64::from(self.missed_hellos.load(Ordering::Relaxed))
+    }
+
+    /// The silence after which a server avoids a path, before the path is down. A false alarm costs only an announcement.
+    pub fn overdue_after(&self, peer_interval: Nanos) -> Nanos {
+        self.interval_with(peer_interval) * 7 / 4
+    }
+
+    fn interval_with(&self, peer_interval: Nanos) -> Nanos {
+        self.hello_interval().max(peer_interval.min(RAREST_HELLO))
     }
 }

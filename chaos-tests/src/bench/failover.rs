@@ -24,12 +24,14 @@ pub fn run(sides: Sides) -> Result<()> {
     let default = others(Interval::Default, CUTS_AT_DEFAULT)?;
     let ours = |layout, cuts| if sides.twinrail { twinrail(layout, cuts) } else { Ok(Vec::new()) };
     let plain = ours(Layout { full_size_probes: 1, ..Layout::default().plain() }, CUTS)?;
+    let user_space = ours(Layout::default().in_user_space(), CUTS)?;
     let twinrail = ours(Layout::default(), OWN_CUTS)?;
     let own = median(twinrail.iter().copied());
     let mut out = table(&["", "power cuts", "median ms", "second longest", "longest ms", "twinrail's median / this"]);
     for (name, gaps) in [
         ("twinrail", &twinrail),
         ("twinrail, plain rails, full-size probes", &plain),
+        ("twinrail, user-space datapath", &user_space),
         ("keepalived, smallest interval", &smallest),
         ("keepalived, default", &default),
     ] {

@@ -33,7 +33,7 @@ const fn trial(program: &'static str, tests: &'static str, verbs: &'static str, 
 
 /// The kernel carrier on Debian's own kernel, also in ESP. The RDMA rail itself between two devices; a whole cluster on such rails, and on one of them beside one of UDP; a disk under load through
 /// takeovers; vHBAs at LIO.
-const TRIALS: [Trial; 15] = [
+const TRIALS: [Trial; 16] = [
     trial("datapath", "forwarding::both_carriers::", "", 600),
     trial("datapath", "forwarding::kernel::", "", 1500),
     trial("datapath", "forwarding::mtu::", "", 900),
@@ -44,6 +44,7 @@ const TRIALS: [Trial; 15] = [
     trial("storage", "rdma::", "", 300),
     trial("lab", "rdma_cluster::", "AB", 900),
     trial("lab", "rdma_cluster::", "A", 900),
+    trial("lab", "kernel_carrier::user_space_switches", "AB", 900),
     trial("lab", "qos::rdma_clusters", "AB", 900),
     trial("lab", "vhba_check::nothing_acknowledged", "AB", 900),
     trial("lab", "scsi_disks::", "", 3000),

@@ -46,8 +46,18 @@ fn restart_agent(times: usize) -> Result<()> {
 /// A second director is off, so no commit is possible. The last one forwards on the rest of its lease of 8 s.
 #[test]
 fn a_server_switches_ahead_of_the_commit() -> Result<()> {
-    with_traffic(Layout::with_servers(1).calm(), &["s1"], |scenario| {
-        scenario.lab.wait_for_kernel("web-1")?;
+    switch_ahead(Layout::with_servers(1), |lab| lab.wait_for_kernel("web-1"))
+}
+
+/// `make test-guest` also runs it on RDMA rails.
+#[test]
+fn user_space_switches_ahead_of_the_commit() -> Result<()> {
+    switch_ahead(Layout::with_servers(1).in_user_space(), |_| Ok(()))
+}
+
+fn switch_ahead(layout: Layout, wait_for_datapath: fn(&Lab) -> Result<()>) -> Result<()> {
+    with_traffic(layout.calm(), &["s1"], |scenario| {
+        wait_for_datapath(&scenario.lab)?;
         let home = scenario.first_home()?;
         let second = scenario.lab.layout.another_director(&home)?;
         scenario.lab.power_cut(&second)?;

@@ -3,6 +3,7 @@
 use twinrail_proto::domain::Epoch;
 use twinrail_proto::rail::{RecordHeader, is_group};
 
+use super::following::Following;
 use super::forwarding::{Adapter, Forwarding};
 use super::hold::HoldOutcome;
 use super::queries::general_queries;
@@ -38,6 +39,8 @@ impl Delivery<'_> {
         let tag = adapter.membership.egress(frame.view, frame.vlan);
         if self.table.awaits_agent(adapter) {
             adapter.hold.close();
+            // In user space, a choice ends with the agent that made it.
+            adapter.cell.iter().filter(|it| !it.is_in_kernel()).for_each(|it| Following::write(it, None));
         }
         let open = adapter.carry && (adapter.following().is_some() || adapter.hold.is_open(adapter.epoch));
         if !open && self.waits(adapter, &frame, tag) {

@@ -1,4 +1,4 @@
-//! What a server that uses the tunnel said last of one of its vNICs: the epoch that it follows, whether it sends by this
+//! What a server that steers said last of one of its vNICs: the epoch that it follows, whether it sends by this
 //! director, and on which rails it hears this director. The engine and the kernel's programs read the same word.
 //!
 //! The server is the only source of the vNIC's frames, so a director follows it. The director goes on with the former
@@ -33,7 +33,7 @@ pub(crate) struct Following {
 }
 
 impl Following {
-    /// None: the server has not said that it uses the tunnel.
+    /// None: the server has made no choice.
     pub fn read(cell: &Cell) -> Option<Self> {
         let word = cell.word(FOLLOWING).load(Ordering::Acquire);
         let choice =

@@ -48,7 +48,7 @@ pub(crate) struct Adapter {
     /// The last [`PortMonitor::round`] in which it was announced.
     pub announced_in: Arc<AtomicU64>,
     pub tally: Arc<AdapterTally>,
-    /// None: the kernel does not carry.
+    /// None: no cell was left.
     pub cell: Option<Cell>,
 }
 
@@ -115,7 +115,7 @@ impl Forwarding {
 
     /// The engine of its server carries it, and that agent has ended.
     pub fn awaits_agent(&self, adapter: &Adapter) -> bool {
-        adapter.peer.is_some_and(|it| self.peers.entry(it).is_between_processes()) && adapter.following().is_none()
+        adapter.peer.is_some_and(|it| self.peers.entry(it).is_between_processes()) && !adapter.is_tunnelled()
     }
 
     /// Whether the kernel's program has left a flooded frame for this member to user space: see `fits_tunnel` in `bpf/mtu.h`.
@@ -161,9 +161,13 @@ impl Adapter {
         source == self.mac.octets() || MacAddress::new(source).is_ok_and(|it| self.allowed_macs.contains(it))
     }
 
-    /// It is at home here, and its server does not use the tunnel.
+    /// It is reached through this director, and its server does not use the tunnel.
     pub fn is_in_user_space(&self) -> bool {
-        !self.standby && self.following().is_none()
+        self.is_here() && !self.is_tunnelled()
+    }
+
+    pub fn is_tunnelled(&self) -> bool {
+        self.cell.as_ref().is_some_and(Cell::is_in_kernel) && self.following().is_some()
     }
 
     pub fn following(&self) -> Option<Following> {

@@ -54,6 +54,7 @@ impl Engine for FromRails {
         if let Some(for_ns) = self.gate.begin(now) {
             (self.events)(Event::Stalled { for_ns });
         }
+        self.side.set_forwarding(self.gate.closed().is_none());
         let table = self.adopted.table();
         self.side.outbox.begin(&mut self.side.arena, &table.peers, &table.classes, self.gate.closed(), now);
     }
@@ -140,6 +141,10 @@ impl FromRails {
 
     /// The server says that it is ready, and perhaps that it has chosen another director.
     fn follow(&mut self, table: &Forwarding, (peer, adapter): (u32, &Adapter), header: &RecordHeader, now: Nanos) {
+        // Later frames would overtake those that wait. The agent repeats its report.
+        if table.awaits_agent(adapter) && adapter.cell.as_ref().is_some_and(|it| !it.is_in_kernel()) {
+            return;
+        }
         let mut was_here = adapter.is_here();
         match header.choice {
             Some(choice) if !choice.chosen => adapter.hold.close(),

@@ -12,8 +12,7 @@
 //! * A frame goes out only if its adapter is in the table, its sender is the bound server, and it has the adapter's
 //!   epoch, a MAC that it may use, and one of its VLANs.
 //!   Other frames are dropped and counted by cause.
-//! * Where the kernel carries, a successor carries for a server that has chosen it, and epochs change as `following`
-//!   says.
+//! * A successor forwards for a server that has chosen it, and epochs change as `following` describes.
 //! * Nothing is carried without a live lease. A process that was stopped must request a new lease before it carries
 //!   again. The kernel's programs queue nothing, so they go on until the lease ends.
 //! * When [`DirectorDatapath::publish`] returns, no thread forwards by an older table, and the QoS queues of ended
@@ -193,7 +192,7 @@ impl DirectorDatapath {
 
     /// Whether it can stand by for the adapters of other homes.
     pub fn stands_by(&self) -> bool {
-        self.beacons.is_some()
+        self.beacons.is_some() || self.publisher.shared.stands_by
     }
 
     pub fn carrier(&self) -> Carrier {

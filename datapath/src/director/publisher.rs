@@ -15,7 +15,7 @@ use crate::driver::FIRST_EDGE;
 use crate::edge::{Ports, Uplink};
 use crate::error::Problem;
 use crate::exchange::Exchange;
-use crate::kernel::Cell;
+use crate::kernel::{Cell, Cells};
 use crate::parts::Shared;
 use crate::peer::{Machine, PeerTable};
 use crate::qos::{Classes, QosTable, Shaper};
@@ -32,6 +32,7 @@ struct Builder {
     ports: Box<dyn Ports>,
     next_token: u64,
     kernel: Option<KernelTables>,
+    cells: Arc<Cells>,
     budget: Arc<HoldBudget>,
 }
 
@@ -70,7 +71,13 @@ impl Publisher {
         kernel: Option<KernelTables>,
         shared: Shared,
     ) -> Self {
-        let builder = Mutex::new(Builder { ports, next_token: FIRST_EDGE, kernel, budget: Arc::default() });
+        let builder = Mutex::new(Builder {
+            ports,
+            next_token: FIRST_EDGE,
+            kernel,
+            cells: Arc::clone(&shared.cells),
+            budget: Arc::default(),
+        });
         Self { exchange, shared, builder }
     }
 
@@ -92,7 +99,7 @@ impl Publisher {
         let DirectorTable { directors, servers, lans, adapters, qos } = table;
         let directors = directors.into_iter().map(|it| (Machine::Director(it.name), it.rails));
         let servers = servers.into_iter().map(|it| (Machine::Server(it.name), it.rails));
-        let cells = self.shared.kernel.as_ref().ok().map(|it| &it.cells);
+        let cells = &self.shared.cells;
         let peers = PeerTable::build(directors.chain(servers), &former.peers, cells, problems);
         let mut new_ports = Vec::new();
         let mut open = OpenPorts::of(&former, &lans);
@@ -229,6 +236,6 @@ impl Builder {
             Some((known, cell)) => known.tally.add_all(cell.counters()),
             None => {}
         }
-        self.kernel.as_ref()?.carrier.cells.take()
+        self.cells.take()
     }
 }

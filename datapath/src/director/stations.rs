@@ -44,7 +44,7 @@ impl Forwarding {
         }
         let source = station(port, vlan, ethernet.source);
         let moved = match self.learned.get(source) {
-            Some(id) => self.index_of(AdapterId(id)).is_none_or(|it| self.adapter(it).following().is_none()),
+            Some(id) => self.index_of(AdapterId(id)).is_none_or(|it| !self.adapter(it).is_tunnelled()),
             None => {
                 let owner = port.station(vlan, &ethernet.source).map(|it| self.adapter(it));
                 is_group(&ethernet.destination) && owner.is_some_and(|it| it.learns() && it.is_in_user_space())

@@ -10,7 +10,7 @@ pub struct DirectorTable {
     pub directors: Vec<Peer>,
     pub servers: Vec<Peer>,
     pub lans: Vec<LanPort>,
-    /// The adapters whose home is here. Where the kernel carries, also those of which this director is a successor.
+    /// The adapters whose home is here, and those of which this director is a successor.
     pub adapters: Vec<DirectorAdapter>,
     /// None: no adapter in the cluster has an enforced QoS policy.
     pub qos: Option<QosTable>,

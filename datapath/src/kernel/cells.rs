@@ -1,5 +1,6 @@
 //! Cells: memory that the programs and the engines share. Each has a few control words and counters, so a lease, a
 //! choice or a count passes between them without a system call. `struct cell` in `bpf/common.h` is the layout.
+//! Without the kernel datapath, only the engines share them.
 
 use std::collections::VecDeque;
 use std::os::fd::AsFd;
@@ -17,6 +18,8 @@ use crate::counters::{AdapterCounters, Traffic};
 use crate::error::KernelError;
 use crate::rail::Nanos;
 
+/// As `CELLS` in `bpf/director.c`. Further vNICs wait for the commit.
+const PRIVATE_CELLS: u32 = 32_768;
 const WORDS: usize = 32;
 const FRAMES: usize = 8;
 const OCTETS: usize = 10;
@@ -54,6 +57,7 @@ const CAUSES: [Cause; WORDS - DROPS] = [
 #[derive(Debug)]
 pub(crate) struct Cells {
     memory: MappedWords,
+    in_kernel: bool,
     /// The one that has been free for longest comes first: no frame that is under way still names it.
     free: Mutex<VecDeque<u32>>,
 }
@@ -72,7 +76,12 @@ impl Cells {
     pub(super) fn map(map: &MapData) -> Result<Arc<Self>, KernelError> {
         let count = map.info().map_err(KernelError::refused)?.max_entries();
         let memory = MappedWords::of(map.fd().as_fd(), count as usize * WORDS).map_err(KernelError::refused)?;
-        Ok(Arc::new(Self { memory, free: Mutex::new((1..count).collect()) }))
+        Ok(Arc::new(Self { memory, in_kernel: true, free: Mutex::new((1..count).collect()) }))
+    }
+
+    pub fn private() -> Arc<Self> {
+        let memory = MappedWords::private(PRIVATE_CELLS as usize * WORDS).expect("cannot allocate the cells");
+        Arc::new(Self { memory, in_kernel: false, free: Mutex::new((1..PRIVATE_CELLS).collect()) })
     }
 
     pub fn machine(self: &Arc<Self>) -> Cell {
@@ -100,6 +109,11 @@ impl Cell {
     /// By which the programs name it. Never 0, but for the machine's.
     pub fn slot(&self) -> u32 {
         self.0.slot
+    }
+
+    /// Whether eBPF programs read it.
+    pub fn is_in_kernel(&self) -> bool {
+        self.0.cells.in_kernel
     }
 
     /// The first eight are control words.

@@ -5,7 +5,7 @@ use twinrail_proto::rail::{ETHERNET_HEADER_LENGTH, TAG_LENGTH, TUNNEL_PORT};
 
 use super::forwarding::{Adapter, Forwarding};
 use super::way::WayWord;
-use crate::kernel::Carrier;
+use crate::kernel::{Carrier, Cell};
 use crate::peer::{PeerEntry, TunnelState};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +27,9 @@ pub(super) fn carried(table: &Forwarding, adapter: &Adapter, machine: &Carrier, 
     let successor =
         adapter.successors.iter().map(|&it| &**table.peers.entry(it)).find(|it| way.is_some() && is_chosen(it));
     let carrier = match (machine, home) {
-        _ if way.is_some_and(WayWord::is_tunnelled) => Carrier::Kernel,
+        _ if way.is_some_and(WayWord::is_tunnelled) && adapter.cell.as_ref().is_some_and(Cell::is_in_kernel) => {
+            Carrier::Kernel
+        }
         (Carrier::UserSpace(reason), _) => Carrier::UserSpace(format!("on its server: {reason}")),
         _ if table.classes.needs_user_space(adapter.id) => {
             Carrier::UserSpace("the kernel datapath cannot combine a QoS policy with `protect = \"frames\"`".into())

@@ -35,7 +35,7 @@ pub(crate) struct Adapter {
     /// None: it could not be made.
     pub device: Option<Arc<dyn Device>>,
     pub tally: Arc<AdapterTally>,
-    /// None: the kernel does not carry.
+    /// None: no cell was left.
     pub cell: Option<Cell>,
     /// It may use the tunnel: no adapter with a lower number has its label, and its QoS policy can be enforced there.
     pub has_label: bool,

@@ -1,5 +1,4 @@
-//! The server's thread that forwards frames from the devices to the homes of their adapters. Where the kernel
-//! carries, it steers.
+//! The server's thread that forwards frames from the devices to the homes of their adapters. It also steers.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,7 +9,7 @@ use twinrail_proto::rail::{ETHERNET_HEADER_LENGTH, MAX_BODY, OFFLOAD_LENGTH, Rec
 
 use super::forwarding::{Adapter, Forwarding};
 use super::further_macs::{Announcer, note_sent};
-use super::ready::{Ready, Word, Words};
+use super::ready::{Ready, Word};
 use super::steering::{Changes, Steering};
 use super::way::WayWord;
 use crate::Cause;
@@ -43,8 +42,7 @@ pub(crate) struct FromDevices {
     ready: Ready,
     announcer: Announcer,
     learned: Arc<Learned>,
-    /// None: the kernel does not carry.
-    steering: Option<Steering>,
+    steering: Steering,
     tally: Arc<MachineTally>,
     events: Arc<Events>,
     /// What the thread waits with; None: it is run by a simulation.
@@ -61,15 +59,13 @@ impl Engine for FromDevices {
         let mut changes = Changes::default();
         let adopted = self.adopted.refresh(|table| {
             self.outbox.adopt(&table.peers);
-            if let Some(steering) = &mut self.steering {
-                steering.adopt(table);
-                changes = steering.look(table, now);
-            }
+            self.steering.adopt(table);
+            changes = self.steering.look(table, now);
         });
-        if let Some(steering) = self.steering.as_mut().filter(|it| it.deadline().is_some_and(|it| now >= it)) {
-            changes = steering.look(&self.adopted.table(), now);
-        }
         let table = self.adopted.table();
+        if self.steering.is_due(&table, now) {
+            changes = self.steering.look(&table, now);
+        }
         self.outbox.begin(&mut self.arena, &table.peers, &table.classes, None, now);
         // At once, not only at the next tick: a director may have frames waiting.
         if adopted || changes.ways {
@@ -134,8 +130,7 @@ impl Engine for FromDevices {
     }
 
     fn next_deadline(&self) -> Option<Nanos> {
-        let steering = self.steering.as_ref().and_then(Steering::deadline);
-        [self.ready.deadline(), steering, self.outbox.next_deadline()].into_iter().flatten().min()
+        [self.ready.deadline(), self.steering.deadline(), self.outbox.next_deadline()].into_iter().flatten().min()
     }
 }
 
@@ -145,7 +140,7 @@ impl FromDevices {
         arena: Arena,
         outbox: Outbox,
         wait: Option<Arc<Epoll>>,
-        steering: Option<Steering>,
+        steering: Steering,
         shared: &Shared,
     ) -> Self {
         let (tally, events) = (Arc::clone(&shared.tally), Arc::clone(&shared.events));
@@ -172,7 +167,7 @@ impl FromDevices {
         let is_unmet = |director| !table.peers.entry(director).was_ever_reachable();
         adapter.paused && adapter.home.is_none()
             || self.started.is_some_and(|it| now < it + MEETS_WITHIN)
-                && director(self.steering.as_ref(), table, adapter).is_some_and(is_unmet)
+                && self.steering.director(table, adapter).is_some_and(is_unmet)
     }
 
     fn park(&mut self, adapter: &Adapter) {
@@ -217,7 +212,7 @@ impl FromDevices {
         if body.len() > MAX_BODY {
             return Err(Cause::TooLarge);
         }
-        let home = director(self.steering.as_ref(), table, adapter).ok_or(Cause::NotConnected)?;
+        let home = self.steering.director(table, adapter).ok_or(Cause::NotConnected)?;
         let class = table.classes.of_adapter(adapter.id);
         let flow = class.flow(adapter.id, flow_hash(&self.arena.piece(body)[OFFLOAD_LENGTH..]));
         let heard = adapter.cell.as_ref().map_or(0, |it| WayWord::read(it).rails());
@@ -238,15 +233,12 @@ impl FromDevices {
     }
 
     fn say_ready(&mut self, now: Nanos) {
-        if self.steering.as_ref().is_some_and(|it| !it.is_in_force()) {
+        if !self.steering.is_in_force() {
             return;
         }
         let table = self.adopted.table();
         let Self { ready, arena, outbox, tally, steering, .. } = self;
-        let words = |adapter: &Adapter| match &*steering {
-            Some(steering) => steering.words(&table, adapter),
-            None => Words::of(&table, adapter.home.into_iter().map(|director| Word { director, choice: None })),
-        };
+        let words = |adapter: &Adapter| steering.words(&table, adapter);
         ready.tick(&table, now, words, |adapter, word| {
             if let Err(cause) = say(&table, adapter, word, arena, outbox) {
                 tally.dropped(None, cause);
@@ -258,7 +250,7 @@ impl FromDevices {
     /// It runs every 10 ms for as long as announcements last, since the server insists then.
     fn announce(&mut self, table: &Forwarding, now: Nanos) {
         let director = |adapter: &Adapter| {
-            director(self.steering.as_ref(), table, adapter).filter(|&it| table.peers.entry(it).is_reachable())
+            self.steering.director(table, adapter).filter(|&it| table.peers.entry(it).is_reachable())
         };
         for station in self.announcer.due((table, &self.learned), now, director) {
             let Some((adapter, slot)) = table.find(AdapterId(station.place)).zip(self.free_slot(now)) else { return };
@@ -270,10 +262,6 @@ impl FromDevices {
             self.arena.release(slot);
         }
     }
-}
-
-fn director(steering: Option<&Steering>, table: &Forwarding, adapter: &Adapter) -> Option<u32> {
-    steering.map_or(adapter.home, |it| it.director(table, adapter))
 }
 
 fn say(table: &Forwarding, adapter: &Adapter, word: Word, arena: &mut Arena, outbox: &mut Outbox) -> Result<(), Cause> {

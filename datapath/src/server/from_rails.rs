@@ -45,6 +45,9 @@ impl Engine for FromRails {
 
     fn tick(&mut self, now: Nanos) {
         self.side.tick(now);
+        if self.side.judge_promptness(now) {
+            self.adopted.wake_all();
+        }
     }
 
     fn finish(&mut self, now: Nanos, _all_seen: bool) {

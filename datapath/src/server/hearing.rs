@@ -27,9 +27,10 @@ const CONFIRM_AFTER: Nanos = 1_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Way {
-    UserSpace,
-    /// Bit 0 is rail A, bit 1 rail B.
-    Tunnel(u8),
+    /// The director does not follow this server's choices. It serves only as the home, through user space.
+    Fixed,
+    /// It follows them: in the tunnel, or with both ends in user space. Bit 0 is rail A, bit 1 rail B.
+    Steered(u8),
 }
 
 /// What is known of one path.
@@ -57,7 +58,7 @@ pub(super) struct Hearing {
 impl Hearing {
     /// `trusted_until`: in the future if an earlier agent's programs are carrying. This one goes on as they did.
     pub fn new(trusted_until: Nanos, now: Nanos) -> Self {
-        let way = if now < trusted_until { Way::Tunnel(3) } else { Way::UserSpace };
+        let way = if now < trusted_until { Way::Steered(3) } else { Way::Fixed };
         Self { way, since: None, met: false, suspected: [Some(0); 2], trusted_until, next_look: None }
     }
 
@@ -76,9 +77,19 @@ impl Hearing {
             }
             user_space |= path.up && !proven;
         }
-        let way = if rails != 0 { Some(Way::Tunnel(rails)) } else { user_space.then_some(Way::UserSpace) };
+        let way = if rails != 0 { Some(Way::Steered(rails)) } else { user_space.then_some(Way::Fixed) };
         self.met |= paths.iter().any(|it| it.up);
         let way = way.or((!self.met && now < self.trusted_until).then_some(self.way));
+        self.set(way, now);
+    }
+
+    /// The same for a server without the kernel datapath, which gets no beacons.
+    pub fn look_at_hellos(&mut self, reachable: bool, prompt_rails: Option<u8>, now: Nanos) {
+        let way = prompt_rails.map_or(Way::Fixed, Way::Steered);
+        self.set((reachable && way != Way::Steered(0)).then_some(way), now);
+    }
+
+    fn set(&mut self, way: Option<Way>, now: Nanos) {
         self.way = way.unwrap_or(self.way);
         self.since = way.map(|_| self.since.unwrap_or(now));
     }
@@ -124,21 +135,21 @@ mod tests {
     #[test]
     fn a_rail_and_then_the_director_fall_silent_after_ten_milliseconds() {
         let hearing = &mut Hearing::new(0, START);
-        assert_eq!(look(hearing, [path(0), path(0)], 1), Some(Way::Tunnel(3)));
+        assert_eq!(look(hearing, [path(0), path(0)], 1), Some(Way::Steered(3)));
         assert_eq!(hearing.next_look(), Some(START + 9 * MS));
-        assert_eq!(look(hearing, [path(0), path(9)], 9), Some(Way::Tunnel(3)));
-        assert_eq!(look(hearing, [path(0), path(9)], 10), Some(Way::Tunnel(2)));
-        assert_eq!(look(hearing, [path(0), path(9)], 18), Some(Way::Tunnel(2)));
+        assert_eq!(look(hearing, [path(0), path(9)], 9), Some(Way::Steered(3)));
+        assert_eq!(look(hearing, [path(0), path(9)], 10), Some(Way::Steered(2)));
+        assert_eq!(look(hearing, [path(0), path(9)], 18), Some(Way::Steered(2)));
         assert_eq!(look(hearing, [path(0), path(9)], 19), None);
-        assert_eq!((hearing.way, hearing.next_look()), (Way::Tunnel(2), None));
+        assert_eq!((hearing.way, hearing.next_look()), (Way::Steered(2), None));
     }
 
     #[test]
     fn a_pause_of_the_server_itself_silences_nobody() {
         let hearing = &mut Hearing::new(0, START);
         look(hearing, [path(0), path(0)], 1);
-        assert_eq!(look(hearing, [path(0), path(0)], 50), Some(Way::Tunnel(3)));
-        assert_eq!(look(hearing, [path(50), path(50)], 51), Some(Way::Tunnel(3)));
+        assert_eq!(look(hearing, [path(0), path(0)], 50), Some(Way::Steered(3)));
+        assert_eq!(look(hearing, [path(50), path(50)], 51), Some(Way::Steered(3)));
         assert_eq!(hearing.heard_for(START + 51 * MS), Some(Duration::from_millis(50)));
     }
 
@@ -146,10 +157,10 @@ mod tests {
     fn without_a_tunnel_that_works_both_ways_frames_go_through_user_space() {
         for tunnel in [TunnelState::Absent, TunnelState::OtherMtu, TunnelState::Deaf] {
             let paths = [Signs { tunnel, ..path(0) }; 2];
-            assert_eq!(look(&mut Hearing::new(0, START), paths, 1), Some(Way::UserSpace));
+            assert_eq!(look(&mut Hearing::new(0, START), paths, 1), Some(Way::Fixed));
         }
         let paths = [Signs { beacon: 0, ..path(0) }; 2];
-        assert_eq!(look(&mut Hearing::new(0, START), paths, 1), Some(Way::UserSpace));
+        assert_eq!(look(&mut Hearing::new(0, START), paths, 1), Some(Way::Fixed));
         // The beacons of a director that a partition has cut off may still come by multicast.
         assert_eq!(look(&mut Hearing::new(0, START), [Signs { up: false, ..path(0) }; 2], 1), None);
     }
@@ -159,7 +170,7 @@ mod tests {
     fn an_agent_that_inherits_devices_waits_for_the_first_hello_of_a_director() {
         let unmet = [Signs { tunnel: TunnelState::Absent, beacon: 0, up: false }; 2];
         let hearing = &mut Hearing::new(START + 100 * MS, START);
-        assert_eq!(look(hearing, unmet, 99), Some(Way::Tunnel(3)));
+        assert_eq!(look(hearing, unmet, 99), Some(Way::Steered(3)));
         assert_eq!(look(hearing, unmet, 100), None);
         let hearing = &mut Hearing::new(START + 100 * MS, START);
         look(hearing, [path(0); 2], 1);
@@ -170,16 +181,16 @@ mod tests {
     fn an_inherited_tunnel_by_which_no_beacon_comes_is_soon_given_up() {
         let mute = [Signs { beacon: 0, ..path(0) }; 2];
         let hearing = &mut Hearing::new(START + 1000 * MS, START);
-        assert_eq!(look(hearing, mute, 1), Some(Way::Tunnel(3)));
-        assert_eq!(look(hearing, mute, 61), Some(Way::UserSpace));
+        assert_eq!(look(hearing, mute, 1), Some(Way::Steered(3)));
+        assert_eq!(look(hearing, mute, 61), Some(Way::Fixed));
     }
 
     #[test]
     fn an_agent_that_inherits_devices_trusts_the_tunnel_for_a_while() {
         let deaf = Signs { tunnel: TunnelState::Deaf, beacon: 0, up: true };
         let hearing = &mut Hearing::new(START + 100 * MS, START);
-        assert_eq!(hearing.way, Way::Tunnel(3));
-        assert_eq!(look(hearing, [deaf, Signs { up: false, ..deaf }], 1), Some(Way::Tunnel(1)));
-        assert_eq!(look(hearing, [deaf; 2], 100), Some(Way::UserSpace));
+        assert_eq!(hearing.way, Way::Steered(3));
+        assert_eq!(look(hearing, [deaf, Signs { up: false, ..deaf }], 1), Some(Way::Steered(1)));
+        assert_eq!(look(hearing, [deaf; 2], 100), Some(Way::Fixed));
     }
 }

@@ -60,7 +60,7 @@ use from_devices::FromDevices;
 use from_rails::FromRails;
 use kernel_tables::KernelTables;
 use publisher::Publisher;
-use steering::Steering;
+use steering::{Steering, Tunnel};
 
 /// A running datapath. Dropping it says goodbye to the directors, and stops and joins the threads. The devices stay if
 /// they can; where the kernel carries, their frames go on.
@@ -88,13 +88,14 @@ impl ServerDatapath {
         let edges = Arc::new(Epoll::new().map_err(StartError::wait)?);
         let kernel = parts.shared.kernel.clone().ok().map(KernelTables::new).transpose()?;
         let sockets = BeaconSockets::new(config.rails.addresses, parts.shared.header.cluster);
-        let steering = kernel.as_ref().map(|it| Steering::new(&config, sockets, Arc::clone(&it.pairs), monotonic_ns()));
+        let tunnel = kernel.as_ref().map(|it| Tunnel { sockets, pairs: Arc::clone(&it.pairs) });
+        let steering = Steering::new(&config.rails, config.choose, tunnel, monotonic_ns());
         if kernel.is_some() {
             devices.keep_only(&[]);
         }
         let devices = kernel.as_ref().map_or(devices, |it| Box::new(Arc::clone(&it.pairs)));
         let Assembly { from_rails, from_devices, publisher } =
-            assemble(parts, Box::new(VmDevices::new(devices)), kernel.zip(steering), Some(Arc::clone(&edges)))?;
+            assemble(parts, Box::new(VmDevices::new(devices)), kernel, steering, Some(Arc::clone(&edges)))?;
         let rails = from_rails.side.epoll().map_err(StartError::wait)?;
         let mut threads = Threads::new(Arc::clone(&publisher.exchange), tempo);
         threads.spawn("from-rails", rails, from_rails)?;
@@ -162,10 +163,10 @@ impl Drop for ServerDatapath {
 fn assemble(
     parts: Parts,
     devices: Box<dyn Devices>,
-    kernel: Option<(KernelTables, Steering)>,
+    kernel: Option<KernelTables>,
+    steering: Steering,
     wait: Option<Arc<Epoll>>,
 ) -> Result<Assembly, StartError> {
-    let (kernel, steering) = kernel.unzip();
     let Parts { side, arena, outbox, shared } = parts;
     let threaded = wait.is_some();
     let exchange = Exchange::new(Forwarding::default()).map_err(StartError::wait)?;

@@ -14,7 +14,6 @@ use crate::counters::Counters;
 use crate::edge::{Device, DeviceSpec, Devices};
 use crate::error::Problem;
 use crate::exchange::Exchange;
-use crate::kernel::Cells;
 use crate::parts::Shared;
 use crate::peer::TUNNEL_HEADER;
 use crate::peer::{Machine, PeerTable};
@@ -70,7 +69,7 @@ impl Publisher {
         let ServerTable { directors, adapters, assigned, qos } = table;
         let former = self.exchange.current();
         let machines = directors.into_iter().map(|it| (Machine::Director(it.name), it.rails));
-        let peers = PeerTable::build(machines, &former.peers, self.cells(), problems);
+        let peers = PeerTable::build(machines, &former.peers, &self.shared.cells, problems);
         let mut seen = BTreeSet::new();
         let mut entries = Vec::new();
         for adapter in adapters {
@@ -112,10 +111,6 @@ impl Publisher {
         classes
     }
 
-    fn cells(&self) -> Option<&Arc<Cells>> {
-        self.shared.kernel.as_ref().ok().map(|it| &it.cells)
-    }
-
     /// The adapter with the device that it has already, if it has.
     fn entry(
         &self,
@@ -147,7 +142,7 @@ impl Publisher {
             }
             Some(device)
         });
-        let cell = known.and_then(|it| it.cell.clone()).or_else(|| self.cells()?.take());
+        let cell = known.and_then(|it| it.cell.clone()).or_else(|| self.shared.cells.take());
         let tally = known.map(|it| Arc::clone(&it.tally)).unwrap_or_default();
         Adapter { id, epoch, home, successors, paused, further_macs, spec, device, tally, cell, has_label: false }
     }
@@ -156,7 +151,7 @@ impl Publisher {
     fn remove(&self, entries: &[Adapter], kernel: &mut Option<KernelTables>, problems: &mut Vec<Problem>) {
         let former = self.exchange.current();
         let machines = former.peers.entries().iter().map(|it| (it.machine.clone(), it.addresses));
-        let peers = PeerTable::build(machines, &former.peers, self.cells(), problems);
+        let peers = PeerTable::build(machines, &former.peers, &self.shared.cells, problems);
         let staying = |it: &&Adapter| entries.iter().any(|entry| entry.id == it.id && entry.device.is_some());
         let adapters = former.adapters().iter().filter(staying).cloned().collect();
         let classes = Arc::clone(&former.classes);

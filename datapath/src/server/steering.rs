@@ -1,5 +1,5 @@
-//! Steering: which director and which rails each vNIC of a server uses from one millisecond to the next, where the
-//! kernel carries. It listens to the beacons, asks [`Choose`], and writes the answer where the programs read it.
+//! Steering: which director and which rails each vNIC of a server uses from one millisecond to the next. It listens to
+//! the beacons, or without the kernel datapath to the hellos, asks [`Choose`], and writes the answer to the vNIC's cell.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -12,7 +12,7 @@ use super::forwarding::{Adapter, Forwarding};
 use super::hearing::{Hearing, Signs, Way};
 use super::ready::{Word, Words};
 use super::way::{ANY_DIRECTOR, WayWord, begin_handover, end_handover};
-use crate::config::{Choose, ServerConfig};
+use crate::config::{Choose, RailsConfig};
 use crate::edge::pair::Pairs;
 use crate::fast_map::FastMap;
 use crate::kernel::{Beacon, BeaconSockets, Cell, LATELY};
@@ -30,8 +30,10 @@ const NO_MULTICAST: Nanos = 9_000_000;
 pub(super) struct Steering {
     choose: Choose,
     overlap: Nanos,
-    sockets: BeaconSockets,
-    pairs: Arc<Pairs>,
+    /// None without the kernel datapath.
+    tunnel: Option<Tunnel>,
+    /// The [`digest_of_hellos`] at the last look.
+    hellos: u64,
     /// By the directors' cells.
     hearings: FastMap<u32, Hearing>,
     courses: FastMap<u32, Course>,
@@ -40,6 +42,11 @@ pub(super) struct Steering {
     next_look: Option<Nanos>,
     /// Each vNIC is at a home that is heard, and has been for a while. Only a change of a way or of the table moves one.
     at_rest: bool,
+}
+
+pub(super) struct Tunnel {
+    pub sockets: BeaconSockets,
+    pub pairs: Arc<Pairs>,
 }
 
 /// The choice of one vNIC within one epoch. Directors are named by their cells.
@@ -64,14 +71,14 @@ pub(super) struct Changes {
 }
 
 impl Steering {
-    pub fn new(config: &ServerConfig, sockets: BeaconSockets, pairs: Arc<Pairs>, now: Nanos) -> Self {
+    pub fn new(config: &RailsConfig, choose: Choose, tunnel: Option<Tunnel>, now: Nanos) -> Self {
         let (hearings, courses) = Default::default();
-        let trusted_until = if pairs.have_taken_over() { 0 } else { now + LATELY };
+        let trusted_until = if tunnel.as_ref().is_none_or(|it| it.pairs.have_taken_over()) { 0 } else { now + LATELY };
         Self {
-            choose: config.choose,
-            overlap: config.rails.overlap.as_nanos() as Nanos,
-            sockets,
-            pairs,
+            choose,
+            overlap: config.overlap.as_nanos() as Nanos,
+            tunnel,
+            hellos: 0,
             hearings,
             courses,
             trusted_until,
@@ -89,15 +96,20 @@ impl Steering {
 
     /// Until then the programs of an earlier agent carry. They would refuse what a director sends after a word of this one.
     pub fn is_in_force(&self) -> bool {
-        self.pairs.have_taken_over()
+        self.tunnel.as_ref().is_none_or(|it| it.pairs.have_taken_over())
     }
 
     pub fn deadline(&self) -> Option<Nanos> {
         self.next_look
     }
 
+    pub fn is_due(&self, table: &Forwarding, now: Nanos) -> bool {
+        self.next_look.is_some_and(|it| now >= it) || self.tunnel.is_none() && self.hellos != digest_of_hellos(table)
+    }
+
     /// A server without vNICs sends no beacons, so its directors send none to it.
     pub fn look(&mut self, table: &Forwarding, now: Nanos) -> Changes {
+        self.hellos = digest_of_hellos(table);
         if table.adapters().is_empty() && now >= self.trusted_until {
             self.next_look = None;
             return Changes::default();
@@ -113,7 +125,8 @@ impl Steering {
             self.at_rest =
                 self.courses.values().all(|it| it.chosen == it.home && it.before.is_none() && is_heard(it.home));
         }
-        self.next_look = self.hearings.values().filter_map(Hearing::next_look).chain([now + LOOK_EVERY]).min();
+        let periodic = (self.tunnel.is_some() || !self.at_rest).then_some(now + LOOK_EVERY);
+        self.next_look = self.hearings.values().filter_map(Hearing::next_look).chain(periodic).min();
         Changes { ways: ways || courses, courses }
     }
 
@@ -123,7 +136,7 @@ impl Steering {
         adapter.candidates().find(|&it| Some(slot(table, it)) == chosen).or(adapter.home)
     }
 
-    /// What each candidate is told. One without a tunnel hears only that it is chosen. The one that was just left hears
+    /// What each candidate is told. One with a fixed way hears only that it is chosen. The one that was just left hears
     /// nothing, so that it serves the vNIC until the next one has announced it.
     pub fn words(&self, table: &Forwarding, adapter: &Adapter) -> Words {
         let sent_by = self.director(table, adapter);
@@ -132,9 +145,9 @@ impl Steering {
         let word = |director| {
             let chosen = Some(director) == sent_by;
             match self.way(adapter, slot(table, director)) {
-                Way::Tunnel(_) if !chosen && left == Some(slot(table, director)) => None,
-                Way::Tunnel(rails) => Some(Word { director, choice: Some(Choice { chosen, rails, number }) }),
-                Way::UserSpace => chosen.then_some(Word { director, choice: None }),
+                Way::Steered(_) if !chosen && left == Some(slot(table, director)) => None,
+                Way::Steered(rails) => Some(Word { director, choice: Some(Choice { chosen, rails, number }) }),
+                Way::Fixed => chosen.then_some(Word { director, choice: None }),
             }
         };
         Words::of(table, adapter.candidates().filter_map(word))
@@ -155,20 +168,24 @@ impl Steering {
                     beacon: cell.heard_any(rail),
                 }
             };
-            hearing.look(Rail::ALL.map(signs), now);
+            match self.tunnel {
+                Some(_) => hearing.look(Rail::ALL.map(signs), now),
+                None => hearing.look_at_hellos(peer.is_reachable(), peer.prompt_rails(), now),
+            }
             changed |= hearing.way != way;
-            fell_silent |= heard && hearing.heard_for(now).is_none() || way == Way::Tunnel(3) && hearing.way != way;
+            fell_silent |= heard && hearing.heard_for(now).is_none() || way == Way::Steered(3) && hearing.way != way;
         }
         (changed, fell_silent)
     }
 
     fn send_beacons(&mut self, table: &Forwarding, now: Nanos) {
         self.next_beacon = now + BEACON_EVERY;
-        self.sockets.open();
+        let Some(Tunnel { sockets, .. }) = &mut self.tunnel else { return };
+        sockets.open();
         for (peer, cell) in table.peers.entries().iter().filter_map(|it| Some((it, it.cell.as_ref()?))) {
             for rail in Rail::ALL.into_iter().filter(|it| !peer.paths[it.index()].dormant.load(Relaxed)) {
                 let by_group = now < cell.heard(rail, Beacon::Multicast) + NO_MULTICAST;
-                self.sockets.send(
+                sockets.send(
                     rail,
                     Some(peer.addresses.on(rail)),
                     if by_group { Beacon::Multicast } else { Beacon::Unicast },
@@ -182,7 +199,7 @@ impl Steering {
         let Some(cell) = &adapter.cell else { return false };
         let (epoch, home) = (adapter.epoch, adapter.home.map_or(0, |it| slot(table, it)));
         let at_home = Course { epoch, home, chosen: home, before: None, number: 0 };
-        let inherited = (!self.pairs.have_taken_over()).then_some((ANY_DIRECTOR, now + LATELY));
+        let inherited = (!self.is_in_force()).then_some((ANY_DIRECTOR, now + LATELY));
         let former = self.courses.get(&adapter.id.0).copied().unwrap_or(Course { before: inherited, ..at_home });
         let mut course = if (former.epoch, former.home) == (epoch, home) { former } else { at_home };
         let chosen = self.choose(table, adapter, &course, now);
@@ -204,7 +221,7 @@ impl Steering {
         if chosen != former.chosen && (hands_over || is_heard()) {
             self.say_farewell(table, (adapter, cell), former.chosen);
         }
-        let rails = if let Way::Tunnel(rails) = self.way(adapter, chosen) { rails } else { 0 };
+        let rails = if let Way::Steered(rails) = self.way(adapter, chosen) { rails } else { 0 };
         let directors = (chosen, course.before.map_or(0, |it| it.0));
         WayWord::new(epoch, directors, rails, adapter.paused).write(cell, epoch)
     }
@@ -212,25 +229,26 @@ impl Steering {
     /// The vNIC enters its epoch at the director that it leaves. Otherwise a frame of the next director could end the
     /// former epoch before that one has the farewell.
     fn say_farewell(&self, table: &Forwarding, (adapter, cell): (&Adapter, &Cell), director: u32) {
+        let Some(Tunnel { sockets, .. }) = &self.tunnel else { return };
         let addresses = table.peers.cells().find(|(cell, _)| cell.slot() == director).map(|it| it.1);
-        let (Way::Tunnel(rails), Some(addresses)) = (self.way(adapter, director), addresses) else { return };
+        let (Way::Steered(rails), Some(addresses)) = (self.way(adapter, director), addresses) else { return };
         WayWord::new(adapter.epoch, (director, director), rails, adapter.paused).write(cell, adapter.epoch);
         for rail in Rail::ALL.into_iter().filter(|it| rails & 1 << it.index() != 0) {
-            self.sockets.send_farewell(rail, addresses.on(rail), adapter.id, adapter.epoch);
+            sockets.send_farewell(rail, addresses.on(rail), adapter.id, adapter.epoch);
         }
     }
 
-    /// Only directors with a tunnel stand by. A home without one is not left: it would not announce the vNIC's return.
+    /// A director with a fixed way does not stand by. Such a home is not left: it would not announce the vNIC's return.
     fn choose(&self, table: &Forwarding, adapter: &Adapter, course: &Course, now: Nanos) -> u32 {
-        let has_tunnel = |director| self.way(adapter, director) != Way::UserSpace;
+        let is_steered = |director| self.way(adapter, director) != Way::Fixed;
         // The successors of a vNIC that is paused are those of its next epoch.
-        if adapter.paused || course.chosen == course.home && !has_tunnel(course.home) {
+        if adapter.paused || course.chosen == course.home && !is_steered(course.home) {
             return course.chosen;
         }
         let candidates = || adapter.candidates().map(|it| slot(table, it));
         let mut heard_for: [Option<Duration>; MAX_DIRECTORS] = [None; MAX_DIRECTORS];
         let mut count = 0;
-        let offered = |&director: &u32| director == course.home || has_tunnel(director);
+        let offered = |&director: &u32| director == course.home || is_steered(director);
         for (heard_for, director) in heard_for.iter_mut().zip(candidates().filter(offered)) {
             *heard_for = self.hearings.get(&director).and_then(|it| it.heard_for(now));
             count += 1;
@@ -241,8 +259,14 @@ impl Steering {
     }
 
     fn way(&self, adapter: &Adapter, director: u32) -> Way {
-        self.hearings.get(&director).filter(|_| adapter.has_label).map_or(Way::UserSpace, |it| it.way)
+        self.hearings.get(&director).filter(|_| adapter.has_label).map_or(Way::Fixed, |it| it.way)
     }
+}
+
+/// Changes whenever the input of [`Hearing::look_at_hellos`] does, for any director.
+fn digest_of_hellos(table: &Forwarding) -> u64 {
+    let states = table.peers.entries().iter().map(|it| it.prompt_rails().unwrap_or(4 + u8::from(it.is_reachable())));
+    states.fold(0, |digest, it| digest << 3 | u64::from(it))
 }
 
 fn slot(table: &Forwarding, director: u32) -> u32 {

@@ -1,7 +1,8 @@
+use super::steering::Steering;
 use super::table::ServerTable;
 use super::{Assembly, assemble};
 use crate::clock::Clock;
-use crate::config::{RailsConfig, Role};
+use crate::config::{Choose, RailsConfig, Role};
 use crate::counters::Counters;
 use crate::driver::Stepper;
 use crate::edge::memory::MemoryEdges;
@@ -25,9 +26,11 @@ impl SteppedServer {
         devices: MemoryEdges,
         clock: Clock,
         events: Events,
+        choose: Choose,
     ) -> Result<Self, StartError> {
         let parts = Parts::simulated(Role::Server, config, rails, clock.clone(), events);
-        let assembly = assemble(parts, Box::new(devices), None, None)?;
+        let assembly =
+            assemble(parts, Box::new(devices), None, Steering::new(config, choose, None, clock.now()), None)?;
         Ok(Self { assembly, stepper: Stepper::new(clock, config.tempo) })
     }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::ptr::{NonNull, null_mut};
 use std::sync::atomic::AtomicU64;
 
-use rustix::mm::{MapFlags, ProtFlags, mmap, munmap};
+use rustix::mm::{MapFlags, ProtFlags, mmap, mmap_anonymous, munmap};
 
 /// A file or an eBPF array in shared memory, seen as 64-bit words. What was stored stays there when the process is killed; only a
 /// crash of the machine loses what the kernel had not written yet.
@@ -40,6 +40,14 @@ impl MappedWords {
             unsafe { mmap(null_mut(), length, ProtFlags::READ | ProtFlags::WRITE, MapFlags::SHARED, file, 0) }?;
         let words_pointer = NonNull::new(pointer.cast()).expect("the kernel never maps address zero unasked");
         Ok(Self { words: words_pointer, count: words })
+    }
+
+    /// Zeroed words of this process alone. Only the pages that are written use memory.
+    pub fn private(words: usize) -> io::Result<Self> {
+        let (length, access) = (words * size_of::<u64>(), ProtFlags::READ | ProtFlags::WRITE);
+        // SAFETY: a new mapping, placed by the kernel; the result is checked.
+        let pointer = unsafe { mmap_anonymous(null_mut(), length, access, MapFlags::PRIVATE) }?;
+        Ok(Self { words: NonNull::new(pointer.cast()).ok_or(io::ErrorKind::OutOfMemory)?, count: words })
     }
 
     pub fn words(&self) -> &[AtomicU64] {

@@ -10,6 +10,8 @@ const PROBES: u16 = 16;
 const UDP_SUPER_FRAMES: u16 = 32;
 /// Before 0.3, the bytes of the grant were the high half of the sequence number, which no release reads.
 const GRANTS: u16 = 64;
+const STANDS_BY: u16 = 128;
+const FORWARDS: u16 = 256;
 
 /// What the sender of a hello says of the tunnel in which kernels carry frames, on this path.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -50,6 +52,8 @@ pub struct Hello {
     pub udp_super_frames: bool,
     /// The rate in kbit/s that each traffic class may send to the sender of the hello, above its guarantee.
     pub grant_kbps: Option<u32>,
+    /// Set by a director whose user-space datapath follows a server's choices: whether its lease lets it forward now.
+    pub forwards: Option<bool>,
 }
 
 impl Hello {
@@ -68,6 +72,8 @@ impl Hello {
             (PROBES, self.probed.is_some()),
             (UDP_SUPER_FRAMES, self.udp_super_frames),
             (GRANTS, self.grant_kbps.is_some()),
+            (STANDS_BY, self.forwards.is_some()),
+            (FORWARDS, self.forwards == Some(true)),
         ];
         let flags = flags.into_iter().filter(|it| it.1).fold(tunnel, |all, it| all | it.0);
         bytes[8..10].copy_from_slice(&flags.to_be_bytes());
@@ -86,6 +92,7 @@ impl Hello {
         require("a hello", body, HELLO_LENGTH)?;
         Ok(Self {
             grant_kbps: (be16(body, 8) & GRANTS != 0).then(|| be32(body, 0)),
+            forwards: (be16(body, 8) & STANDS_BY != 0).then(|| be16(body, 8) & FORWARDS != 0),
             sequence: be32(body, 4),
             going: be16(body, 8) & GOING != 0,
             director: be16(body, 8) & DIRECTOR != 0,

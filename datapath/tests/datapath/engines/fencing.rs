@@ -38,7 +38,7 @@ fn only_the_bound_server_with_the_epoch_of_now_is_heard() {
     let forged = [
         (two, "world", 1, 1, Cause::WrongServer),
         (one, "world", 1, 0, Cause::StaleEpoch),
-        (one, "world", 1, 2, Cause::FutureEpoch),
+        (one, "world", 1, 3, Cause::FutureEpoch),
         (one, "world", 7, 1, Cause::UnknownAdapter),
         (one, "other", 1, 1, Cause::OtherCluster),
         ([10, 1, 0, 250].into(), "world", 1, 1, Cause::UnknownPeer),
@@ -233,7 +233,7 @@ fn announcements_repeat_on_schedule_where_hellos_are_rare() {
 /// when there is somebody to be found.
 #[test]
 fn announcements_do_not_wait_for_a_server_for_ever() {
-    let mut world = World::small(7);
+    let mut world = World::without_standby(7);
     let carry = |epoch| vec![carried(1, epoch, VlanMode::Access(super::world::vlan(10)), 0)];
     world.publish_director(0, carry(2));
     assert_announced(&announced(&mut world), &[50], 3);

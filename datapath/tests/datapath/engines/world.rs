@@ -25,6 +25,13 @@ pub type Noted = Arc<Mutex<Vec<(Nanos, Event)>>>;
 /// The constructor of a stepped director or server.
 type New<T> = fn(&RailsConfig, [RailEnds; 2], MemoryEdges, Clock, Events) -> Result<T, StartError>;
 
+/// Its vNICs use the first director that it hears.
+const NEW_SERVER: New<SteppedServer> = |config, rails, edges, clock, events| {
+    SteppedServer::new(config, rails, edges, clock, events, |current, heard| {
+        heard.iter().position(Option::is_some).unwrap_or(current)
+    })
+};
+
 pub struct World {
     time: Arc<AtomicU64>,
     fabric: SimFabric,
@@ -35,6 +42,7 @@ pub struct World {
     pub leases: bool,
     /// Of the machines that are added from now on.
     pub tempo: Tempo,
+    stands_by: bool,
     /// Of the tables that are published from now on.
     pub qos: Option<QosTable>,
 }
@@ -53,7 +61,16 @@ impl World {
         Self::with_tempo(seed, Tempo::default())
     }
 
+    /// The same with directors that follow no choices, like those of 0.2 or those with another datapath than the server.
+    pub fn without_standby(seed: u64) -> Self {
+        Self::new(seed, Tempo::default(), false)
+    }
+
     pub fn with_tempo(seed: u64, tempo: Tempo) -> Self {
+        Self::new(seed, tempo, true)
+    }
+
+    fn new(seed: u64, tempo: Tempo, stands_by: bool) -> Self {
         let mut world = Self {
             time: Arc::new(AtomicU64::new(MS)),
             fabric: SimFabric::new(seed, 1_000..50_000),
@@ -62,6 +79,7 @@ impl World {
             servers: Vec::new(),
             leases: true,
             tempo,
+            stands_by,
             qos: None,
         };
         world.add_director();
@@ -84,12 +102,12 @@ impl World {
     }
 
     pub fn add_server(&mut self) {
-        self.servers.push(self.node(server_rails(self.servers.len()), SteppedServer::new));
+        self.servers.push(self.node(server_rails(self.servers.len()), NEW_SERVER));
     }
 
     /// Another process, with an empty table.
     pub fn restart_server(&mut self, server: usize) {
-        self.servers[server] = self.node(server_rails(server), SteppedServer::new);
+        self.servers[server] = self.node(server_rails(server), NEW_SERVER);
     }
 
     /// The ends of a machine on the fabric, without faults. Tests use them for messages that no engine would send.
@@ -177,7 +195,8 @@ impl World {
     fn node<T>(&self, addresses: RailAddresses, new: New<T>) -> Node<T> {
         // Like RDMA rails, simulated rails pass no qdisc.
         let kinds = Rail::ALL.map(|_| RailKind::Verbs(Default::default()));
-        let config = RailsConfig { tempo: self.tempo, kinds, ..RailsConfig::new("world", addresses) };
+        let config =
+            RailsConfig { tempo: self.tempo, stands_by: self.stands_by, kinds, ..RailsConfig::new("world", addresses) };
         let rails = Rail::ALL.map(|rail| self.faults.wrap(rail, self.attach(addresses.on(rail))));
         let (edges, events) = (MemoryEdges::default(), Noted::default());
         let (kept, time) = (Arc::clone(&events), Arc::clone(&self.time));
