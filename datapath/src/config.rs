@@ -75,6 +75,8 @@ impl RailsConfig {
 #[derive(Clone, Debug)]
 pub struct DirectorConfig {
     pub rails: RailsConfig,
+    /// The number of threads that may send or receive on LAN ports at a time, in the user-space datapath.
+    pub threads: usize,
     /// Where to keep the flight recorder; None: nothing is recorded.
     pub recorder: Option<PathBuf>,
 }

@@ -236,6 +236,7 @@ impl Machine {
             rails: Rails { a: rails.a, b: rails.b, protect: Default::default(), cipher: Default::default() },
             rail: Default::default(),
             verbs: Default::default(),
+            threads: None,
             carrier: Default::default(),
             directors: directors.collect(),
             join,

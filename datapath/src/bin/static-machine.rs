@@ -85,7 +85,10 @@ fn main() -> Result<(), Failure> {
     let lease = Arc::new(AtomicBool::new(true));
     let machine = match *role {
         "director" => {
-            let datapath = Arc::new(DirectorDatapath::start(DirectorConfig { rails, recorder }, Box::new(note_event))?);
+            let datapath = Arc::new(DirectorDatapath::start(
+                DirectorConfig { rails, threads: 3, recorder },
+                Box::new(note_event),
+            )?);
             grant_leases(Arc::downgrade(&datapath), Arc::clone(&lease), lease_time);
             Machine::Director(datapath)
         }

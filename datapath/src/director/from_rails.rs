@@ -14,6 +14,7 @@ use super::forwarding::{Adapter, Forwarding};
 use super::lease_gate::LeaseGate;
 use super::switch::{self, Route};
 use super::uplinks::UplinkQueues;
+use super::workers::Workers;
 use crate::Cause;
 use crate::announcement::{Signature, signature};
 use crate::arena::Piece;
@@ -97,9 +98,10 @@ impl FromRails {
         side: RailSide,
         lease: &Arc<Lease>,
         arrivals: Arrivals,
+        workers: Workers,
         shared: &Shared,
     ) -> Self {
-        let (uplinks, gate) = (UplinkQueues::new(Recorded::ToLan, shared), LeaseGate::new(lease, shared));
+        let (uplinks, gate) = (UplinkQueues::new(Recorded::ToLan, workers, shared), LeaseGate::new(lease, shared));
         Self {
             adopted,
             side,

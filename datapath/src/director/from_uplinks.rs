@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use twinrail_datapath_sys::{Readiness, ReceiveQueue};
+use twinrail_datapath_sys::Readiness;
 use twinrail_proto::rail::MacOctets;
 
 use super::announce::{Announcer, Due, announcements};
@@ -10,11 +10,13 @@ use super::delivery::{Delivery, Switched};
 use super::following::Following;
 use super::forwarding::Forwarding;
 use super::lease_gate::LeaseGate;
+use super::readers::{Batch, Readers};
 use super::switch::{self, Route};
 use super::uplinks::UplinkQueues;
+use super::workers::Workers;
 use crate::Cause;
 use crate::announcement::{Signature, announced_by, announcement, signature};
-use crate::arena::{Arena, Lent, Piece};
+use crate::arena::{Arena, Piece};
 use crate::counters::MachineTally;
 use crate::driver::Engine;
 use crate::edge::{Arrival, ArrivalTag, UplinkFrame};
@@ -28,16 +30,11 @@ use crate::parts::Shared;
 use crate::rail::Nanos;
 use crate::recorder::Recorded;
 
-/// Frames received by one system call.
-const RECEIVE_BATCH: usize = 32;
-
 pub(crate) struct FromUplinks {
     adopted: Adopted<Forwarding>,
     arena: Arena,
     outbox: Outbox,
-    receiver: ReceiveQueue,
-    lent: Vec<Lent>,
-    arrivals: Vec<Arrival>,
+    readers: Readers,
     /// Announcements.
     uplinks: UplinkQueues,
     pub(super) announcer: Announcer,
@@ -70,40 +67,17 @@ impl Engine for FromUplinks {
         }
     }
 
-    fn ready(&mut self, readiness: Readiness, now: Nanos) {
-        let table = self.adopted.table();
-        let Some(port) = table.port_of_token(readiness.token) else { return };
-        let Some(uplink) = &table.port(port).uplink else { return };
-        self.arena.lend(RECEIVE_BATCH, &mut self.lent);
-        let mut arrivals = std::mem::take(&mut self.arrivals);
-        match uplink.receive(&mut self.receiver, &mut self.lent, &mut arrivals) {
-            Ok(()) => {}
-            Err(error) if error.kind() == std::io::ErrorKind::WouldBlock => {}
-            Err(error) if error.kind() == std::io::ErrorKind::NetworkDown => {
-                (self.events)(Event::PortFailed { lan: table.port(port).lan.clone() });
-            }
-            // A frame whose offload the kernel cannot express to us.
-            Err(_) => self.tally.dropped(None, Cause::UplinkRefused),
-        }
-        let mut slots = [None; RECEIVE_BATCH];
-        for (slot, lent) in slots.iter_mut().zip(&self.lent) {
-            *slot = Some(lent.slot);
-        }
-        self.more |= arrivals.len() == self.lent.len();
-        self.arena.give_back(&mut self.lent, arrivals.len());
-        for arrival in arrivals.drain(..) {
-            let Some(slot) = slots[arrival.buffer] else { continue };
-            let body = Piece::new(slot, 0..arrival.length);
-            if let Err(cause) = self.switch(&table, port, &arrival, body, now) {
-                self.tally.dropped(None, cause);
-            }
-            self.arena.release(slot);
-        }
-        self.arrivals = arrivals;
+    fn ready(&mut self, readiness: Readiness, _now: Nanos) {
+        self.readers.note_ready(&self.adopted.table(), readiness.token);
     }
 
     fn finish(&mut self, now: Nanos, all_seen: bool) {
         let table = self.adopted.table();
+        let mut readers = std::mem::take(&mut self.readers);
+        while let Some(batches) = readers.read(&table, &mut self.arena) {
+            batches.iter_mut().for_each(|it| self.forward(&table, it, now));
+        }
+        self.readers = readers;
         self.announce(&table, now);
         self.outbox.flush(&mut self.arena, now);
         self.gate.finish(all_seen && !self.more);
@@ -115,21 +89,20 @@ impl Engine for FromUplinks {
 }
 
 impl FromUplinks {
-    pub fn new(
+    pub(super) fn new(
         adopted: Adopted<Forwarding>,
         arena: Arena,
         outbox: Outbox,
         lease: &Arc<Lease>,
+        workers: Workers,
         shared: &Shared,
     ) -> Self {
         Self {
             adopted,
             arena,
             outbox,
-            receiver: ReceiveQueue::default(),
-            lent: Vec::with_capacity(RECEIVE_BATCH),
-            arrivals: Vec::with_capacity(RECEIVE_BATCH),
-            uplinks: UplinkQueues::new(Recorded::Announced, shared),
+            readers: Readers::new(workers),
+            uplinks: UplinkQueues::new(Recorded::Announced, Workers::default(), shared),
             announcer: Announcer::default(),
             signature: signature(shared.header),
             due: Vec::new(),
@@ -138,6 +111,24 @@ impl FromUplinks {
             more: false,
             tally: Arc::clone(&shared.tally),
             events: Arc::clone(&shared.events),
+        }
+    }
+
+    fn forward(&mut self, table: &Forwarding, batch: &mut Batch, now: Nanos) {
+        match batch.error {
+            None | Some(std::io::ErrorKind::WouldBlock) => {}
+            Some(std::io::ErrorKind::NetworkDown) => {
+                (self.events)(Event::PortFailed { lan: table.port(batch.port).lan.clone() });
+            }
+            // A frame whose offload the kernel cannot express to us.
+            Some(_) => self.tally.dropped(None, Cause::UplinkRefused),
+        }
+        self.more |= batch.is_full;
+        for (arrival, body) in batch.frames.drain(..) {
+            if let Err(cause) = self.switch(table, batch.port, &arrival, body, now) {
+                self.tally.dropped(None, cause);
+            }
+            self.arena.release(body.slot);
         }
     }
 

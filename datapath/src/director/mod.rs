@@ -34,11 +34,13 @@ mod pace;
 mod port_watch;
 mod publisher;
 mod queries;
+mod readers;
 mod stations;
 mod stepped;
 mod switch;
 mod table;
 mod uplinks;
+mod workers;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -73,6 +75,8 @@ use from_rails::FromRails;
 use from_uplinks::FromUplinks;
 use kernel_tables::KernelTables;
 use publisher::Publisher;
+use readers::lane_token;
+use workers::Workers;
 
 /// The kernel goes on carrying for so long after the beacons have ended: the servers have left by then.
 const LAST_FRAMES: Duration = Duration::from_millis(30);
@@ -87,6 +91,7 @@ pub struct DirectorDatapath {
     publisher: Publisher,
     lease: Arc<Lease>,
     edges: Arc<Epoll>,
+    lanes: usize,
     shaper: Shaper,
 }
 
@@ -112,8 +117,11 @@ impl DirectorDatapath {
             Beacons::start(sockets, machine.clone(), Arc::clone(&it.peers), multicast).map(|beacons| (beacons, machine))
         });
         let beacons = beacons.transpose()?;
+        // The kernel datapath runs on the CPUs that handle the NICs' queues.
+        let workers = Workers::start(if carrier.is_some() { 1 } else { config.threads })?;
+        let lanes = workers.threads();
         let Assembly { from_rails, from_uplinks, publisher, lease } =
-            assemble(parts, Box::new(KernelPorts(carrier)), kernel)?;
+            assemble(parts, Box::new(KernelPorts { kernel: carrier, lanes: lanes as u32 }), kernel, workers)?;
         let rails = from_rails.side.epoll().map_err(StartError::wait)?;
         let edges = Arc::new(Epoll::new().map_err(StartError::wait)?);
         let mut threads = Threads::new(Arc::clone(&publisher.exchange), tempo);
@@ -121,20 +129,23 @@ impl DirectorDatapath {
         threads.spawn("from-uplinks", Arc::clone(&edges), from_uplinks)?;
         let port_watch = port_watch::start(Arc::clone(&publisher.exchange)).map_err(StartError::wait)?;
         let shaper = Shaper::new(&config.rails, &publisher.shared, Some(Arc::clone(&lease)));
-        Ok(Self { threads, _port_watch: port_watch, beacons, publisher, lease, edges, shaper })
+        Ok(Self { threads, _port_watch: port_watch, beacons, publisher, lease, edges, lanes, shaper })
     }
 
     /// Puts a table in force: opens and closes ports, swaps, and waits until both threads use it (normally below 1 ms).
     /// What cannot be done of it is reported; the rest is in force.
     pub fn publish(&self, table: DirectorTable) -> PublishReport {
         let mut problems = Vec::new();
+        // Closing a port waits for the kernel, so a forwarding thread must not drop the last reference.
+        let _former = self.publisher.exchange.current();
         let new_ports = self.publisher.publish(table, Some(&self.shaper), &mut problems);
         if let Err(time) = self.publisher.exchange.wait_adopted() {
             problems.push(Problem::NotAdopted(time));
         }
         self.shaper.settle();
         for port in new_ports {
-            if let Err(source) = watch(&self.edges, port.uplink.fd(), port.token) {
+            let watch_lane = |lane| watch(&self.edges, port.uplink.fd(lane), lane_token(port.token, lane));
+            if let Err(source) = (0..self.lanes).try_for_each(watch_lane) {
                 let source = EdgeError::Watch { what: port.device, source };
                 problems.push(Problem::Port { lan: port.lan, source });
             }
@@ -218,11 +229,13 @@ fn assemble(
     Parts { side, arena, outbox, shared }: Parts,
     ports: Box<dyn Ports>,
     kernel: Option<KernelTables>,
+    workers: Workers,
 ) -> Result<Assembly, StartError> {
     let lease = Arc::<Lease>::default();
     let exchange = Exchange::new(Forwarding::default()).map_err(StartError::wait)?;
     let adopted = |lane| Adopted::new(Arc::clone(&exchange), lane);
-    let from_uplinks = FromUplinks::new(adopted(1), arena, outbox, &lease, &shared);
-    let from_rails = FromRails::new(adopted(0), side, &lease, from_uplinks.announcer.arrivals.clone(), &shared);
+    let from_uplinks = FromUplinks::new(adopted(1), arena, outbox, &lease, workers.clone(), &shared);
+    let from_rails =
+        FromRails::new(adopted(0), side, &lease, from_uplinks.announcer.arrivals.clone(), workers, &shared);
     Ok(Assembly { from_rails, from_uplinks, publisher: Publisher::new(exchange, ports, kernel, shared), lease })
 }

@@ -28,7 +28,7 @@ impl SteppedDirector {
         events: Events,
     ) -> Result<Self, StartError> {
         let parts = Parts::simulated(Role::Director, config, rails, clock.clone(), events);
-        let assembly = assemble(parts, Box::new(ports), None)?;
+        let assembly = assemble(parts, Box::new(ports), None, Default::default())?;
         Ok(Self { assembly, stepper: Stepper::new(clock, config.tempo) })
     }
 

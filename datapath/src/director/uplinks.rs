@@ -6,10 +6,11 @@ use twinrail_datapath_sys::{BATCH, SendQueue};
 
 use super::forwarding::Forwarding;
 use super::lease_gate::LeaseGate;
+use super::workers::{FRAME_COST, Workers};
 use crate::Cause;
 use crate::arena::Arena;
 use crate::counters::MachineTally;
-use crate::edge::UplinkFrame;
+use crate::edge::{Uplink, UplinkFrame};
 use crate::parts::Shared;
 use crate::recorder::{Pen, Recorded};
 
@@ -20,16 +21,30 @@ const FULL: usize = BATCH;
 pub(super) struct UplinkQueues {
     /// By port.
     queues: Vec<Vec<UplinkFrame>>,
-    sender: SendQueue,
+    workers: Workers,
+    parts: Vec<Part>,
+    /// The adapters of the batch that is being split.
+    adapters: Vec<u32>,
     failed: Vec<(u32, Cause)>,
     pen: Option<Pen>,
     tally: Arc<MachineTally>,
 }
 
+/// One thread's share of a batch.
+#[derive(Default)]
+struct Part {
+    lane: usize,
+    frames: Vec<UplinkFrame>,
+    cost: usize,
+    sender: SendQueue,
+    failed: Vec<(u32, Cause)>,
+}
+
 impl UplinkQueues {
-    pub fn new(recorded: Recorded, shared: &Shared) -> Self {
+    pub fn new(recorded: Recorded, workers: Workers, shared: &Shared) -> Self {
         let (pen, tally) = (shared.pen(recorded), Arc::clone(&shared.tally));
-        Self { queues: Vec::new(), sender: SendQueue::default(), failed: Vec::new(), pen, tally }
+        let parts = (0..workers.threads()).map(|lane| Part { lane, ..Part::default() }).collect();
+        Self { queues: Vec::new(), workers, parts, adapters: Vec::new(), failed: Vec::new(), pen, tally }
     }
 
     pub fn adopt(&mut self, table: &Forwarding) {
@@ -63,6 +78,31 @@ impl UplinkQueues {
         }
     }
 
+    fn send(&mut self, uplink: &dyn Uplink, arena: &Arena, port: usize) {
+        let (adapters, threads) = (&mut self.adapters, self.parts.len());
+        adapters.clear();
+        for frame in &self.queues[port] {
+            let place = adapters.iter().position(|it| *it == frame.adapter).unwrap_or_else(|| {
+                adapters.push(frame.adapter);
+                adapters.len() - 1
+            });
+            let part = &mut self.parts[place % threads];
+            part.frames.push(*frame);
+            part.cost += FRAME_COST + frame.body.map_or(0, |it| it.len());
+        }
+        let parts = &mut self.parts[..adapters.len().min(threads)];
+        self.workers.run(
+            parts,
+            |it| it.cost,
+            |it| uplink.send(it.lane, &mut it.sender, arena, &it.frames, &mut it.failed),
+        );
+        for part in parts {
+            self.failed.append(&mut part.failed);
+            part.frames.clear();
+            part.cost = 0;
+        }
+    }
+
     fn flush_port(&mut self, arena: &mut Arena, table: &Forwarding, port: usize, gate: &mut LeaseGate) {
         let queue = &self.queues[port];
         match (gate.check_again(), &table.ports()[port].uplink) {
@@ -70,7 +110,7 @@ impl UplinkQueues {
                 if let Some(pen) = &mut self.pen {
                     queue.iter().for_each(|it| pen.note(table.adapter(it.adapter).id, it.epoch, now));
                 }
-                uplink.send(&mut self.sender, arena, queue, &mut self.failed);
+                self.send(&**uplink, arena, port);
             }
             (Ok(_), None) => self.failed.extend(queue.iter().map(|it| (it.adapter, Cause::NoUplink))),
             (Err(cause), _) => self.failed.extend(queue.iter().map(|it| (it.adapter, cause))),

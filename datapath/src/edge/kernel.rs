@@ -29,12 +29,14 @@ const DEVICE_QUEUE: u32 = 2000;
 const SEND_TRIES: usize = 2;
 
 /// The LAN ports of this machine. Where the kernel carries, their sockets get only what its program hands over.
-pub(crate) struct KernelPorts(pub Option<Arc<KernelCarrier>>);
+pub(crate) struct KernelPorts {
+    pub kernel: Option<Arc<KernelCarrier>>,
+    /// 1 with the kernel datapath.
+    pub lanes: u32,
+}
 
 struct KernelUplink {
-    socket: PacketSocket,
-    /// Only the thread that receives from the rails sends through `socket`.
-    class: SocketClass,
+    lanes: Vec<(PacketSocket, SocketClass)>,
     index: i32,
     monitor: PortMonitor,
 }
@@ -43,16 +45,15 @@ impl Ports for KernelPorts {
     fn open(&self, device: &str) -> Result<Arc<dyn Uplink>, EdgeError> {
         let failed = |source| EdgeError::OpenPort { device: device.into(), source };
         let index = interface_index(device).map_err(failed)?;
-        let socket = match &self.0 {
+        let open = |lane| match &self.kernel {
             Some(kernel) => {
                 kernel.attach_to_edge(index).and_then(|()| PacketSocket::open_for_mark(index, FOR_USER_SPACE))
             }
-            None => PacketSocket::open(device),
+            None => PacketSocket::open_lane(index, lane, self.lanes),
         };
-        let socket = socket.map_err(failed)?;
+        let lanes = (0..self.lanes).map(|it| Ok((open(it)?, SocketClass::default())));
         Ok(Arc::new(KernelUplink {
-            socket,
-            class: SocketClass::default(),
+            lanes: lanes.collect::<io::Result<_>>().map_err(failed)?,
             index,
             monitor: PortMonitor::open(device, index).map_err(failed)?,
         }))
@@ -60,15 +61,22 @@ impl Ports for KernelPorts {
 }
 
 impl Uplink for KernelUplink {
-    fn send(&self, queue: &mut SendQueue, arena: &Arena, frames: &[UplinkFrame], failed: &mut Vec<(u32, Cause)>) {
+    fn send(
+        &self,
+        lane: usize,
+        queue: &mut SendQueue,
+        arena: &Arena,
+        frames: &[UplinkFrame],
+        failed: &mut Vec<(u32, Cause)>,
+    ) {
         let mut rest = frames;
         while !rest.is_empty() {
             let mut batch = queue.start();
             // Only announcements have no body.
             let is_control = rest[0].body.is_none();
-            let socket = if is_control { &self.monitor.control } else { &self.socket };
+            let socket = if is_control { &self.monitor.control } else { &self.lanes[lane].0 };
             if !is_control {
-                self.class.select(socket, rest[0].class);
+                self.lanes[lane].1.select(socket, rest[0].class);
             }
             for frame in rest.iter().take_while(|it| it.body.is_none() == is_control && it.class == rest[0].class) {
                 if !batch.has_room(2) {
@@ -100,8 +108,14 @@ impl Uplink for KernelUplink {
         }
     }
 
-    fn receive(&self, queue: &mut ReceiveQueue, buffers: &mut [Lent], into: &mut Vec<Arrival>) -> io::Result<()> {
-        let count = queue.receive(&self.socket, buffers.iter_mut().map(|it| &mut it.buffer[..]))?;
+    fn receive(
+        &self,
+        lane: usize,
+        queue: &mut ReceiveQueue,
+        buffers: &mut [Lent],
+        into: &mut Vec<Arrival>,
+    ) -> io::Result<()> {
+        let count = queue.receive(&self.lanes[lane].0, buffers.iter_mut().map(|it| &mut it.buffer[..]))?;
         for buffer in 0..count {
             let received = queue.message(buffer);
             let tag = received.tag.map_or(ArrivalTag::None, arrival_tag);
@@ -110,8 +124,8 @@ impl Uplink for KernelUplink {
         Ok(())
     }
 
-    fn fd(&self) -> Option<BorrowedFd<'_>> {
-        Some(self.socket.as_fd())
+    fn fd(&self, lane: usize) -> Option<BorrowedFd<'_>> {
+        Some(self.lanes[lane].0.as_fd())
     }
 
     fn is_current(&self, device: &str) -> bool {

@@ -46,7 +46,7 @@ impl MemoryEdge {
 }
 
 impl Uplink for MemoryEdge {
-    fn send(&self, _: &mut SendQueue, arena: &Arena, frames: &[UplinkFrame], failed: &mut Vec<(u32, Cause)>) {
+    fn send(&self, _: usize, _: &mut SendQueue, arena: &Arena, frames: &[UplinkFrame], failed: &mut Vec<(u32, Cause)>) {
         let mut queue = lock(&self.outwards);
         for UplinkFrame { adapter, head, body, .. } in frames {
             match queue.len() < QUEUE {
@@ -57,7 +57,7 @@ impl Uplink for MemoryEdge {
     }
 
     /// Takes a VLAN tag out of the frame, as the kernel does. Offload headers count from the frame without it.
-    fn receive(&self, _: &mut ReceiveQueue, buffers: &mut [Lent], into: &mut Vec<Arrival>) -> io::Result<()> {
+    fn receive(&self, _: usize, _: &mut ReceiveQueue, buffers: &mut [Lent], into: &mut Vec<Arrival>) -> io::Result<()> {
         let mut queue = lock(&self.inwards);
         for (buffer, lent) in buffers.iter_mut().enumerate() {
             let Some(mut frame) = queue.pop_front() else { break };
@@ -73,7 +73,7 @@ impl Uplink for MemoryEdge {
         Ok(())
     }
 
-    fn fd(&self) -> Option<BorrowedFd<'_>> {
+    fn fd(&self, _: usize) -> Option<BorrowedFd<'_>> {
         None
     }
 

@@ -54,14 +54,28 @@ pub enum ArrivalTag {
     Service,
 }
 
-/// A director's port on a LAN. Both threads use it at the same time.
+/// A director's port on a LAN. It has one *lane* for each thread that may send or receive at a time. All frames
+/// for one MAC arrive in the same lane.
 pub trait Uplink: Send + Sync {
     /// Sends the frames in order; those that did not go are added to `failed`, with the cause.
-    fn send(&self, queue: &mut SendQueue, arena: &Arena, frames: &[UplinkFrame], failed: &mut Vec<(u32, Cause)>);
+    fn send(
+        &self,
+        lane: usize,
+        queue: &mut SendQueue,
+        arena: &Arena,
+        frames: &[UplinkFrame],
+        failed: &mut Vec<(u32, Cause)>,
+    );
     /// Receives frames into the buffers, without waiting.
-    fn receive(&self, queue: &mut ReceiveQueue, buffers: &mut [Lent], into: &mut Vec<Arrival>) -> io::Result<()>;
+    fn receive(
+        &self,
+        lane: usize,
+        queue: &mut ReceiveQueue,
+        buffers: &mut [Lent],
+        into: &mut Vec<Arrival>,
+    ) -> io::Result<()>;
     /// What to wait on; None: ask again.
-    fn fd(&self) -> Option<BorrowedFd<'_>>;
+    fn fd(&self, lane: usize) -> Option<BorrowedFd<'_>>;
     /// Whether it still is the device of this name: devices go away and come back as other ones.
     fn is_current(&self, device: &str) -> bool;
     /// The kernel's number of the device.

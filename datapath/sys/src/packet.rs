@@ -13,6 +13,8 @@ const BUFFER: usize = 16 << 20;
 /// packet(7): an interface number of 0 matches any.
 const ALL_DEVICES: c_int = 0;
 
+const LOAD_WORD: u32 = libc::BPF_LD | libc::BPF_W | libc::BPF_ABS;
+
 /// A raw socket on one LAN port: every frame that comes in there, and none that goes out, each with an offload header
 /// before it and with its VLAN tag beside it.
 #[derive(Debug)]
@@ -28,13 +30,27 @@ impl PacketSocket {
 
     /// The same for the frames with this mark, and no others.
     pub fn open_for_mark(index: c_int, mark: u32) -> io::Result<Self> {
-        let step = |code: u32, jt, jf, k| libc::sock_filter { code: code as u16, jt, jf, k };
-        let mut steps = [
-            step(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, 0, (libc::SKF_AD_OFF + libc::SKF_AD_MARK) as u32),
-            step(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, 0, 1, mark),
-            step(libc::BPF_RET | libc::BPF_K, 0, 0, u32::MAX),
-            step(libc::BPF_RET | libc::BPF_K, 0, 0, 0),
-        ];
+        Self::open_if(index, &[(LOAD_WORD, (libc::SKF_AD_OFF + libc::SKF_AD_MARK) as u32)], mark)
+    }
+
+    /// The same for one of `lanes` shares of the destination MACs. `PACKET_FANOUT` would also deliver outgoing frames
+    /// before Linux 6.2.
+    pub fn open_lane(index: c_int, lane: u32, lanes: u32) -> io::Result<Self> {
+        let [multiply, shift] = [libc::BPF_MUL, libc::BPF_RSH].map(|it| libc::BPF_ALU | it | libc::BPF_K);
+        // Fibonacci hashing of the last four bytes spreads MACs that are allocated with a fixed stride.
+        Self::open_if(
+            index,
+            &[(LOAD_WORD, 2), (multiply, 0x9e37_79b1), (shift, 16), (multiply, lanes), (shift, 16)],
+            lane,
+        )
+    }
+
+    /// Receives the frames for which these classic BPF instructions compute `wanted`.
+    fn open_if(index: c_int, computation: &[(u32, u32)], wanted: u32) -> io::Result<Self> {
+        let step = |code: u32, jf, k| libc::sock_filter { code: code as u16, jt: 0, jf, k };
+        let mut steps: Vec<_> = computation.iter().map(|&(code, k)| step(code, 0, k)).collect();
+        steps.push(step(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, 1, wanted));
+        steps.extend([u32::MAX, 0].map(|length| step(libc::BPF_RET | libc::BPF_K, 0, length)));
         let fd = unbound()?;
         // The kernel copies the steps during the call.
         let filter = libc::sock_fprog { len: steps.len() as u16, filter: steps.as_mut_ptr() };

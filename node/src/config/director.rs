@@ -31,6 +31,8 @@ pub struct DirectorConfig {
     pub verbs: Verbs,
     #[serde(default)]
     pub carrier: CarrierSetting,
+    /// See [`Self::threads()`].
+    pub threads: Option<usize>,
     /// The directors that found the cluster, this one among them: the same list on all of them. A director that joins a
     /// running cluster lists those that are there, and itself.
     pub directors: Vec<InitialDirector>,
@@ -151,7 +153,18 @@ impl Default for Listen {
     }
 }
 
+/// Each thread has a share of the memory for commands, and a socket on each LAN port.
+const MAX_THREADS: usize = 32;
+/// Idle threads wake up to detect stalls, so more must be configured.
+const MAX_DEFAULT_THREADS: usize = 8;
+
 impl DirectorConfig {
+    /// The number of threads for vHBAs, and also for user-space frames.
+    pub fn threads(&self) -> usize {
+        let cpus = || std::thread::available_parallelism().map_or(1, usize::from);
+        self.threads.unwrap_or_else(|| cpus().min(MAX_DEFAULT_THREADS))
+    }
+
     pub fn mode(&self) -> Mode {
         match &self.security {
             None => Mode::Open,
@@ -216,6 +229,7 @@ impl Check for DirectorConfig {
                 "directors.role",
                 "all directors are witnesses; at least one must be able to serve adapters",
             ),
+            problem_if(!(1..=MAX_THREADS).contains(&self.threads()), "threads", format!("must be 1 to {MAX_THREADS}")),
             self.mode().check(&self.rails).err(),
             self.timing.check().err(),
             self.telemetry.check().err(),

@@ -124,7 +124,11 @@ fn datapath_config(config: &DirectorConfig, keyring: &Keyring) -> twinrail_datap
     let kinds = rail_kinds(config.rail, &config.verbs);
     let rails = rails_config(&config.cluster, config.rails.addresses(), kinds, config.carrier, &config.timing.values());
     let rails = twinrail_datapath::RailsConfig { keyring: keyring.clone(), ..rails };
-    twinrail_datapath::DirectorConfig { rails, recorder: config.trial.flight_recorder.clone() }
+    twinrail_datapath::DirectorConfig {
+        rails,
+        threads: config.threads(),
+        recorder: config.trial.flight_recorder.clone(),
+    }
 }
 
 fn vhba_setting(config: &DirectorConfig, keyring: &Keyring) -> Result<Setting, StartError> {
@@ -136,6 +140,7 @@ fn vhba_setting(config: &DirectorConfig, keyring: &Keyring) -> Result<Setting, S
         data: DataPorts::open(rails, &rail_kinds(config.rail, &config.verbs))?,
         keyring: keyring.clone(),
         longest_pause: config.timing.values().longest_pause(),
+        threads: config.threads(),
         poll: config.vhba.poll,
         skip_fence: config.trial.skip_fence,
     })

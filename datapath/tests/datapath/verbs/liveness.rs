@@ -47,7 +47,7 @@ fn director(number: u8, kinds: [RailKind; 2]) -> Director {
     // The guest's processors may stand still for longer than three hellos.
     let tempo = Tempo { missed_hellos: 50, ..Tempo::default() };
     let rails = RailsConfig { kinds, tempo, ..RailsConfig::new("guest", addresses(number)) };
-    let config = DirectorConfig { rails, recorder: None };
+    let config = DirectorConfig { rails, threads: 1, recorder: None };
     let datapath = DirectorDatapath::start(config, Box::new(move |event| heard.lock().unwrap().push(event))).unwrap();
     Director { datapath, events }
 }

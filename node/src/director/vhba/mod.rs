@@ -1,4 +1,4 @@
-//! The vHBA service of a home director. One thread serves all vHBAs that the applied state assigns to it.
+//! The vHBA service of a home director. Each vHBA that the applied state assigns to it is served by one of its threads.
 //!
 //! ```text
 //!   applied state ─▶ table ─┐                                  ┌─▶ carrying, phases ─▶ agents, receipts
@@ -14,6 +14,7 @@ mod npiv;
 mod sans;
 mod service;
 mod shared_status;
+mod spread;
 mod table;
 mod thread;
 
@@ -23,6 +24,7 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use twinrail_datapath::seal::Keyring;
 use twinrail_datapath::{Bell, Clock, Grant, Nanos, Priority, Waiter};
 use twinrail_failover::lease::grantor_wait;
@@ -42,17 +44,19 @@ pub use shared_status::{Admitted, SharedStatus};
 
 use home::Place;
 use sans::Sans;
+use spread::Spread;
 use table::{node_names, sans_in_use, vhba_table};
 use thread::Carrier;
 
-/// The thread of the vHBAs, as the rest of the director has it. Dropping it stops the thread: its sessions are cut.
+/// The handle of the vHBA threads. Dropping it stops them and cuts their sessions.
 pub struct Vhbas {
     own: Name,
     pub(crate) shared: Arc<SharedStatus>,
     pub(crate) refusals: Arc<Refusals>,
     sans: Sans,
-    /// `None` if no thread serves vHBAs.
-    thread: Option<JoinHandle<()>>,
+    /// Empty in a simulation.
+    threads: Vec<JoinHandle<()>>,
+    spread: Mutex<Spread>,
 }
 
 /// Where the thread runs.
@@ -65,6 +69,7 @@ pub struct Setting {
     pub keyring: Keyring,
     /// See [`Tempo::longest_pause`](twinrail_datapath::Tempo::longest_pause).
     pub longest_pause: Duration,
+    pub threads: usize,
     pub poll: bool,
     pub skip_fence: bool,
 }
@@ -72,12 +77,19 @@ pub struct Setting {
 impl Vhbas {
     /// Carries none, and adopts every table as it comes: for a simulation, which has no SANs.
     pub fn idle(own: Name) -> io::Result<Self> {
-        let shared = Arc::new(SharedStatus::new(Bell::unheard()?));
-        Ok(Self { own, shared, refusals: Arc::default(), sans: Sans::default(), thread: None })
+        let shared = Arc::new(SharedStatus::new(vec![Bell::unheard()?]));
+        Ok(Self {
+            own,
+            shared,
+            refusals: Arc::default(),
+            sans: Sans::default(),
+            threads: Vec::new(),
+            spread: Mutex::default(),
+        })
     }
 
     pub fn start(setting: Setting) -> io::Result<Self> {
-        let Setting { own, cluster, rails, data, keyring, longest_pause, poll, skip_fence } = setting;
+        let Setting { own, cluster, rails, data, keyring, longest_pause, threads, poll, skip_fence } = setting;
         let longest_pause = longest_pause.as_nanos() as Nanos;
         if skip_fence {
             tracing::error!(
@@ -91,23 +103,33 @@ impl Vhbas {
         // Only after the listener is bound: a second director process must not delete the ports of the first.
         let sans = Sans::new(npiv::npiv_ports(rails)?, skip_fence);
         let refusals = targets.refusals();
-        let waiter = Waiter::new(&targets.fd())?;
-        let shared = Arc::new(SharedStatus::new(waiter.bell()));
-        let place =
-            Place { targets, clock: Clock::Monotonic, director: own.clone(), cluster, longest_pause, skip_fence };
-        let carrier = Carrier::new(place, Arc::clone(&shared));
-        let ended = EndMark(Arc::clone(&shared));
+        let targets = targets.split(threads)?;
+        let waiters = targets.iter().map(|it| Waiter::new(&it.fd())).collect::<io::Result<Vec<_>>>()?;
+        let shared = Arc::new(SharedStatus::new(waiters.iter().map(Waiter::bell).collect()));
+        let mut vhbas = Self { own, shared, refusals, sans, threads: Vec::new(), spread: Mutex::default() };
         let permit = PollPermit::default();
         permit.allow(poll);
+        for (targets, waiter) in targets.into_iter().zip(waiters) {
+            let director = vhbas.own.clone();
+            let place = Place { targets, clock: Clock::Monotonic, director, cluster, longest_pause, skip_fence };
+            vhbas.spawn(place, waiter, Polling::new(permit.clone()))?;
+        }
+        Ok(vhbas)
+    }
+
+    fn spawn(&mut self, place: Place, waiter: Waiter, polling: Polling) -> io::Result<()> {
+        let number = self.threads.len();
+        let (carrier, ended) =
+            (Carrier::new(number, place, Arc::clone(&self.shared)), EndMark(Arc::clone(&self.shared)));
         let run = move || {
             let _ended = ended;
             Priority::Carrying.take();
-            if let Err(error) = carrier.run(waiter, Polling::new(permit)) {
-                tracing::error!(%error, "the vHBA thread failed");
+            if let Err(error) = carrier.run(waiter, polling) {
+                tracing::error!(%error, "a vHBA thread failed");
             }
         };
-        let thread = Some(std::thread::Builder::new().name("vhbas".into()).spawn(run)?);
-        Ok(Self { own, shared, refusals, sans, thread })
+        self.threads.push(std::thread::Builder::new().name(format!("vhbas-{number}")).spawn(run)?);
+        Ok(())
     }
 
     /// Gives the thread what the state says. The numbers of the tables must grow.
@@ -118,12 +140,14 @@ impl Vhbas {
             let sans: Vec<&San> = names.iter().filter_map(|it| Some(&state.sans().get(it)?.value)).collect();
             let ports = self.sans.ports(&sans, &self.own, renew);
             self.sans.npiv.iter().for_each(|it| it.set_node_names(node_names(&state, &self.own)));
+            self.spread.lock().forget_deleted(|it| state.adapter(it).is_some());
             vhba_table(&state, &ports, &self.own)
         };
         table.priorities = table.vhbas.keys().map(|&it| (it, priority(it))).collect();
+        table.threads = self.spread.lock().assign(table.vhbas.keys().copied(), self.threads.len().max(1));
         self.shared.publish(number, table);
-        if self.thread.is_none() {
-            self.shared.adopt(number);
+        if self.threads.is_empty() {
+            self.shared.adopt(0, number);
         }
     }
 
@@ -146,8 +170,8 @@ impl Vhbas {
 impl Drop for Vhbas {
     fn drop(&mut self) {
         self.shared.stop();
-        if self.thread.take().is_some_and(|it| it.join().is_err()) {
-            tracing::error!("the vHBA thread panicked");
+        for _panic in self.threads.drain(..).filter_map(|it| it.join().err()) {
+            tracing::error!("a vHBA thread panicked");
         }
     }
 }

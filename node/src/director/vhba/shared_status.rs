@@ -1,4 +1,4 @@
-//! Data shared between the vHBA thread and the rest of the director. Locks are held only to store a value.
+//! Data shared between the vHBA threads and the rest of the director. Locks are held only to store a value.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,9 +31,10 @@ pub struct Admitted {
 }
 
 pub struct SharedStatus {
-    orders: Mutex<Orders>,
+    threads: Vec<(Mutex<Orders>, Bell)>,
     stop: AtomicBool,
-    bell: Bell,
+    /// The table that each thread has adopted, and the oldest of them.
+    tables: Mutex<Vec<u64>>,
     adopted: watch::Sender<u64>,
     admitted: Mutex<BTreeMap<AdapterId, Admitted>>,
     /// The set of those that are admitted has changed.
@@ -45,11 +46,11 @@ pub struct SharedStatus {
 }
 
 impl SharedStatus {
-    pub fn new(bell: Bell) -> Self {
+    pub fn new(bells: Vec<Bell>) -> Self {
         Self {
-            orders: Mutex::default(),
+            tables: Mutex::new(vec![0; bells.len()]),
+            threads: bells.into_iter().map(|it| (Mutex::default(), it)).collect(),
             stop: AtomicBool::new(false),
-            bell,
             adopted: watch::Sender::new(0),
             admitted: Mutex::default(),
             changed: watch::Sender::new(()),
@@ -62,16 +63,18 @@ impl SharedStatus {
 
 /// The thread's side.
 impl SharedStatus {
-    pub(super) fn take_orders(&self) -> Orders {
-        std::mem::take(&mut *self.orders.lock())
+    pub(super) fn take_orders(&self, thread: usize) -> Orders {
+        std::mem::take(&mut *self.threads[thread].0.lock())
     }
 
     pub(super) fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Acquire)
     }
 
-    pub(super) fn adopt(&self, number: u64) {
-        self.adopted.send_replace(number);
+    pub(super) fn adopt(&self, thread: usize, number: u64) {
+        let mut tables = self.tables.lock();
+        tables[thread] = number;
+        self.adopted.send_replace(tables.iter().copied().fold(number, u64::min));
     }
 
     /// How these are now. None: not admitted.
@@ -114,37 +117,44 @@ impl SharedStatus {
 
 /// The interface for all other threads.
 impl SharedStatus {
-    /// `number` grows. It is adopted when the thread carries nothing that the table takes away.
-    pub(super) fn publish(&self, number: u64, table: VhbaTable) {
-        self.orders.lock().table = Some((number, table));
-        self.bell.ring();
+    /// `number` grows. It is adopted when no thread serves anything that the table takes away.
+    pub(super) fn publish(&self, number: u64, mut table: VhbaTable) {
+        for (thread, (orders, bell)) in self.threads.iter().enumerate() {
+            let share = table.split_off(thread);
+            orders.lock().table = Some((number, share));
+            bell.ring();
+        }
+    }
+
+    fn order_all(&self, change: impl Fn(&mut Orders)) {
+        for (orders, bell) in &self.threads {
+            change(&mut orders.lock());
+            bell.ring();
+        }
     }
 
     /// What the table says may be carried until then.
     pub fn grant(&self, grant: Grant) {
-        let mut orders = self.orders.lock();
-        let Grant { asked_at, until } = orders.grant.unwrap_or(grant);
-        let (asked_at, until) = (asked_at.max(grant.asked_at), until.max(grant.until));
-        orders.grant = Some(Grant { asked_at, until });
-        drop(orders);
-        self.bell.ring();
+        self.order_all(|orders| {
+            let Grant { asked_at, until } = orders.grant.unwrap_or(grant);
+            let (asked_at, until) = (asked_at.max(grant.asked_at), until.max(grant.until));
+            orders.grant = Some(Grant { asked_at, until });
+        });
     }
 
     /// See [`Tempo::longest_pause`](twinrail_datapath::Tempo::longest_pause).
     pub fn set_longest_pause(&self, longest_pause: Duration) {
-        self.orders.lock().longest_pause = Some(longest_pause.as_nanos() as Nanos);
-        self.bell.ring();
+        self.order_all(|it| it.longest_pause = Some(longest_pause.as_nanos() as Nanos));
     }
 
     /// Requests a rescan of the LUNs.
     pub fn rescan(&self, adapter: AdapterId) {
-        self.orders.lock().rescans.insert(adapter);
-        self.bell.ring();
+        self.order_all(|it| _ = it.rescans.insert(adapter));
     }
 
     pub(super) fn stop(&self) {
         self.stop.store(true, Ordering::Release);
-        self.bell.ring();
+        self.order_all(|_| {});
     }
 
     /// The number of the adopted table. The thread serves no vHBA that this table removes.
@@ -192,8 +202,22 @@ impl SharedStatus {
         self.hurry.notified().await;
     }
 
-    /// Returns when the thread has ended, which is fatal for the director.
+    /// Returns when a thread has ended, which is fatal for the director.
     pub(crate) async fn ended(&self) {
         self.ended.notified().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_table_is_adopted_only_when_every_thread_has_it() {
+        let shared = SharedStatus::new(vec![Bell::unheard().unwrap(); 2]);
+        for (thread, table, adopted) in [(1, 2, 0), (0, 1, 1), (0, 3, 2)] {
+            shared.adopt(thread, table);
+            assert_eq!(*shared.adopted().borrow(), adopted);
+        }
     }
 }

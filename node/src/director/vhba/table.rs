@@ -26,6 +26,21 @@ pub struct VhbaTable {
     pub servers: BTreeMap<IpAddr, Name>,
     /// The socket priority that selects each vHBA's QoS class.
     pub priorities: BTreeMap<AdapterId, u32>,
+    /// The thread of each vHBA. The default is the first.
+    pub threads: BTreeMap<AdapterId, usize>,
+}
+
+impl VhbaTable {
+    /// Moves the vHBAs of this thread to a table of their own.
+    pub fn split_off(&mut self, thread: usize) -> Self {
+        let vhbas = self.vhbas.extract_if(.., |it, _| self.threads.get(it).unwrap_or(&0) == &thread).collect();
+        Self {
+            vhbas,
+            servers: self.servers.clone(),
+            priorities: self.priorities.clone(),
+            threads: self.threads.clone(),
+        }
+    }
 }
 
 /// A vHBA of which this director is the home.
@@ -125,7 +140,7 @@ pub fn vhba_table(state: &State, ports: &BTreeMap<Name, Port>, own: &Name) -> Vh
         };
         (vhba.id, homed)
     });
-    VhbaTable { vhbas: vhbas.collect(), servers: servers(state), priorities: BTreeMap::new() }
+    VhbaTable { vhbas: vhbas.collect(), servers: servers(state), ..VhbaTable::default() }
 }
 
 struct Homed<'a> {

@@ -1,4 +1,4 @@
-//! The thread that serves all vHBAs of a director. It waits only for its connections, sessions, wake-up signal and
+//! A thread that serves its share of the vHBAs. It waits only for its connections, sessions, wake-up signal and
 //! timers, and runs in turns:
 //!
 //! ```text
@@ -35,6 +35,7 @@ const REFRESH_RESTS: Nanos = 50;
 const TURNS: usize = 4;
 
 pub struct Carrier {
+    thread: usize,
     place: Place,
     homes: Homes,
     /// Whether there is a lease, as all homes were told. None: some were not.
@@ -61,9 +62,10 @@ enum Right {
 }
 
 impl Carrier {
-    pub fn new(place: Place, shared: Arc<SharedStatus>) -> Self {
+    pub fn new(thread: usize, place: Place, shared: Arc<SharedStatus>) -> Self {
         Self {
             guard: StallGuard::new(place.longest_pause),
+            thread,
             place,
             homes: Homes::default(),
             told: None,
@@ -161,14 +163,14 @@ impl Carrier {
     }
 
     fn follow_orders(&mut self) {
-        let Orders { table, grant, rescans, longest_pause } = self.shared.take_orders();
+        let Orders { table, grant, rescans, longest_pause } = self.shared.take_orders(self.thread);
         if let Some(longest_pause) = longest_pause {
             self.place.longest_pause = longest_pause;
             self.guard.set_longest_pause(longest_pause);
         }
         if let Some((number, table)) = table {
             self.follow_table(table);
-            self.shared.adopt(number);
+            self.shared.adopt(self.thread, number);
         }
         if let Some(grant) = grant {
             self.lease.extend(grant);
@@ -186,7 +188,8 @@ impl Carrier {
     }
 
     fn follow_table(&mut self, table: VhbaTable) {
-        let VhbaTable { vhbas, servers, priorities } = table;
+        let VhbaTable { vhbas, servers, priorities, threads } = table;
+        self.place.targets.set_threads(threads);
         self.place.targets.set_servers(servers);
         self.place.targets.set_priorities(priorities);
         for home in self.homes.retain(&vhbas) {

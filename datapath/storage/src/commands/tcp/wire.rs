@@ -68,13 +68,8 @@ impl Wire {
         transfer: Option<Transfer>,
     ) -> io::Result<Self> {
         tune_tcp(&stream)?;
-        epoll.add(&stream, token)?;
-        transfer.as_ref().map_or(Ok(()), |it| epoll.add(it, token))?;
-        if connecting {
-            epoll.watch_writable(&stream, token, true)?;
-        }
         let (inbox, outbox) = (Inbox::default(), Outbox::default());
-        Ok(Self {
+        let wire = Self {
             stream,
             token,
             inbox,
@@ -86,7 +81,19 @@ impl Wire {
             is_server: connecting,
             watches_writable: connecting,
             priority: 0,
-        })
+        };
+        wire.watch(epoll).map(|()| wire)
+    }
+
+    pub fn watch(&self, epoll: &Epoll) -> io::Result<()> {
+        epoll.add(&self.stream, self.token)?;
+        epoll.watch_writable(&self.stream, self.token, self.watches_writable)?;
+        self.transfer.as_ref().map_or(Ok(()), |it| epoll.add(it, self.token))
+    }
+
+    pub fn unwatch(&self, epoll: &Epoll) -> io::Result<()> {
+        epoll.remove(&self.stream)?;
+        self.transfer.as_ref().map_or(Ok(()), |it| epoll.remove(it))
     }
 
     /// Selects the QoS class of what this end sends. After a failure, the connection keeps working in its former class.

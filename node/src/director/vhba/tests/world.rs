@@ -48,7 +48,8 @@ pub struct World {
 }
 
 pub struct Director {
-    carrier: Carrier,
+    /// The vHBA is on the second thread, so each connection is handed over.
+    carriers: Vec<Carrier>,
     shared: Arc<SharedStatus>,
     tables: u64,
     /// It gets a grant for each step.
@@ -82,19 +83,21 @@ impl Director {
         let servers = [(agent.a, name("s1")), (agent.b, name("s1"))].into();
         let (addresses, data) = (addresses(test, director as u8), DataPorts::default());
         let listening = Listening { addresses, port: COMMAND_PORT, data, servers, keyring: <_>::default() };
-        let targets = TcpTargets::listen(listening).expect("listening");
-        let shared = Arc::new(SharedStatus::new(Waiter::new(&targets.fd()).expect("a waiter").bell()));
-        let cluster = ClusterTag::of("lab");
-        let place = Place {
+        let targets = TcpTargets::listen(listening).and_then(|it| it.split(2)).expect("listening");
+        let shared = Arc::new(SharedStatus::new(
+            targets.iter().map(|it| Waiter::new(&it.fd()).expect("a waiter").bell()).collect(),
+        ));
+        let place = |targets| Place {
             targets,
-            clock,
+            clock: clock.clone(),
             director: name(&format!("d{director}")),
-            cluster,
+            cluster: ClusterTag::of("lab"),
             longest_pause: 60_000_000,
             skip_fence,
         };
-        let carrier = Carrier::new(place, shared.clone());
-        Self { carrier, shared, tables: 0, granted: true, stopped: false, generation: 1 }
+        let carriers =
+            targets.into_iter().enumerate().map(|(thread, it)| Carrier::new(thread, place(it), shared.clone()));
+        Self { carriers: carriers.collect(), shared, tables: 0, granted: true, stopped: false, generation: 1 }
     }
 
     pub fn facts(&self) -> Facts {
@@ -187,7 +190,10 @@ impl World {
         let vhbas = homed.into_iter().map(|it| (ADAPTER, it)).collect();
         let director = self.director(director);
         director.tables += 1;
-        director.shared.publish(director.tables, VhbaTable { vhbas, servers, ..VhbaTable::default() });
+        director.shared.publish(
+            director.tables,
+            VhbaTable { vhbas, servers, threads: [(ADAPTER, 1)].into(), ..VhbaTable::default() },
+        );
     }
 
     /// The director is home, and the agent hears of it.
@@ -225,7 +231,7 @@ impl World {
             if director.granted {
                 director.grant(now);
             }
-            director.carrier.turn().expect("a turn");
+            director.carriers.iter_mut().try_for_each(Carrier::turn).expect("a turn");
         }
         self.san.drive(now);
         let mut effects = Vec::new();

@@ -1,3 +1,5 @@
+mod threads;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
@@ -19,8 +21,9 @@ use crate::commands::rdma::DataPorts;
 use crate::commands::target::{Effect, News};
 use crate::commands::{LinkId, Parcel, Target};
 use crate::deadlines::Deadlines;
+use threads::Threads;
 
-/// Connections that a director has at most: two for each of 4,096 vHBAs, since one that is given up may still be there when its
+/// Connections that a thread has at most: two for each of 4,096 vHBAs, since one that is given up may still be there when its
 /// successor comes. More are closed at once, and this is logged.
 pub const MAX_CONNECTIONS: usize = 8192;
 
@@ -40,6 +43,7 @@ const TELL_AGAIN_AFTER: Nanos = 10_000_000_000;
 
 /// Tokens: the listeners of the rails, then connections by their number; sessions by their adapter, above them.
 const FIRST_LINK: u64 = 2;
+const INBOX: u64 = SESSION - 1;
 const SESSION: u64 = 1 << 63;
 
 /// Where a director listens, and who may connect.
@@ -95,7 +99,11 @@ impl Connection {
 
 /// The targets of a director with their connections. A turn costs as much as there is to do, however many targets there are.
 pub struct TcpTargets {
-    listeners: [TcpListener; 2],
+    /// By rail. Only the first thread has them.
+    listeners: Vec<TcpListener>,
+    threads: Threads,
+    /// This thread's share of [`MEMORY`].
+    memory: u64,
     /// Until when a listener rests.
     resting: [Option<Nanos>; 2],
     data: DataPorts,
@@ -124,17 +132,23 @@ pub struct TcpTargets {
 impl TcpTargets {
     pub fn listen(listening: Listening) -> io::Result<Self> {
         let Listening { addresses, port, data, servers, keyring } = listening;
-        let (epoll, events) = (Epoll::new()?, Events::with_room_for(READY_AT_ONCE));
-        let open = |rail: Rail| -> io::Result<TcpListener> {
+        let mut targets = Self::new(data, servers, keyring)?;
+        for rail in Rail::ALL {
             let listener = TcpListener::bind(SocketAddr::new(addresses.on(rail), port))?;
             set_backlog(&listener, BACKLOG)?;
             listener.set_nonblocking(true)?;
-            epoll.add(&listener, rail.index() as u64)?;
-            Ok(listener)
-        };
-        let listeners = [open(Rail::A)?, open(Rail::B)?];
+            targets.epoll.add(&listener, rail.index() as u64)?;
+            targets.listeners.push(listener);
+        }
+        Ok(targets)
+    }
+
+    fn new(data: DataPorts, servers: BTreeMap<IpAddr, Name>, keyring: Keyring) -> io::Result<Self> {
+        let (epoll, events) = (Epoll::new()?, Events::with_room_for(READY_AT_ONCE));
         Ok(Self {
-            listeners,
+            listeners: Vec::new(),
+            threads: Threads::default(),
+            memory: MEMORY,
             resting: [None; 2],
             data,
             keyring,
@@ -232,6 +246,7 @@ impl TcpTargets {
         for token in ready {
             match token {
                 rail if rail < FIRST_LINK => self.accept(Rail::ALL[rail as usize], now)?,
+                INBOX => self.adopt_connections(now),
                 session if session & SESSION != 0 => _ = self.touched.insert(AdapterId((session & !SESSION) as u32)),
                 link => self.look(LinkId(link), now),
             }
@@ -315,6 +330,12 @@ impl TcpTargets {
         let Some(connection) = self.connections.get_mut(&link) else { return };
         let mut seen = Seen::default();
         let result = connection.wire.look(&mut seen);
+        if connection.adapter.is_none()
+            && result.is_ok()
+            && let Some(inbox) = self.threads.inbox_for(&seen.parcels)
+        {
+            return self.hand_over(link, seen.parcels, &inbox);
+        }
         self.unsent.insert(link);
         for parcel in seen.parcels {
             self.received(link, parcel, now);
@@ -337,7 +358,7 @@ impl TcpTargets {
             return self.close(link);
         };
         let others = self.held - target.held().1;
-        target.set_crowded(self.held >= MEMORY);
+        target.set_crowded(self.held >= self.memory);
         match &parcel.head.body {
             Body::Attach(attach) => {
                 connection.classify(&self.priorities);
@@ -385,89 +406,4 @@ impl TcpTargets {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-    use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
-
-    use twinrail_datapath_sys::EventFd;
-    use twinrail_proto::rail::ClusterTag;
-
-    use super::*;
-    use crate::commands::target::TargetConfig;
-    use crate::san::{NotTaken, Refused, Report, Session, Tag};
-    use crate::scsi::{Command, TaskManagement};
-
-    /// Counts how often it is asked.
-    struct Resting {
-        polls: AtomicUsize,
-        deadline: AtomicU64,
-        event: EventFd,
-    }
-
-    impl Session for Arc<Resting> {
-        fn submit(&mut self, _: Tag, command: Command, _: Nanos) -> Result<(), Refused> {
-            Err(Refused { command, why: NotTaken::NotOpen })
-        }
-
-        fn manage(&mut self, _: Tag, _: TaskManagement, _: Nanos) -> Result<(), NotTaken> {
-            Err(NotTaken::NotOpen)
-        }
-
-        fn poll(&mut self, _: Nanos, _: &mut Vec<Report>) {
-            self.event.clear();
-            self.polls.fetch_add(1, Ordering::Relaxed);
-        }
-
-        fn log_out(&mut self, _: Nanos) {}
-
-        fn fd(&self) -> Option<BorrowedFd<'_>> {
-            Some(self.event.as_fd())
-        }
-
-        fn next_deadline(&self) -> Option<Nanos> {
-            Some(self.deadline.load(Ordering::Relaxed)).filter(|it| *it > 0)
-        }
-    }
-
-    #[test]
-    fn only_those_are_asked_to_whom_something_happened() {
-        let addresses = RailAddresses { a: [127, 0, 77, 1].into(), b: [127, 0, 77, 2].into() };
-        let (data, servers) = (DataPorts::default(), BTreeMap::new());
-        let mut targets =
-            TcpTargets::listen(Listening { addresses, port: 7404, data, servers, keyring: <_>::default() }).unwrap();
-        let sessions: Vec<Arc<Resting>> = (0..3)
-            .map(|number| {
-                let session = Arc::new(Resting {
-                    polls: AtomicUsize::new(0),
-                    deadline: AtomicU64::new(0),
-                    event: EventFd::new().unwrap(),
-                });
-                let config = TargetConfig {
-                    cluster: ClusterTag::of("lab"),
-                    adapter: AdapterId(number),
-                    epoch: Epoch(1),
-                    server: "s1".parse().unwrap(),
-                    instance: 1,
-                    array: 1,
-                    credits: TargetConfig::DEFAULT_CREDITS,
-                    mask: BTreeSet::new(),
-                };
-                targets.insert(AdapterId(number), Target::new(config, Box::new(Arc::clone(&session)))).unwrap();
-                session
-            })
-            .collect();
-        let polled_at = |targets: &mut TcpTargets, now| {
-            targets.turn(now, &mut Vec::new()).unwrap();
-            sessions.iter().map(|it| it.polls.swap(0, Ordering::Relaxed)).collect::<Vec<_>>()
-        };
-        assert_eq!((polled_at(&mut targets, 1), polled_at(&mut targets, 2)), (vec![1, 1, 1], vec![0, 0, 0]));
-        sessions[0].event.wake();
-        sessions[1].deadline.store(10, Ordering::Relaxed);
-        assert_eq!(polled_at(&mut targets, 3), [1, 0, 0]);
-        targets.target(AdapterId(1)).unwrap();
-        assert_eq!(targets.next_deadline(), Some(0), "what follows is done at once");
-        assert_eq!(polled_at(&mut targets, 4), [0, 1, 0]);
-        assert_eq!((targets.next_deadline(), polled_at(&mut targets, 9)), (Some(10), vec![0, 0, 0]));
-        assert_eq!(polled_at(&mut targets, 10), [0, 1, 0]);
-    }
-}
+mod tests;
