@@ -1,5 +1,6 @@
 //! The data common to all calls: caller and deadline, and for changes the request id and the preview flag.
 
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -95,10 +96,12 @@ impl Api {
             head.clone();
         let request_id = if request_id.is_empty() { new_request_id() } else { RequestId(request_id) };
         let request = LeaderRequest { intent, request_id, actor, validate_only, asked, permit };
-        self.cluster.call_checked(request, force, deadline).await.map_err(|error| match error {
+        let checked = self.cluster.call_checked(request, force, deadline).await.map_err(|error| match error {
             GuardError::Call(error) => status::of_call(error),
             GuardError::Blocked(blockers) => status::blocked(&blockers),
-        })
+        })?;
+        self.last_change.fetch_max(checked.applied.revision.0, Relaxed);
+        Ok(checked)
     }
 }
 

@@ -47,6 +47,9 @@ mod status;
 mod targets;
 mod update;
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+
 use tonic::service::Routes;
 use tonic_health::server::{HealthReporter, health_reporter};
 use twinrail_proto::grpc::{FILE_DESCRIPTOR_SET, v1};
@@ -61,11 +64,16 @@ pub const HEALTH_CARRYING: &str = "twinrail.carrying";
 #[derive(Clone)]
 struct Api {
     cluster: Cluster,
+    /// The revision of the newest change that was made through this director.
+    last_change: Arc<AtomicU64>,
 }
 
 /// Everything that the public port serves, and the handle by which the director tells its health.
 pub fn router(cluster: Cluster) -> (Routes, HealthReporter) {
-    let (api, gate) = (Api { cluster: cluster.clone() }, axum::middleware::from_fn_with_state(cluster, gate::gate));
+    let (api, gate) = (
+        Api { cluster: cluster.clone(), last_change: Arc::default() },
+        axum::middleware::from_fn_with_state(cluster, gate::gate),
+    );
     let (reporter, health) = health_reporter();
     let mut routes = Routes::builder();
     routes

@@ -1,5 +1,8 @@
 //! Partial updates: fields that the mask does not name come from the newest state.
 
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::time::Duration;
+
 use prost::{Message, Name};
 use prost_types::FieldMask;
 use tonic::{Code, Status};
@@ -12,6 +15,9 @@ use super::Api;
 use super::call::ChangeHead;
 use crate::director::digest;
 
+/// A director that is further behind asks the leader instead.
+const APPLIED_WITHIN: Duration = Duration::from_millis(100);
+
 /// What a client sent of a resource.
 pub struct Update<M> {
     sent: M,
@@ -19,6 +25,7 @@ pub struct Update<M> {
     if_match: Option<Revision>,
     /// The same however often it comes, whatever the resource is by then.
     asked: u64,
+    attempted: AtomicBool,
 }
 
 impl<M: Message + Name + Default + Clone> Update<M> {
@@ -32,7 +39,7 @@ impl<M: Message + Name + Default + Clone> Update<M> {
         let asked = digest(
             &[scope.asked(&sent).encode_to_vec(), mask.map(Message::encode_to_vec).unwrap_or_default()].concat(),
         );
-        Some(Self { sent, scope, if_match, asked })
+        Some(Self { sent, scope, if_match, asked, attempted: AtomicBool::new(false) })
     }
 
     /// The head under which it is made: what the client asked for does not depend on what the resource is just now.
@@ -61,11 +68,24 @@ impl Api {
         &self,
         head: &ChangeHead,
         update: &Update<M>,
-        present: impl FnOnce(&State) -> Result<(M, Revision), Status>,
-        read: impl FnOnce(M, Option<Revision>) -> Result<Operation, Status>,
+        present: impl Fn(&State) -> Result<(M, Revision), Status>,
+        read: impl Fn(M, Option<Revision>) -> Result<Operation, Status>,
     ) -> Result<(ChangeHead, Operation), Status> {
         if update.scope == Scope::Whole {
             return Ok((head.clone(), read(update.sent.clone(), update.if_match)?));
+        }
+        // The first attempt saves the quorum round of a read. If its base is stale, the leader rejects the etag.
+        if !update.attempted.swap(true, Relaxed)
+            && update.if_match.is_none()
+            && !update.names_nothing()
+            && self.cluster.follows_up_to(Revision(self.last_change.load(Relaxed)), APPLIED_WITHIN).await
+        {
+            let base = present(&self.cluster.local_state());
+            if let Ok(operation) =
+                base.and_then(|(it, modified)| read(update.scope.merge(&it, &update.sent), Some(modified)))
+            {
+                return Ok((head.clone(), operation));
+            }
         }
         let (present, modified) = {
             let state = self.read(head.head(), false).await?;

@@ -93,7 +93,7 @@ impl Cluster {
     /// The state as it is now: linearizable (Raft's ReadIndex), unless the caller is content with what this director has.
     pub async fn read(&self, stale_ok: bool, deadline: Instant) -> Result<StateRef<'_>, CallError> {
         if !stale_ok {
-            self.catch_up(deadline).await?;
+            Box::pin(self.catch_up(deadline)).await?;
         }
         Ok(self.core.state.read())
     }
@@ -101,6 +101,13 @@ impl Cluster {
     /// The state that this director has applied.
     pub fn local_state(&self) -> StateRef<'_> {
         self.core.state.read()
+    }
+
+    /// Waits until this director has applied a revision. False if it takes longer, or there is no quorum.
+    pub async fn follows_up_to(&self, revision: Revision, within: Duration) -> bool {
+        !self.is_cut_off()
+            && self.core.reaches_majority()
+            && tokio::time::timeout(within, self.core.applied(revision)).await.is_ok()
     }
 
     async fn catch_up(&self, deadline: Instant) -> Result<(), CallError> {

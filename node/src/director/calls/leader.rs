@@ -25,7 +25,7 @@ use crate::director::core::{Core, SharedCore};
 use crate::director::raft::{self, encode};
 
 impl Core {
-    /// Answers a call as the leader.
+    /// Answers a call as the leader. Rare branches are boxed, because every call allocates and moves this future.
     pub(crate) async fn lead(&self, request: &LeaderRequest) -> Result<Answer, NotLeader> {
         if !self.founded() {
             return Err(NotLeader);
@@ -41,13 +41,13 @@ impl Core {
         if let Intent::TransferLeadership { to, done: None } = &request.intent
             && !self.was_answered(request)
         {
-            return self.transfer_leadership(to.as_ref(), request.validate_only).await;
+            return Box::pin(self.transfer_leadership(to.as_ref(), request.validate_only)).await;
         }
         if let Intent::Apply(next) = &request.intent
             && !request.validate_only
             && let Some(update) = self.speed_update(Some(next))
         {
-            self.propose_when_all_can_read(update).await;
+            Box::pin(self.propose_when_all_can_read(update)).await;
         }
         let operation = match self.operation(request) {
             Ok(operation) => operation,

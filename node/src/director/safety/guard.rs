@@ -43,6 +43,16 @@ impl Cluster {
         if !matches!(&request.intent, Intent::Apply(operation) if can_disrupt(operation)) {
             return Ok(Checked { applied: self.call(request, deadline).await?, ..Checked::default() });
         }
+        // Boxed, so that other calls have a small future.
+        Box::pin(self.call_disruptive(request, force, deadline)).await
+    }
+
+    async fn call_disruptive(
+        &self,
+        request: LeaderRequest,
+        force: bool,
+        deadline: Instant,
+    ) -> Result<Checked, GuardError> {
         let preview = self.call(LeaderRequest { validate_only: true, ..request.clone() }, deadline).await?;
         let (disruptions, stops_first) = match preview.replayed {
             true => (Vec::new(), false),
