@@ -1,6 +1,6 @@
 # Twinrail. Start with `make demo` and `make test`. Both require Debian 12, Rust and root.
 
-.PHONY: help demo test test-long test-guest scale deps packages grpcurl bench-deps release sim sim-bugs sim-full sim-full-bugs model model-rules vhba-check chaos bench bench-api bench-lan bench-failover bench-vhba bench-qos bench-web deb deb-packages web web-packages
+.PHONY: help demo test test-long test-guest scale deps packages grpcurl bench-deps release sim sim-bugs sim-full sim-full-bugs model model-rules vhba-check chaos bench bench-api bench-lan bench-failover bench-vhba bench-qos bench-cpu bench-web deb deb-packages web web-packages
 
 # Incremental compilation costs time and gigabytes, so use it only if cargo has already created its cache.
 ifeq ($(wildcard target/debug/incremental/*),)
@@ -23,8 +23,10 @@ help:
 	@echo 'make model-rules     disable each safety rule and print the counterexample; RULE=fence selects a rule'
 	@echo 'make vhba-check      verify a disk under load during takeovers; SEED=1 TAKEOVERS=50 ARRAY=tgt, istgt or lio'
 	@echo 'make chaos           inject faults into real processes and write a report; MINUTES=10 SEED=1 FAULTS=pause,drain ROUNDS=20'
+	@echo 'make chaos SOAK=1    run for an hour, and check that memory, descriptors, threads and disk use stay flat'
 	@echo 'make scale           measure a failover with SERVERS=100 servers and a hello interval of HELLO=100 ms'
-	@echo 'make bench           run bench-api, bench-lan, bench-failover, bench-vhba and bench-qos'
+	@echo 'make bench           run bench-api, bench-lan, bench-failover, bench-vhba, bench-qos and bench-cpu'
+	@echo 'make bench-cpu       measure idle processes, and how a busy director uses its threads'
 	@echo 'make bench-qos       measure guarantees and limits on congested links; SCENE=to-server,limit selects scenes'
 	@echo 'make bench-web       measure the web UI during failovers, and with 500 servers'
 	@echo 'make web             rebuild node/web/dist after a change to the web UI or to a .proto file'
@@ -103,9 +105,9 @@ vhba-check: release
 # MINUTES, SEED, FAULTS, ROUNDS, DIRECTORS, INVARIANTS, SCHEDULE, OLD_BINARY, REPORT: see `target/release/chaos --help`.
 chaos: release
 	@target/release/chaos \
-		$(if $(SCHEDULE)$(ROUNDS),,--minutes $(or $(MINUTES),10)) $(if $(ROUNDS),--rounds $(ROUNDS)) \
+		$(if $(SCHEDULE)$(ROUNDS),,--minutes $(or $(MINUTES),$(if $(SOAK),60,10))) $(if $(ROUNDS),--rounds $(ROUNDS)) \
 		$(if $(SEED),--seed $(SEED)) $(if $(FAULTS),--faults $(FAULTS)) $(if $(INVARIANTS),--invariants $(INVARIANTS)) \
-		$(if $(DIRECTORS),--directors $(DIRECTORS)) \
+		$(if $(DIRECTORS),--directors $(DIRECTORS)) $(if $(SOAK),--soak) \
 		$(if $(SCHEDULE),--schedule $(SCHEDULE)) $(if $(OLD_BINARY),--old-binary $(OLD_BINARY)) $(if $(REPORT),--report $(REPORT))
 
 # On two cores, more servers need a longer hello interval.
@@ -132,6 +134,9 @@ bench-failover: release
 
 bench-vhba: release
 	@target/release/lab bench vhba portals
+
+bench-cpu: release
+	@target/release/lab bench idle threads
 
 bench-qos: release
 	@target/release/lab bench qos $(if $(SCENE),--scene $(SCENE))

@@ -1,18 +1,19 @@
 //! etcd as a baseline: three processes on the lab's directors, and the one call of its API that we need.
 
-use std::net::Ipv4Addr;
-use std::path::Path;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use prost::Message;
 use tonic::client::Grpc;
 use tonic::codegen::http::uri::PathAndQuery;
-use tonic::transport::{Channel, Endpoint};
+use tonic::transport::Channel;
 use tonic_prost::ProstCodec;
 use twinrail_proto::domain::Rail;
+use twinrail_security::files;
 
-use crate::lab::{Lab, Process};
+use crate::lab::{Lab, Process, api};
 
 const CLIENT_PORT: u16 = 2_379;
 const PEER_PORT: u16 = 2_380;
@@ -30,33 +31,40 @@ pub struct PutRequest {
 /// A cluster that runs on the lab's directors; it ends with this.
 pub struct EtcdCluster {
     members: Vec<Ipv4Addr>,
+    credentials: PathBuf,
     _processes: Vec<Process>,
 }
 
 impl EtcdCluster {
-    /// Default timing, data in the lab's run folder: the same disk as ours.
+    /// Default timing, data in the lab's run folder: the same disk as ours. Peers use TLS, and clients mutual TLS.
     pub fn start(lab: &Lab) -> Result<Self> {
         let names = lab.layout.director_names();
         let members = names.iter().map(|name| lab.rail_address(name, Rail::A)).collect::<Result<Vec<_>>>()?;
-        let peers = names.iter().zip(&members).map(|(name, address)| format!("{name}=http://{address}:{PEER_PORT}"));
+        let peers = names.iter().zip(&members).map(|(name, address)| format!("{name}=https://{address}:{PEER_PORT}"));
         let peers = peers.collect::<Vec<_>>().join(",");
         let starts = names.iter().zip(&members).map(|(name, address)| start_member(lab, name, *address, &peers));
         let processes = starts.collect::<Result<Vec<_>>>()?;
-        Ok(Self { members, _processes: processes })
+        Ok(Self { members, credentials: lab.operator(), _processes: processes })
     }
 
     /// Client `index`, connected to one of the members in turn. Call it inside a namespace that is on rail A.
     pub async fn client(&self, index: usize) -> Result<EtcdClient> {
         let address = self.members[index % self.members.len()];
-        EtcdClient::connect(&format!("http://{address}:{CLIENT_PORT}")).await
+        EtcdClient::connect((address, CLIENT_PORT).into(), &self.credentials).await
     }
 }
 
 fn start_member(lab: &Lab, name: &str, address: Ipv4Addr, peers: &str) -> Result<Process> {
     let data = lab.run_dir().join(format!("etcd-{name}"));
     let data = data.to_str().context("the run directory's path is not UTF-8")?;
-    let (client, peer) = (format!("http://{address}:{CLIENT_PORT}"), format!("http://{address}:{PEER_PORT}"));
+    let (client, peer) = (format!("https://{address}:{CLIENT_PORT}"), format!("https://{address}:{PEER_PORT}"));
+    let [certificate, key, ca] =
+        [files::CERTIFICATE, files::KEY, files::CA_CERTIFICATE].map(|it| lab.operator().join(it).display().to_string());
     let arguments = [
+        ["--cert-file", &certificate],
+        ["--key-file", &key],
+        ["--trusted-ca-file", &ca],
+        ["--client-cert-auth", "--peer-auto-tls"],
         ["--name", name],
         ["--data-dir", data],
         ["--listen-client-urls", &client],
@@ -76,13 +84,16 @@ pub struct EtcdClient {
 }
 
 impl EtcdClient {
-    async fn connect(endpoint: &str) -> Result<Self> {
-        let endpoint = Endpoint::from_shared(endpoint.to_owned()).context("invalid endpoint")?.tcp_nodelay(true);
+    async fn connect(address: SocketAddr, credentials: &Path) -> Result<Self> {
         let end = Instant::now() + STARTS_WITHIN;
         loop {
-            match endpoint.connect().await {
-                Ok(channel) => return Ok(Self { grpc: Grpc::new(channel) }),
-                Err(error) if Instant::now() > end => bail!("etcd at {} does not respond: {error}", endpoint.uri()),
+            match api::connect(address, Some(credentials)).await {
+                Ok(channel) => {
+                    // The first write waits for the election, which must not be measured.
+                    let mut client = Self { grpc: Grpc::new(channel) };
+                    return client.put(b"ready".to_vec(), Vec::new()).await.map(|()| client);
+                }
+                Err(error) if Instant::now() > end => bail!("etcd does not respond: {error:#}"),
                 Err(_) => tokio::time::sleep(Duration::from_millis(50)).await,
             }
         }

@@ -2,6 +2,7 @@
 //! vary by tens of percent between runs. The ratio counts; the absolute figures are only for orientation.
 
 pub mod api;
+mod cpu;
 pub mod failover;
 pub mod lan;
 pub mod load;
@@ -34,6 +35,10 @@ pub enum Benchmark {
     Portals,
     /// Guarantees and limits on congested links, compared with the same run without QoS.
     Qos,
+    /// CPU and memory of idle directors and agents.
+    Idle,
+    /// Throughput and CPU time of a director with one thread and with two.
+    Threads,
 }
 
 #[derive(Debug, Args)]
@@ -70,7 +75,9 @@ pub fn run(options: &BenchOptions) -> Result<()> {
         Benchmark::Failover => failover::run(sides),
         Benchmark::Many if sides.twinrail => many::run(),
         Benchmark::Portals if sides.twinrail => portals::run(),
-        Benchmark::Many | Benchmark::Portals => Ok(()),
+        Benchmark::Idle if sides.twinrail => cpu::idle(),
+        Benchmark::Threads if sides.twinrail => cpu::threads(),
+        Benchmark::Many | Benchmark::Portals | Benchmark::Idle | Benchmark::Threads => Ok(()),
         Benchmark::Vhba => vhba::run(sides),
         Benchmark::Qos => qos::run(&options.qos, sides),
     })

@@ -26,7 +26,7 @@ use crate::consistency::nbd::NbdDisk;
 /// The rate of a flow that takes all it can get.
 pub const GREEDY: u32 = u32::MAX;
 /// The size of one write or disk request.
-const CHUNK: usize = 32 << 10;
+pub const CHUNK: usize = 32 << 10;
 static ZEROS: [u8; CHUNK] = [0; CHUNK];
 const QUEUE_DEPTH: usize = 8;
 /// Enough source ports to use both rails, and enough socket buffers to overflow a queue.

@@ -23,3 +23,4 @@ pub mod report;
 pub mod responder;
 pub mod round_trip;
 pub mod tcp_stream;
+pub mod usage;

@@ -8,6 +8,7 @@ use super::clients::spoof::Spoofed;
 use super::faults::Struck;
 use super::history::Operation;
 use super::observation::Observed;
+use super::resources::Resources;
 use super::schedule::Step;
 use crate::consistency::load::Tally;
 use crate::measure::clock::Nanos;
@@ -71,6 +72,7 @@ pub struct Evidence {
     pub spoofed: Spoofed,
     /// At the end of each round.
     pub devices: Vec<Vec<DeviceSeen>>,
+    pub resources: Resources,
     /// By machine.
     pub flights: BTreeMap<String, Vec<FlightRecord>>,
     /// Revision and digest of every director when nobody changed anything any more.

@@ -26,6 +26,7 @@ pub mod observation;
 pub mod options;
 mod quiet;
 pub mod report;
+pub mod resources;
 pub mod run;
 pub mod schedule;
 mod stage;

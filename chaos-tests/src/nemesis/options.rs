@@ -16,6 +16,9 @@ const LONGEST_RUN: f64 = 24.0 * 60.0;
 /// Where reports and schedules go.
 const FOLDER: &str = "target/nemesis";
 
+/// The default faults of `--soak`. A restart would hide a leak.
+const SOAK_FAULTS: &str = "pause,path-cut,one-way-cut,partition-minority,drain,move,transfer-leadership,rail-cut,cable-cut,cut-off,uplink-cut";
+
 #[derive(Args, Clone, Debug, Default)]
 pub struct Options {
     /// Inject faults for this number of minutes, then check the invariants.
@@ -45,6 +48,9 @@ pub struct Options {
     /// Path of the report [default: `target/nemesis/seed-SEED.html`]
     #[arg(long, value_name = "FILE")]
     pub report: Option<PathBuf>,
+    /// Also check that resource use stays flat, and by default inject only faults that restart no process.
+    #[arg(long)]
+    pub soak: bool,
     /// List the faults and invariants, and exit.
     #[arg(long)]
     pub list: bool,
@@ -56,6 +62,7 @@ pub struct Plan {
     pub seed: u64,
     pub length: Length,
     pub directors: u8,
+    pub soak: bool,
     /// Of these the steps are drawn.
     pub faults: Vec<Fault>,
     /// In place of drawn ones.
@@ -82,6 +89,9 @@ impl Plan {
 
 impl Options {
     pub fn plan(&self) -> Result<Plan> {
+        if self.soak && self.faults.is_empty() {
+            return Self { faults: SOAK_FAULTS.split(',').map(str::to_owned).collect(), ..self.clone() }.plan();
+        }
         if let Some(path) = &self.old_binary {
             ensure!(path.is_file(), "--old-binary {}: no such file", path.display());
         }
@@ -93,7 +103,8 @@ impl Options {
             (None, None, minutes) => Length::Time(Duration::from_secs_f64(60.0 * minutes.unwrap_or(1.0))),
         };
         let report = self.report.clone().unwrap_or_else(|| PathBuf::from(format!("{FOLDER}/seed-{seed}.html")));
-        let (faults, invariants) = (self.faults()?, self.invariants()?);
+        let (faults, mut invariants) = (self.faults()?, self.invariants()?);
+        invariants.extend(self.soak.then_some(invariants::FLAT_RESOURCES));
         report::prepare(&report)?;
         let all = self.faults.is_empty() || self.faults.iter().any(|it| it == "all");
         let fault_words = if all { "all".to_owned() } else { self.faults.join(",") };
@@ -102,6 +113,7 @@ impl Options {
             seed,
             length,
             directors,
+            soak: self.soak,
             faults,
             steps,
             invariants,

@@ -10,10 +10,10 @@ use super::faults::Struck;
 use super::invariants::{Finding, Invariant, STOPS_WITHIN, Verdict};
 use super::options::{Length, Plan};
 use super::quiet::{self, Service};
-use super::report;
 use super::schedule::{self, Step};
 use super::stage::{Stage, layout};
 use super::world::wait;
+use super::{report, resources};
 use crate::lab::{interrupt, setting};
 use crate::measure::clock::{self, milliseconds};
 
@@ -89,6 +89,7 @@ fn perform(plan: &Plan, stage: &mut Stage, evidence: &mut Evidence) -> Result<()
         }
         evidence.devices.push(quiet::devices(&stage.world)?);
         wait(QUIET);
+        resources::sample(&stage.world.lab, &mut evidence.resources);
     }
     Ok(())
 }

@@ -44,7 +44,7 @@ fn the_invariants_hold_through_a_short_schedule_and_the_report_says_so() -> Resu
         all_held &= held;
     }
     let page = std::fs::read_to_string(&report).context("no report")?;
-    for words in ["<svg", "power-cut", "linearizable", "make chaos SEED=1 SCHEDULE="] {
+    for words in ["<svg", "<polyline", "power-cut", "linearizable", "make chaos SEED=1 SCHEDULE="] {
         ensure!(page.contains(words), "the report lacks {words:?}");
     }
     ensure!(page.contains("none was broken") == all_held, "the report says something else of the invariants");

@@ -7,6 +7,7 @@ mod converged;
 mod epochs;
 mod failed_disk_stops;
 mod failover_time;
+mod flat_resources;
 mod founded_once;
 mod isolation;
 mod linearizable;
@@ -22,6 +23,7 @@ use anyhow::Result;
 
 pub use self::failed_disk_stops::STOPS_WITHIN;
 pub use self::failover_time::{FAILOVER_WITHIN, PLANNED_WITHIN};
+pub use self::flat_resources::INVARIANT as FLAT_RESOURCES;
 use super::evidence::Evidence;
 use crate::harness;
 use crate::measure::clock::Nanos;

@@ -10,6 +10,7 @@
 mod histogram;
 mod lanes;
 mod page;
+mod resources;
 mod svg;
 mod timeline;
 
@@ -46,9 +47,12 @@ pub fn reproduction(plan: &Plan, rounds: usize) -> String {
     let (seed, faults) = (plan.seed, &plan.fault_words);
     let old = plan.old_program.as_ref().map_or(String::new(), |it| format!(" OLD_BINARY={}", it.display()));
     let many = if plan.directors == USUAL_DIRECTORS { String::new() } else { format!(" DIRECTORS={}", plan.directors) };
+    let soak = if plan.soak { " SOAK=1" } else { "" };
     match plan.steps {
-        Some(_) => format!("make chaos SEED={seed} SCHEDULE={}{many}{old}", schedule_file(&plan.report).display()),
-        None => format!("make chaos SEED={seed} FAULTS={faults} ROUNDS={}{many}{old}", rounds.max(1)),
+        Some(_) => {
+            format!("make chaos SEED={seed} SCHEDULE={}{many}{old}{soak}", schedule_file(&plan.report).display())
+        }
+        None => format!("make chaos SEED={seed} FAULTS={faults} ROUNDS={}{many}{old}{soak}", rounds.max(1)),
     }
 }
 

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::svg::{GAP, NOBODY, colour, escaped};
-use super::{histogram, length, reproduction, schedule_text, timeline};
+use super::{histogram, length, reproduction, resources, schedule_text, timeline};
 use crate::measure::clock::{MILLISECOND, Nanos, milliseconds};
 use crate::nemesis::evidence::{Evidence, Round};
 use crate::nemesis::gaps::{self, Gap};
@@ -27,6 +27,9 @@ const TIMELINE: &str = "<p>Time runs from left to right. A dark bar is a fault, 
 const HISTOGRAM: &str = "<p>The longest gap between probe replies for each fault and vNIC, not counting stalls of the prober. The \
     dashed line is the limit. Faults that remove the quorum have no limit. Gaps under 3 ms are omitted.</p>\n";
 
+const RESOURCES: &str =
+    "<p>Measured after each fault. Directors have their colours from the timeline, and servers are grey.</p>\n";
+
 pub fn page(plan: &Plan, outcome: &Outcome, versions: &[(String, String)]) -> String {
     let seen = &outcome.evidence;
     let parts = [
@@ -35,6 +38,7 @@ pub fn page(plan: &Plan, outcome: &Outcome, versions: &[(String, String)]) -> St
         format!("<h2>Verdicts</h2>\n{}", verdicts(outcome)),
         format!("<h2>Timeline</h2>\n{TIMELINE}{}{}", key(seen), timeline::timeline(seen)),
         format!("<h2>vNIC outages by kind of fault</h2>\n{HISTOGRAM}{}", histogram::histograms(seen)),
+        format!("<h2>Resources</h2>\n{RESOURCES}{}", resources::charts(seen)),
         format!("<h2>Injected faults</h2>\n{}", rounds(seen)),
         format!("<h2>Fault types</h2>\n{}", kinds(plan, seen)),
         format!("<h2>Executed schedule</h2>\n<pre>{}</pre>\n", escaped(&schedule_text(plan, outcome))),
