@@ -49,8 +49,14 @@ fn two_servers_share_a_lun_with_reservations_and_a_profile_mounts_it() -> Result
         let identity = run(&disks[0], "/lib/udev/scsi_id -gx $0")?;
         ensure!(identity.contains("ID_VENDOR=LIO-ORG") && identity.contains("=360014057d1e5c3a"), "{identity}");
         reservations(cli, &disks)?;
+        // The new daemon must discover a LUN that it may not even read.
+        run(
+            &disks[0],
+            "sg_turs $0 || true; sg_persist -no --register-ignore -S a $0; sg_persist -no --reserve -K a -T 3 $0",
+        )?;
         lab.kill_holder("s2")?;
         wait_until(WITHIN, "a new disk", || Ok(lab.log("s2")?.matches("device node created").count() == 2))?;
+        run(&disks[0], "sg_persist -no --clear -K a $0")?;
         cli.run("profile undeploy db-2")?;
         mounts(lab, cli, &disks[0])
     })

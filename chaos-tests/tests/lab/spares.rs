@@ -96,6 +96,8 @@ fn stays(cli: &Cli, profile: &str, server: &str, reason: &str) -> Result<()> {
 
 /// Freezes a server with dirty pages: they overwrite the page `starts`, whose block is cached.
 fn freeze(lab: &Lab, site: &Site, server: &str) -> Result<()> {
+    // The kernel may have evicted the block, and cannot read it after the cut.
+    lab.script(server, &format!("cd {}; cat starts; touch starts", site.directory(lab, server)))?;
     lab.cut_off(server)?;
     lab.script(server, &format!("echo '{STALE}' 1<> {}/starts", site.directory(lab, server)))?;
     lab.signal_all(server, Signal::STOP)

@@ -126,8 +126,12 @@ impl ScsiDisk {
 impl Drop for ScsiDisk {
     /// Any step may find nothing to remove, because the creation may have failed or been interrupted.
     fn drop(&mut self) {
-        // Otherwise the kernel sends a last flush, which may wait for a director.
-        _ = self.sysfs().and_then(|it| set(&it.join("state"), "offline\n"));
+        if let Ok(device) = self.sysfs() {
+            // The owner has flushed the disk. The kernel's own last flush would fail, and log an alarming error.
+            let disks = device.join("scsi_disk");
+            entries(&disks).for_each(|it| _ = set(&disks.join(it).join("cache_type"), "temporary write through\n"));
+            _ = set(&device.join("state"), "offline\n");
+        }
         _ = run("rm", &[self.port().join("disk").as_ref()]);
         _ = std::fs::remove_dir(self.port());
         self.handler = None;

@@ -131,6 +131,9 @@ impl Probe {
                 return Ok(Probed::Wait);
             }
             Verdict::Unsupported if self.question > Question::Capacity => {}
+            // A host needs the disk to register its key, or to preempt another host's reservation.
+            Verdict::Fail(_)
+                if response.status == Status::ReservationConflict && self.question != Question::Capacity => {}
             // istgt refuses a page that it lacks without sense data.
             Verdict::Fail(_) if self.question > Question::Caching && is_bare_refusal(response) => {}
             Verdict::Unsupported | Verdict::Fail(_) => return Err(not_answered(self.question)),
@@ -269,6 +272,15 @@ mod tests {
         };
         assert_eq!([mebibytes(512, 0), mebibytes(4096, 0)], [32, 32]);
         assert_eq!([mebibytes(512, 1 << 18), mebibytes(4096, u64::MAX)], [128, 1024]);
+    }
+
+    #[test]
+    fn a_unit_that_another_host_has_reserved_is_usable_and_gets_flushes() {
+        for question in [Question::Ready, Question::Caching] {
+            let mut probe = Probe { question, ..Probe::new(Lun::ZERO) };
+            assert_eq!(probe.answered(&Response::with_status(Status::ReservationConflict)), Ok(Probed::More));
+            assert!(probe.known().write_cache && !probe.known().force_unit_access);
+        }
     }
 
     #[test]
