@@ -58,6 +58,8 @@ impl Parts {
         let rails = Rails::open(config, shared.header)?;
         shared.recorder = recorder.map(Recorder::open).transpose()?.map(Arc::new);
         shared.kernel = start_kernel(role, config, shared.recorder.as_deref())?;
+        // The eBPF loader has parsed and freed the kernel's type information, some 20 MB.
+        twinrail_datapath_sys::release_free_memory();
         if let Ok(kernel) = &shared.kernel {
             shared.cells = Arc::clone(&kernel.cells);
             shared.learned = Arc::clone(&kernel.learned);

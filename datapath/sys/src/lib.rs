@@ -6,7 +6,7 @@
 //! | sockets | `socket`, `udp`, `tcp`, `packet`, `batch` (sendmmsg and recvmmsg) |
 //! | network devices | `tap`, `interface`, `ethtool` |
 //! | netlink | `netlink`, `link`, `link_events`, `link_traffic`, `virtual_link`, `address`, `route`, `classifier`, `htb`, `xfrm`, `notrack` |
-//! | memory and files | `pages`, `mapped`, `hole` |
+//! | memory and files | `allocator`, `pages`, `mapped`, `hole` |
 //! | Fibre Channel | `scsi_generic`, `fc_service` |
 //! | RDMA | `verbs` (only with the feature `verbs`) |
 //!
@@ -16,6 +16,7 @@
 //! `std::io::Error` values; the caller adds the context.
 
 mod address;
+mod allocator;
 mod batch;
 mod classifier;
 mod clock;
@@ -51,6 +52,7 @@ mod virtual_link;
 pub mod xfrm;
 
 pub use address::{InterfaceAddress, interface_addresses};
+pub use allocator::release_free_memory;
 pub use batch::{BATCH, ReceiveQueue, Received, SendBatch, SendQueue, StrippedTag};
 pub use classifier::{attach_classifier, detach_classifier, has_classifier};
 pub use clock::{awake_ns, monotonic_ns};
