@@ -257,12 +257,14 @@ impl Prober {
         }
     }
 
-    /// Updates [`PathCell::prompt`], and returns whether it has changed for any path.
-    pub fn judge_promptness(&self, now: Nanos) -> bool {
+    /// Updates [`PathCell::prompt`], and returns whether it has changed for any path. With a `backlog`, silence proves nothing.
+    pub fn judge_promptness(&self, backlog: bool, now: Nanos) -> bool {
         let mut changed = false;
         for (known, entry) in self.peers.iter().zip(&self.entries) {
             for (rail, path) in entry.paths.iter().enumerate() {
-                let prompt = known.overdue_after[rail].is_some_and(|it| now < known.paths[rail].last_heard() + it);
+                let excused = backlog && path.prompt.load(Relaxed);
+                let prompt =
+                    known.overdue_after[rail].is_some_and(|it| excused || now < known.paths[rail].last_heard() + it);
                 changed |= path.prompt.swap(prompt, Relaxed) != prompt;
             }
         }

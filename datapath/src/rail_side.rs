@@ -196,9 +196,9 @@ impl RailSide {
         self.prober.tick(&mut self.arena, &mut self.outbox, !self.more, now);
     }
 
-    /// See [`Prober::judge_promptness`]. Unread messages postpone the judgement.
+    /// See [`Prober::judge_promptness`].
     pub fn judge_promptness(&self, now: Nanos) -> bool {
-        !self.more && self.prober.judge_promptness(now)
+        self.prober.judge_promptness(self.more, now)
     }
 
     pub fn set_forwarding(&mut self, forwards: bool) {

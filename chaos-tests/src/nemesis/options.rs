@@ -51,6 +51,9 @@ pub struct Options {
     /// Also check that resource use stays flat, and by default inject only faults that restart no process.
     #[arg(long)]
     pub soak: bool,
+    /// Use the user-space datapath on all machines.
+    #[arg(long)]
+    pub user_space: bool,
     /// List the faults and invariants, and exit.
     #[arg(long)]
     pub list: bool,
@@ -62,6 +65,7 @@ pub struct Plan {
     pub seed: u64,
     pub length: Length,
     pub directors: u8,
+    pub user_space: bool,
     pub soak: bool,
     /// Of these the steps are drawn.
     pub faults: Vec<Fault>,
@@ -114,6 +118,7 @@ impl Options {
             length,
             directors,
             soak: self.soak,
+            user_space: self.user_space,
             faults,
             steps,
             invariants,

@@ -152,6 +152,7 @@ pub(super) fn layout(plan: &Plan) -> Layout {
         2 => jumbo,
         _ => Layout { rail_mtu: IPOIB_MTU, ..jumbo.plain() },
     };
+    let layout = if plan.user_space { layout.in_user_space() } else { layout };
     // Release 0.2 loses frames that do not fit an IPv6 rail.
     let ipv6 = plan.seed % 2 == 1 && plan.old_program.is_none();
     Layout { rail_family: if ipv6 { RailFamily::V6 } else { RailFamily::V4 }, ..layout }

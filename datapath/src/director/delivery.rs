@@ -39,8 +39,8 @@ impl Delivery<'_> {
         let tag = adapter.membership.egress(frame.view, frame.vlan);
         if self.table.awaits_agent(adapter) {
             adapter.hold.close();
-            // In user space, a choice ends with the agent that made it.
-            adapter.cell.iter().filter(|it| !it.is_in_kernel()).for_each(|it| Following::write(it, None));
+            // In user space, a choice ends with the agent that made it. An unchosen director must still announce an arrival.
+            adapter.private_cell().filter(|_| adapter.is_here()).inspect(|it| Following::write(it, None));
         }
         let open = adapter.carry && (adapter.following().is_some() || adapter.hold.is_open(adapter.epoch));
         if !open && self.waits(adapter, &frame, tag) {

@@ -170,6 +170,11 @@ impl Adapter {
         self.cell.as_ref().is_some_and(Cell::is_in_kernel) && self.following().is_some()
     }
 
+    /// Its cell, if this director has no kernel datapath.
+    pub fn private_cell(&self) -> Option<&Cell> {
+        self.cell.as_ref().filter(|it| !it.is_in_kernel())
+    }
+
     pub fn following(&self) -> Option<Following> {
         self.cell.as_ref().and_then(Following::read)
     }

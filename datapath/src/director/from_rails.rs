@@ -144,7 +144,8 @@ impl FromRails {
     /// The server says that it is ready, and perhaps that it has chosen another director.
     fn follow(&mut self, table: &Forwarding, (peer, adapter): (u32, &Adapter), header: &RecordHeader, now: Nanos) {
         // Later frames would overtake those that wait. The agent repeats its report.
-        if table.awaits_agent(adapter) && adapter.cell.as_ref().is_some_and(|it| !it.is_in_kernel()) {
+        let must_hold = || table.awaits_agent(adapter) || self.gate.closed().is_some() && !adapter.hold.is_empty();
+        if adapter.private_cell().is_some() && must_hold() {
             return;
         }
         let mut was_here = adapter.is_here();

@@ -136,8 +136,7 @@ impl DirectorDatapath {
     /// What cannot be done of it is reported; the rest is in force.
     pub fn publish(&self, table: DirectorTable) -> PublishReport {
         let mut problems = Vec::new();
-        // Closing a port waits for the kernel, so a forwarding thread must not drop the last reference.
-        let _former = self.publisher.exchange.current();
+        let former = self.publisher.exchange.current();
         let new_ports = self.publisher.publish(table, Some(&self.shaper), &mut problems);
         if let Err(time) = self.publisher.exchange.wait_adopted() {
             problems.push(Problem::NotAdopted(time));
@@ -149,6 +148,11 @@ impl DirectorDatapath {
                 let source = EdgeError::Watch { what: port.device, source };
                 problems.push(Problem::Port { lan: port.lan, source });
             }
+        }
+        // Closing a port waits for the kernel once for each lane, which must not delay frames or the next table.
+        let current = self.publisher.exchange.current();
+        if former.ports().iter().any(|it| it.uplink.is_some() && current.port_of_token(it.token).is_none()) {
+            _ = std::thread::Builder::new().name("close-ports".into()).spawn(move || drop(former));
         }
         PublishReport { problems }
     }

@@ -113,6 +113,11 @@ impl Publisher {
                 continue;
             }
             let adapter = builder.adapter(&former, &forwarding, adapter, problems);
+            // No agent will choose a new home, which must announce the vNIC and hold its frames all the same.
+            let is_new_epoch = || former.index_of(id).is_some_and(|it| former.adapter(it).epoch != adapter.epoch);
+            if forwarding.awaits_agent(&adapter) && is_new_epoch() {
+                adapter.private_cell().inspect(|it| Following::write(it, None));
+            }
             if let Some(first) = forwarding.add(adapter) {
                 problems.push(Problem::SameMac { first, second: id });
             }

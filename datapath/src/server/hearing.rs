@@ -84,7 +84,11 @@ impl Hearing {
     }
 
     /// The same for a server without the kernel datapath, which gets no beacons.
-    pub fn look_at_hellos(&mut self, reachable: bool, prompt_rails: Option<u8>, now: Nanos) {
+    pub fn look_at_hellos(&mut self, prompt_rails: Option<u8>, reachable: bool, now: Nanos) {
+        // A home that has never been prompt may be left too.
+        if prompt_rails.is_some() && self.way == Way::Fixed {
+            self.way = Way::Steered(3);
+        }
         let way = prompt_rails.map_or(Way::Fixed, Way::Steered);
         self.set((reachable && way != Way::Steered(0)).then_some(way), now);
     }

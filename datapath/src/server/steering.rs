@@ -170,7 +170,8 @@ impl Steering {
             };
             match self.tunnel {
                 Some(_) => hearing.look(Rail::ALL.map(signs), now),
-                None => hearing.look_at_hellos(peer.is_reachable(), peer.prompt_rails(), now),
+                // In this order, a path that goes down in between counts as silent.
+                None => hearing.look_at_hellos(peer.prompt_rails(), peer.is_reachable(), now),
             }
             changed |= hearing.way != way;
             fell_silent |= heard && hearing.heard_for(now).is_none() || way == Way::Steered(3) && hearing.way != way;

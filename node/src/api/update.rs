@@ -25,7 +25,8 @@ pub struct Update<M> {
     if_match: Option<Revision>,
     /// The same however often it comes, whatever the resource is by then.
     asked: u64,
-    attempted: AtomicBool,
+    /// Cleared by the first attempt.
+    optimistic: AtomicBool,
 }
 
 impl<M: Message + Name + Default + Clone> Update<M> {
@@ -39,7 +40,12 @@ impl<M: Message + Name + Default + Clone> Update<M> {
         let asked = digest(
             &[scope.asked(&sent).encode_to_vec(), mask.map(Message::encode_to_vec).unwrap_or_default()].concat(),
         );
-        Some(Self { sent, scope, if_match, asked, attempted: AtomicBool::new(false) })
+        Some(Self { sent, scope, if_match, asked, optimistic: AtomicBool::new(true) })
+    }
+
+    /// For a resource whose operation checks no etag, so that a stale base would go unnoticed.
+    pub fn without_etag(self) -> Self {
+        Self { optimistic: AtomicBool::new(false), ..self }
     }
 
     /// The head under which it is made: what the client asked for does not depend on what the resource is just now.
@@ -75,7 +81,7 @@ impl Api {
             return Ok((head.clone(), read(update.sent.clone(), update.if_match)?));
         }
         // The first attempt saves the quorum round of a read. If its base is stale, the leader rejects the etag.
-        if !update.attempted.swap(true, Relaxed)
+        if update.optimistic.swap(false, Relaxed)
             && update.if_match.is_none()
             && !update.names_nothing()
             && self.cluster.follows_up_to(Revision(self.last_change.load(Relaxed)), APPLIED_WITHIN).await

@@ -85,3 +85,29 @@ fn a_server_that_paused_stays_and_so_does_one_with_older_directors() {
     world.run(100 * MS);
     assert_eq!(passes(&mut world, 1), [0; 3]);
 }
+
+#[test]
+fn a_new_agent_leaves_a_home_that_has_no_lease() {
+    let mut world = with_successor(World::small(4));
+    world.leases = false;
+    world.directors[1].datapath.extend_lease(Grant { asked_at: world.now(), until: world.now() + 9000 * MS });
+    world.run(2000 * MS);
+    world.restart_server(0);
+    world.publish_server(0, vec![ServerAdapter { successors: vec!["d2".parse().unwrap()], ..used(1, 1, Some(0)) }]);
+    world.run(100 * MS);
+    assert_eq!(passes(&mut world, 1), BOTH_WAYS);
+}
+
+#[test]
+fn a_successor_that_becomes_the_home_announces_while_the_agent_is_away() {
+    let mut world = with_successor(World::small(5));
+    world.restart_server(0);
+    world.publish_server(0, vec![]);
+    while world.directors[1].datapath.paths().iter().any(|it| it.up && it.peer.name().as_str() == "s1") {
+        world.run(MS / 5);
+    }
+    world.servers[0].stopped = true;
+    world.publish_director(1, vec![carried(1, 2, VlanMode::Native, 0)]);
+    world.run(60 * MS);
+    assert_eq!(World::announcements(&world.port(1)).len(), 1);
+}

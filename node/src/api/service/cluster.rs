@@ -31,7 +31,7 @@ impl v1::cluster_service_server::ClusterService for Api {
     async fn update_cluster(&self, request: Request<v1::UpdateClusterRequest>) -> Reply<v1::UpdateClusterResponse> {
         let (head, v1::UpdateClusterRequest { cluster, update_mask, request_id, validate_only }) = Head::split(request);
         let sent = cluster.unwrap_or_default();
-        let update = checked(|problems| Update::read(sent, update_mask.as_ref(), None, problems))?;
+        let update = checked(|problems| Update::read(sent, update_mask.as_ref(), None, problems))?.without_etag();
         let head = update.head(&head.change(request_id, validate_only));
         // Before the state has one directors go by their files. It is asked for here, since the state is borrowed below.
         let of_files = self.cluster.status().timing;
