@@ -59,12 +59,16 @@ pub enum ProbeError {
     BlockLength(u32),
     #[error("the logical unit has {0} blocks of {1} bytes, which is more than NBD can address")]
     Size(u64, u32),
+    #[error("the array does not report the size of this logical unit while it is reserved for exclusive access")]
+    Reserved,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Question {
     Ready,
     Capacity,
+    /// Under an Exclusive Access reservation, LIO answers only this form.
+    ShortCapacity,
     Caching,
     Limits,
     Characteristics,
@@ -104,6 +108,7 @@ impl Probe {
         match self.question {
             Question::Ready => Command::without_data(lun, Cdb::test_unit_ready()),
             Question::Capacity => Command::reading(lun, Cdb::read_capacity_16(32), 32),
+            Question::ShortCapacity => Command::reading(lun, Cdb::read_capacity_10(), 8),
             Question::Caching => Command::reading(lun, Cdb::mode_sense_6(CACHING, ROOM), ROOM.into()),
             Question::Limits => page(BLOCK_LIMITS),
             Question::Characteristics => page(CHARACTERISTICS),
@@ -117,6 +122,7 @@ impl Probe {
             let sense = response.sense.map_or_else(String::new, |sense| format!(", {sense}"));
             ProbeError::NotAnswered { question: question.name(), answer: format!("{}{sense}", response.status) }
         };
+        let is_reserved = response.status == Status::ReservationConflict;
         match judge(response, false) {
             Verdict::Done => self.take(&response.data_in)?,
             Verdict::Again | Verdict::AgainAfterLoss | Verdict::Hold if self.attempts >= ATTEMPTS => {
@@ -130,10 +136,13 @@ impl Probe {
                 self.attempts += 1;
                 return Ok(Probed::Wait);
             }
-            Verdict::Unsupported if self.question > Question::Capacity => {}
+            Verdict::Unsupported if self.question > Question::ShortCapacity => {}
             // A host needs the disk to register its key, or to preempt another host's reservation.
-            Verdict::Fail(_)
-                if response.status == Status::ReservationConflict && self.question != Question::Capacity => {}
+            Verdict::Fail(_) if is_reserved && self.question == Question::Capacity => {
+                self.question = Question::ShortCapacity;
+                return Ok(Probed::More);
+            }
+            Verdict::Fail(_) if is_reserved && self.question != Question::ShortCapacity => {}
             // istgt refuses a page that it lacks without sense data.
             Verdict::Fail(_) if self.question > Question::Caching && is_bare_refusal(response) => {}
             Verdict::Unsupported | Verdict::Fail(_) => return Err(not_answered(self.question)),
@@ -150,6 +159,8 @@ impl Probe {
         match self.question {
             Question::Ready => {}
             Question::Capacity => self.take_capacity(data)?,
+            Question::ShortCapacity if data.starts_with(&[0xff; 4]) => return Err(ProbeError::Reserved),
+            Question::ShortCapacity => self.take_capacity(&[&[0; 4], data].concat())?,
             Question::Caching => self.take_caching(data),
             Question::Limits => self.take_limits(page(data, BLOCK_LIMITS)),
             Question::Characteristics => {
@@ -224,7 +235,7 @@ impl Question {
     fn next(self) -> Option<Self> {
         Some(match self {
             Self::Ready => Self::Capacity,
-            Self::Capacity => Self::Caching,
+            Self::Capacity | Self::ShortCapacity => Self::Caching,
             Self::Caching => Self::Limits,
             Self::Limits => Self::Characteristics,
             Self::Characteristics => Self::Provisioning,
@@ -236,6 +247,7 @@ impl Question {
         match self {
             Self::Ready => "TEST UNIT READY",
             Self::Capacity => "READ CAPACITY(16)",
+            Self::ShortCapacity => "READ CAPACITY(10)",
             Self::Caching => "MODE SENSE of the caching page",
             Self::Limits => "INQUIRY of the block limits",
             Self::Characteristics => "INQUIRY of the block device characteristics",
@@ -281,6 +293,15 @@ mod tests {
             assert_eq!(probe.answered(&Response::with_status(Status::ReservationConflict)), Ok(Probed::More));
             assert!(probe.known().write_cache && !probe.known().force_unit_access);
         }
+    }
+
+    #[test]
+    fn the_size_of_a_reserved_unit_comes_from_the_short_command_if_it_fits() {
+        let mut probe = Probe { question: Question::Capacity, ..Probe::new(Lun::ZERO) };
+        probe.answered(&Response::with_status(Status::ReservationConflict)).unwrap();
+        assert_eq!(probe.take(&[0xff, 0xff, 0xff, 0xff, 0, 0, 2, 0]), Err(ProbeError::Reserved));
+        probe.take(&[0, 0, 0, 9, 0, 0, 16, 0]).unwrap();
+        assert_eq!((probe.facts.blocks, probe.facts.block_length), (10, 4096));
     }
 
     #[test]
