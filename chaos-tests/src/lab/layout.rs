@@ -213,6 +213,10 @@ impl Layout {
         format!("{family} rails with MTU {}, {kind}", self.rail_mtu)
     }
 
+    pub fn is_in_user_space(&self) -> bool {
+        self.server_extra.get("carrier").is_some_and(|it| it.as_str() == Some("user"))
+    }
+
     /// No machine lets its kernel carry.
     pub fn in_user_space(mut self) -> Self {
         for extra in [&mut self.director_extra, &mut self.server_extra] {

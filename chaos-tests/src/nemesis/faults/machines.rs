@@ -88,7 +88,10 @@ pub const AGENT_KILL: Fault = Fault {
     means: "two agents are killed and restarted while the kernel and the device daemon keep serving their adapters",
     inflict: |world, _| {
         WITHOUT_AGENTS.iter().try_for_each(|it| world.lab.kill(it))?;
-        Ok(Struck::seen(format!("the agents of {}", WITHOUT_AGENTS.join(" and ")), Interruption::Planned))
+        // The user-space datapath runs in the agent.
+        let interruption =
+            if world.lab.layout.is_in_user_space() { Interruption::Outage } else { Interruption::Planned };
+        Ok(Struck::seen(format!("the agents of {}", WITHOUT_AGENTS.join(" and ")), interruption))
     },
     heal: |world, _, _| WITHOUT_AGENTS.iter().try_for_each(|it| world.lab.start(it)),
 };
