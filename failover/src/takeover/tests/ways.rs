@@ -88,7 +88,7 @@ fn luns_that_appear_later_are_fenced_before_they_are_used() {
 
 #[test]
 fn a_session_lost_in_any_phase_starts_again_from_the_login() {
-    for (name, _) in WAY.iter().skip(2).take(9) {
+    for (name, _) in WAY.iter().skip(2).take_while(|it| it.0 != "Finishing") {
         let mut takeover = on_the_way(name);
         let phase = takeover.phase().unwrap();
         let before = takeover.login.0;

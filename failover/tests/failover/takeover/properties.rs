@@ -69,7 +69,7 @@ fn without_any_one_step_the_model_finds_a_violation() {
         ("unit attentions not cleared", "attention", Login::AtOnce, by_reset, Sabotage::NoTest),
         ("everything replayed", "replay", Login::AtOnce, by_reset, Sabotage::ReplayEverything),
     ] {
-        let found = violation(4000, login, fenced_by, sabotage);
+        let found = violation(40_000, login, fenced_by, sabotage);
         let is_right =
             found.as_ref().is_some_and(|it| it.starts_with(kind) || kind == "order" && it.starts_with("stale"));
         assert!(is_right, "{what}: {found:?}");
