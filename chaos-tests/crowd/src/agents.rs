@@ -14,7 +14,7 @@ use twinrail_datapath::edge::memory::MemoryEdges;
 use twinrail_proto::domain::Rail;
 
 use crate::network;
-use crate::usage::raise_descriptor_limit;
+use twinrail_chaos_tests::measure::usage::raise_descriptor_limit;
 
 #[derive(Debug, Args)]
 pub struct AgentsOptions {

@@ -13,7 +13,7 @@ use twinrail_proto::domain::Wwn;
 use twinrail_storage::san::file::{DiskConfig, FileSan, FileSanConfig};
 use twinrail_storage::san::{Character, Identity, San, Session, SessionEnd};
 
-use crate::usage::raise_descriptor_limit;
+use twinrail_chaos_tests::measure::usage::raise_descriptor_limit;
 
 pub const TARGET: &str = "iqn.2026-11.example.twinrail:crowd";
 const OCTETS: u64 = 1 << 20;

@@ -8,7 +8,7 @@
 //! ```
 //!
 //! [`trial`] runs the steps, [`clients`] reads and changes the cluster, [`check`] verifies each adapter's home and
-//! identity, and [`usage`] measures a director's resource usage.
+//! identity.
 
 pub mod agents;
 pub mod array;
@@ -16,5 +16,4 @@ pub mod check;
 pub mod clients;
 pub mod network;
 pub mod trial;
-pub mod usage;
 pub mod web;

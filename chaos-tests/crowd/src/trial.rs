@@ -14,8 +14,8 @@ use twinrail_proto::grpc::v1;
 
 use crate::clients::{self, Adapter};
 use crate::network::MACHINE;
-use crate::usage::Usage;
 use crate::{agents, array, check, network, web};
+use twinrail_chaos_tests::measure::usage::Usage;
 
 /// The adapters of each server: what a blade had with the systems that Twinrail is like.
 pub const VNICS: usize = 14;

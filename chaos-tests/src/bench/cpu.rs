@@ -11,7 +11,7 @@ use crate::lab::links::Direction;
 use crate::lab::scenario::Scenario;
 use crate::lab::storage::{SAN, TARGET, add_array};
 use crate::lab::{Lab, Layout};
-use crate::measure::usage::{CpuUse, resident_mb};
+use crate::measure::usage::{CpuUse, Usage};
 
 /// Longer than the announcements after a deployment.
 const SETTLES_WITHIN: Duration = Duration::from_secs(4);
@@ -30,7 +30,7 @@ pub fn idle() -> Result<()> {
         out.add_row([
             machine,
             format!("{:.1}", 100.0 * cpu.cores()),
-            format!("{:.0}", resident_mb(pid)?),
+            format!("{:.0}", Usage::of(pid)?.resident_mb()),
             cpu.busiest(),
         ]);
     }

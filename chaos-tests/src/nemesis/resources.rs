@@ -8,7 +8,7 @@ use anyhow::Result;
 
 use crate::lab::Lab;
 use crate::measure::clock::{self, Nanos};
-use crate::measure::usage::{count, resident_mb};
+use crate::measure::usage::Usage;
 
 /// The name of each resource, and the growth that counts as noise.
 pub const KINDS: [(&str, f64); 4] = [("memory (MB)", 4.0), ("descriptors", 8.0), ("threads", 4.0), ("disk (MB)", 4.0)];
@@ -31,9 +31,10 @@ pub fn sample(lab: &Lab, into: &mut Resources) {
 fn measure(lab: &Lab, machine: &str) -> Result<[f64; 4]> {
     let daemon = lab.holder(machine)?.map(|it| it.as_raw_nonzero().get().unsigned_abs());
     let pids = [Some(lab.pid(machine)?), daemon];
-    let sum = |read: fn(u32) -> Result<f64>| pids.into_iter().flatten().map(read).sum::<Result<f64>>();
+    let usages = pids.into_iter().flatten().map(Usage::of).collect::<Result<Vec<_>>>()?;
+    let sum = |read: fn(&Usage) -> f64| usages.iter().map(read).sum();
     let disk = bytes_below(&lab.run_dir().join(machine)) as f64 / 1e6;
-    Ok([sum(resident_mb)?, sum(|it| count(it, "fd"))?, sum(|it| count(it, "task"))?, disk])
+    Ok([sum(Usage::resident_mb), sum(|it| it.descriptors as f64), sum(|it| it.threads as f64), disk])
 }
 
 fn bytes_below(directory: &Path) -> u64 {
