@@ -36,7 +36,7 @@ pub struct EtcdCluster {
 }
 
 impl EtcdCluster {
-    /// Default timing, data in the lab's run folder: the same disk as ours. Peers use TLS, and clients mutual TLS.
+    /// Default timing, data in the lab's run directory: the same disk as ours. Peers use TLS, and clients mutual TLS.
     pub fn start(lab: &Lab) -> Result<Self> {
         let names = lab.layout.director_names();
         let members = names.iter().map(|name| lab.rail_address(name, Rail::A)).collect::<Result<Vec<_>>>()?;

@@ -1,4 +1,6 @@
 //! LUNs as `/dev/sdX`, at LIO. These tests need the guest's kernel.
+//!
+//! `sg_turs` only clears a pending unit attention, and fails if there is one. The commands after it are checked.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,5 +1,5 @@
-//! What a server that steers said last of one of its vNICs: the epoch that it follows, whether it sends by this
-//! director, and on which rails it hears this director. The engine and the kernel's programs read the same word.
+//! A server's latest report on a vNIC: the epoch that it follows, whether it sends through this
+//! director, and the rails that work. The engine and the kernel's programs read the same word.
 //!
 //! The server is the only source of the vNIC's frames, so a director follows it. The director goes on with the former
 //! epoch until the server names the new one, and takes the next epoch if the server learns of a commit first. A frame

@@ -28,7 +28,7 @@ pub(crate) fn admit<'t>(
 ) -> Result<(u32, &'t Adapter), (Option<&'t Adapter>, Cause)> {
     let index = table.index_of(header.adapter).ok_or((None, Cause::UnknownAdapter))?;
     let adapter = table.adapter(index);
-    // Its server steers, and says which epoch it follows.
+    // The server chooses among directors, and reports which epoch it follows.
     let follows =
         if header.ready { header.choice.is_some() && adapter.cell.is_some() } else { adapter.following().is_some() };
     if !follows && (adapter.standby || header.choice.is_some_and(|it| !it.chosen)) {

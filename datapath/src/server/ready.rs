@@ -1,5 +1,5 @@
 //! The schedule of a server's reports that it is ready for an adapter's epoch. The home holds frames until it has one.
-//! Successors that stand by get one too, and each says which director is chosen.
+//! Successors that stand by also receive reports, which state whether they are chosen.
 //!
 //! After the epoch or the chosen director changes, or that director is reachable again, the server reports to it every
 //! 10 ms for a while: it may learn the epoch later than the server. Any other change is said a few times, so that a busy

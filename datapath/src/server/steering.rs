@@ -136,8 +136,8 @@ impl Steering {
         adapter.candidates().find(|&it| Some(slot(table, it)) == chosen).or(adapter.home)
     }
 
-    /// What each candidate is told. One with a fixed way hears only that it is chosen. The one that was just left hears
-    /// nothing, so that it serves the vNIC until the next one has announced it.
+    /// The report for each candidate. A [`Way::Fixed`] director gets a report only if it is chosen. The previous director
+    /// gets none, so that it serves the vNIC until the new director has announced it.
     pub fn words(&self, table: &Forwarding, adapter: &Adapter) -> Words {
         let sent_by = self.director(table, adapter);
         let course = self.courses.get(&adapter.id.0);

@@ -17,8 +17,9 @@ fn only_the_guest_moves_a_prepared_profile() -> Result<()> {
         let io = |commands: &str| format!("qemu-io -f raw {commands} {DISK}");
         cli.run_all(["profile deploy vm1 --server s1", "profile move vm1 --server s2 --live"])?;
         ensure!(cli.vhba("vm1/hba0")?.luns.iter().all(|it| it.device.as_os_str().is_empty()), "s1 has a block device");
+        let server_root = format!("/proc/{}/root", lab.pid("s1")?);
         // This process stands for a QEMU that outlives the move.
-        let socket = format!("/proc/{}/root/run/twinrail/vm1/hba0/lun1.sock", lab.pid("s1")?);
+        let socket = format!("{server_root}/run/twinrail/vm1/hba0/lun1.sock");
         let is_admitted = || anyhow::Ok(UnixStream::connect(&socket)?.read(&mut [0])? > 0);
         ensure!(is_admitted()?, "the source refuses its guest");
         let size = lab.script("s2", &format!("nbdinfo --size {DISK}"))?;

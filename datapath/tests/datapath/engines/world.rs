@@ -25,7 +25,7 @@ pub type Noted = Arc<Mutex<Vec<(Nanos, Event)>>>;
 /// The constructor of a stepped director or server.
 type New<T> = fn(&RailsConfig, [RailEnds; 2], MemoryEdges, Clock, Events) -> Result<T, StartError>;
 
-/// Its vNICs use the first director that it hears.
+/// Creates a server whose vNICs use the first reachable director.
 const NEW_SERVER: New<SteppedServer> = |config, rails, edges, clock, events| {
     SteppedServer::new(config, rails, edges, clock, events, |current, heard| {
         heard.iter().position(Option::is_some).unwrap_or(current)
