@@ -20,6 +20,8 @@ const WITHIN: Duration = Duration::from_secs(15);
 const FAULTS: usize = 20;
 /// The exit status of sg3_utils for RESERVATION CONFLICT.
 const CONFLICT: &str = "exit status: 24";
+const WRITE_EXCLUSIVE: u8 = 1;
+const EXCLUSIVE_ACCESS: u8 = 3;
 
 #[test]
 #[ignore = "needs TCMU: `make test-guest` runs it"]
@@ -50,7 +52,7 @@ fn two_servers_share_a_lun_with_reservations_and_a_profile_mounts_it() -> Result
         let disks = [disk(cli, VHBA)?, disk(cli, "db-2/hba0")?];
         let identity = run(&disks[0], "/lib/udev/scsi_id -gx $0")?;
         ensure!(identity.contains("ID_VENDOR=LIO-ORG") && identity.contains("=360014057d1e5c3a"), "{identity}");
-        reservations(cli, &disks)?;
+        [WRITE_EXCLUSIVE, EXCLUSIVE_ACCESS].into_iter().try_for_each(|kind| reservations(cli, &disks, kind))?;
         // The new daemon must discover a LUN that it may not even read.
         run(
             &disks[0],
@@ -58,14 +60,16 @@ fn two_servers_share_a_lun_with_reservations_and_a_profile_mounts_it() -> Result
         )?;
         lab.kill_holder("s2")?;
         wait_until(WITHIN, "a new disk", || Ok(lab.log("s2")?.matches("device node created").count() == 2))?;
-        run(&disks[0], "sg_persist -no --clear -K a $0")?;
+        let preempt = "sg_persist -no --register-ignore -S b $0; sg_persist -no --preempt -K b -S a -T 3 $0";
+        let read = "echo 1 > /sys/block/${0#/dev/}/device/rescan; [ $(head -c 512 $0 | wc -c) = 512 ]";
+        run(&disk(cli, "db-2/hba0")?, &format!("{preempt}; {read}; sg_persist -no --clear -K b $0"))?;
         cli.run("profile undeploy db-2")?;
         mounts(lab, cli, &disks[0])
     })
 }
 
 /// d1 and d2 reach the array through the same port, and d3 through another one.
-fn reservations(cli: &Cli, [first, second]: &[PathBuf; 2]) -> Result<()> {
+fn reservations(cli: &Cli, [first, second]: &[PathBuf; 2], kind: u8) -> Result<()> {
     let writes = |disk: &Path| match run(disk, "sg_turs $0 || true; sg_raw -s 512 -i /dev/zero $0 2a 0 0 0 0 0 0 0 1 0")
     {
         Err(error) if format!("{error:#}").contains(CONFLICT) => Ok(false),
@@ -85,10 +89,13 @@ fn reservations(cli: &Cli, [first, second]: &[PathBuf; 2]) -> Result<()> {
         );
         Ok(())
     };
-    run(first, "sg_persist -no --register -S a $0; sg_persist -no --reserve -K a -T 1 $0")?;
-    run(second, "sg_persist -no --register -S b $0; ! sg_persist -no --reserve -K b -T 1 $0")?;
+    run(
+        first,
+        &format!("sg_turs $0 || true; sg_persist -no --register -S a $0; sg_persist -no --reserve -K a -T {kind} $0"),
+    )?;
+    run(second, &format!("sg_persist -no --register -S b $0; ! sg_persist -no --reserve -K b -T {kind} $0"))?;
     ["d1", "d2", "d3", "d1"].iter().try_for_each(|home| expect(home, 0, &["0xa", "0xb"]))?;
-    run(second, "sg_persist -no --preempt-abort -K b -S a -T 1 $0")?;
+    run(second, &format!("sg_persist -no --preempt-abort -K b -S a -T {kind} $0"))?;
     ["d3", "d2"].iter().try_for_each(|home| expect(home, 1, &["0xb"]))?;
     run(second, "sg_persist -no --clear -K b $0").map(drop)
 }

@@ -24,6 +24,7 @@ pub(super) enum Question {
 #[derive(Debug)]
 pub(super) struct Discovery {
     mask: BTreeSet<u16>,
+    previous: BTreeMap<u16, Unit>,
     list: List,
     asking: BTreeMap<u16, Asking<Inquiry>>,
     units: Units,
@@ -67,8 +68,8 @@ impl<T> Asking<T> {
 
 impl Discovery {
     /// Of the LUNs in `mask`; empty: of all.
-    pub fn new(mask: BTreeSet<u16>) -> Self {
-        Self { mask, list: List::Asking(Asking::new(0)), asking: BTreeMap::new(), units: Units::new() }
+    pub fn new(mask: BTreeSet<u16>, previous: BTreeMap<u16, Unit>) -> Self {
+        Self { mask, previous, list: List::Asking(Asking::new(0)), asking: BTreeMap::new(), units: Units::new() }
     }
 
     /// The next command to be sent, if there is one now.
@@ -160,7 +161,7 @@ impl Discovery {
         }
         for (number, luns) in luns.into_iter().take(limits::LUNS) {
             match luns[..] {
-                [lun] => _ = self.asking.insert(number, Asking::new(Inquiry::new(lun))),
+                [lun] => _ = self.asking.insert(number, Asking::new(Inquiry::new(lun, self.previous.remove(&number)))),
                 _ => _ = self.units.insert(number, Err(clash(number, &luns))),
             }
         }
@@ -208,7 +209,7 @@ mod tests {
     }
 
     fn listed(mask: &[u16], luns: &[[u8; 8]]) -> Discovery {
-        let mut discovery = Discovery::new(mask.iter().copied().collect());
+        let mut discovery = Discovery::new(mask.iter().copied().collect(), BTreeMap::new());
         let (question, command) = discovery.next_question(0).expect("a question");
         assert_eq!((question, command.cdb.octets()[0]), (Question::List, 0xa0));
         assert!(discovery.next_question(0).is_none(), "one at a time");
@@ -254,7 +255,7 @@ mod tests {
     fn a_list_that_lies_about_its_length_is_read_as_far_as_it_goes() {
         let mut lying = list(&[FIVE]);
         lying.data_in = [&[0xff, 0xff, 0xff, 0xf8], &lying.data_in[4..], &[1, 2, 3]].concat().into();
-        let mut discovery = Discovery::new(BTreeSet::new());
+        let mut discovery = Discovery::new(BTreeSet::new(), BTreeMap::new());
         let (question, _) = discovery.next_question(0).expect("a question");
         discovery.answered(question, &lying, 0);
         assert_eq!(asked(&mut discovery), [Question::Unit(5)]);
@@ -262,7 +263,7 @@ mod tests {
 
     #[test]
     fn a_san_that_is_busy_is_asked_again_and_one_that_refuses_is_not() {
-        let mut discovery = Discovery::new(BTreeSet::new());
+        let mut discovery = Discovery::new(BTreeSet::new(), BTreeMap::new());
         let (question, _) = discovery.next_question(0).expect("a question");
         discovery.answered(question, &Response::with_status(crate::scsi::Status::Busy), 7);
         assert_eq!(discovery.next_deadline(), Some(7 + limits::PAUSE));

@@ -47,6 +47,8 @@ pub(super) struct Inquiry {
     product: String,
     probe: Probe,
     lun: Lun,
+    /// The unit that this LUN referred to until now.
+    previous: Option<Unit>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -89,9 +91,18 @@ pub(super) enum InquiryError {
 }
 
 impl Inquiry {
-    pub fn new(lun: Lun) -> Self {
+    pub fn new(lun: Lun, previous: Option<Unit>) -> Self {
         let (identity, serial, product) = (String::new(), String::new(), String::new());
-        Self { question: Question::Standard, attempts: 0, identity, serial, product, probe: Probe::new(lun), lun }
+        Self {
+            question: Question::Standard,
+            attempts: 0,
+            identity,
+            serial,
+            product,
+            probe: Probe::new(lun),
+            lun,
+            previous,
+        }
     }
 
     pub fn command(&self) -> Command {
@@ -136,7 +147,16 @@ impl Inquiry {
     }
 
     fn probed(&mut self, response: &Response) -> Result<Learned, InquiryError> {
-        Ok(match self.probe.answered(response)? {
+        let probed = self.probe.answered(response);
+        // Even the reservation's holder gets a conflict at a new port, until the confirmed disk registers its key there.
+        let is_same =
+            |it: &mut Unit| it.is_named_for_good() && it.identity == self.identity && it.facts.lun == self.lun;
+        if probed == Err(ProbeError::Reserved)
+            && let Some(unit) = self.previous.take_if(is_same)
+        {
+            return Ok(Learned::Known(unit));
+        }
+        Ok(match probed? {
             Probed::More => Learned::More,
             Probed::Wait => Learned::Wait,
             Probed::Known(facts) => {
@@ -214,7 +234,7 @@ pub(super) fn hex(octets: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::scsi::{Sense, SenseCode};
+    use crate::scsi::{Opcode, Sense, SenseCode};
 
     fn page(designators: &[(u8, u8, &[u8])]) -> Vec<u8> {
         let mut data = vec![0, IDENTIFICATION, 0, 0];
@@ -246,7 +266,7 @@ mod tests {
     #[test]
     fn a_unit_that_is_unwell_is_not_taken_for_one_without_an_identity() {
         let asked = || {
-            let mut inquiry = Inquiry::new(Lun::ZERO);
+            let mut inquiry = Inquiry::new(Lun::ZERO, None);
             assert_eq!(
                 inquiry.answered(&Response { data_in: vec![0; 36].into(), ..Response::good() }),
                 Ok(Learned::More)
@@ -260,9 +280,32 @@ mod tests {
     }
 
     #[test]
+    fn a_reserved_unit_keeps_its_size_only_if_its_worldwide_name_is_the_same() {
+        let discover = |name: u8, reserved: bool, previous: Option<&Unit>| {
+            let mut inquiry = Inquiry::new(Lun::ZERO, previous.cloned());
+            loop {
+                let data = |it: Vec<u8>| Response { data_in: it.into(), ..Response::good() };
+                let response = match inquiry.command().cdb.opcode() {
+                    Opcode::INQUIRY => data(page(&[(0, 3, &[name; 8])])),
+                    _ if reserved => Response::with_status(Status::ReservationConflict),
+                    _ => data(vec![0, 0, 0, 0, 0, 0, 0, 9, 0, 0, 2, 0]),
+                };
+                if let Learned::Known(unit) = inquiry.answered(&response)? {
+                    return Ok(unit);
+                }
+            }
+        };
+        let [worldwide, local] = [0x60, 0x30].map(|name| discover(name, false, None).expect("a unit"));
+        assert_eq!(discover(0x60, true, Some(&worldwide)).map(|it| it.facts.blocks), Ok(10));
+        for (name, previous) in [(0x60, None), (0x61, Some(&worldwide)), (0x30, Some(&local))] {
+            assert_eq!(discover(name, true, previous), Err(InquiryError::Probe(ProbeError::Reserved)));
+        }
+    }
+
+    #[test]
     fn what_is_no_disk_is_named() {
         let answer = |first: u8| Response { data_in: vec![first; 36].into(), ..Response::good() };
-        let inquiry = || Inquiry::new(Lun::ZERO);
+        let inquiry = || Inquiry::new(Lun::ZERO, None);
         assert_eq!(inquiry().answered(&answer(0x0d)), Err(InquiryError::NoDisk(0x0d)));
         assert_eq!(inquiry().answered(&answer(0x20)), Err(InquiryError::NotConnected));
         assert_eq!(inquiry().answered(&answer(0x7f)), Ok(Learned::Absent));

@@ -67,7 +67,7 @@ pub enum ProbeError {
 enum Question {
     Ready,
     Capacity,
-    /// Under an Exclusive Access reservation, LIO answers only this form.
+    /// Under an Exclusive Access reservation, recent versions of LIO answer only this form. Linux 6.1 answers neither.
     ShortCapacity,
     Caching,
     Limits,
@@ -142,7 +142,10 @@ impl Probe {
                 self.question = Question::ShortCapacity;
                 return Ok(Probed::More);
             }
-            Verdict::Fail(_) if is_reserved && self.question != Question::ShortCapacity => {}
+            Verdict::Fail(_) if is_reserved && self.question == Question::ShortCapacity => {
+                return Err(ProbeError::Reserved);
+            }
+            Verdict::Fail(_) if is_reserved => {}
             // istgt refuses a page that it lacks without sense data.
             Verdict::Fail(_) if self.question > Question::Caching && is_bare_refusal(response) => {}
             Verdict::Unsupported | Verdict::Fail(_) => return Err(not_answered(self.question)),

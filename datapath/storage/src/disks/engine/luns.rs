@@ -23,7 +23,8 @@ impl<T> Engine<T> {
         if due && self.has_work() && self.discovery.is_none() && self.attachment.is_some() {
             self.due = Due::Nothing;
             self.serial += 1;
-            self.discovery = Some(Discovery::new(self.mask.clone()));
+            let previous = self.disks.iter().map(|(&lun, it)| (lun, it.unit.clone())).collect();
+            self.discovery = Some(Discovery::new(self.mask.clone(), previous));
         }
     }
 
