@@ -33,6 +33,9 @@ async fn meet(trust: Trust, listener: &Arc<Authority>, kind: Kind) -> (Result<()
     let uri = format!("http://{}", socket.local_addr().unwrap()).parse().unwrap();
     let accept = async { acceptor(own.into()).unwrap().accept(socket.accept().await.unwrap().0).await };
     let (client, server) = tokio::join!(Connector::new(trust).unwrap().call(uri), accept);
+    if let Ok(stream) = &server {
+        assert_eq!(stream.get_ref().1.negotiated_key_exchange_group().unwrap().name(), rustls::NamedGroup::X25519);
+    }
     let seen = server.ok().map(|it| presented(it.get_ref().1).map(|it| it.principal));
     (client.map(drop).map_err(|it| it.to_string()), seen)
 }

@@ -11,6 +11,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{ResolvesClientCert, Resumption, verify_server_cert_signed_by_trust_anchor};
+use rustls::crypto::ring::kx_group::X25519;
 use rustls::crypto::{CryptoProvider, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
@@ -93,7 +94,9 @@ impl fmt::Debug for Trust {
 impl Trust {
     pub(crate) fn client_config(self) -> Result<ClientConfig, SecurityError> {
         let trust = Arc::new(self);
-        let builder = ClientConfig::builder_with_provider(provider()).with_safe_default_protocol_versions()?;
+        // A director would choose P-384, which doubles the cost of reconnecting. All machines do that when a rail fails.
+        let provider = CryptoProvider { kx_groups: vec![X25519], ..Arc::unwrap_or_clone(provider()) };
+        let builder = ClientConfig::builder_with_provider(provider.into()).with_safe_default_protocol_versions()?;
         let builder = builder.dangerous().with_custom_certificate_verifier(trust.clone());
         let mut config = builder.with_client_cert_resolver(trust);
         (config.alpn_protocols, config.resumption) = (vec![HTTP2.to_vec()], Resumption::disabled());
