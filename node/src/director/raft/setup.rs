@@ -31,10 +31,10 @@ pub struct RaftSettings {
     pub keep_behind_snapshot: u64,
 }
 
-/// To apply as many again takes about a second.
+/// Deleting the compacted entries delays commits by about 20 ms per thousand.
 impl Default for RaftSettings {
     fn default() -> Self {
-        Self { snapshot_every: 50_000, keep_behind_snapshot: 5_000 }
+        Self { snapshot_every: 10_000, keep_behind_snapshot: 5_000 }
     }
 }
 
