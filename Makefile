@@ -130,7 +130,7 @@ bench-lan: release
 	@target/release/lab bench lan
 
 bench-failover: release
-	@target/release/lab bench failover many
+	@target/release/lab bench failover rails many
 
 bench-vhba: release
 	@target/release/lab bench vhba portals

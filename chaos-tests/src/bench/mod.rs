@@ -25,8 +25,10 @@ pub enum Benchmark {
     Api,
     /// Throughput, packet rate and latency, compared with kernel VXLAN and a veth pair.
     Lan,
-    /// Failover gap compared with keepalived; gaps of rail cuts and planned moves.
+    /// Failover gap compared with keepalived; gaps of planned moves.
     Failover,
+    /// Gaps when a rail is cut and restored.
+    Rails,
     /// Failover gaps when a director with 4,000 vNICs loses power.
     Many,
     /// vHBA disk performance, compared with direct libiscsi and nbdkit.
@@ -73,11 +75,12 @@ pub fn run(options: &BenchOptions) -> Result<()> {
         Benchmark::Api => api::run(sides),
         Benchmark::Lan => lan::run(sides),
         Benchmark::Failover => failover::run(sides),
+        Benchmark::Rails if sides.twinrail => planned::rails(),
         Benchmark::Many if sides.twinrail => many::run(),
         Benchmark::Portals if sides.twinrail => portals::run(),
         Benchmark::Idle if sides.twinrail => cpu::idle(),
         Benchmark::Threads if sides.twinrail => cpu::threads(),
-        Benchmark::Many | Benchmark::Portals | Benchmark::Idle | Benchmark::Threads => Ok(()),
+        Benchmark::Rails | Benchmark::Many | Benchmark::Portals | Benchmark::Idle | Benchmark::Threads => Ok(()),
         Benchmark::Vhba => vhba::run(sides),
         Benchmark::Qos => qos::run(&options.qos, sides),
     })

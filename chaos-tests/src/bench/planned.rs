@@ -4,10 +4,10 @@ use anyhow::{Context, Result};
 use twinrail_proto::domain::Rail;
 
 use super::table::{median, table};
-use crate::lab::Layout;
 use crate::lab::planned::move_profile;
 use crate::lab::probes::Window;
 use crate::lab::scenario::{AFTERMATH, RETURNS_WITHIN, Scenario};
+use crate::lab::{Lab, Layout};
 use crate::measure::clock::{self, milliseconds};
 
 const AIM: f64 = 50.0;
@@ -20,19 +20,46 @@ type Seen = Vec<Vec<Window>>;
 
 pub fn run() -> Result<()> {
     println!("Longest gap during planned changes and minor faults, probed every 1 ms; target: {AIM} ms");
-    let ((cuts, calm), moves, drains, (kills, pauses)) = Scenario::watched(Layout::default(), &["s1", "s2"])?
-        .check(|scenario| Ok((rail_cuts(scenario)?, vnic_moves(scenario)?, drains(scenario)?, processes(scenario)?)))?;
+    let (moves, drains, (kills, pauses)) = Scenario::watched(Layout::default(), &["s1", "s2"])?
+        .check(|scenario| Ok((vnic_moves(scenario)?, drains(scenario)?, processes(scenario)?)))?;
     let profiles = (0..PROFILE_MOVES).map(|_| move_profile().map(|it| vec![it])).collect::<Result<Vec<_>>>()?;
-    let mut out = table(&["", "times", "median ms", "longest ms", "within target", "max probes lost"]);
-    for (name, seen) in [
-        ("a rail is cut and restored", cuts),
-        ("idle for the same time", calm),
+    print([
         ("a home's process is killed", kills),
         ("a home's process is stopped", pauses),
         ("a vNIC moves to another director", moves),
         ("a director is drained", drains),
         ("a profile moves to another server", profiles),
-    ] {
+    ]);
+    Ok(())
+}
+
+/// The idle row shows the gaps that the machine causes by itself.
+pub fn rails() -> Result<()> {
+    println!("Longest gap when a rail is cut under TCP load, probed every 1 ms");
+    let mut rows = ["a rail is cut", "it is restored", "idle for the same time"].map(|name| (name, Seen::new()));
+    Scenario::watched(Layout::default(), &["s1", "s2"])?.check(|scenario| {
+        for rail in Rail::ALL.into_iter().cycle().take(TIMES) {
+            rows[0].1.push(observe(scenario, |lab| lab.cut_rail(rail).map(drop))?);
+            rows[1].1.push(observe(scenario, |lab| lab.restore_rail(rail))?);
+            rows[2].1.push(observe(scenario, |_| Ok(()))?);
+        }
+        Ok(())
+    })?;
+    print(rows);
+    Ok(())
+}
+
+fn observe(scenario: &mut Scenario, event: impl FnOnce(&Lab) -> Result<()>) -> Result<Vec<Window>> {
+    let at = clock::now();
+    event(&scenario.lab)?;
+    std::thread::sleep(AFTERMATH);
+    scenario.wait_for_answers()?;
+    scenario.windows(at)
+}
+
+fn print(rows: impl IntoIterator<Item = (&'static str, Seen)>) {
+    let mut out = table(&["", "times", "median ms", "longest ms", "within 50 ms", "max probes lost"]);
+    for (name, seen) in rows {
         let gaps: Vec<f64> = seen.iter().map(|it| longest(it)).collect();
         let lost = seen.iter().flatten().map(|it| it.lost).max().unwrap_or_default();
         let (middle, longest) = (median(gaps.iter().copied()), gaps.iter().copied().fold(0.0, f64::max));
@@ -47,20 +74,10 @@ pub fn run() -> Result<()> {
         ]);
     }
     println!("{out}");
-    Ok(())
 }
 
 fn longest(windows: &[Window]) -> f64 {
     milliseconds(windows.iter().map(|it| it.longest_gap).max().unwrap_or_default())
-}
-
-/// And between the cuts the gaps that the machine makes by itself.
-fn rail_cuts(scenario: &mut Scenario) -> Result<(Seen, Seen)> {
-    let pair = |rail| {
-        let cut = scenario.without(|lab| lab.cut_rail(rail).map(drop), |lab| lab.restore_rail(rail))?;
-        Ok((cut, scenario.without(|_| Ok(()), |_| Ok(()))?))
-    };
-    Rail::ALL.into_iter().cycle().take(TIMES).map(pair).collect()
 }
 
 fn vnic_moves(scenario: &mut Scenario) -> Result<Vec<Vec<Window>>> {
