@@ -27,8 +27,7 @@ const TIMELINE: &str = "<p>Time runs from left to right. A dark bar is a fault, 
 const HISTOGRAM: &str = "<p>The longest gap between probe replies for each fault and vNIC, not counting stalls of the prober. The \
     dashed line is the limit. Faults that remove the quorum have no limit. Gaps under 3 ms are omitted.</p>\n";
 
-const RESOURCES: &str =
-    "<p>Measured after each fault. Directors have their colours from the timeline, and servers are grey.</p>\n";
+const RESOURCES: &str = "<p>Measured after each fault. Servers are dark grey.</p>\n";
 
 pub fn page(plan: &Plan, outcome: &Outcome, versions: &[(String, String)]) -> String {
     let seen = &outcome.evidence;
@@ -36,9 +35,9 @@ pub fn page(plan: &Plan, outcome: &Outcome, versions: &[(String, String)]) -> St
         header(plan, outcome, versions),
         format!("<h2>Overview</h2>\n{INTRODUCTION}"),
         format!("<h2>Verdicts</h2>\n{}", verdicts(outcome)),
+        format!("<h2>Resources</h2>\n{RESOURCES}{}{}", key(seen), resources::charts(seen)),
         format!("<h2>Timeline</h2>\n{TIMELINE}{}{}", key(seen), timeline::timeline(seen)),
         format!("<h2>vNIC outages by kind of fault</h2>\n{HISTOGRAM}{}", histogram::histograms(seen)),
-        format!("<h2>Resources</h2>\n{RESOURCES}{}", resources::charts(seen)),
         format!("<h2>Injected faults</h2>\n{}", rounds(seen)),
         format!("<h2>Fault types</h2>\n{}", kinds(plan, seen)),
         format!("<h2>Executed schedule</h2>\n<pre>{}</pre>\n", escaped(&schedule_text(plan, outcome))),
