@@ -5,10 +5,10 @@
 //! etcd puts values of 256 bytes. A write of ours is UpdateTemplate with a template of at least 256 bytes: it is parsed,
 //! checked against the state, committed, applied, audited, and answered with the resource.
 
-use std::time::Duration;
-
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::path::Path;
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 use prost::Message;
@@ -60,18 +60,28 @@ fn columns(report: Option<LoadReport>) -> [String; 3] {
     }
 }
 
+/// Each round starts at another member. Otherwise a single client's result would depend on which member is the leader.
+fn medians(measure: impl Fn(Range<usize>) -> Result<LoadReport>) -> Result<Vec<LoadReport>> {
+    let median = |clients| {
+        let mut rounds = (0..3).map(|first| measure(first..first + clients)).collect::<Result<Vec<_>>>()?;
+        rounds.sort_by(|a, b| a.per_second.total_cmp(&b.per_second));
+        Ok(rounds[1])
+    };
+    CLIENTS.into_iter().map(median).collect()
+}
+
 fn measure_etcd() -> Result<Vec<LoadReport>> {
     Lab::with(Layout::default(), |lab| {
         let cluster = EtcdCluster::start(lab)?;
         let namespace = lab.namespace(LOAD_MACHINE)?;
-        CLIENTS.iter().map(|clients| namespace.run(|| measure_puts(&cluster, *clients))).collect()
+        medians(|clients| namespace.run(|| measure_puts(&cluster, clients)))
     })
 }
 
-fn measure_puts(cluster: &EtcdCluster, clients: usize) -> Result<LoadReport> {
+fn measure_puts(cluster: &EtcdCluster, clients: Range<usize>) -> Result<LoadReport> {
     let runtime = runtime()?;
     let connected: Vec<EtcdClient> =
-        (0..clients).map(|index| runtime.block_on(cluster.client(index))).collect::<Result<_>>()?;
+        clients.map(|index| runtime.block_on(cluster.client(index))).collect::<Result<_>>()?;
     let writer = |(index, mut client): (usize, EtcdClient)| {
         async move |_: u64| client.put(format!("bench/{index}").into_bytes(), vec![b'x'; VALUE]).await
     };
@@ -86,15 +96,15 @@ fn measure_twinrail() -> Result<Vec<LoadReport>> {
         let endpoints = names.iter().map(|name| lab.api_address(name)).collect::<Result<Vec<_>>>()?;
         let user = lab.layout.secure.then(|| lab.create_user(&names[0], "bench", "server-admin")).transpose()?;
         let namespace = lab.namespace(LOAD_MACHINE)?;
-        CLIENTS.iter().map(|clients| namespace.run(|| measure_updates(&endpoints, user.as_deref(), *clients))).collect()
+        medians(|clients| namespace.run(|| measure_updates(&endpoints, user.as_deref(), clients)))
     })
 }
 
 /// Every client changes a template of its own, through one of the directors in turn.
-fn measure_updates(endpoints: &[SocketAddr], user: Option<&Path>, clients: usize) -> Result<LoadReport> {
+fn measure_updates(endpoints: &[SocketAddr], user: Option<&Path>, clients: Range<usize>) -> Result<LoadReport> {
     let runtime = runtime()?;
     let connect = |index: usize| runtime.block_on(connect(endpoints[index % endpoints.len()], user, index));
-    let connected: Vec<TemplateServiceClient<Channel>> = (0..clients).map(connect).collect::<Result<_>>()?;
+    let connected: Vec<TemplateServiceClient<Channel>> = clients.clone().map(connect).collect::<Result<_>>()?;
     let writer = |(index, mut client): (usize, TemplateServiceClient<Channel>)| {
         async move |number: u64| {
             let template = Some(template(index, 1_400 + u32::try_from(number % 2)?));
@@ -102,7 +112,7 @@ fn measure_updates(endpoints: &[SocketAddr], user: Option<&Path>, clients: usize
             client.update_template(request).await.context("an update was rejected").map(drop)
         }
     };
-    closed_loop(connected.into_iter().enumerate().map(writer).collect(), &runtime)
+    closed_loop(clients.zip(connected).map(writer).collect(), &runtime)
 }
 
 /// Connects, and makes the client's template unless an earlier run has.
