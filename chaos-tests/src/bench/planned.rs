@@ -1,6 +1,6 @@
 //! A part of `make bench-failover`: how long traffic pauses during a rail cut or a planned change. The target is 50 ms.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use twinrail_proto::domain::Rail;
 
 use super::table::{median, table};
@@ -36,7 +36,7 @@ pub fn run() -> Result<()> {
 /// The idle row shows the gaps that the machine causes by itself.
 pub fn rails() -> Result<()> {
     println!("Longest gap when a rail is cut under TCP load, probed every 1 ms");
-    let mut rows = ["a rail is cut", "it is restored", "idle for the same time"].map(|name| (name, Seen::new()));
+    let mut rows = ["a rail is cut", "the rail is restored", "idle for the same time"].map(|name| (name, Seen::new()));
     Scenario::watched(Layout::default(), &["s1", "s2"])?.check(|scenario| {
         for rail in Rail::ALL.into_iter().cycle().take(TIMES) {
             rows[0].1.push(observe(scenario, |lab| lab.cut_rail(rail).map(drop))?);
@@ -50,11 +50,13 @@ pub fn rails() -> Result<()> {
 }
 
 fn observe(scenario: &mut Scenario, event: impl FnOnce(&Lab) -> Result<()>) -> Result<Vec<Window>> {
-    let at = clock::now();
+    let (homes, at) = (scenario.homes()?, clock::now());
     event(&scenario.lab)?;
     std::thread::sleep(AFTERMATH);
     scenario.wait_for_answers()?;
-    scenario.windows(at)
+    let (windows, after) = (scenario.windows(at)?, scenario.homes()?);
+    ensure!(after == homes, "homes changed from {homes:?} to {after:?}");
+    Ok(windows)
 }
 
 fn print(rows: impl IntoIterator<Item = (&'static str, Seen)>) {
