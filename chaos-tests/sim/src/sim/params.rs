@@ -37,6 +37,8 @@ pub struct Params {
     pub quarantine_seconds: u64,
     /// One bit for each machine whose kernel carries its vNICs.
     pub kernels: u64,
+    /// All machines use the user-space datapath, and switch ahead of the commit.
+    pub user_space_switches: bool,
 }
 
 impl Params {
@@ -55,11 +57,12 @@ impl Params {
             login_waits: rng.permille(200),
             quarantine_seconds: if mac_rests { QUARANTINE_SECONDS } else { 0 },
             kernels: 0,
+            user_space_switches: false,
         }
     }
 
     /// Kernels carry on all machines in the worlds of odd seeds. Of the even ones, they carry on most machines in every
-    /// other one, and on none in the rest.
+    /// other one, and on none in the rest. Half of those wait for the commit, as 0.2 does.
     pub fn with_kernels(self, seed: u64) -> Self {
         let mut rng = Rng::new(seed, Stream::Kernels);
         let kernels = match seed % 4 {
@@ -67,7 +70,7 @@ impl Params {
             2 => 0,
             _ => u64::MAX,
         };
-        Self { kernels, ..self }
+        Self { kernels, user_space_switches: seed % 8 == 2, ..self }
     }
 
     /// Every fifth world has two spare servers, and profiles that ask for them.
@@ -91,6 +94,11 @@ impl Params {
 
     /// Whether the switch ahead of the commit applies between these two.
     pub fn switches_ahead(&self, server: u8, director: u8) -> bool {
+        self.user_space_switches || self.kernels_forward(server, director)
+    }
+
+    /// Whether frames pass between these two without their processes.
+    pub fn kernels_forward(&self, server: u8, director: u8) -> bool {
         self.has_kernel(Node::Server(server)) && self.has_kernel(Node::Director(director))
     }
 }

@@ -76,7 +76,7 @@ impl Director {
 
     /// The kernel passes frames without the process. Everything else needs a process that runs.
     pub(super) fn passes(&self, row: &Row, ctx: &Context) -> bool {
-        let runs = row.ahead || (self.runs && self.paused_until.is_none());
+        let runs = ctx.params.kernels_forward(row.server, self.me) || (self.runs && self.paused_until.is_none());
         runs && self.has_lan && (self.may_carry(ctx) || (!row.home && ctx.has(Bug::StandbyWithoutLease)))
     }
 }

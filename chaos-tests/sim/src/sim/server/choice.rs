@@ -76,7 +76,7 @@ impl Server {
         }
     }
 
-    /// A home that is not carried by its kernel sends no beacons, and is never left.
+    /// A home that does not support the switch is never left.
     pub(super) fn heard_for(&self, choice: &Choice, ctx: &Context) -> Vec<Option<Duration>> {
         let heard_for = |&director: &u8| {
             if !ctx.params.switches_ahead(self.me, director) {

@@ -71,7 +71,7 @@ impl Server {
 
     /// The agent is gone. Its kernel goes on where the chosen director's kernel carries too.
     pub(super) fn leave_vnics(&mut self, ctx: &Context) {
-        let goes_on = |it: &Choice| ctx.params.switches_ahead(self.me, it.chosen);
+        let goes_on = |it: &Choice| ctx.params.kernels_forward(self.me, it.chosen);
         self.vnics.retain(|_, it| it.choice.as_ref().is_some_and(goes_on));
         self.inherited = true;
     }
@@ -97,7 +97,8 @@ impl Server {
     }
 
     fn choose(&self, adapter: AdapterId, vnic: &mut Vnic, ctx: &mut Context) {
-        let Some(choice) = vnic.choice.as_mut().filter(|_| ctx.params.has_kernel(self.node())) else { return };
+        let steers = ctx.params.user_space_switches || ctx.params.has_kernel(self.node());
+        let Some(choice) = vnic.choice.as_mut().filter(|_| steers) else { return };
         let before = choice.chosen;
         choice.choose(&self.heard_for(choice, ctx), ctx.now);
         if choice.chosen != before {
