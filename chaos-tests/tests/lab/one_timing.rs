@@ -3,14 +3,17 @@
 
 use std::time::Duration;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::Value;
+use tonic::transport::Channel;
 use twinrail_chaos_tests::lab::cluster::{APPEARS_WITHIN, ELECTS_WITHIN};
 use twinrail_chaos_tests::lab::scenario::{AFTERMATH, RETURNS_WITHIN, flowed_on};
 use twinrail_chaos_tests::lab::{Layout, setting};
 use twinrail_chaos_tests::measure::clock;
+use twinrail_proto::grpc::v1;
+use twinrail_proto::grpc::v1::cluster_service_client::ClusterServiceClient;
 
-use crate::harness::with_traffic;
+use crate::harness::{in_lab, with_traffic};
 
 #[test]
 fn a_longer_lease_in_one_file_gives_no_mac_to_two_servers() -> Result<()> {
@@ -77,4 +80,40 @@ fn the_timing_changes_for_all_while_traffic_flows() -> Result<()> {
         ensure!(after == homes, "homes changed from {homes:?} to {after:?}");
         scenario.lab.check_flights().map(drop)
     })
+}
+
+/// The follower has not yet applied the change to 3 s, so in its own state the change back to 10 s looks like no change.
+#[test]
+fn an_update_through_a_lagging_follower_is_not_lost() -> Result<()> {
+    in_lab(Layout::default(), |lab| {
+        let leader = lab.start_directors()?.leader()?;
+        let follower = lab.layout.another_director(&leader)?;
+        let at_leader = lab.api(&leader)?;
+        lab.api(&follower)?.run(async |at_follower| {
+            for _ in 0..5 {
+                lab.pause(&follower)?;
+                at_leader.run(async |channel| set_server_lost_after(channel, 3).await)?;
+                let (updated, resumed) = tokio::join!(set_server_lost_after(at_follower.clone(), 10), async {
+                    // Let the request reach the follower's socket first.
+                    tokio::time::sleep(Duration::from_millis(5)).await;
+                    lab.resume(&follower)
+                });
+                resumed.and(updated)?;
+            }
+            Ok(())
+        })
+    })
+}
+
+async fn set_server_lost_after(channel: Channel, seconds: i64) -> Result<()> {
+    let server_lost_after = Some(prost_types::Duration { seconds, nanos: 0 });
+    let request = v1::UpdateClusterRequest {
+        cluster: Some(v1::Cluster { server_lost_after, ..Default::default() }),
+        update_mask: Some(prost_types::FieldMask { paths: vec!["server_lost_after".to_owned()] }),
+        ..Default::default()
+    };
+    let response = ClusterServiceClient::new(channel).update_cluster(request).await?.into_inner();
+    let stored = response.cluster.context("the response has no cluster")?.server_lost_after;
+    ensure!(stored == server_lost_after, "server_lost_after was set to {seconds} s, but is {stored:?}");
+    Ok(())
 }
