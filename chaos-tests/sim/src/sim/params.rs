@@ -61,8 +61,8 @@ impl Params {
         }
     }
 
-    /// Kernels carry on all machines in the worlds of odd seeds. Of the even ones, they carry on most machines in every
-    /// other one, and on none in the rest. Half of those wait for the commit, as 0.2 does.
+    /// Odd seeds use the kernel datapath on all machines, and multiples of four on most machines. The remaining seeds
+    /// use the user-space datapath, and alternate between switching ahead and waiting for the commit as 0.2 does.
     pub fn with_kernels(self, seed: u64) -> Self {
         let mut rng = Rng::new(seed, Stream::Kernels);
         let kernels = match seed % 4 {
@@ -97,7 +97,7 @@ impl Params {
         self.user_space_switches || self.kernels_forward(server, director)
     }
 
-    /// Whether frames pass between these two without their processes.
+    /// Whether both machines use the kernel datapath, which forwards frames while their processes are stopped.
     pub fn kernels_forward(&self, server: u8, director: u8) -> bool {
         self.has_kernel(Node::Server(server)) && self.has_kernel(Node::Director(director))
     }

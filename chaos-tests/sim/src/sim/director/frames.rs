@@ -43,7 +43,7 @@ pub(super) struct Row {
     /// False: its server must let go; frames towards it wait.
     pub carry: bool,
     pub home: bool,
-    /// Its server switches ahead of the commit. It then has `following` instead of `ready`.
+    /// The server switches ahead of the commit, so this row uses `following` instead of `ready`.
     pub ahead: bool,
     pub following: Option<Following>,
     pub ready: Option<Ready>,

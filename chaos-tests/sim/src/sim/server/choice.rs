@@ -76,7 +76,7 @@ impl Server {
         }
     }
 
-    /// A home that does not support the switch is never left.
+    /// A home that does not support switching ahead counts as alive, so the server waits for the commit.
     pub(super) fn heard_for(&self, choice: &Choice, ctx: &Context) -> Vec<Option<Duration>> {
         let heard_for = |&director: &u8| {
             if !ctx.params.switches_ahead(self.me, director) {
