@@ -36,6 +36,8 @@ pub struct Signs {
     pub goodbye: bool,
     /// When the server's kernel last reported that no process listens for hellos.
     pub refused: Option<Moment>,
+    /// Since when `heard` includes frames and SCSI commands. `None`: it does not, so the server gets no verdict.
+    pub observed_since: Option<Moment>,
 }
 
 /// The servers for which a director has waited long enough.
@@ -65,8 +67,6 @@ pub enum Verdict {
 pub struct Watch {
     /// The first and the last moment of the current period with a quorum.
     quorum: Option<(Moment, Moment)>,
-    /// When judging began. Traffic is not observed before that.
-    began: Option<Moment>,
     held: BTreeMap<Name, Held>,
 }
 
@@ -85,18 +85,12 @@ impl Watch {
         self.quorum = Some((self.quorum_since(now).unwrap_or(now), now));
     }
 
-    /// No profile asks for a spare, so [`Self::judge`] is not called for a while.
-    pub fn pause(&mut self) {
-        self.began = None;
-    }
-
     /// `servers` has every server that a machine has claimed.
     pub fn judge(&mut self, servers: &[(&Name, Signs)], lost_after: Duration, now: Moment) -> Report {
-        let began = *self.began.get_or_insert(now);
         let Some(quorum_since) = self.quorum_since(now) else { return Report::new() };
         self.hold_large_groups(servers, lost_after, now);
         let losses = servers.iter().filter_map(|&(server, signs)| {
-            let silent_since = signs.heard.unwrap_or_default().max(quorum_since).max(began);
+            let silent_since = signs.heard.unwrap_or_default().max(quorum_since).max(signs.observed_since?);
             let is_grace_over = now >= silent_since + lost_after + LONG_GRACE;
             let is_rebooting = signs.goodbye || signs.refused.is_some_and(|it| now < it + lost_after);
             if now < silent_since + lost_after || is_rebooting && !is_grace_over {

@@ -23,20 +23,28 @@ pub struct Spares {
     /// The state's revision at the last scan for `protected` and `stayed`.
     scanned: Option<Revision>,
     /// The servers with a protected profile.
-    protected: BTreeSet<Name>,
+    protected: BTreeMap<Name, Traffic>,
     /// The protected profiles whose last move record says that they stayed on a lost server.
     stayed: BTreeSet<Name>,
     /// Those of their records that are about an earlier loss: the server has been reachable since.
     outdated: BTreeMap<Name, ProfileMove>,
     /// The signs of life on paths that are down.
     hellos: BTreeMap<Name, Signs>,
-    /// For each adapter of an unreachable server: its counter, and when that last grew.
-    traffic: BTreeMap<AdapterId, (Option<u64>, Option<Moment>)>,
     /// The servers without a path to this director.
     silent: BTreeSet<Name>,
     own: Report,
     /// The other directors' newest reports, with the times of their arrival.
     reports: BTreeMap<Name, (Moment, Report)>,
+}
+
+/// What this director has forwarded from one server.
+#[derive(Debug, Default)]
+struct Traffic {
+    observed_since: Moment,
+    /// The last reading for each adapter. Empty unless the server is silent.
+    counters: BTreeMap<AdapterId, Option<u64>>,
+    /// When a counter last grew.
+    grew: Option<Moment>,
 }
 
 /// The servers that the cluster has lost, and what else a plan for their profiles needs.
@@ -67,10 +75,12 @@ impl Spares {
 
     /// The first reading of a counter is only the baseline.
     pub fn on_traffic(&mut self, counters: &BTreeMap<AdapterId, u64>, now: Moment) {
-        for (adapter, (known, grew)) in &mut self.traffic {
-            let count = counters.get(adapter).copied();
-            if std::mem::replace(known, count).is_some_and(|before| Some(before) < count) {
-                *grew = Some(now);
+        for traffic in self.protected.values_mut() {
+            for (adapter, known) in &mut traffic.counters {
+                let count = counters.get(adapter).copied();
+                if std::mem::replace(known, count).is_some_and(|before| Some(before) < count) {
+                    traffic.grew = Some(now);
+                }
             }
         }
     }
@@ -99,16 +109,14 @@ impl Spares {
             return false;
         }
         self.look_at = now + LOOK_EVERY;
-        self.scan(state);
+        self.scan(state, now);
         if self.protected.is_empty() {
-            self.watch.pause();
-            self.traffic.clear();
             return !std::mem::take(&mut self.own).is_empty();
         }
         self.silent = state.servers().keys().filter(|it| !is_up(it)).cloned().collect();
         self.note_outdated(state);
         self.follow_adapters(state);
-        if !self.traffic.is_empty() {
+        if self.protected.values().any(|it| !it.counters.is_empty()) {
             count_traffic();
         }
         let report = self.judge(state, now);
@@ -134,13 +142,16 @@ impl Spares {
         (!lost.is_empty()).then(|| LostServers { lost, silent: self.silent.clone(), outdated: self.outdated.clone() })
     }
 
-    fn scan(&mut self, state: &State) {
+    fn scan(&mut self, state: &State, now: Moment) {
         if self.scanned.replace(state.revision()) == Some(state.revision()) {
             return;
         }
         let protected = state.profiles().values().map(|it| &it.value).filter(|it| is_protected(it));
         let servers: BTreeSet<&Name> = protected.clone().flat_map(|it| &it.binding).map(|it| &it.server).collect();
-        self.protected = servers.into_iter().cloned().collect();
+        self.protected.retain(|server, _| servers.contains(server));
+        for server in servers {
+            self.protected.entry(server.clone()).or_insert(Traffic { observed_since: now, ..Traffic::default() });
+        }
         self.stayed = protected.filter(|it| stay_of(it).is_some()).map(|it| it.name.clone()).collect();
         self.outdated.retain(|profile, _| self.stayed.contains(profile));
     }
@@ -153,28 +164,28 @@ impl Spares {
 
     /// Traffic is observed only for the adapters of silent servers that have a protected profile.
     fn follow_adapters(&mut self, state: &State) {
-        let profiles = self.silent.intersection(&self.protected).flat_map(|it| state.profiles_on(it));
-        let known = |adapter| (adapter, self.traffic.get(&adapter).copied().unwrap_or_default());
-        self.traffic = profiles.flat_map(Profile::adapters).map(|it| known(it.id)).collect();
+        for (server, Traffic { counters, .. }) in &mut self.protected {
+            let profiles = self.silent.get(server).into_iter().flat_map(|it| state.profiles_on(it));
+            let known = |adapter| (adapter, counters.get(&adapter).copied().flatten());
+            *counters = profiles.flat_map(Profile::adapters).map(|it| known(it.id)).collect();
+        }
     }
 
     fn judge(&mut self, state: &State, now: Moment) -> Report {
         let claimed = state.servers().values().map(|it| &it.value).filter(|it| it.machine_id.is_some());
-        let servers: Vec<(&Name, Signs)> = claimed.map(|it| (&it.name, self.signs(state, &it.name, now))).collect();
-        let mut report = self.watch.judge(&servers, state.server_lost_after(), now);
+        let servers: Vec<(&Name, Signs)> = claimed.map(|it| (&it.name, self.signs(&it.name, now))).collect();
+        let report = self.watch.judge(&servers, state.server_lost_after(), now);
         // After a restore, a profile may be running on another server than the state says.
-        report.retain(|server, _| self.protected.contains(server) && state.awaited_servers().is_empty());
-        report
+        if state.awaited_servers().is_empty() { report } else { Report::new() }
     }
 
-    fn signs(&self, state: &State, server: &Name, now: Moment) -> Signs {
+    fn signs(&self, server: &Name, now: Moment) -> Signs {
         if !self.silent.contains(server) {
             return Signs { heard: Some(now), ..Signs::default() };
         }
         let hellos = self.hellos.get(server).copied().unwrap_or_default();
-        let adapters = state.profiles_on(server).flat_map(Profile::adapters);
-        let traffic = adapters.filter_map(|it| self.traffic.get(&it.id)?.1).max();
-        Signs { heard: hellos.heard.max(traffic), ..hellos }
+        let Some(traffic) = self.protected.get(server) else { return hellos };
+        Signs { heard: hellos.heard.max(traffic.grew), observed_since: Some(traffic.observed_since), ..hellos }
     }
 }
 

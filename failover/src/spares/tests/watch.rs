@@ -37,13 +37,11 @@ fn timeline(faults: &[Fault]) -> String {
             signs.heard = signs.heard.max((!is_off).then_some(now));
             signs.refused = signs.refused.max(refuses.then_some(now));
             signs.goodbye = is_off && any(&|it| matches!(it, Goodbye));
+            let is_unprotected = any(&|it| matches!(it, Unprotected(time) if time.contains(&second)));
+            signs.observed_since = (!is_unprotected).then(|| signs.observed_since.unwrap_or(now));
         }
         if !any(&|it| matches!(it, NoQuorum(time) if time.contains(&second))) {
             watch.on_quorum(now);
-        }
-        if any(&|it| matches!(it, Unprotected(time) if time.contains(&second))) {
-            watch.pause();
-            continue;
         }
         let signs: Vec<(&Name, Signs)> = servers.iter().map(|(name, signs)| (name, *signs)).collect();
         let verdict = watch.judge(&signs, Duration::from_secs(10), now).get(&name("s1")).map(|it| it.verdict);

@@ -19,7 +19,7 @@ impl Bench {
     fn new(on_server_loss: OnServerLoss) -> Self {
         let (spares, now, agents) = Default::default();
         let mut bench = Self { spares, state: founded(1), now, is_up: true, frames: 0, agents };
-        for host in [1, 2] {
+        for host in [1, 2, 3] {
             let rails = RailAddresses { a: [10, 1, 0, host].into(), b: [10, 2, 0, host].into() };
             let (name, machine_id) = (name(&format!("s{host}")), host.to_string());
             bench.apply(Operation::AttachServer { name, machine_id, rails, key: None });
@@ -28,14 +28,19 @@ impl Bench {
         server.spare = true;
         bench.apply(Operation::UpdateServer { server, if_match: None });
         bench.apply(Operation::CreateLan(Lan { name: name("prod"), uplinks: [].into(), port_mbps: None }));
-        let vnic =
-            VnicSpec::new(VnicSettings::on(name("prod")), MacSource::Fixed("02:00:00:00:00:01".parse().unwrap()));
-        let application = Application { on_server_loss, ..Application::default() };
-        let spec = ProfileSpec { vnics: [(name("eth0"), vnic)].into(), application, ..ProfileSpec::default() };
-        bench.apply(Operation::CreateProfile { name: name("web"), spec });
-        bench.apply(Operation::BindProfile { profile: name("web"), server: name("s1"), homes: vec![], if_match: None });
+        bench.deploy("web", "s1", on_server_loss);
         bench.run(1, 0);
         bench
+    }
+
+    fn deploy(&mut self, profile: &str, server: &str, on_server_loss: OnServerLoss) {
+        let (profile, server, number) = (name(profile), name(server), self.state.profiles().len());
+        let mac = MacSource::Fixed(format!("02:00:00:00:01:{number:02}").parse().unwrap());
+        let vnics = [(name(&format!("eth{number}")), VnicSpec::new(VnicSettings::on(name("prod")), mac))].into();
+        let application = Application { on_server_loss, ..Application::default() };
+        let spec = ProfileSpec { vnics, application, ..ProfileSpec::default() };
+        self.apply(Operation::CreateProfile { name: profile.clone(), spec });
+        self.apply(Operation::BindProfile { profile, server, homes: vec![], if_match: None });
     }
 
     fn apply(&mut self, operation: Operation) {
@@ -104,6 +109,30 @@ fn a_server_whose_frames_still_pass_is_not_lost() {
 }
 
 #[test]
+fn a_silent_server_is_observed_for_the_full_time_after_its_first_protected_profile() {
+    let mut bench = Bench::new(OnServerLoss::Stay);
+    bench.deploy("mail", "s3", OnServerLoss::Spare);
+    bench.agents.insert(name("s2"), [].into());
+    bench.set_up(false);
+    bench.run(20, 1);
+    bench.deploy("db", "s1", OnServerLoss::Spare);
+    assert_eq!([bench.run(20, 1), bench.run(9, 0), bench.run(1, 0)], [vec![], vec![], vec!["s2 10"]]);
+}
+
+#[test]
+fn traffic_remains_a_sign_of_life_after_its_adapter_has_left() {
+    let mut bench = Bench::new(OnServerLoss::Stay);
+    bench.deploy("db", "s1", OnServerLoss::Spare);
+    bench.agents.insert(name("s2"), [].into());
+    bench.set_up(false);
+    bench.run(20, 1);
+    bench.apply(Operation::ReleaseProfile { profile: name("web"), to: None, if_match: None });
+    let revision = bench.state.revision();
+    bench.apply(Operation::CompleteRelease { profile: name("web"), from: name("s1"), homes: vec![], revision });
+    assert_eq!([bench.run(9, 0), bench.run(1, 0)], [vec![], vec!["s2 10"]]);
+}
+
+#[test]
 fn another_directors_report_counts_only_while_it_is_recent() {
     let mut bench = Bench::new(OnServerLoss::Spare);
     bench.set_up(false);
@@ -121,5 +150,5 @@ fn without_protected_profiles_nothing_is_scheduled_or_reported() {
     let mut bench = Bench::new(OnServerLoss::Stay);
     bench.set_up(false);
     assert!(bench.run(20, 0).is_empty() && bench.spares.report().is_empty());
-    assert_eq!((bench.spares.next_deadline(), bench.spares.traffic.len()), (None, 0));
+    assert_eq!(bench.spares.next_deadline(), None);
 }
