@@ -165,8 +165,11 @@ fn refuse_forgeries(lab: &Lab) -> Result<()> {
         ("XfrmInTmplMismatch", None),
         ("XfrmInStateMismatch", Some((&own.0, &own.1, 1 << 20))),
         ("XfrmInStateProtoError", Some((&stolen.0, &own.1, 1 << 30))),
-        // What s1 has sent already.
-        ("XfrmInStateSeqError", Some((&stolen.0, &stolen.1, 0))),
+        // Replays of the second packet. The key is that of s2, whose replay window no other traffic moves.
+        ("XfrmInStateSeqError", Some((&own.0, &own.1, 1 << 20))),
+        ("XfrmInStateMismatch", Some((&own.0, &own.1, 1 << 21))),
+        // A number before the window counts as one after a wrap-around, so authentication fails (RFC 4303, A2.2).
+        ("XfrmInStateProtoError", Some((&own.0, &own.1, 1 << 20))),
     ];
     for (cause, association) in forgeries {
         let template = association.map_or("", |_| "tmpl proto esp reqid 1");
