@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use serde_json::Value;
 use twinrail_chaos_tests::lab::layout::LAN_HOST_NAME;
-use twinrail_chaos_tests::lab::scenario::{Scenario, flowed_on, wait_until};
+use twinrail_chaos_tests::lab::scenario::{AFTERMATH, Scenario, flowed_on, wait_until};
 use twinrail_chaos_tests::lab::traffic::ping;
 use twinrail_chaos_tests::lab::{Lab, Layout, remnants};
 use twinrail_chaos_tests::measure::clock;
@@ -43,7 +43,7 @@ fn restart_agent(times: usize) -> Result<()> {
     })
 }
 
-/// A second director is off, so no commit is possible. The last one forwards on the rest of its lease of 8 s.
+/// A second director is cut off, so no commit is possible. The last one forwards on the rest of its lease of 8 s.
 #[test]
 fn a_server_switches_ahead_of_the_commit() -> Result<()> {
     switch_ahead(Layout::with_servers(1), |lab| lab.wait_for_kernel("web-1"))
@@ -60,8 +60,12 @@ fn switch_ahead(layout: Layout, wait_for_datapath: fn(&Lab) -> Result<()>) -> Re
         wait_for_datapath(&scenario.lab)?;
         let home = scenario.first_home()?;
         let second = scenario.lab.layout.another_director(&home)?;
-        scenario.lab.power_cut(&second)?;
-        let windows = scenario.lose_director(&home)?;
+        // A power cut also waits for the process to exit, which can outlast the lease on an emulated machine.
+        scenario.lab.cut_off(&second)?;
+        let at = scenario.lab.cut_off(&home)?;
+        scenario.wait_for_answers()?;
+        std::thread::sleep(AFTERMATH);
+        let windows = scenario.windows(at)?;
         ensure!(scenario.lab.log("s1")?.contains("switched ahead of the commit"), "the agent does not log the switch");
         flowed_on(&format!("{home} and {second} lost"), &windows)?;
         scenario.lab.check_flights().map(drop)
