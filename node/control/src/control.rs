@@ -1,6 +1,6 @@
 //! The control core itself: it gives each event to the module that it concerns, and then does what is due.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use twinrail_failover::detector::PeerState;
@@ -91,6 +91,7 @@ impl Control {
         self.enforce(state, now.moment, &mut effects);
         self.watch_servers(state, now.moment, &mut effects);
         self.renew(now.moment, &mut effects);
+        self.spares.on_failed_directors(self.failed_directors(), state, now.moment);
         effects.extend(self.reconcile(state, now.moment).map(|it| Effect::Job(Box::new(it))));
         effects
     }
@@ -370,6 +371,11 @@ impl Control {
         let others: Vec<(&Name, bool)> = self.members.iter().filter(runs).map(|(name, it)| (name, it.votes)).collect();
         let voters = self.members.values().filter(|it| it.votes).count();
         self.spares.lost(&others, voters, 2 * renew_within(self.timing.of_others(now).lease()), now)
+    }
+
+    fn failed_directors(&self) -> BTreeSet<Name> {
+        let failed = self.members.iter().filter(|(name, it)| self.usable_health(name, it) == Health::Failed);
+        failed.map(|(name, _)| name.clone()).collect()
     }
 
     /// A director that can get no lease counts as failed.

@@ -32,6 +32,7 @@ pub struct Spares {
     hellos: BTreeMap<Name, Signs>,
     /// The servers without a path to this director.
     silent: BTreeSet<Name>,
+    failed_directors: BTreeSet<Name>,
     own: Report,
     /// The other directors' newest reports, with the times of their arrival.
     reports: BTreeMap<Name, (Moment, Report)>,
@@ -83,6 +84,20 @@ impl Spares {
                 }
             }
         }
+    }
+
+    /// Only an adapter's home sees its traffic. When the home fails, the wait for the adapter's server starts again.
+    pub fn on_failed_directors(&mut self, failed: BTreeSet<Name>, state: &State, now: Moment) {
+        for director in failed.difference(&self.failed_directors) {
+            for (server, traffic) in &mut self.protected {
+                let mut adapters = state.profiles_on(server).flat_map(Profile::adapters);
+                if adapters.any(|it| it.home.director.as_ref() == Some(director)) {
+                    traffic.observed_since = now;
+                    self.own.remove(server);
+                }
+            }
+        }
+        self.failed_directors = failed;
     }
 
     /// Takes another director's report. Returns whether its verdicts have changed.

@@ -79,9 +79,15 @@ fn a_finding_is_made_again_by_a_shorter_schedule() -> Result<()> {
 }
 
 /// What was found once: the flaw that brings it back, and the seed and the faults that show it.
-const FOUND: [(Bug, u64, &str); 2] = [
+const FOUND: [(Bug, u64, &str); 3] = [
     (Bug::AnnounceUnheard, 14, "3531 split d3 s3 for 527"),
     (Bug::WordWithoutNumber, 1, "4000 pause d1 for 40; 4032 kill s2 for 20"),
+    // The only director that sees the traffic of s2 fails.
+    (
+        Bug::TrafficIgnored,
+        607,
+        "5048 storm 76 65 115 for 3068; 6095 kill s2 for 5289; 8715 kill s1 for 3695; 9593 part d1 for 1786",
+    ),
 ];
 
 #[test]

@@ -1,6 +1,6 @@
 //! A leader that is the only director, with the server s1 and its protected profile, in steps of 250 ms.
 
-use twinrail_proto::domain::{Application, Lan, MacSource, OnServerLoss, Rail, RailAddresses, VnicSettings};
+use twinrail_proto::domain::{Application, HomeMove, Lan, MacSource, OnServerLoss, Rail, RailAddresses, VnicSettings};
 use twinrail_raft_store::state::{Command, ProfileSpec, VnicSpec};
 
 use super::*;
@@ -27,7 +27,11 @@ impl Bench {
         let mut server = bench.state.servers()[&name("s2")].value.clone();
         server.spare = true;
         bench.apply(Operation::UpdateServer { server, if_match: None });
-        bench.apply(Operation::CreateLan(Lan { name: name("prod"), uplinks: [].into(), port_mbps: None }));
+        bench.apply(Operation::CreateLan(Lan {
+            name: name("prod"),
+            uplinks: [(name("d1"), "lan0".parse().unwrap())].into(),
+            port_mbps: None,
+        }));
         bench.deploy("web", "s1", on_server_loss);
         bench.run(1, 0);
         bench
@@ -40,7 +44,13 @@ impl Bench {
         let application = Application { on_server_loss, ..Application::default() };
         let spec = ProfileSpec { vnics, application, ..ProfileSpec::default() };
         self.apply(Operation::CreateProfile { name: profile.clone(), spec });
-        self.apply(Operation::BindProfile { profile, server, homes: vec![], if_match: None });
+        let homes = self.state.profiles()[&profile].value.adapters().map(|it| HomeMove {
+            adapter: it.id,
+            expected: it.home.epoch,
+            to: Some(name("d1")),
+            successors: vec![],
+        });
+        self.apply(Operation::BindProfile { homes: homes.collect(), profile, server, if_match: None });
     }
 
     fn apply(&mut self, operation: Operation) {
@@ -130,6 +140,19 @@ fn traffic_remains_a_sign_of_life_after_its_adapter_has_left() {
     let revision = bench.state.revision();
     bench.apply(Operation::CompleteRelease { profile: name("web"), from: name("s1"), homes: vec![], revision });
     assert_eq!([bench.run(9, 0), bench.run(1, 0)], [vec![], vec!["s2 10"]]);
+}
+
+#[test]
+fn the_wait_starts_again_once_when_a_home_of_the_server_fails() {
+    let mut bench = Bench::new(OnServerLoss::Spare);
+    bench.set_up(false);
+    let mut is_lost_after = |seconds, failed| {
+        bench.run(seconds, 0);
+        bench.spares.on_failed_directors([name(failed)].into(), &bench.state, bench.now);
+        !bench.spares.report().is_empty()
+    };
+    assert!(is_lost_after(20, "d2"), "d2 is not its home");
+    assert_eq!([0, 9, 1].map(|seconds| is_lost_after(seconds, "d1")), [false, false, true]);
 }
 
 #[test]
