@@ -132,9 +132,7 @@ impl Drop for Shaper {
 impl State {
     fn find_rails(&mut self) {
         for (rail, known) in Rail::ALL.into_iter().zip(&mut self.rail_devices) {
-            // An address may have a label, such as `eth0:1`.
-            let label = device_of_address(self.addresses.on(rail)).unwrap_or_default();
-            *known = label.and_then(|it| it.split(':').next().map(String::from)).or(known.take());
+            *known = device_of_address(self.addresses.on(rail)).unwrap_or_default().or(known.take());
         }
     }
 

@@ -32,21 +32,28 @@ impl InterfaceAddress {
 
 /// All usable addresses except link-local ones.
 pub fn interface_addresses() -> io::Result<Vec<InterfaceAddress>> {
+    Ok(all_addresses()?.into_iter().filter_map(|(address, is_usable)| is_usable.then_some(address)).collect())
+}
+
+/// The index of the device that has this address. Unlike getifaddrs, it does not list the devices, which takes long on a
+/// server with many vNICs.
+pub(crate) fn index_of_address(address: IpAddr) -> io::Result<Option<i32>> {
+    Ok(all_addresses()?.into_iter().find(|(it, _)| it.address == address).map(|(it, _)| it.device))
+}
+
+/// Each address, and whether it is usable beyond its link.
+fn all_addresses() -> io::Result<Vec<(InterfaceAddress, bool)>> {
     let mut all = Vec::new();
     dump(NETLINK_ROUTE, RTM_GETADDR, &[0; MESSAGE], |message| all.extend(parse(message)))?;
     Ok(all)
 }
 
-fn parse(message: &[u8]) -> Option<InterfaceAddress> {
+fn parse(message: &[u8]) -> Option<(InterfaceAddress, bool)> {
     let (&[_family, prefix_length, flags, scope, device @ ..], attributes) = message.split_first_chunk::<MESSAGE>()?;
     let bytes = find_attribute(attributes, IFA_LOCAL).or_else(|| find_attribute(attributes, IFA_ADDRESS))?;
     let address =
         <[u8; 4]>::try_from(bytes).map(IpAddr::from).or(<[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()?;
     let (device, has) = (i32::from_ne_bytes(device), |flag| u32::from(flags) & flag != 0);
-    (scope != RT_SCOPE_LINK && !has(IFA_F_DADFAILED)).then(|| InterfaceAddress {
-        address,
-        prefix_length,
-        device,
-        permanent: has(IFA_F_PERMANENT),
-    })
+    let is_usable = scope != RT_SCOPE_LINK && !has(IFA_F_DADFAILED);
+    Some((InterfaceAddress { address, prefix_length, device, permanent: has(IFA_F_PERMANENT) }, is_usable))
 }

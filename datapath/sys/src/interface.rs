@@ -3,10 +3,10 @@ use std::io;
 use std::mem::zeroed;
 use std::net::IpAddr;
 use std::os::fd::AsRawFd;
-use std::ptr::null_mut;
 
 use rustix::net::netdevice::{index_to_name, name_to_index};
 
+use crate::address::index_of_address;
 use crate::{check, socket};
 
 /// Fails with `ENODEV` if there is no such device.
@@ -57,47 +57,7 @@ pub fn mtu_of_address(address: IpAddr) -> io::Result<Option<u32>> {
 
 /// The name of the device that has this address; None: no device has it.
 pub fn device_of_address(address: IpAddr) -> io::Result<Option<String>> {
-    Ok(with_address(address)?.map(|name| name.to_string_lossy().into_owned()))
-}
-
-fn with_address(address: IpAddr) -> io::Result<Option<CString>> {
-    let mut list: *mut libc::ifaddrs = null_mut();
-    // SAFETY: `list` is a valid place for the pointer that getifaddrs writes.
-    check(unsafe { libc::getifaddrs(&raw mut list) })?;
-    let name = find_device(list, address);
-    // SAFETY: `list` came from getifaddrs and is given back once; `name` is a copy.
-    unsafe { libc::freeifaddrs(list) };
-    Ok(name)
-}
-
-/// The name of the device with the address, copied out of the list.
-fn find_device(list: *mut libc::ifaddrs, address: IpAddr) -> Option<CString> {
-    let mut next = list;
-    // SAFETY: getifaddrs gives a list that ends with null; each entry is valid until it is freed by the caller.
-    while let Some(entry) = unsafe { next.as_ref() } {
-        if address_of(entry) == Some(address) {
-            // SAFETY: the name of an entry is a string that ends with a zero octet.
-            return Some(unsafe { CStr::from_ptr(entry.ifa_name) }.into());
-        }
-        next = entry.ifa_next;
-    }
-    None
-}
-
-fn address_of(entry: &libc::ifaddrs) -> Option<IpAddr> {
-    // SAFETY: an entry's address is null or a socket address whose size its family gives; all-zero octets are a valid
-    // sockaddr_storage, and no more than the family's size is copied into it.
-    unsafe {
-        let family = c_int::from(entry.ifa_addr.as_ref()?.sa_family);
-        let length = match family {
-            libc::AF_INET => size_of::<libc::sockaddr_in>(),
-            libc::AF_INET6 => size_of::<libc::sockaddr_in6>(),
-            _ => return None,
-        };
-        let mut storage: libc::sockaddr_storage = zeroed();
-        std::ptr::copy_nonoverlapping(entry.ifa_addr.cast::<u8>(), (&raw mut storage).cast::<u8>(), length);
-        socket::from_kernel(&storage).map(|it| it.ip())
-    }
+    index_of_address(address)?.map(interface_name).transpose()
 }
 
 /// Unlike a search by address, this does not wait for a kernel lock.
@@ -128,6 +88,8 @@ pub(crate) fn request_for(name: &[u8]) -> Option<libc::ifreq> {
 
 #[cfg(test)]
 mod tests {
+    use std::process::Command;
+
     use super::*;
 
     #[test]
@@ -139,6 +101,20 @@ mod tests {
         assert_eq!(interface_name(interface_index("lo").unwrap()).unwrap(), "lo");
         assert_eq!(interface_name(0).unwrap_err().raw_os_error(), Some(libc::ENODEV));
         assert_eq!(interface_index("no-such-device").unwrap_err().raw_os_error(), Some(libc::ENODEV));
+    }
+
+    #[test]
+    fn labelled_and_link_local_addresses_give_their_device() {
+        let in_own_namespace = || {
+            // SAFETY: no pointers are passed, and only this thread changes its namespace.
+            check(unsafe { libc::unshare(libc::CLONE_NEWNET) }).expect("this test requires root");
+            for (address, options) in [("192.0.2.1", ["label", "lo:1"]), ("169.254.0.1", ["scope", "link"])] {
+                let added = Command::new("ip").args(["address", "add", address, "dev", "lo"]).args(options).status();
+                assert!(added.unwrap().success());
+                assert_eq!(device_of_address(address.parse().unwrap()).unwrap().as_deref(), Some("lo"));
+            }
+        };
+        std::thread::spawn(in_own_namespace).join().unwrap();
     }
 
     #[test]
