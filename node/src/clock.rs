@@ -4,6 +4,7 @@
 use std::sync::OnceLock;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use tokio::time::{Interval, MissedTickBehavior};
 use twinrail_control::Now;
 use twinrail_failover::Moment;
 use twinrail_proto::domain::UnixMillis;
@@ -59,11 +60,34 @@ pub fn deadline(at: Moment) -> tokio::time::Instant {
     tokio::time::Instant::now() + at.since(now())
 }
 
+/// Ticks at once and then periodically. Missed ticks are not made up for: that would keep an overloaded machine busy.
+pub(crate) fn every(period: Duration) -> Interval {
+    let mut ticks = tokio::time::interval(period);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    ticks
+}
+
 /// Fires at this moment, or never if it is None.
 pub(crate) async fn sleep_until(at: Option<Moment>) {
     match at {
         // Timers round down to the millisecond: a hair later, so that the moment has certainly come.
         Some(at) => tokio::time::sleep_until(deadline(at) + Duration::from_micros(100)).await,
         None => std::future::pending().await,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn missed_ticks_are_not_made_up_for() {
+        let period = Duration::from_secs(1);
+        let mut ticks = every(period);
+        tokio::time::sleep(10 * period).await;
+        let resumed = tokio::time::Instant::now();
+        ticks.tick().await;
+        ticks.tick().await;
+        assert_eq!(resumed.elapsed(), period);
     }
 }

@@ -4,7 +4,9 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::time::Duration;
 
-use tokio::time::{Interval, MissedTickBehavior, interval, sleep};
+use tokio::time::{Interval, sleep};
+
+use crate::clock;
 
 /// Child processes must not inherit these.
 pub const VARIABLES: [&str; 3] = ["NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"];
@@ -37,8 +39,7 @@ pub struct Watchdog(Option<Interval>);
 impl Watchdog {
     pub fn from_environment() -> Self {
         let timeout = std::env::var("WATCHDOG_USEC").ok().and_then(|it| it.parse().ok()).filter(|it| *it > 0);
-        let mut ticks = timeout.map(|it| interval(Duration::from_micros(it) / 8));
-        ticks.iter_mut().for_each(|it| it.set_missed_tick_behavior(MissedTickBehavior::Delay));
+        let ticks = timeout.map(|it| clock::every(Duration::from_micros(it) / 8));
         Self(ticks)
     }
 

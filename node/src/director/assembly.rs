@@ -289,7 +289,7 @@ fn server() -> Server {
 /// Takes the datapath's news: the newest picture of the paths, and what was announced. The picture is of all paths, and is made
 /// once for all news that there are: when a director is lost, each server's paths to it go down.
 async fn pump(core: SharedCore, mut heard: mpsc::Receiver<Event>, path_table: watch::Sender<Arc<PathTable>>) {
-    let mut refresh = tokio::time::interval(REFRESH_PATHS);
+    let mut refresh = clock::every(REFRESH_PATHS);
     loop {
         let mut paths_changed = tokio::select! {
             event = heard.recv() => match event {

@@ -9,12 +9,13 @@ use twinrail_proto::domain::api_address::HEALTH_WEB;
 
 use super::core::SharedCore;
 use crate::api::HEALTH_CARRYING;
+use crate::clock;
 
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 pub(crate) async fn report_health(core: SharedCore, reporter: HealthReporter) {
     let mut said = None;
-    let mut every = tokio::time::interval(LOOK_EVERY);
+    let mut every = clock::every(LOOK_EVERY);
     loop {
         every.tick().await;
         let leased = core.control.lease_left().is_some();

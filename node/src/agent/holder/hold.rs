@@ -11,6 +11,7 @@ use twinrail_proto::grpc::internal::v1::HolderReport;
 use super::channels::Channels;
 use super::order::Order;
 use crate::agent::vhba::{Common, Vhbas};
+use crate::clock;
 
 /// The interval between counter reports.
 const REPORT_EVERY: Duration = Duration::from_secs(1);
@@ -20,7 +21,7 @@ pub(super) async fn hold(common: Common, mut channels: Channels) {
     let news = Arc::new(Notify::new());
     let mut vhbas = Vhbas::start(common, Arc::clone(&news));
     let (mut names, mut followed) = (BTreeMap::new(), 0);
-    let mut refresh = tokio::time::interval(REPORT_EVERY);
+    let mut refresh = clock::every(REPORT_EVERY);
     channels.orders.mark_changed();
     loop {
         tokio::select! {

@@ -133,9 +133,9 @@ async fn run_until_told(
     )?;
     runner.publish();
     tracing::info!(server = %config.name, cluster = %config.cluster, "running");
-    let mut refresh = tokio::time::interval(REFRESH_PATHS);
-    let mut watch_guests = tokio::time::interval(vms::WATCH_EVERY);
-    let mut look_at_ways = tokio::time::interval(ways::LOOK_EVERY);
+    let mut refresh = clock::every(REFRESH_PATHS);
+    let mut watch_guests = clock::every(vms::WATCH_EVERY);
+    let mut look_at_ways = clock::every(ways::LOOK_EVERY);
     let (mut stopped, mut watchdog) = (Box::pin(stop::signal()), systemd::Watchdog::from_environment());
     systemd::ready();
     let applications = runner.applications.shared.clone();

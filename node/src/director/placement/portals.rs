@@ -39,8 +39,7 @@ const OWN_FAULTS: [Errno; 4] = [Errno::MFILE, Errno::NFILE, Errno::NOMEM, Errno:
 
 /// Looks at this director's SANs for as long as the task runs.
 pub(crate) async fn watch_portals(core: SharedCore) {
-    let mut every = tokio::time::interval(LOOK_EVERY);
-    every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut every = clock::every(LOOK_EVERY);
     let (mut heard, mut looked) = (Heard::default(), BTreeMap::new());
     loop {
         every.tick().await;

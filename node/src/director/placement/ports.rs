@@ -5,11 +5,11 @@ use twinrail_failover::uplinks::LOOK_EVERY;
 use twinrail_proto::domain::{Name, ResourceKind, UplinkState};
 
 use super::portals;
+use crate::clock;
 use crate::director::core::{Core, SharedCore};
 
 pub(crate) async fn watch_ports(core: SharedCore) {
-    let mut every = tokio::time::interval(LOOK_EVERY);
-    every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut every = clock::every(LOOK_EVERY);
     loop {
         every.tick().await;
         let seen: Seen = own_ports(&core).into_iter().map(|(lan, port)| (lan, core.frames.port_state(&port))).collect();

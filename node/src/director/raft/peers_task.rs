@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use openraft::async_runtime::WatchReceiver;
-use tokio::time::MissedTickBehavior;
 use tonic::Code;
 use twinrail_failover::Health;
 use twinrail_proto::domain::Name;
@@ -41,8 +40,7 @@ const LOOKED_FOR_EVERY: u32 = 5;
 
 /// Also queries at once when a director's health changes, so that a rolled-back store finds out before it votes.
 pub(crate) async fn ask_for_stores(core: SharedCore) {
-    let mut every = tokio::time::interval(ASK_EVERY);
-    every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut every = clock::every(ASK_EVERY);
     let (mut healths, mut correction, mut ahead_since, mut full) = (Vec::new(), 0, None, false);
     let (mut elsewhere_for, mut unled_for, mut looked_at) = (0, 0, 0);
     let mut verdicts = core.control.verdicts();

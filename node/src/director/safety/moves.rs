@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
-use tokio::time::{Instant, MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use twinrail_proto::domain::{BindingPhase, MoveProblem, MoveState, Name, PhaseTime, Profile, Resource};
 use twinrail_proto::grpc::internal::v1::Inspection;
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
@@ -25,6 +25,7 @@ use twinrail_raft_store::store::Notice;
 use super::impact::Move;
 use super::inspect::HEARS_ALL_WITHIN;
 use super::pending::{CHECK_TIMEOUT, Pending};
+use crate::clock;
 use crate::director::calls::cluster::Cluster;
 use crate::director::calls::message::CallError;
 
@@ -35,8 +36,7 @@ const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_
 
 pub(crate) async fn follow_moves(cluster: Cluster) {
     let (core, mut leads_since) = (cluster.core(), Instant::now());
-    let (mut notices, mut scan) = (core.state.subscribe(), interval(SCAN_EVERY));
-    scan.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let (mut notices, mut scan) = (core.state.subscribe(), clock::every(SCAN_EVERY));
     let (mut followed, mut followers) = (BTreeSet::new(), JoinSet::new());
     let moving = |it: &Profile| it.unfinished_move().map(|_| it.name.clone());
     loop {
