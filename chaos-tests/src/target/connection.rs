@@ -22,7 +22,7 @@ pub const LONGEST_SEGMENT: usize = 256 << 10;
 const WINDOW: u32 = 128;
 /// An initiator that takes nothing for so long is gone.
 const TAKES_WITHIN: Duration = Duration::from_secs(10);
-/// How often the SAN is looked at when it does not call.
+/// The polling interval for a session that has a deadline or no descriptor.
 const LOOK_AGAIN: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 
 /// Reject reasons (RFC 7143, 11.17.1).
@@ -130,7 +130,7 @@ impl Wire {
         let mut fds = vec![PollFd::new(&self.socket, PollFlags::IN)];
         let san = tasks.fd();
         fds.extend(san.as_ref().map(|fd| PollFd::new(fd, PollFlags::IN)));
-        match poll(&mut fds, Some(&LOOK_AGAIN)) {
+        match poll(&mut fds, tasks.needs_timer().then_some(&LOOK_AGAIN)) {
             Ok(_) | Err(rustix::io::Errno::INTR) => {}
             Err(error) => bail!("cannot poll: {error}"),
         }

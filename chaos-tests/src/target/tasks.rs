@@ -50,6 +50,10 @@ impl Tasks {
         self.session.fd()
     }
 
+    pub fn needs_timer(&self) -> bool {
+        self.fd().is_none() || self.session.next_deadline().is_some()
+    }
+
     pub fn command(&mut self, command: ScsiCommand, data: Vec<u8>, wire: &mut Wire) -> Result<()> {
         let expected = command.expected_length as usize;
         ensure!(
