@@ -257,7 +257,8 @@ impl Director {
 
     async fn run_until(mut self, stop: impl Future<Output = ()>) -> Result<(), DirectorError> {
         let core = &self.core;
-        tracing::info!(director = %core.own, id = core.own_id, cluster = %core.config.cluster, "running");
+        let threads = core.config.threads();
+        tracing::info!(director = %core.own, id = core.own_id, cluster = %core.config.cluster, threads, "running");
         let ended = tokio::select! {
             Err(error) = found_with_all(core), if !core.config.join => Err(error.into()),
             error = bootstrap(core.clone()) => Err(error.into()),

@@ -27,7 +27,7 @@ const TIMELINE: &str = "<p>Time runs from left to right. A dark bar is a fault, 
 const HISTOGRAM: &str = "<p>The longest gap between probe replies for each fault and vNIC, not counting stalls of the prober. The \
     dashed line is the limit. Faults that remove the quorum have no limit. Gaps under 3 ms are omitted.</p>\n";
 
-const RESOURCES: &str = "<p>Measured after each fault. Servers are dark grey.</p>\n";
+const RESOURCES: &str = "<p>Measured after each fault.</p>\n";
 
 pub fn page(plan: &Plan, outcome: &Outcome, versions: &[(String, String)]) -> String {
     let seen = &outcome.evidence;
@@ -35,8 +35,16 @@ pub fn page(plan: &Plan, outcome: &Outcome, versions: &[(String, String)]) -> St
         header(plan, outcome, versions),
         format!("<h2>Overview</h2>\n{INTRODUCTION}"),
         format!("<h2>Verdicts</h2>\n{}", verdicts(outcome)),
-        format!("<h2>Resources</h2>\n{RESOURCES}{}{}", key(seen), resources::charts(seen)),
-        format!("<h2>Timeline</h2>\n{TIMELINE}{}{}", key(seen), timeline::timeline(seen)),
+        format!(
+            "<h2>Resources</h2>\n{RESOURCES}{}{}",
+            key(seen, &[(resources::SERVERS, "servers")]),
+            resources::charts(seen)
+        ),
+        format!(
+            "<h2>Timeline</h2>\n{TIMELINE}{}{}",
+            key(seen, &[(NOBODY, "none or unknown"), (GAP, "no reply")]),
+            timeline::timeline(seen)
+        ),
         format!("<h2>vNIC outages by kind of fault</h2>\n{HISTOGRAM}{}", histogram::histograms(seen)),
         format!("<h2>Injected faults</h2>\n{}", rounds(seen)),
         format!("<h2>Fault types</h2>\n{}", kinds(plan, seen)),
@@ -126,7 +134,8 @@ fn verdict(seen: &Evidence, invariant: Invariant, finding: &Finding) -> String {
     )
 }
 
-fn key(seen: &Evidence) -> String {
+/// The colours of the directors, followed by `others` with their meanings.
+fn key(seen: &Evidence, others: &[(&str, &str)]) -> String {
     let mut key = String::from("<p>");
     let swatch = |colour: &str, name: &str| {
         format!("<span class=\"key\" style=\"background:{colour}\"></span>{}", escaped(name))
@@ -134,8 +143,7 @@ fn key(seen: &Evidence) -> String {
     for name in &seen.directors {
         key += &swatch(colour(&seen.directors, name), name);
     }
-    key += &swatch(NOBODY, "none or unknown");
-    key += &swatch(GAP, "no reply");
+    key.extend(others.iter().map(|(colour, meaning)| swatch(colour, meaning)));
     key + "</p>\n"
 }
 

@@ -8,7 +8,7 @@ const LEFT: f64 = 50.0;
 const WIDTH: f64 = 1150.0;
 const BOTTOM: f64 = 140.0;
 const HEIGHT: f64 = 115.0;
-const SERVERS: &str = "#777";
+pub const SERVERS: &str = "#777";
 
 pub fn charts(seen: &Evidence) -> String {
     (0..KINDS.len()).map(|kind| chart(seen, kind)).collect()
