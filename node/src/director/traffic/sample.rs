@@ -57,9 +57,8 @@ fn read_ports(core: &Core) -> Vec<(PortTraffic, Nanos, [u64; 2])> {
 fn configured_ports(core: &Core) -> BTreeMap<String, PortTraffic> {
     let rails = Rail::ALL.map(|rail| Some((rail, device_of_address(core.config.rails.addresses().on(rail)).ok()??)));
     let (state, mut ports) = (core.state.read(), BTreeMap::<_, PortTraffic>::new());
-    for (rail, label) in rails.into_iter().flatten() {
-        // An address may have a label, such as `eth0:1`.
-        let port = ports.entry(label.split(':').take(1).collect()).or_default();
+    for (rail, device) in rails.into_iter().flatten() {
+        let port = ports.entry(device).or_default();
         port.push_rails(write_rail(rail));
         port.speed_mbps = state.configured_speed(&Link::DirectorRail(core.own.clone())).unwrap_or(0);
     }
