@@ -5,16 +5,22 @@
 //! has fenced this server. A PREEMPT removes every registration of the key, so the new one is valid exactly if an older
 //! one still exists afterwards.
 //!
+//! A nexus may also have a key from an earlier server or device daemon, which a PREEMPT of the current key does not
+//! remove. So a session that does not get the disk's own key loses any registration before the first I/O.
+//!
 //! ```text
 //!   Probe ── conflict ──▶ Check ── key found ──▶ Register ──▶ Verify ── older one found ──▶ Holder ──▶ Transfer
-//!     └─▶ done              └─▶ fenced                          └─▶ Withdraw ──▶ fenced
+//!     └─▶ done              │ fenced                            └─▶ Withdraw ──▶ fenced
+//!                           ▼
+//!   no key ─────────▶ Capabilities ──▶ Unregister
 //! ```
 
-use crate::scsi::{Cdb, Command, Lun, Opcode, Response, Status};
+use crate::scsi::{Cdb, Command, Lun, Opcode, Response, SenseKey, Status};
 use crate::translate::{Verdict, judge};
 
 const READ_KEYS: u8 = 0;
 const READ_RESERVATION: u8 = 1;
+const REPORT_CAPABILITIES: u8 = 2;
 const REGISTER: u8 = 0;
 const RESERVE: u8 = 1;
 const RELEASE: u8 = 2;
@@ -23,6 +29,8 @@ const PREEMPT_AND_ABORT: u8 = 5;
 const REGISTER_AND_IGNORE: u8 = 6;
 /// ALL_TG_PT and APTPL, in byte 20 of the parameters.
 const FLAGS: u8 = 0b101;
+/// APTPL in the parameters, and PTPL_A in byte 3 of the capabilities.
+const PERSISTENT: u8 = 1;
 /// The types that give access to the holder alone.
 const EXCLUSIVE: [u8; 2] = [1, 3];
 /// Room for about a thousand keys.
@@ -58,6 +66,11 @@ enum Step {
     Transfer {
         kind: u8,
     },
+    /// The APTPL bit of the last REGISTER applies to all hosts, so [`Self::Unregister`] must repeat the current value.
+    Capabilities,
+    Unregister {
+        flags: u8,
+    },
 }
 
 impl Reservation {
@@ -69,19 +82,14 @@ impl Reservation {
         let &[key, new_key, [_, _, _, _, flags, ..], ..] = data_out.as_chunks::<8>().0 else { return };
         match cdb.octets()[1] & 0x1f {
             REGISTER | REGISTER_AND_IGNORE if new_key != NO_KEY => (self.key, self.flags) = (new_key, flags & FLAGS),
-            // A registration from before this process is left alone, because its flags are unknown.
             RESERVE | PREEMPT | PREEMPT_AND_ABORT => self.may_hold = key == self.key,
             RELEASE => self.may_hold = false,
             _ => *self = Self::default(),
         }
     }
 
-    pub fn is_registered(&self) -> bool {
-        self.key != NO_KEY
-    }
-
     pub fn on_new_session(&mut self) {
-        self.step = self.is_registered().then_some(Step::Probe);
+        self.step = Some(if self.key == NO_KEY { Step::Capabilities } else { Step::Probe });
     }
 
     /// No other command may go to the disk meanwhile.
@@ -91,18 +99,19 @@ impl Reservation {
 
     pub fn command(&self, lun: Lun) -> Option<Command> {
         let read = |action| Command::reading(lun, Cdb::persistent_reserve_in(action, ROOM), ROOM.into());
-        let write = |action, kind, new_key| {
-            let flags = if action == PREEMPT { 0 } else { self.flags };
+        let write = |action, kind, new_key, flags| {
             let parameters = [self.key, new_key, [0, 0, 0, 0, flags, 0, 0, 0]].concat();
             Command::sending(lun, Cdb::persistent_reserve_out(action, kind, parameters.len() as u32), parameters)
         };
         Some(match self.step? {
-            Step::Probe => write(REGISTER, 0, self.key),
+            Step::Probe => write(REGISTER, 0, self.key, self.flags),
             Step::Check | Step::Verify => read(READ_KEYS),
-            Step::Register => write(REGISTER_AND_IGNORE, 0, self.key),
-            Step::Withdraw => write(REGISTER_AND_IGNORE, 0, NO_KEY),
+            Step::Register => write(REGISTER_AND_IGNORE, 0, self.key, self.flags),
+            Step::Withdraw => write(REGISTER_AND_IGNORE, 0, NO_KEY, self.flags),
             Step::Holder { .. } => read(READ_RESERVATION),
-            Step::Transfer { kind } => write(PREEMPT, kind, self.key),
+            Step::Transfer { kind } => write(PREEMPT, kind, self.key, 0),
+            Step::Capabilities => read(REPORT_CAPABILITIES),
+            Step::Unregister { flags } => write(REGISTER_AND_IGNORE, 0, NO_KEY, flags),
         })
     }
 
@@ -115,9 +124,13 @@ impl Reservation {
             (_, Verdict::Again | Verdict::AgainAfterLoss | Verdict::Hold) => return false,
             // No I/O may use a registration that is not verified.
             (Step::Probe | Step::Verify | Step::Withdraw, _) if self.unverified > 0 => return false,
+            (Step::Capabilities, _) => Some(Step::Unregister { flags: 0 }),
+            (Step::Unregister { .. }, _) if is_rejection(response) => None,
+            (Step::Unregister { .. }, _) => return false,
             (_, Verdict::Unsupported | Verdict::Fail(_)) => {
                 tracing::warn!(?step, status = ?response.status, sense = ?response.sense, "cannot restore a reservation");
-                None
+                // Until the key is registered, the nexus may have another one.
+                matches!(step, Step::Probe | Step::Check | Step::Register).then_some(Step::Capabilities)
             }
         };
         true
@@ -142,7 +155,7 @@ impl Reservation {
             Step::Check | Step::Withdraw => {
                 tracing::warn!(key = u64::from_be_bytes(self.key), "a reservation key was removed at the array");
                 *self = Self::default();
-                None
+                (step == Step::Check).then_some(Step::Capabilities)
             }
             Step::Holder { shared } => {
                 let &[holder, [.., kind, _, _]] = list else { return None };
@@ -153,18 +166,37 @@ impl Reservation {
                 self.moved = false;
                 None
             }
+            Step::Capabilities => Some(Step::Unregister { flags: header[3] & PERSISTENT }),
+            Step::Unregister { .. } => None,
         }
     }
 }
 
+/// The LUN has no persistent reservations, is write-protected, or is reserved with the SCSI-2 command. A retry would
+/// fail in the same way.
+fn is_rejection(response: &Response) -> bool {
+    let key = response.sense.as_ref().map(|sense| sense.key);
+    response.status == Status::ReservationConflict
+        || matches!(key, Some(SenseKey::IllegalRequest | SenseKey::DataProtect))
+}
+
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
     use super::*;
+    use crate::scsi::{Sense, SenseCode, SenseKey};
 
     const KEY: Key = [7; 8];
+    /// Registered while the profile was on another server.
+    const STALE_KEY: Key = [9; 8];
 
-    /// The registrations of [`KEY`], by nexus, and the nexus that has the reservation.
-    struct Array(std::collections::BTreeSet<u8>, Option<u8>);
+    struct Array {
+        /// By nexus.
+        keys: BTreeMap<u8, Key>,
+        /// The nexus that has the reservation.
+        holder: Option<u8>,
+    }
 
     impl Array {
         fn execute(&mut self, nexus: u8, command: &Command) -> Response {
@@ -173,34 +205,50 @@ mod tests {
                 Response { data_in: [&header, list.as_flattened()].concat().into(), ..Response::good() }
             };
             match (command.data_out.get(8), command.cdb.octets()[1]) {
-                (None, READ_KEYS) => return data(vec![KEY; self.0.len()]),
-                (None, _) => return data(self.1.map_or(vec![], |_| vec![KEY, [0, 0, 0, 0, 0, 1, 0, 0]])),
-                (Some(0), REGISTER_AND_IGNORE) => _ = self.0.remove(&nexus),
-                (_, REGISTER_AND_IGNORE) => _ = self.0.insert(nexus),
-                _ if !self.0.contains(&nexus) => return Response::with_status(Status::ReservationConflict),
-                (_, PREEMPT) => *self = Self([nexus].into(), Some(nexus)),
+                (None, READ_KEYS) => return data(self.keys.values().copied().collect()),
+                (None, READ_RESERVATION) => {
+                    return data(self.holder.map_or(vec![], |_| vec![KEY, [0, 0, 0, 0, 0, 1, 0, 0]]));
+                }
+                (None, _) => return data(vec![]),
+                (Some(0), REGISTER_AND_IGNORE) => _ = self.keys.remove(&nexus),
+                (_, REGISTER_AND_IGNORE) => _ = self.keys.insert(nexus, KEY),
+                _ if self.keys.get(&nexus) != Some(&KEY) => return Response::with_status(Status::ReservationConflict),
+                (_, PREEMPT) => {
+                    self.preempt();
+                    self.keys.insert(nexus, KEY);
+                    self.holder = Some(nexus);
+                }
                 _ => {}
             }
             Response::good()
         }
+
+        fn preempt(&mut self) {
+            self.keys.retain(|_, key| *key != KEY);
+            self.holder = None;
+        }
     }
 
-    /// Nexus 0 holds the reservation. Before command number `preempt`, another server removes the key. The response to
-    /// command number `lost` is lost in a second takeover. Returns whether the last nexus is registered, and the holder.
-    fn take_over(nexuses: [u8; 2], preempt: usize, lost: usize) -> (bool, bool) {
+    fn holder() -> Reservation {
         let mut reservation = Reservation::default();
         for action in [REGISTER, RESERVE] {
-            reservation.observe(&Command::sending(
-                Lun::ZERO,
-                Cdb::persistent_reserve_out(action, 1, 24),
-                [7; 24].to_vec(),
-            ));
+            let cdb = Cdb::persistent_reserve_out(action, 1, 24);
+            reservation.observe(&Command::sending(Lun::ZERO, cdb, [7; 24].to_vec()));
         }
-        let (mut array, mut nexus) = (Array([0].into(), Some(0)), nexuses[0]);
+        reservation
+    }
+
+    /// Nexus 0 holds the reservation, and the others have a stale key. Before command number `preempt`, another server
+    /// removes the key. The response to command number `lost` is lost in a second takeover. Returns whether the last
+    /// nexus is registered with any key, and whether it is the holder.
+    fn take_over(nexuses: [u8; 2], preempt: usize, lost: usize) -> (bool, bool) {
+        let mut reservation = holder();
+        let mut array = Array { keys: [(0, KEY), (1, STALE_KEY), (2, STALE_KEY)].into(), holder: Some(0) };
+        let mut nexus = nexuses[0];
         reservation.on_new_session();
         for number in 0..20 {
             if number == preempt {
-                array = Array([].into(), None);
+                array.preempt();
             }
             let response = reservation.command(Lun::ZERO).map(|it| array.execute(nexus, &it));
             if number == lost {
@@ -211,7 +259,7 @@ mod tests {
             }
         }
         assert!(!reservation.is_restoring());
-        (array.0.contains(&nexus), array.1 == Some(nexus))
+        (array.keys.contains_key(&nexus), array.holder == Some(nexus))
     }
 
     #[test]
@@ -223,6 +271,38 @@ mod tests {
                     assert_eq!(take_over(nexuses, preempt, lost), (false, false), "{nexuses:?} {preempt} {lost}");
                 }
             }
+        }
+    }
+
+    #[test]
+    fn a_stale_key_is_withdrawn_if_the_own_key_cannot_be_restored() {
+        let failure = Response::check_condition(Sense::new(SenseKey::HardwareError, SenseCode::NOT_READY));
+        for failing in [Step::Probe, Step::Check, Step::Register] {
+            let mut reservation = holder();
+            let mut array = Array { keys: [(0, KEY), (1, STALE_KEY)].into(), holder: Some(0) };
+            reservation.on_new_session();
+            while let Some(command) = reservation.command(Lun::ZERO) {
+                let fails = reservation.step == Some(failing);
+                assert!(reservation.answered(&if fails { failure.clone() } else { array.execute(1, &command) }));
+            }
+            assert_eq!(array.keys.get(&1), None, "{failing:?}");
+        }
+    }
+
+    #[test]
+    fn io_waits_for_the_withdrawal_unless_the_array_rejects_it() {
+        let sense = |key| Response::check_condition(Sense::new(key, SenseCode::INVALID_OPCODE));
+        for (response, waits) in [
+            (sense(SenseKey::IllegalRequest), false),
+            (sense(SenseKey::DataProtect), false),
+            (Response::with_status(Status::ReservationConflict), false),
+            (sense(SenseKey::HardwareError), true),
+            (Response::with_status(Status::Busy), true),
+        ] {
+            let mut reservation = Reservation::default();
+            reservation.on_new_session();
+            (0..5).for_each(|_| _ = reservation.answered(&response));
+            assert_eq!(reservation.is_restoring(), waits, "{response:?}");
         }
     }
 }

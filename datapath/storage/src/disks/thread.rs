@@ -56,8 +56,8 @@ impl Drop for Ending {
 
 impl Thread {
     pub fn new(config: VhbaConfig, shared: Arc<Shared>, changed: Changed) -> io::Result<Self> {
-        let VhbaConfig { initiator, addresses, mask, remembered, poll_permit } = config;
-        let engine = Engine::new(initiator.timeouts, mask, remembered, awake_ns());
+        let VhbaConfig { initiator, addresses, mask, remembered, poll_permit, scsi_disks } = config;
+        let engine = Engine::new(initiator.timeouts, mask, remembered, scsi_disks, awake_ns());
         let rails = TcpInitiator::new(Initiator::new(initiator), addresses)?;
         let epoll = Epoll::new()?;
         epoll.add(&rails.fd(), RAILS)?;

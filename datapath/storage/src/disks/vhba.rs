@@ -28,6 +28,8 @@ pub struct VhbaConfig {
     /// What was served before.
     pub remembered: BTreeMap<u16, Unit>,
     pub poll_permit: PollPermit,
+    /// Applications use [`Vhba::scsi_device`], so the vHBA manages its persistent reservations.
+    pub scsi_disks: bool,
 }
 
 /// Told by the vHBA's thread that disks or path are others now. Must not wait.

@@ -221,8 +221,14 @@ impl Vhbas {
             data: self.data.clone(),
             keyring: self.keyring.clone(),
         };
-        let poll_permit = self.poll_permit.clone();
-        let config = VhbaConfig { initiator, addresses, mask: assigned.mask.clone(), remembered: units, poll_permit };
+        let config = VhbaConfig {
+            initiator,
+            addresses,
+            mask: assigned.mask.clone(),
+            remembered: units,
+            poll_permit: self.poll_permit.clone(),
+            scsi_disks: self.common.settings.scsi_disks,
+        };
         match self.try_begin(adapter, &assigned, config) {
             Ok((vhba, keeper)) => {
                 tracing::info!(adapter = adapter.0, profile = %assigned.profile, vhba = %assigned.name, "vHBA started");

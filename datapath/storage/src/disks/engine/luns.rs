@@ -94,7 +94,11 @@ impl<T> Engine<T> {
             tracing::warn!(lun, was, is, "the LUN now refers to a different logical unit; replacing its export");
         }
         self.disks.remove(&lun);
-        self.disks.entry(lun).or_insert(Disk::new(self.generations, unit, self.patience))
+        let disk = self.disks.entry(lun).or_insert(Disk::new(self.generations, unit, self.patience));
+        if self.scsi_disks {
+            disk.passthrough.on_new_session();
+        }
+        disk
     }
 }
 

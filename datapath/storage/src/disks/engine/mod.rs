@@ -52,6 +52,8 @@ pub(super) struct Engine<T> {
     /// LUNs that the SAN shows and that are not served.
     problems: BTreeMap<u16, String>,
     mask: BTreeSet<u16>,
+    /// Only a SCSI disk can register a key, so the other disks have no reservation to check in a new session.
+    scsi_disks: bool,
     patience: Patience,
     /// For each disk.
     most_bytes_in_flight: u64,
@@ -82,13 +84,20 @@ pub(super) struct Engine<T> {
 impl<T> Engine<T> {
     /// `remembered`: units that were served before; they are served at once, and nothing is sent to them before they were
     /// seen to be the same ones.
-    pub fn new(timeouts: Timeouts, mask: BTreeSet<u16>, remembered: BTreeMap<u16, Unit>, now: Nanos) -> Self {
+    pub fn new(
+        timeouts: Timeouts,
+        mask: BTreeSet<u16>,
+        remembered: BTreeMap<u16, Unit>,
+        scsi_disks: bool,
+        now: Nanos,
+    ) -> Self {
         let hold = std::time::Duration::from_nanos(timeouts.longest());
         let mut engine = Self {
             disks: BTreeMap::new(),
             lacking: BTreeMap::new(),
             problems: BTreeMap::new(),
             mask,
+            scsi_disks,
             patience: Patience { hold, ..Patience::default() },
             most_bytes_in_flight: u64::MAX,
             away: Away { since: Some(now), fencing: None, timeouts },
@@ -193,10 +202,10 @@ impl<T> Engine<T> {
         self.array = initiator.array();
         let is_new_session = std::mem::replace(&mut self.session, initiator.session()) != self.session;
         for Disk { passthrough, unit, .. } in self.disks.values_mut() {
-            if is_new_session {
+            if is_new_session && self.scsi_disks {
                 passthrough.on_new_session();
             }
-            initiator.withhold_replays(unit.facts.lun, passthrough.reservation.is_registered());
+            initiator.withhold_replays(unit.facts.lun, self.scsi_disks);
             self.counts.errors += passthrough.expire(&self.away, now);
         }
         self.begin_discovery(now);

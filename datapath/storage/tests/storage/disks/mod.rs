@@ -1,6 +1,7 @@
 //! The disks of a vHBA, from the sockets of their clients to a SAN of files and back, while homes come and go.
 
 mod directors;
+mod reservations;
 mod world;
 
 use std::collections::BTreeMap;

@@ -29,6 +29,7 @@ pub struct World {
     pub epoch: u64,
     pub folder: TempDir,
     pub io_timeout: Duration,
+    pub scsi_disks: bool,
 }
 
 impl World {
@@ -36,7 +37,7 @@ impl World {
         let folder = tempfile::tempdir().expect("a folder");
         let san = Arc::new(san(folder.path(), luns));
         let directors = Directors::start(test);
-        Self { test, san, directors, epoch: 0, folder, io_timeout: Duration::from_secs(60) }
+        Self { test, san, directors, epoch: 0, folder, io_timeout: Duration::from_secs(60), scsi_disks: false }
     }
 
     pub fn vhba(&self, mask: &[u16], remembered: BTreeMap<u16, Unit>) -> Arc<Vhba> {
@@ -45,7 +46,14 @@ impl World {
         let initiator = InitiatorConfig { timeouts, ..agent_config(AGENTS.fetch_add(1, Ordering::Relaxed)) };
         let addresses = agent_addresses(self.test, DataPorts::default());
         let mask: BTreeSet<u16> = mask.iter().copied().collect();
-        let config = VhbaConfig { initiator, addresses, mask, remembered, poll_permit: <_>::default() };
+        let config = VhbaConfig {
+            initiator,
+            addresses,
+            mask,
+            remembered,
+            poll_permit: <_>::default(),
+            scsi_disks: self.scsi_disks,
+        };
         config.poll_permit.allow(true);
         Arc::new(Vhba::start(config, Box::new(|| {})).expect("a vHBA"))
     }
