@@ -3,5 +3,6 @@
 mod cli;
 mod config;
 mod join;
+mod libvirt;
 mod reference;
 mod store;
