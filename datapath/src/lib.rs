@@ -89,7 +89,7 @@ pub use server::{Carried, ServerAdapter, ServerDatapath, ServerTable, SteppedSer
 pub use tempo::Tempo;
 pub use twinrail_datapath_sys::{
     InterfaceAddress, LinkTraffic, device_of_address, interface_addresses, interface_index, link_speed, link_traffic,
-    mark_control_stream, monotonic_ns, mtu_of_address,
+    mark_control_stream, monotonic_ns, mtu_of_address, remove_moved_links,
 };
 pub use waiter::{Bell, Waiter};
 pub use way::{Detour, detour};

@@ -20,7 +20,38 @@ const NETWORK: &str = r#"{"cniVersion": "1.0.0", "name": "prod", "type": "twinra
 fn a_container_borrows_a_vnic() -> Result<()> {
     with_vnic(Layout::with_servers(1), |lab| {
         bad_requests_change_nothing(lab)?;
-        add_check_and_delete(lab)
+        add_check_and_delete(lab)?;
+        del_finds_a_namespace_without_a_path(lab)
+    })
+}
+
+#[test]
+fn the_network_configuration_is_applied_or_refused() -> Result<()> {
+    with_vnic(Layout::with_servers(1), |lab| {
+        let container = container(lab, "options")?;
+        for (code, key, value) in [
+            (2, "runtimeConfig", json!({ "ips": ["10.70.0.20/24", "10.70.0.21/24"] })),
+            (2, "runtimeConfig", json!({ "mac": "02:00:00:00:00:01" })),
+            (2, "args", json!({ "cni": { "ips": ["10.70.0.21"] } })),
+            (7, "runtimeConfig", json!({ "ips": "10.70.0.20" })),
+            (7, "mtu", json!(9000)),
+            (7, "mtu", json!("1400")),
+            (7, "dns", json!("10.70.0.1")),
+        ] {
+            let config = network_with(key, value)?;
+            fail(lab, &container, "ADD", &config, code)?;
+            succeed(lab, &container, "DEL", &config)?;
+        }
+        let mut config: Value = network_with("mtu", json!(1400))?.parse()?;
+        config["dns"] = json!({ "nameservers": [LAN_HOST], "search": ["example.com"] });
+        config["runtimeConfig"] = json!({ "ips": ["10.70.0.20/24", "fd70::20"] });
+        let result = succeed(lab, &container, "ADD", &config.to_string())?;
+        ensure!(result["dns"] == config["dns"], "{result}");
+        lab.kill("s1")?;
+        lab.start("s1")?;
+        lab.cli("s1")?.wait_until("server status", WITHIN, |it| it["ready"] == true)?;
+        container.script("ip link show eth0 | grep 'mtu 1400'")?;
+        reaches_lan(&container)
     })
 }
 
@@ -30,6 +61,7 @@ fn faults_are_survived_with_both_datapaths() -> Result<()> {
     [Layout::with_servers(2), Layout::with_servers(2).in_user_space()].into_iter().try_for_each(|layout| {
         with_vnic(layout, |lab| {
             add_check_and_delete(lab)?;
+            del_finds_a_namespace_without_a_path(lab)?;
             the_vnic_returns_without_del(lab)?;
             the_container_keeps_the_vnic_until_the_profile_leaves(lab)
         })
@@ -115,6 +147,17 @@ fn add_check_and_delete(lab: &Lab) -> Result<()> {
     second.script("ip link show eth0 | grep 'mtu 1500'")?;
     reaches_lan(&second)?;
     succeed(lab, &second, "DEL", NETWORK)?;
+    is_on_host(lab, "s1")
+}
+
+fn del_finds_a_namespace_without_a_path(lab: &Lab) -> Result<()> {
+    let container = container(lab, "unnamed")?;
+    succeed(lab, &container, "ADD", NETWORK)?;
+    let _keeps_the_namespace = File::open(path(&container))?;
+    succeed(lab, &container, "DEL CNI_NETNS= CNI_CONTAINERID=other", NETWORK)?;
+    reaches_lan(&container)?;
+    shell::run(Command::new("ip").args(["netns", "delete", container.name()]))?;
+    succeed(lab, &container, "DEL", NETWORK)?;
     is_on_host(lab, "s1")
 }
 

@@ -5,7 +5,8 @@
 //! | time and scheduling | `clock`, `timer`, `event`, `epoll`, `poll`, `thread` |
 //! | sockets | `socket`, `udp`, `tcp`, `packet`, `batch` (sendmmsg and recvmmsg) |
 //! | network devices | `tap`, `interface`, `ethtool` |
-//! | netlink | `netlink`, `link`, `link_events`, `link_traffic`, `virtual_link`, `address`, `route`, `classifier`, `htb`, `xfrm`, `notrack` |
+//! | netlink | `netlink`, `link`, `link_events`, `link_traffic`, `virtual_link`, `moved_link` |
+//! | netlink, other objects | `address`, `route`, `classifier`, `htb`, `xfrm`, `notrack` |
 //! | memory and files | `allocator`, `pages`, `mapped`, `hole` |
 //! | Fibre Channel | `scsi_generic`, `fc_service` |
 //! | RDMA | `verbs` (only with the feature `verbs`) |
@@ -31,6 +32,7 @@ mod link;
 mod link_events;
 mod link_traffic;
 mod mapped;
+mod moved_link;
 mod netlink;
 pub mod notrack;
 mod packet;
@@ -69,6 +71,7 @@ pub use link::{LinkSettings, configure_link};
 pub use link_events::{LinkEvent, LinkEvents};
 pub use link_traffic::{LinkTraffic, link_traffic};
 pub use mapped::MappedWords;
+pub use moved_link::remove_moved_links;
 pub use packet::PacketSocket;
 pub use pages::{Buffer, Pages};
 pub use poll::{Interest, Ready, wait_ready};

@@ -1,9 +1,10 @@
 //! ADD, DEL and CHECK (section 2 of the specification).
 
-use twinrail_datapath::announce_addresses;
+use twinrail_datapath::{announce_addresses, remove_moved_links};
 
 use super::error::CniError;
-use super::network::{Link, Namespace, delete_rule, has_route};
+use super::network::{Link, Namespace, delete_rule, has_route, set_mtu};
+use super::options::Options;
 use super::request::Request;
 use super::result::CniResult;
 use super::vnic;
@@ -13,6 +14,7 @@ use crate::agent::{AdapterStatus, addresses};
 pub async fn add(request: &Request) -> Result<CniResult, CniError> {
     let Request { config, namespace, interface, alias, .. } = request;
     request.check_no_ipam()?;
+    let options = Options::of(request)?;
     let (host, container) = (Namespace::open("/proc/thread-self/ns/net")?, Namespace::open(namespace)?);
     if container.is_same(&host) {
         return Err(CniError::Variable("CNI_NETNS", "it is the host's network namespace"));
@@ -23,10 +25,13 @@ pub async fn add(request: &Request) -> Result<CniResult, CniError> {
     }
     host.enter()?;
     let vnic = vnic::wait_for(request.vnic()?).await?;
-    check_identity(request, &vnic)?;
+    options.check_identity(&vnic)?;
+    if let Some(link) = Link::find(|it| it.ifname == vnic.name)? {
+        options.check_mtu(link.mtu)?;
+    }
     let moved = container.take(&vnic.name, interface, alias);
     container.enter()?;
-    let configured = if moved.is_ok() { configure(&vnic, interface).await } else { moved };
+    let configured = if moved.is_ok() { configure(&vnic, interface, options.mtu).await } else { moved };
     // A move that fails halfway leaves the device without its alias.
     if configured.is_err()
         && let Ok(Some(link)) = Link::find(|it| it.mac == vnic.mac)
@@ -37,6 +42,7 @@ pub async fn add(request: &Request) -> Result<CniResult, CniError> {
     configured?;
     let mut result = config.prev_result.clone().unwrap_or_default();
     result.add(&vnic, interface, namespace, &config.cni_version);
+    result.set_dns(options.dns);
     Ok(result)
 }
 
@@ -44,7 +50,10 @@ pub async fn add(request: &Request) -> Result<CniResult, CniError> {
 pub fn delete(request: &Request) -> Result<(), CniError> {
     match attached(request) {
         Ok(Some(link)) => link.delete(),
-        Ok(None) | Err(CniError::NoNamespace(_)) => Ok(()),
+        Ok(None) => Ok(()),
+        // A process or a descriptor can keep the namespace alive after its path is gone.
+        Err(CniError::NoNamespace(_)) => remove_moved_links(&request.alias)
+            .map_err(|error| CniError::Io("delete the device from a namespace without a path", error)),
         Err(error) => Err(error),
     }
 }
@@ -71,19 +80,10 @@ fn attached(request: &Request) -> Result<Option<Link>, CniError> {
     Link::find(|it| it.ifalias == request.alias)
 }
 
-/// Podman passes `--ip` and `--mac-address` in `CNI_ARGS`, and repeats the current values for `network reload`.
-fn check_identity(request: &Request, vnic: &AdapterStatus) -> Result<(), CniError> {
-    if request.argument("MAC").is_some_and(|it| !it.eq_ignore_ascii_case(&vnic.mac)) {
-        return Err(CniError::Unsupported("a different MAC in CNI_ARGS"));
+async fn configure(vnic: &AdapterStatus, interface: &str, mtu: Option<u32>) -> Result<(), CniError> {
+    if let Some(mtu) = mtu {
+        set_mtu(interface, mtu)?;
     }
-    let is_own = |ip: &str| vnic.addresses.iter().any(|it| ip.parse() == Ok(it.ip()) || ip.parse() == Ok(*it));
-    if request.argument("IP").is_some_and(|it| !it.split(',').all(is_own)) {
-        return Err(CniError::Unsupported("a different IP in CNI_ARGS"));
-    }
-    Ok(())
-}
-
-async fn configure(vnic: &AdapterStatus, interface: &str) -> Result<(), CniError> {
     addresses::configure_in_container(vnic, interface).await.map_err(CniError::Configure)?;
     // The MAC has not changed, so a lost announcement does no harm.
     _ = announce_addresses(interface, vnic.addresses.iter().map(|it| it.ip()));

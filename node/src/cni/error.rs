@@ -18,6 +18,13 @@ pub enum CniError {
     Decode(#[source] serde_json::Error),
     #[error("invalid network configuration: {0}")]
     Config(&'static str),
+    #[error("invalid network configuration: `{0}`: {1}")]
+    Key(&'static str, #[source] serde_json::Error),
+    #[error(
+        "invalid network configuration: `mtu` is {wanted}, but the vNIC's MTU is {limit}; lower `mtu`, or see \
+         `twinrail vnic update --mtu`"
+    )]
+    Mtu { wanted: u32, limit: u32 },
     #[error("vNIC {vnic} is not available: {cause}; see `twinrail server status`")]
     Unavailable { vnic: String, cause: String },
     #[error("vNIC {0} is in use: its device is in a container, or its name or MAC was changed")]
@@ -40,7 +47,7 @@ impl CniError {
             Self::Variable(..) => 4,
             Self::Io(..) => 5,
             Self::Decode(_) => 6,
-            Self::Config(_) => 7,
+            Self::Config(_) | Self::Key(..) | Self::Mtu { .. } => 7,
             Self::Unavailable { .. } => 11,
             Self::InUse(_) => 100,
             Self::VirtualMachine(_) => 101,

@@ -14,6 +14,7 @@
 mod commands;
 mod error;
 mod network;
+mod options;
 mod request;
 mod result;
 mod vnic;

@@ -26,6 +26,7 @@ pub struct Link {
     pub ifalias: String,
     #[serde(rename = "address")]
     pub mac: String,
+    pub mtu: u32,
     flags: Vec<String>,
     addr_info: Vec<Address>,
 }
@@ -93,6 +94,10 @@ impl Link {
             _ => Ok(()),
         }
     }
+}
+
+pub fn set_mtu(device: &str, mtu: u32) -> Result<(), CniError> {
+    ip(&["link", "set", "dev", device, "mtu", &mtu.to_string()]).map(drop)
 }
 
 /// Deletes the routing rule for a source address, if there is one.

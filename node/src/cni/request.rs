@@ -3,7 +3,7 @@
 use std::io::Read;
 
 use serde::Deserialize;
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::VERSIONS;
 use super::error::CniError;
@@ -20,6 +20,9 @@ pub struct Config {
     name: String,
     vnic: Option<String>,
     ipam: Value,
+    /// Only ADD decodes these keys, so that DEL succeeds after ADD has refused them.
+    #[serde(flatten)]
+    pub options: Map<String, Value>,
 }
 
 pub struct Request {

@@ -31,6 +31,13 @@ impl CniResult {
         self.routes.extend(routes.map(without_nulls));
     }
 
+    /// The runtime writes `resolv.conf`. Empty settings keep those of an earlier plugin.
+    pub fn set_dns(&mut self, dns: Map<String, Value>) {
+        if !dns.is_empty() {
+            self.others.insert("dns".to_owned(), dns.into());
+        }
+    }
+
     /// The addresses of an interface in the container.
     pub fn addresses(&self, interface: &str) -> impl Iterator<Item = IpNet> {
         let index = self.interfaces.iter().position(|it| it["name"] == interface && it["sandbox"].is_string());
