@@ -9,7 +9,7 @@ use twinrail_chaos_tests::lab::scenario::wait_until;
 use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
 use twinrail_proto::domain::Rail;
 
-use crate::harness::{in_lab, with_traffic};
+use crate::harness::{in_lab, with_cards, with_traffic};
 use crate::steps::{add_director, all_vote, copy_store, lose_store, says, set_back};
 
 const NOTICED_WITHIN: Duration = Duration::from_secs(5);
@@ -36,6 +36,47 @@ fn directors_are_removed_down_to_the_last() -> Result<()> {
         ensure!(cli.leader()? == "d1", "d1 is alone and does not lead");
         scenario.wait_for_answers()
     })
+}
+
+#[test]
+fn a_director_is_removed_although_the_lease_is_longer_than_the_default_timeout() -> Result<()> {
+    in_lab(Layout::with_servers(0), |lab| {
+        lab.start_cluster()?;
+        let cli = with_long_lease(lab)?;
+        cli.run("director remove d3")?;
+        was_revoked_once(lab)
+    })
+}
+
+#[test]
+#[ignore = "waits for two long leases: `make test-long` runs it"]
+fn a_long_lease_fails_neither_an_abandoned_removal_nor_a_move() -> Result<()> {
+    with_cards(Layout::with_servers(2), &["s1"], |lab, _| {
+        let cli = with_long_lease(lab)?;
+        lab.power_cut("d2")?;
+        cli.run("profile move web-1 --server s2")?;
+        lab.return_director("d2")?;
+        all_vote(&cli)?;
+
+        cli.run("director drain d3")?;
+        ensure!(cli.run("director remove d3 --timeout 2s").is_err(), "the removal did not wait for the lease");
+        wait_until(Duration::from_secs(30), "the removal", || Ok(!cli.run("director list")?.contains("d3")))?;
+        was_revoked_once(lab)
+    })
+}
+
+/// Returns a client of d1, which is the leader.
+fn with_long_lease(lab: &Lab) -> Result<Cli> {
+    let cli = lab.cli("d1")?;
+    all_vote(&cli)?;
+    cli.run_all(["director transfer-leadership d1", "cluster update --lease 12s"])?;
+    Ok(cli)
+}
+
+fn was_revoked_once(lab: &Lab) -> Result<()> {
+    let count = lab.log("d1")?.matches("revoking a director's vote").count();
+    ensure!(count == 1, "the vote was revoked {count} times");
+    Ok(())
 }
 
 /// It speaks, and nobody counts its vote: without this one and the one that is to go there would be no majority, for ever.

@@ -42,7 +42,7 @@ const READS: [&str; 6] = ["Get", "List", "Watch", "Rescan", "Redeem", "Restart"]
 pub struct Endpoints(Arc<Shared>);
 
 struct Shared {
-    timeout: Duration,
+    timeout: Mutex<Duration>,
     credentials: Found,
     all: Vec<Known>,
     /// Index of the endpoint that responded last, which is tried first.
@@ -91,7 +91,7 @@ impl Endpoints {
     pub fn new(texts: &[String], timeout: Duration, credentials: Found) -> Self {
         let all = texts.iter().map(|text| Known { text: text.clone(), channel: Mutex::default() });
         Self(Arc::new(Shared {
-            timeout,
+            timeout: Mutex::new(timeout),
             credentials,
             all: all.collect(),
             first: AtomicUsize::new(0),
@@ -106,13 +106,22 @@ impl Endpoints {
         let known = |it: &Known| Known { text: it.text.clone(), channel: Mutex::new(it.channel.lock().take()) };
         let more = texts.iter().map(|text| Known { text: text.clone(), channel: Mutex::default() });
         Self(Arc::new(Shared {
-            timeout: *timeout,
+            timeout: Mutex::new(*timeout.lock()),
             credentials: credentials.clone(),
             all: all.iter().map(known).chain(more).collect(),
             first: AtomicUsize::new(first.load(Ordering::Relaxed)),
             changing: AtomicBool::new(changing.load(Ordering::Relaxed)),
             pinging: AtomicBool::new(pinging.load(Ordering::Relaxed)),
         }))
+    }
+
+    /// The time for one call, over all endpoints.
+    pub fn timeout(&self) -> Duration {
+        *self.0.timeout.lock()
+    }
+
+    pub fn set_timeout(&self, timeout: Duration) {
+        *self.0.timeout.lock() = timeout;
     }
 
     /// Enables keepalive pings on new connections, for streams that may be idle. Writes do not use pings, because a
@@ -183,7 +192,7 @@ fn changes(path: &str) -> bool {
 impl Shared {
     /// Tries each endpoint in turn, starting with the one that responded last.
     async fn ask(&self, call: &Call) -> Result<Response<Body>, NoAnswer> {
-        let end = Instant::now() + self.timeout;
+        let end = Instant::now() + *self.timeout.lock();
         let (count, first) = (self.all.len(), self.first.load(Ordering::Relaxed));
         let mut none = NoAnswer { tried: Vec::new(), sent: false };
         for turn in 0..count {

@@ -21,8 +21,8 @@ pub struct Options {
     /// [default: ~/.config/twinrail]
     #[arg(long, global = true, hide_short_help = true, value_name = "DIR")]
     pub(crate) credentials: Option<PathBuf>,
-    /// Timeout for each request, and for waiting until a change takes effect [default: 10s, extended up to 7m while
-    /// a server is stopping or starting an application]
+    /// Timeout for each request, and for waiting until a change takes effect [default: 10s; 2.5 leases, if that is
+    /// longer, for a change that may wait for a lease; up to 7m while a server is stopping or starting an application]
     #[arg(long, global = true, hide_short_help = true, value_name = "TIME")]
     #[arg(value_parser = humantime::parse_duration)]
     pub(crate) timeout: Option<Duration>,

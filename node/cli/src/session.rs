@@ -18,6 +18,9 @@ use super::{Format, Options};
 const MAX_ANSWER: usize = 64 << 20;
 /// Page size for list requests: the API's maximum.
 pub const PAGE_SIZE: i32 = 1000;
+/// A change may wait for a lease twice, with a margin for clock drift: a new leader starts the wait again, and a Fibre
+/// Channel takeover has a wait of its own.
+const LEASES_PER_TIMEOUT: f64 = 2.5;
 
 pub struct Session {
     pub(crate) options: Options,
@@ -153,7 +156,26 @@ impl Session {
     }
 
     pub fn timeout(&self) -> Duration {
-        self.options.timeout()
+        self.endpoints.timeout()
+    }
+
+    /// The timeout for a change that may wait until a director's lease has ended.
+    pub async fn lease_timeout(&self) -> Duration {
+        if self.has_own_timeout() {
+            return self.timeout();
+        }
+        let lease = self.lease().await.unwrap_or_default();
+        self.timeout().max(lease.mul_f64(LEASES_PER_TIMEOUT))
+    }
+
+    async fn lease(&self) -> Option<Duration> {
+        let cluster = self.cluster().get_cluster(self.ask(v1::GetClusterRequest::default())).await.ok()?;
+        cluster.into_inner().timing?.lease?.try_into().ok()
+    }
+
+    /// Changes the timeout of all further requests.
+    pub fn set_timeout(&self, timeout: Duration) {
+        self.endpoints.set_timeout(timeout);
     }
 
     /// Whether the user gave the timeout.

@@ -9,7 +9,7 @@ use twinrail_proto::grpc::v1;
 use super::cluster::uplink_table;
 use super::drain::{before, until_empty, would_stay};
 use super::stamp_facts;
-use super::verbs::{Change, Content, Create, Noun, Spelling, Verb, present};
+use super::verbs::{Change, Content, Create, Noun, Resource, Spelling, Verb, present};
 use crate::bandwidth::{Speed, rail_facts};
 use crate::failure::Failure;
 use crate::output::{Readable, render, say};
@@ -65,6 +65,12 @@ impl Noun for v1::Director {
         Drain the director first. Its process restarts automatically.";
     const ABOUT_DELETE: &str = "Remove a director from the cluster\n\n\
         Drain the director first.";
+
+    /// The leader answers only when the director's lease has ended.
+    async fn run_delete(session: &Session, name: String, etag: String) -> Result<(), Failure> {
+        session.set_timeout(session.lease_timeout().await);
+        Self::delete(session, name, etag).await
+    }
 
     /// Uplink states are not part of the director resource. In JSON, they are available from `cluster show`.
     async fn after_show(&self, session: &Session) -> Result<(), Failure> {

@@ -48,7 +48,8 @@ pub(crate) async fn homes(session: &Session) -> Result<Homes, Failure> {
 
 /// Waits until the director is empty or the timeout expires, and reports progress.
 pub(crate) async fn until_empty(session: &Session, director: &str, before: Before) -> Result<(), Failure> {
-    let end = Instant::now() + session.timeout();
+    let timeout = session.lease_timeout().await;
+    let end = Instant::now() + timeout;
     let Before { homes: mut had, mut led } = before;
     had.retain(|_, home| home == director);
     loop {
@@ -69,7 +70,7 @@ pub(crate) async fn until_empty(session: &Session, director: &str, before: Befor
                 return Ok(());
             }
             let could_go = could_go(session, director, &left).await?;
-            return Err(Failure::NotInForce(not_empty(session.timeout(), director, &left, &could_go, leads)));
+            return Err(Failure::NotInForce(not_empty(timeout, director, &left, &could_go, leads)));
         }
         sleep(LOOK_AGAIN).await;
     }

@@ -8,6 +8,8 @@ use openraft::metrics::RaftServerMetrics;
 use openraft::type_config::alias::WatchReceiverOf;
 use parking_lot::MappedRwLockReadGuard;
 use tokio::time::Instant;
+use tracing::Instrument;
+use twinrail_failover::lease::grantor_wait;
 use twinrail_proto::domain::{AdapterId, Name, Revision};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_raft_store::raft::TypeConfig;
@@ -78,8 +80,11 @@ impl Cluster {
     }
 
     async fn attempt(&self, request: &LeaderRequest, deadline: Instant) -> Result<Answer, AskError> {
-        let timeout = deadline.saturating_duration_since(Instant::now()).min(ATTEMPT);
+        let removes_director = matches!(request.intent, Intent::Apply(Operation::DeleteDirector { .. }));
+        let limit = if removes_director { ATTEMPT + self.lease_wait() } else { ATTEMPT };
+        let timeout = deadline.saturating_duration_since(Instant::now()).min(limit);
         match self.core.leader().ok_or(AskError::NotLeader)? {
+            leader if leader == self.core.own && removes_director => self.lead_detached(request, timeout).await,
             leader if leader == self.core.own => {
                 let answer =
                     tokio::time::timeout(timeout, self.core.lead(request)).await.map_err(|_| AskError::Lost)?;
@@ -87,6 +92,23 @@ impl Cluster {
             }
             leader if self.core.cannot_read(&leader, &request.intent) => Ok(Err(unreadable(&leader))),
             leader => self.core.ask_leader(&leader, request, timeout).await,
+        }
+    }
+
+    /// The longest time until another director's lease has certainly ended.
+    fn lease_wait(&self) -> Duration {
+        grantor_wait(self.core.control.read(|control| control.timing().of_others(clock::now()).lease()))
+    }
+
+    /// The request continues when the caller stops waiting, as a forwarded one does. Cancelling a removal would give
+    /// the director its vote and lease back, so that a client with a timeout below the lease could never succeed.
+    async fn lead_detached(&self, request: &LeaderRequest, timeout: Duration) -> Result<Answer, AskError> {
+        let core = Arc::clone(&self.core);
+        let request = request.clone();
+        let task = tokio::spawn(async move { core.lead(&request).await }.in_current_span());
+        match tokio::time::timeout(timeout, task).await {
+            Ok(Ok(answer)) => answer.map_err(|NotLeader| AskError::NotLeader),
+            Ok(Err(_)) | Err(_) => Err(AskError::Lost),
         }
     }
 

@@ -16,16 +16,19 @@ pub struct Deadline {
     timeout: Duration,
     /// False if the user gave `--timeout`.
     waits_for_applications: bool,
+    /// False once the cluster's lease has been taken into account, and for a fixed timeout.
+    waits_for_lease: bool,
 }
 
 impl Deadline {
     pub fn new(session: &Session) -> Self {
-        Self { waits_for_applications: !session.has_own_timeout(), ..Self::after(session.timeout()) }
+        let is_default = !session.has_own_timeout();
+        Self { waits_for_applications: is_default, waits_for_lease: is_default, ..Self::after(session.timeout()) }
     }
 
     pub fn after(timeout: Duration) -> Self {
         let start = Instant::now();
-        Self { start, end: start + timeout, timeout, waits_for_applications: false }
+        Self { start, end: start + timeout, timeout, waits_for_applications: false, waits_for_lease: false }
     }
 
     pub fn restart(&mut self, now: Instant) {
@@ -36,6 +39,15 @@ impl Deadline {
     pub fn extend_for_application(&mut self, now: Instant) {
         if self.waits_for_applications {
             self.end = (now + self.timeout).min(self.start + APPLICATION_TIMEOUT);
+        }
+    }
+
+    /// Extends the default timeout if the cluster has a long lease. Only a command that is about to time out asks.
+    pub async fn extend_for_lease(&mut self, session: &Session, now: Instant) {
+        if self.has_passed(now) && std::mem::take(&mut self.waits_for_lease) {
+            let timeout = session.lease_timeout().await;
+            self.end += timeout - self.timeout;
+            self.timeout = timeout;
         }
     }
 

@@ -187,6 +187,9 @@ pub(crate) async fn settle_until(
         if is_busy {
             deadline.extend_for_application(now);
         }
+        if !is_pending(&profile) {
+            deadline.extend_for_lease(session, now).await;
+        }
         match change.progress(&profile, goal) {
             Progress::There if sure || profile.application.is_some() && !change.is_in_place() => return Ok(profile),
             // Check twice: directors may not yet have noticed that a new LAN's port is missing.
@@ -299,9 +302,10 @@ async fn who_waits(
         if profiles.iter().any(application::is_busy) {
             deadline.extend_for_application(Instant::now());
         }
+        let now = Instant::now();
+        deadline.extend_for_lease(session, now).await;
         // Directors take a moment to notice a missing port.
-        let keeps_waiting =
-            if profiles.is_empty() { start.elapsed() < MOMENT / 2 } else { !deadline.has_passed(Instant::now()) };
+        let keeps_waiting = if profiles.is_empty() { start.elapsed() < MOMENT / 2 } else { !deadline.has_passed(now) };
         if keeps_waiting {
             sleep(MOMENT / 4).await;
             continue;
