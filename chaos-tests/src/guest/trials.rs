@@ -33,7 +33,7 @@ const fn trial(program: &'static str, tests: &'static str, verbs: &'static str, 
 
 /// The kernel carrier on Debian's own kernel, also in ESP. The RDMA rail itself between two devices; a whole cluster on such rails, and on one of them beside one of UDP; a disk under load through
 /// takeovers; vHBAs at LIO.
-const TRIALS: [Trial; 16] = [
+const TRIALS: [Trial; 17] = [
     trial("datapath", "forwarding::both_carriers::", "", 600),
     trial("datapath", "forwarding::kernel::", "", 1500),
     trial("datapath", "forwarding::mtu::", "", 900),
@@ -47,6 +47,7 @@ const TRIALS: [Trial; 16] = [
     trial("lab", "kernel_carrier::user_space_switches", "AB", 900),
     trial("lab", "qos::rdma_clusters", "AB", 900),
     trial("lab", "vhba_check::nothing_acknowledged", "AB", 900),
+    trial("twinrail", "agent::vhba::tests::last_process::", "", 300),
     trial("lab", "scsi_disks::", "", 3000),
     trial("lab", "fibre_channel::", "", 3600),
     trial("lab", "lio::", "", 1800),
@@ -61,8 +62,8 @@ pub struct TrialOptions {
     /// Override which rails use RDMA: A, B, AB, or empty for none.
     #[arg(long)]
     rails: Option<String>,
-    /// Tests to run: forwarding, esp, verbs, rdma, rdma_cluster, qos, vhba_check, fibre_channel, lio, scsi_disks, or a subset such as verbs::delivery.
-    /// iscsi_test_cu runs only if named.
+    /// Tests to run: forwarding, esp, verbs, rdma, rdma_cluster, qos, vhba_check, fibre_channel, lio, scsi_disks,
+    /// agent, or a subset such as verbs::delivery. iscsi_test_cu runs only if named.
     only: Vec<String>,
 }
 
@@ -139,7 +140,7 @@ fn test_programs() -> Result<BTreeMap<String, String>> {
     let messages = shell::run(Command::new(cargo).args(arguments.split(' ')))?;
     let program = |line: &str| {
         let message: Value = serde_json::from_str(line).ok()?;
-        let is_test = message["target"]["kind"][0] == "test";
+        let is_test = message["profile"]["test"] == true && message["target"]["kind"][0] != "bin";
         let (name, path) = (message["target"]["name"].as_str()?, message["executable"].as_str()?);
         is_test.then(|| (name.to_owned(), path.to_owned()))
     };

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
+use std::fs::File;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, mpsc};
@@ -50,12 +51,17 @@ pub struct Files {
     session: Option<BackgroundSession>,
     folder: PathBuf,
     table: Table,
+    /// Prevents a deadlock when this process is killed as the last one of its mount namespace. The kernel would unmount
+    /// the namespace's file systems before it closes `/dev/fuse`, and wait forever for this process to serve their
+    /// writes. With this descriptor open, the unmount comes after all descriptors are closed, and the writes fail.
+    _mount_namespace: File,
 }
 
 impl Files {
     /// `source` is what the mount is known by.
     pub fn mount(folder: &Path, source: &str) -> io::Result<Self> {
         std::fs::create_dir_all(folder)?;
+        let _mount_namespace = File::open("/proc/thread-self/ns/mnt")?;
         let table = Table::default();
         let mut config = Config::default();
         config.mount_options = vec![
@@ -66,7 +72,7 @@ impl Files {
             MountOption::NoExec,
         ];
         let session = fuser::spawn_mount(Luns { table: Arc::clone(&table) }, folder, &config)?;
-        Ok(Self { session: Some(session), folder: folder.to_owned(), table })
+        Ok(Self { session: Some(session), folder: folder.to_owned(), table, _mount_namespace })
     }
 
     pub fn show(&self, lun: u16, shown: DiskFile) -> PathBuf {

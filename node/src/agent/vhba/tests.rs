@@ -2,6 +2,7 @@
 
 #[path = "../../../../datapath/storage/tests/storage/disks/directors.rs"]
 mod directors;
+mod last_process;
 mod mounts;
 #[path = "../../../../datapath/storage/tests/storage/streams/session.rs"]
 mod session;
