@@ -75,7 +75,7 @@ pub use event::{Event, Events};
 pub use kernel::{Carrier, remove_remnants};
 pub use lease::{Grant, Lease, Pause, StallGuard};
 pub use liveness::DownCause;
-pub use neighbours::announce_addresses;
+pub use neighbours::{announce_addresses, probe_address};
 pub use path_mtu::LowMtu;
 pub use peer::{Machine, PathState, Peer};
 pub use priority::Priority;
@@ -88,8 +88,8 @@ pub use recorder::{FlightRecord, RECORDS, Recorded, keep_flight_records, read_fl
 pub use server::{Carried, ServerAdapter, ServerDatapath, ServerTable, SteppedServer};
 pub use tempo::Tempo;
 pub use twinrail_datapath_sys::{
-    InterfaceAddress, LinkTraffic, device_of_address, interface_addresses, interface_index, link_speed, link_traffic,
-    mark_control_stream, monotonic_ns, mtu_of_address, remove_moved_links,
+    InterfaceAddress, LinkTraffic, WatchdogDevice, device_of_address, interface_addresses, interface_index, link_speed,
+    link_traffic, mark_control_stream, monotonic_ns, mtu_of_address, remove_moved_links,
 };
 pub use waiter::{Bell, Waiter};
 pub use way::{Detour, detour};

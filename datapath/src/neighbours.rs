@@ -1,9 +1,11 @@
-//! Announcements of a vNIC's IP addresses, which update the ARP and neighbour caches of the hosts on its LAN.
+//! ARP and neighbour discovery for a vNIC's IP addresses: probes for other owners, and announcements that update the
+//! caches of the hosts on its LAN.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::time::{Duration, Instant};
 
-use twinrail_datapath_sys::{PacketSocket, interface_index, link_facts};
+use twinrail_datapath_sys::{Interest, PacketSocket, interface_index, link_facts, wait_ready};
 use twinrail_proto::rail::{MacOctets, OffloadHeader};
 
 use crate::announcement::BROADCAST;
@@ -12,6 +14,13 @@ use crate::head::Head;
 
 const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
 const ICMPV6: u8 = 58;
+const ARP: u16 = 0x0806;
+const IPV6: u16 = 0x86dd;
+const SOLICITATION: u8 = 135;
+const ADVERTISEMENT: u8 = 136;
+/// An address counts as free after this number of unanswered probes. Together they outlast a failover of the vNIC.
+const PROBES: u32 = 4;
+const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Sends one announcement of each address from the device. Closing the socket blocks for some milliseconds.
 pub fn announce_addresses(device: &str, addresses: impl IntoIterator<Item = IpAddr>) -> io::Result<()> {
@@ -19,26 +28,78 @@ pub fn announce_addresses(device: &str, addresses: impl IntoIterator<Item = IpAd
     let (mac, socket) = (link_facts(index)?.mac, PacketSocket::open_for_control(index)?);
     addresses.into_iter().try_for_each(|address| {
         let frame = match address {
-            IpAddr::V4(address) => gratuitous_arp(mac, address),
+            IpAddr::V4(address) => arp_request(mac, address, address),
             IpAddr::V6(address) => advertisement(mac, address),
         };
         socket.send(frame.bytes()).map(drop)
     })
 }
 
-/// RFC 5227, 2.3: a request for the sender's own address.
-fn gratuitous_arp(mac: MacOctets, address: Ipv4Addr) -> Head {
-    let arp = ethernet(BROADCAST, mac, 0x0806).with(&[0, 1, 8, 0, 6, 4, 0, 1]);
-    arp.with(&mac).with(&address.octets()).with(&[0; 6]).with(&address.octets())
+/// Returns the MAC of another host on the device's LAN that has the address. Blocks for up to a second, and changes
+/// no host's cache.
+pub fn probe_address(device: &str, address: IpAddr) -> io::Result<Option<MacOctets>> {
+    let index = interface_index(device)?;
+    let mac = link_facts(index)?.mac;
+    let (probe, ether_type) = match address {
+        IpAddr::V4(address) => (arp_request(mac, Ipv4Addr::UNSPECIFIED, address), ARP),
+        IpAddr::V6(address) => (solicitation(mac, address), IPV6),
+    };
+    let socket = PacketSocket::open_for_protocol(index, ether_type)?;
+    let mut buffer = [0; 128];
+    for _ in 0..PROBES {
+        socket.send(probe.bytes())?;
+        let deadline = Instant::now() + PROBE_INTERVAL;
+        while let Some(left) = deadline.checked_duration_since(Instant::now()) {
+            let [ready] = wait_ready([(&socket, Interest::READ)], Some(left))?;
+            let length = if ready.any() { socket.receive(&mut buffer)? } else { 0 };
+            let frame = buffer.get(OffloadHeader::PLAIN.encode().len()..length).unwrap_or_default();
+            if let Some(owner) = owner_in(frame, address).filter(|owner| *owner != mac) {
+                return Ok(Some(owner));
+            }
+        }
+    }
+    Ok(None)
+}
+
+/// The frame's source, if it is an ARP packet from the address or a neighbour advertisement for it.
+fn owner_in(frame: &[u8], address: IpAddr) -> Option<MacOctets> {
+    let (header, packet) = frame.split_at_checked(14)?;
+    let is_owner = match address {
+        IpAddr::V4(address) => header[12..] == ARP.to_be_bytes() && *packet.get(14..18)? == address.octets(),
+        IpAddr::V6(address) => {
+            *packet.get(48..64)? == address.octets() && packet[6] == ICMPV6 && packet[40] == ADVERTISEMENT
+        }
+    };
+    header[6..12].try_into().ok().filter(|_| is_owner)
+}
+
+/// RFC 5227: a probe has no sender address (2.1.1), and an announcement asks for the sender's own (2.3).
+fn arp_request(mac: MacOctets, sender: Ipv4Addr, target: Ipv4Addr) -> Head {
+    let arp = ethernet(BROADCAST, mac, ARP).with(&[0, 1, 8, 0, 6, 4, 0, 1]);
+    arp.with(&mac).with(&sender.octets()).with(&[0; 6]).with(&target.octets())
+}
+
+/// RFC 4862, 5.4.2: a neighbour solicitation from the unspecified address to the solicited-node group.
+fn solicitation(mac: MacOctets, address: Ipv6Addr) -> Head {
+    let [.., a, b, c] = address.octets();
+    let group = Ipv6Addr::from([0xff, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, a, b, c]);
+    let icmp = [&[SOLICITATION, 0, 0, 0, 0, 0, 0, 0], &address.octets()[..]].concat();
+    multicast_icmp(mac, Ipv6Addr::UNSPECIFIED, group, icmp)
 }
 
 /// RFC 4861, 7.2.6: an unsolicited neighbour advertisement with the Override flag and the link-layer address.
 fn advertisement(mac: MacOctets, address: Ipv6Addr) -> Head {
-    let mut icmp = [&[136, 0, 0, 0, 0x20, 0, 0, 0], &address.octets()[..], &[2, 1], &mac].concat();
-    let sum = checksum(&[&address.octets(), &ALL_NODES.octets(), &[0, 32, 0, ICMPV6], &icmp]);
+    let icmp = [&[ADVERTISEMENT, 0, 0, 0, 0x20, 0, 0, 0], &address.octets()[..], &[2, 1], &mac].concat();
+    multicast_icmp(mac, address, ALL_NODES, icmp)
+}
+
+fn multicast_icmp(mac: MacOctets, source: Ipv6Addr, group: Ipv6Addr, mut icmp: Vec<u8>) -> Head {
+    let length = icmp.len() as u8;
+    let sum = checksum(&[&source.octets(), &group.octets(), &[0, length, 0, ICMPV6], &icmp]);
     put_word(&mut icmp, 2, sum);
-    let ip = ethernet([0x33, 0x33, 0, 0, 0, 1], mac, 0x86dd).with(&[0x60, 0, 0, 0, 0, 32, ICMPV6, 255]);
-    ip.with(&address.octets()).with(&ALL_NODES.octets()).with(&icmp)
+    let [.., a, b, c, d] = group.octets();
+    let ip = ethernet([0x33, 0x33, a, b, c, d], mac, IPV6).with(&[0x60, 0, 0, 0, 0, length, ICMPV6, 255]);
+    ip.with(&source.octets()).with(&group.octets()).with(&icmp)
 }
 
 fn ethernet(to: MacOctets, from: MacOctets, ether_type: u16) -> Head {

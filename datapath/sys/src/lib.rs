@@ -2,7 +2,7 @@
 //!
 //! | area | modules |
 //! |---|---|
-//! | time and scheduling | `clock`, `timer`, `event`, `epoll`, `poll`, `thread` |
+//! | time and scheduling | `clock`, `timer`, `event`, `epoll`, `poll`, `thread`, `watchdog` |
 //! | sockets | `socket`, `udp`, `tcp`, `packet`, `batch` (sendmmsg and recvmmsg) |
 //! | network devices | `tap`, `interface`, `ethtool` |
 //! | netlink | `netlink`, `link`, `link_events`, `link_traffic`, `virtual_link`, `moved_link` |
@@ -51,6 +51,7 @@ mod udp;
 #[cfg(feature = "verbs")]
 pub mod verbs;
 mod virtual_link;
+mod watchdog;
 pub mod xfrm;
 
 pub use address::{InterfaceAddress, interface_addresses};
@@ -86,6 +87,7 @@ pub use thread::{set_batching, set_nice, set_realtime};
 pub use timer::TimerFd;
 pub use udp::{Refusal, UdpSocket};
 pub use virtual_link::{LinkFacts, create_pair, create_tunnel, link_facts, remove_link, set_link_alias, set_link_up};
+pub use watchdog::WatchdogDevice;
 
 /// Converts a negative result of a C function into the current `errno`.
 fn check(result: libc::c_int) -> std::io::Result<libc::c_int> {

@@ -3,7 +3,7 @@ use std::io;
 use std::mem::{size_of, zeroed};
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, OwnedFd};
 
-use rustix::net::{AddressFamily, SendFlags, SocketType};
+use rustix::net::{AddressFamily, RecvFlags, SendFlags, SocketType};
 
 use crate::{check, interface_index, socket};
 
@@ -58,12 +58,24 @@ impl PacketSocket {
         Self::open_with(fd, index)
     }
 
+    /// Sends on the device, and receives its frames of one EtherType. The device does not become promiscuous.
+    pub fn open_for_protocol(index: c_int, ether_type: u16) -> io::Result<Self> {
+        let fd = unbound()?;
+        bind(&fd, index, ether_type.into())?;
+        Ok(Self { fd })
+    }
+
     /// A send-only socket whose frames have priority over data.
     pub fn open_for_control(index: c_int) -> io::Result<Self> {
         let fd = unbound()?;
         socket::set_control_priority(&fd)?;
         bind(&fd, index, 0)?;
         Ok(Self { fd })
+    }
+
+    /// Receives an offload header and a frame, cut off at the end of the buffer. Does not wait.
+    pub fn receive(&self, buffer: &mut [u8]) -> io::Result<usize> {
+        Ok(rustix::net::recv(&self.fd, buffer, RecvFlags::DONTWAIT)?.0)
     }
 
     /// Sends an offload header and a frame.
