@@ -13,7 +13,7 @@ help:
 	@echo 'make test            run the linters and the regular tests; TEST="lab power_cuts::" selects tests'
 	@echo 'make test-long       run the slow tests: more faults, RDMA rails, the test tools and cargo doc'
 	@echo 'make release         build optimised binaries in target/release'
-	@echo 'make deb             build the Debian packages in target/debian; VERSION=0.3.0 overrides their version'
+	@echo 'make deb             build the Debian packages in target/debian; VERSION=0.4.0 overrides their version'
 	@echo 'make test-guest      run the lab on RDMA rails (Soft-RoCE) under QEMU; TRIAL=rdma_cluster selects tests'
 	@echo 'make sim             simulate clusters with random faults on a virtual clock; SEEDS=1000, or SEED=7 for one run'
 	@echo 'make sim-bugs        check that the simulator finds each deliberate bug'

@@ -3,13 +3,14 @@
 //! * A [`Vocabulary`] is the set of commands that a director can decode. Each director reports its own, and the leader
 //!   proposes an operation only when all directors support it and, from 0.3 on, the operator has finalised the upgrade.
 //! * The [`rules`] level selects how a command is applied. The leader writes the highest level that all directors
-//!   support into each command, so every later version replays the log with the same result.
+//!   support and that is finalised into each command, so every later version replays the log with the same result.
 //!
 //! | release | vocabulary                      | rules                     |
 //! |---------|---------------------------------|---------------------------|
 //! | 0.1     | 0, [`Vocabulary::RELEASE_0_1`]  | 0, [`rules::RELEASE_0_1`] |
 //! | 0.2     | 12, [`Vocabulary::RELEASE_0_2`] | 6, [`rules::SHARED_WWNN`] |
 //! | 0.3     | 13, [`Vocabulary::RELEASE_0_3`] | 6, [`rules::SHARED_WWNN`] |
+//! | 0.4     | 14, [`Vocabulary::RELEASE_0_4`] | 7, [`rules::RESERVED_GATEWAYS`] |
 //!
 //! Each level includes all lower ones. The levels between 0.1 and 0.2 were first released together, in 0.2. The numbers
 //! are stored in logs and sent between directors, so they must never change. A new rules level needs a vocabulary that
@@ -52,7 +53,9 @@ impl Vocabulary {
     pub const RELEASE_0_2: Self = Self::ACCESS;
     /// Pending moves and undeployments, recovering bindings from servers after a restore, applications, spares and QoS.
     pub const RELEASE_0_3: Self = Self(13);
-    pub const NEWEST: Self = Self::RELEASE_0_3;
+    /// Claims on disks and addresses, and permits for services.
+    pub const RELEASE_0_4: Self = Self(14);
+    pub const NEWEST: Self = Self::RELEASE_0_4;
 
     /// The highest rules level that a director with this vocabulary implements.
     pub fn rules(self) -> u8 {
@@ -81,11 +84,14 @@ pub mod rules {
     pub const BINDING_REVISION: u8 = 5;
     /// The vHBAs of a profile may share a WWNN.
     pub const SHARED_WWNN: u8 = 6;
+    /// A vNIC is not given the address of a gateway.
+    pub const RESERVED_GATEWAYS: u8 = 7;
     pub const NEWEST: u8 = super::RULES[0].1;
 }
 
 /// Each rules level with the vocabulary that introduced it, newest first.
-const RULES: [(Vocabulary, u8); 6] = [
+const RULES: [(Vocabulary, u8); 7] = [
+    (Vocabulary::RELEASE_0_4, rules::RESERVED_GATEWAYS),
     (Vocabulary::SHARED_WWNN, rules::SHARED_WWNN),
     (Vocabulary::BINDING_REVISION, rules::BINDING_REVISION),
     (Vocabulary::QUARANTINE_REPORTED, rules::EPOCHS_ACROSS_BRANCHES),
@@ -102,10 +108,5 @@ mod tests {
     fn released_vocabularies_keep_their_rules() {
         let levels: Vec<u8> = (0..=Vocabulary::RELEASE_0_3.0).map(|it| Vocabulary(it).rules()).collect();
         assert_eq!(levels, [0, 0, 0, 1, 1, 2, 3, 4, 4, 5, 5, 6, 6, 6]);
-        assert_eq!(
-            rules::NEWEST,
-            rules::SHARED_WWNN,
-            "make the leader hold newer rules back until `State::level` allows them"
-        );
     }
 }

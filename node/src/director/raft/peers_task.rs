@@ -263,14 +263,16 @@ impl Core {
         without.map(|(name, _)| name.clone()).collect()
     }
 
-    /// By which rules commands are applied now. Who does not know them does not notice: so all directors must have said that they do.
+    /// The rules level of new commands. A director cannot detect rules that it lacks, so all directors must have
+    /// reported them, and the level must be finalised, so that none is rolled back.
     pub fn rules(&self) -> u8 {
+        let finalised = self.state.read().level();
         let told = self.peers.told.lock();
         let members = self.members.all();
         let others = members.values().filter(|it| it.id != self.own_id);
         let known = others.map(|it| told.get(&it.id).and_then(|it| it.vocabulary).unwrap_or_default()).min();
         let known = known.unwrap_or(Vocabulary::NEWEST);
-        known.rules()
+        known.min(finalised).rules()
     }
 
     /// Whether this leader has said that it cannot read what a client wants.

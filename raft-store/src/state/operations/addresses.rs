@@ -1,18 +1,19 @@
 //! IP addresses of vNICs. They are allocated and checked once, after the operation, whichever one it was.
 //!
-//! An address is unique within its LAN and VLAN. A pool allocates the lowest address that no vNIC has on any LAN.
+//! An address is unique within its LAN and VLAN. A pool allocates the lowest address that no vNIC has on any LAN,
+//! and that is not a gateway in any route.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use twinrail_proto::domain::{
-    AdapterKind, HostAddress, Name, Pool, PoolRanges, Profile, VlanId, VlanMode, Vnic, addresses_in,
+    AdapterKind, HostAddress, Name, Pool, PoolRanges, Profile, Template, VlanId, VlanMode, Vnic, addresses_in,
 };
 
 use super::checks::invalid;
-use crate::state::Rejection;
 use crate::state::draft::{Draft, adapter_path};
 use crate::state::limits::MAX_IP_ENTRIES;
+use crate::state::{Rejection, rules};
 
 pub(in crate::state) type IpRanges = [(HostAddress, HostAddress)];
 
@@ -23,11 +24,18 @@ pub(super) fn settle(draft: &mut Draft<'_>) -> Result<(), Rejection> {
     }
     let vnics = draft.all::<Profile>().flat_map(|it| it.vnics.values());
     let mut used: BTreeSet<IpAddr> = vnics.flat_map(|it| &it.addresses).map(|it| it.ip()).collect();
+    let reserves_gateways = draft.rules >= rules::RESERVED_GATEWAYS;
+    if reserves_gateways {
+        used.extend(all_gateways(draft));
+    }
     for (profile, name) in &changed {
         let path = adapter_path(profile, AdapterKind::Vnic, name);
         let mut vnic = draft.require::<Profile>(profile)?.vnics[name].clone();
         allocate(draft, &mut vnic, &mut used, &path)?;
         check(&vnic, &path)?;
+        if reserves_gateways {
+            check_gateways(draft, &vnic, &path)?;
+        }
         draft.edit::<Profile>(profile)?.vnics.insert(name.clone(), vnic);
     }
     check_unique(draft, &changed)
@@ -100,6 +108,32 @@ fn check(vnic: &Vnic, path: &str) -> Result<(), Rejection> {
     Ok(())
 }
 
+fn all_gateways(draft: &Draft<'_>) -> BTreeSet<IpAddr> {
+    let of_profiles = draft.all::<Profile>().flat_map(|it| it.vnics.values()).map(|vnic| &vnic.settings);
+    let of_templates = draft.all::<Template>().flat_map(|it| it.vnics.values()).map(|vnic| &vnic.settings);
+    of_profiles.chain(of_templates).flat_map(|settings| &settings.routes).filter_map(|route| route.gateway()).collect()
+}
+
+/// Other vNICs may route through an address that a vNIC already has, because a profile can be a router.
+fn check_gateways(draft: &Draft<'_>, vnic: &Vnic, path: &str) -> Result<(), Rejection> {
+    let had: Vec<_> = before(draft, vnic).into_iter().flat_map(scoped).collect();
+    for address in scoped(vnic) {
+        let (lan, vlan, ip) = address;
+        let is_new = !had.contains(&address);
+        let routes_through = |other: &Vnic| {
+            let is_concerned = other.id == vnic.id || is_new && scope(other) == (lan, vlan);
+            is_concerned && other.settings.routes.iter().any(|route| route.gateway() == Some(ip))
+        };
+        for profile in draft.all::<Profile>() {
+            if let Some(other) = profile.vnics.values().find(|other| routes_through(other)) {
+                let user = adapter_path(&profile.name, AdapterKind::Vnic, &other.name);
+                return Err(invalid(path, format!("{ip} is the gateway of {user}; use another address")));
+            }
+        }
+    }
+    Ok(())
+}
+
 fn is_on_link(vnic: &Vnic, gateway: IpAddr) -> bool {
     let routes = vnic.settings.routes.iter().filter(|it| it.gateway().is_none()).map(|it| it.destination());
     matches!(gateway, IpAddr::V6(it) if it.is_unicast_link_local())
@@ -129,8 +163,13 @@ fn check_unique(draft: &Draft<'_>, changed: &[(Name, Name)]) -> Result<(), Rejec
 
 /// Each address with the LAN and VLAN in which it must be unique.
 pub(in crate::state) fn scoped(vnic: &Vnic) -> impl Iterator<Item = (&Name, Option<VlanId>, IpAddr)> {
+    let (lan, vlan) = scope(vnic);
+    vnic.addresses.iter().map(move |it| (lan, vlan, it.ip()))
+}
+
+fn scope(vnic: &Vnic) -> (&Name, Option<VlanId>) {
     let vlan = if let VlanMode::Access(vlan) = vnic.settings.vlan { Some(vlan) } else { None };
-    vnic.addresses.iter().map(move |it| (&vnic.settings.lan, vlan, it.ip()))
+    (&vnic.settings.lan, vlan)
 }
 
 pub(super) fn ip_pool<'d>(draft: &'d Draft<'_>, pool: &Name, field: &str) -> Result<&'d IpRanges, Rejection> {
