@@ -22,6 +22,7 @@
 //! | [`placement`] | the homes and successors of adapters | 2, 4 |
 //! | [`lease`] | how long a director may carry, and when it has certainly stopped | 3 |
 //! | [`release`] | when a profile that leaves a server may start on another | 5 |
+//! | [`permit`] | how long a protected service may run, and when it has certainly stopped | 15 |
 //! | [`spares`] | when a server is lost, and which spare takes its profiles | 5 |
 //! | [`agent`] | which home a server's adapters follow | 2, 4, 5 |
 //! | [`ahead`] | by which director a server sends before a commit | 4 |
@@ -36,6 +37,7 @@ pub mod detector;
 pub mod election;
 mod health;
 pub mod lease;
+pub mod permit;
 pub mod placement;
 pub mod release;
 pub mod spares;

@@ -21,6 +21,11 @@ pub fn ready() {
     notify("READY=1\nSTATUS=running");
 }
 
+/// Announces a stop that may take this long.
+pub fn stopping(within: Duration) {
+    notify(&format!("STOPPING=1\nSTATUS=stopping the applications\nEXTEND_TIMEOUT_USEC={}", within.as_micros()));
+}
+
 fn notify(message: &str) {
     let Ok(path) = std::env::var("NOTIFY_SOCKET") else { return };
     let address =

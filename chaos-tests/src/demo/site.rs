@@ -15,7 +15,8 @@ use crate::measure::clock::{self, milliseconds};
 const PROFILE: &str = "shop";
 /// In the order in which they run the site. The last one, the spare, is empty since web-3 left it.
 const SERVERS: [&str; 3] = ["s1", "s4", "s3"];
-const LOST_AFTER: Duration = Duration::from_secs(2);
+/// A shorter time would not help, because the spare also waits for the service's permit to end.
+const LOST_AFTER: Duration = Duration::from_secs(5);
 /// The promised times, in ms: of a planned move, and of a takeover after [`LOST_AFTER`].
 const MOVES_WITHIN: u64 = 3_000;
 const TAKES_OVER_WITHIN: u64 = 3_000;

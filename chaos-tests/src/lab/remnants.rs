@@ -116,6 +116,16 @@ pub fn reap_orphans() -> Result<()> {
     Ok(())
 }
 
+/// Agents make their mount points immutable, which would keep the lab's directory from being deleted.
+fn unlock_mount_points(id: &LabId) -> Result<()> {
+    let machines = fs::read_dir(id.run_dir()).into_iter().flatten().flatten();
+    let directories = machines.flat_map(|machine| ["mnt", "root/mnt"].map(|name| machine.path().join(name)));
+    for directory in directories.filter(|directory| directory.is_dir()) {
+        shell::run(Command::new("chattr").args(["-R", "-i"]).arg(directory))?;
+    }
+    Ok(())
+}
+
 /// Kills every process in the lab's namespaces, removes these, and then the note of its owner. Logs stay.
 ///
 /// Namespaces that the owner makes meanwhile are removed, too: it may have been told to end while it was setting up.
@@ -140,6 +150,7 @@ pub fn remove(id: &LabId) -> Result<()> {
         }
         namespaces = self::namespaces(id)?;
     }
+    unlock_mount_points(id)?;
     match fs::remove_file(&owner) {
         Err(error) if error.kind() != ErrorKind::NotFound => {
             Err(error).with_context(|| format!("could not remove {}", owner.display()))

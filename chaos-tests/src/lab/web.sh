@@ -1,7 +1,7 @@
 #!/bin/sh
 # The lab's application `web`: BusyBox httpd serves the profile's mount `data` on its first address.
 # Each start appends the server's name to the page `starts` on that disk. The files `fail-start` and `fail-stop` in the
-# server's directory make that step fail.
+# server's directory make that step fail, and `hold-stop` delays the stop until the file is removed.
 set -eu
 server=${TWINRAIL_MOUNTS%/mnt/*}
 data=$TWINRAIL_MOUNTS/data
@@ -21,8 +21,10 @@ start)
     echo $! > "$pid_file"
     ;;
 stop)
+    while [ -e "$server/hold-stop" ]; do sleep 0.05; done
     if [ ! -e "$pid_file" ]; then exit 0; fi
-    kill "$(cat "$pid_file")"
+    pid=$(cat "$pid_file")
     rm "$pid_file"
+    if [ -e "/proc/$pid" ]; then kill "$pid"; fi
     ;;
 esac

@@ -2,6 +2,7 @@
 //! compiling. `make test TEST='lab FILE::'` runs one file. What the files share is in `harness` and `steps`.
 
 mod acknowledged_writes;
+mod addresses;
 mod admission;
 mod agents;
 mod applications;
@@ -28,11 +29,13 @@ mod lio;
 mod manual;
 mod membership;
 mod monitoring;
+mod mounts;
 mod nemesis;
 mod network_problems;
 mod npiv_limits;
 mod one_timing;
 mod other_stores;
+mod permits;
 mod planned_moves;
 mod power_cuts;
 mod qos;

@@ -24,7 +24,7 @@ pub(super) struct Machine {
     /// Tables and acknowledgements of this revision of the profile, or a later one, know of the release.
     pub revision: Revision,
     since: Moment,
-    acknowledged: bool,
+    pub acknowledged: bool,
     /// Directors whose lease was seen to have ended since. That cannot be undone: a director that comes back must apply
     /// everything committed before it may carry again.
     ended: BTreeSet<Name>,

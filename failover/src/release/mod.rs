@@ -145,6 +145,11 @@ impl Releases {
         completions
     }
 
+    /// Whether the old server's agent has acknowledged the release of this profile.
+    pub fn is_acknowledged(&self, profile: &Name) -> bool {
+        self.machines.get(profile).is_some_and(|machine| machine.acknowledged)
+    }
+
     /// When `tick` should be called next, if nothing is heard before.
     pub fn next_deadline(&self, leases: &Grantor) -> Option<Moment> {
         self.machines.values().filter_map(|it| it.deadline(&self.world, leases)).min()

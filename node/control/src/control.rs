@@ -9,21 +9,22 @@ use twinrail_failover::timing::InForce;
 use twinrail_failover::uplinks::san_lost_after;
 use twinrail_failover::{Health, Moment};
 use twinrail_proto::domain::{AdapterId, Director, Epoch, Name, ResourceKind, Revision, Timing};
-use twinrail_raft_store::state::State;
+use twinrail_raft_store::state::{State, Vocabulary};
 
 use crate::agents::{Agents, News};
 use crate::enforcement::Enforcement;
 use crate::grants::Grants;
 use crate::leader::{best_leader, leads_better};
 use crate::liveness::Liveness;
+use crate::permits::Permits;
 use crate::reconciler::{Reconciler, Stage};
 use crate::releases::{Heard, ReleaseBook};
 use crate::renewals::{Ask, Renewals};
 use crate::spares::Spares;
 use crate::uplinks::Uplinks;
 use crate::{
-    AgentEvent, Effect, Event, Job, Leadership, LeaseGrant, LeaseRequest, LostServers, Member, Now, Refusal, Renewal,
-    Seen, Store, Troubles, World,
+    AgentEvent, Effect, Event, Job, Leadership, LeaseGrant, LeaseRequest, LostServers, Member, Now, PermitGrant,
+    Refusal, Renewal, Seen, Store, Troubles, World,
 };
 
 #[derive(Debug)]
@@ -36,12 +37,15 @@ pub struct Control {
     timing_in_use: Option<(Timing, Timing)>,
     /// The timing in the state, as the agents were last told.
     cluster_timing: Option<Timing>,
+    /// The finalised level, as the agents were last told.
+    level: Vocabulary,
     liveness: Liveness,
     agents: Agents,
     uplinks: Uplinks,
     enforcement: Enforcement,
     renewals: Renewals,
     grants: Grants,
+    permits: Permits,
     releases: ReleaseBook,
     spares: Spares,
     reconciler: Reconciler,
@@ -60,12 +64,14 @@ impl Control {
             timing,
             timing_in_use: None,
             cluster_timing: None,
+            level: state.level(),
             liveness: Liveness::new(own.clone()),
             agents: Agents::default(),
             uplinks: Uplinks::new(own.clone(), state, now.wall),
             enforcement: Enforcement::new(own.clone()),
             renewals: Renewals::new(timing.own(now.moment).lease(), now.moment),
             grants: Grants::default(),
+            permits: Permits::new(now.moment),
             releases: ReleaseBook::default(),
             spares: Spares::default(),
             reconciler: Reconciler::default(),
@@ -86,11 +92,15 @@ impl Control {
     ) -> Vec<Effect> {
         let mut effects = Vec::new();
         self.follow_timing(state, now.moment, &mut effects);
+        self.permits.follow_duration(state, now.moment);
+        if std::mem::replace(&mut self.level, state.level()) != state.level() {
+            effects.push(Effect::NotifyAgents(None));
+        }
         events.into_iter().for_each(|it| self.take(it, state, now, &mut effects));
         self.judge(now, &mut effects);
         self.enforce(state, now.moment, &mut effects);
         self.watch_servers(state, now.moment, &mut effects);
-        self.renew(now.moment, &mut effects);
+        self.renew(state, now.moment, &mut effects);
         self.spares.on_failed_directors(self.failed_directors(), state, now.moment);
         effects.extend(self.reconcile(state, now.moment).map(|it| Effect::Job(Box::new(it))));
         effects
@@ -218,7 +228,7 @@ impl Control {
 
 /// Leases, on both sides.
 impl Control {
-    fn renew(&mut self, now: Moment, effects: &mut Vec<Effect>) {
+    fn renew(&mut self, state: &State, now: Moment, effects: &mut Vec<Effect>) {
         let lease = self.timing.own(now).lease();
         let Some(is_news) = self.renewals.due(lease, now) else { return };
         self.find_stalled(now);
@@ -229,6 +239,7 @@ impl Control {
             troubles: self.uplinks.own().clone(),
             cut_off: self.agents.cut_off_from(&leader).map(|it| self.liveness.cut_off(it)).collect(),
             lost_servers: self.spares.report().clone(),
+            last_permits: self.permits.report(state, now),
         };
         let (reports, applied) = (self.enforcement.reports.news(), self.enforcement.applied());
         let renewal = self.renewals.ask(Ask { leader, request, reports, applied, is_news }, lease, now);
@@ -270,7 +281,8 @@ impl Control {
     }
 
     fn hear(&mut self, request: LeaseRequest, now: Moment) {
-        let LeaseRequest { director, enforced, troubles, cut_off, lost_servers } = request;
+        let LeaseRequest { director, enforced, troubles, cut_off, lost_servers, last_permits } = request;
+        self.permits.hear(&director, last_permits, now);
         let mut news = self.grants.hear(&director, enforced);
         if director != self.own {
             let has_verdicts = self.spares.hear(&director, lost_servers, now);
@@ -291,6 +303,12 @@ impl Control {
         if self.grants.find_stalled(self.leadership.term, could_renew, self.timing.of_others(now).lease(), now) {
             self.reconciler.wake();
         }
+    }
+
+    /// Answers a server's request for permits. The caller must hold the state, so that no release is applied meanwhile.
+    pub fn grant_permits(&mut self, server: &Name, state: &State, now: Moment) -> Option<PermitGrant> {
+        self.lease_left(now)?;
+        self.permits.grant(server, state, now)
     }
 
     /// Denies leases to a director that is being removed, until the next call replaces or clears the name.
@@ -345,8 +363,10 @@ impl Control {
         let heard = Heard { agents: &self.agents, grants: &self.grants, lost, applied };
         self.releases.hear(term, state, &heard, now);
         let grantor = self.grants.in_term(term, self.timing.of_others(now).lease(), now);
-        let (complete, deadline) = self.releases.complete(grantor, now);
+        let (mut complete, deadline) = self.releases.complete(grantor, now);
         self.reconciler.look_at(deadline);
+        // An agent acknowledges only after a service that needs a permit has stopped. The others are offered again.
+        complete.retain(|it| self.releases.is_acknowledged(it) || now >= self.permits.end_of(it, state, grantor, now));
         (!complete.is_empty()).then_some(Job::EndReleases(complete))
     }
 }

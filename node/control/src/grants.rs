@@ -7,7 +7,7 @@ use twinrail_failover::lease::{Grantor, renew_within};
 use twinrail_failover::{Moment, spares};
 use twinrail_proto::domain::{Name, Revision};
 
-use crate::{CutOff, Troubles};
+use crate::{CutOff, LastPermits, Troubles};
 
 /// A request for a lease. It also carries the reports that the leader needs for its plans.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,6 +18,7 @@ pub struct LeaseRequest {
     pub troubles: Troubles,
     pub cut_off: Vec<CutOff>,
     pub lost_servers: spares::Report,
+    pub last_permits: LastPermits,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

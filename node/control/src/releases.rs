@@ -60,6 +60,10 @@ impl ReleaseBook {
         }
     }
 
+    pub fn is_acknowledged(&self, release: &Complete) -> bool {
+        self.releases.is_acknowledged(&release.profile)
+    }
+
     /// The releases that are complete, and when to look again.
     pub fn complete(&mut self, leases: &Grantor, now: Moment) -> (Vec<Complete>, Option<Moment>) {
         (self.releases.tick(leases, now), self.releases.next_deadline(leases))

@@ -173,6 +173,7 @@ impl Bench {
             troubles: [].into(),
             cut_off: vec![],
             lost_servers: [].into(),
+            last_permits: [].into(),
         };
         match self.send(Event::LeaseRequested { ticket: 1, request, commit }).remove(0) {
             Effect::AnswerLease { ticket: 1, answer } => answer,

@@ -19,6 +19,7 @@ use twinrail_proto::grpc::internal::v1::{
     AgentMessage, AttachRequest, DirectorMessage, HeldAdapter, PathReport, path_report,
 };
 
+use super::application;
 use super::copy::CopyMark;
 use super::followed::Followed;
 use super::inspector::Inspector;
@@ -56,6 +57,7 @@ pub struct Attacher {
     /// The result of the last attempt to attach to each director: the refusal's text, if there was one.
     pub sessions: Arc<Mutex<BTreeMap<Name, Result<(), String>>>>,
     pub inspector: Arc<Inspector>,
+    pub applications: Arc<application::Shared>,
     pub copy: Arc<CopyMark>,
     /// What every director must know: releases and device reports. Each stream sends the newest.
     pub said: watch::Receiver<Arc<Vec<AgentMessage>>>,
@@ -137,6 +139,8 @@ async fn attach_once(attacher: &Attacher, director: &Name, untried: Rail) -> Opt
     let mut inspections = JoinSet::new();
     let mut said = attacher.said.clone();
     let mut paths = attacher.links.paths().clone();
+    let mut permit_requests = attacher.applications.permits.requests();
+    permit_requests.mark_changed();
     said.mark_changed();
     paths.mark_changed();
     loop {
@@ -146,6 +150,7 @@ async fn attach_once(attacher: &Attacher, director: &Name, untried: Rail) -> Opt
                     let (inspector, has) = (attacher.inspector.clone(), attacher.has.lock().clone());
                     inspections.spawn(async move { inspector.inspect(inspection, &has).await });
                 }
+                Some(Ok(DirectorMessage { permit: Some(grant), .. })) => attacher.applications.permits.on_grant(&grant),
                 Some(Ok(message)) => attacher.heard.send(message).await.ok()?,
                 Some(Err(_)) | None => return drop_channel(attacher, director, rail),
             },
@@ -156,6 +161,12 @@ async fn attach_once(attacher: &Attacher, director: &Name, untried: Rail) -> Opt
                 let messages = said.borrow_and_update().clone();
                 for message in messages.iter() {
                     sender.send(message.clone()).await.ok()?;
+                }
+            }
+            Ok(()) = permit_requests.changed() => {
+                let request = *permit_requests.borrow_and_update();
+                if let Some(request) = request {
+                    sender.send(AgentMessage { message: Some(Message::Permit(request)) }).await.ok()?;
                 }
             }
             Ok(()) = paths.changed() => {

@@ -11,7 +11,7 @@ use twinrail_proto::domain::{
 };
 use twinrail_proto::grpc::internal::v1 as wire;
 
-use super::application::{Plan, Plans};
+use super::application::{Assigned, Plans};
 use super::message_error::MessageError;
 use super::vhba::Assigned as AssignedVhba;
 use crate::config::VmUser;
@@ -56,13 +56,14 @@ pub fn read(message: wire::DirectorMessage, vm_user: VmUser) -> Result<Heard, Me
         certificate: _,
         clock: _,
         inspection: _,
+        permit: _,
         qos,
     } = message;
     let qos = qos.map(|it| read_qos(it, &profiles));
     let (mut devices, mut vhbas) = (BTreeMap::new(), BTreeMap::new());
     let mut plans = Plans::new();
     for it in &profiles {
-        plans.extend(Some(it.name.parse()?).zip(Plan::read(it)?.map(|plan| (it.revision, plan))));
+        plans.extend(Some(it.name.parse()?).zip(Assigned::read(it)?));
     }
     let prepared = profiles.iter().filter(|it| it.prepared).cloned().collect();
     let vm_user = profiles.iter().any(|it| it.vm).then(|| vm_user.id());
@@ -153,6 +154,8 @@ fn profile(
         bound_since,
         mounts,
         service: _,
+        needs_permit: _,
+        claims: _,
         stopping_since: _,
         vm,
         prepared,

@@ -32,6 +32,7 @@ mod vms;
 
 pub(crate) use application::addresses;
 pub use application::stop_applications;
+pub(crate) use application::unmanaged_units;
 pub(crate) use attach::LONGEST_RETRY;
 pub use error::AgentError;
 pub use holder::{run_holder, stop_holders};

@@ -60,6 +60,11 @@ pub fn machine_id(folder: &Path) -> Result<String, StateError> {
     }
 }
 
+/// The machine ID, if an agent has run with this directory.
+pub fn known_machine_id(folder: &Path) -> Option<String> {
+    Some(std::fs::read_to_string(folder.join(MACHINE_ID)).ok()?.trim().to_owned())
+}
+
 /// Locks an existing directory until the file is dropped, and waits up to `patience` for another agent to end. Two
 /// agents in one directory would look like one machine and take each other's adapters.
 pub async fn lock(folder: &Path, patience: Duration) -> Result<File, StateError> {

@@ -180,6 +180,7 @@ impl Api {
             self.add_drops(id, home, device).await;
         }
         if let Some(vhba) = T::as_vhba(&mut message) {
+            self.add_shared_disks(vhba);
             self.add_session(vhba).await;
         }
         Ok(message)

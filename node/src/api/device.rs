@@ -148,10 +148,18 @@ impl Api {
 
     async fn explain_vhba(&self, vhba: &mut v1::Vhba) {
         self.explain_homeless(&mut vhba.device, &vhba.san);
+        self.add_shared_disks(vhba);
         if waiting(&mut vhba.device, Reason::HomeNotReady).is_some() {
             self.add_session(vhba).await;
             // Only a vHBA that is asked for by itself shows it.
             vhba.session = None;
+        }
+    }
+
+    /// Warns about the disks that another profile also has. The caller must not hold the state lock.
+    pub(crate) fn add_shared_disks(&self, vhba: &mut v1::Vhba) {
+        if let Some(device) = &mut vhba.device {
+            device.warnings = self.cluster.shared_disks(&self.cluster.local_state(), AdapterId(vhba.adapter_id));
         }
     }
 
@@ -262,6 +270,7 @@ fn write_lun(lun: internal::Lun) -> v1::VhbaLun {
         product,
         reason,
         description: _,
+        identity: _,
     } = lun;
     let reason = reason_of(reason, &problem).into();
     v1::VhbaLun { lun, octets, block_length, product, read_only, export, device, problem, reason }

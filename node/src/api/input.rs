@@ -123,6 +123,7 @@ mod tests {
             vnics: [(name("eth0"), vnic)].into(),
             vhbas: [(name("hba0"), vhba)].into(),
             binding: Some(Binding {
+                claims: Default::default(),
                 server: name("s1"),
                 phase: BindingPhase::Active,
                 renamed: Default::default(),

@@ -40,6 +40,8 @@ pub struct ServerConfig {
     /// A profile's mounts are `PROFILE/NAME` in here.
     #[serde(default = "mount_dir")]
     pub mount_dir: PathBuf,
+    /// The watchdog device that resets the server if the agent fails to stop a protected service.
+    pub watchdog: Option<PathBuf>,
     #[serde(default)]
     pub vm_user: VmUser,
     #[serde(default)]
@@ -167,6 +169,7 @@ impl Check for ServerConfig {
             check_path("trial.flight_recorder", self.trial.flight_recorder.as_deref()).err(),
             self.mode().check(&self.rails).err(),
             relative("mount_dir", &self.mount_dir),
+            self.watchdog.as_ref().and_then(|path| relative("watchdog", path)),
             self.timing.check().err(),
             self.telemetry.check().err(),
         ];

@@ -13,8 +13,9 @@ use twinrail_proto::grpc::v1::Reason;
 
 use self::Status::{Error, Warning};
 use super::machine::{Configs, kernel_setting, run, run_line};
-use crate::config::{self, INTERNAL_PORT};
-use crate::ways;
+use crate::config::{self, INTERNAL_PORT, ServerConfig};
+use crate::reason::texts;
+use crate::{agent, ways};
 
 const COMMAND_PORT: u16 = 7404;
 const HELLO_PORT: u16 = 7403;
@@ -182,12 +183,24 @@ impl Doctor {
                 let problems = missing.map(|it| format!("`scsi_disks` needs the module {it}; load it with modprobe"));
                 self.report(Warning, "kernel", "the modules for SCSI disks are loaded", problems);
             }
+            self.applications(&server);
             self.own_ports(&[]);
             self.rails(
                 server.rails.addresses(),
                 &server.directors.iter().map(|it| (it.name.clone(), it.rails())).collect(),
             );
         }
+    }
+
+    fn applications(&mut self, server: &ServerConfig) {
+        if server.applications.iter().all(|application| application.unit.is_none()) {
+            return;
+        }
+        let problems = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
+            Ok(runtime) => texts(&runtime.block_on(agent::unmanaged_units(server))),
+            Err(error) => vec![format!("cannot check their units: {error}")],
+        };
+        self.report(Warning, "applications", "no unit is enabled, or running without its profile", problems);
     }
 
     fn own_ports(&mut self, tcp: &[u16]) {

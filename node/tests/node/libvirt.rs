@@ -29,7 +29,12 @@ impl Domain {
     /// Returns whether the script succeeded.
     fn run(&self, verb: &str) -> bool {
         let mut script = Command::new(SERVICE);
-        script.arg(verb).current_dir(self.0.path()).env("TWINRAIL_PROFILE", "vm1");
+        if verb == "kill" {
+            script.arg("stop").env("TWINRAIL_KILL", "1");
+        } else {
+            script.arg(verb);
+        }
+        script.current_dir(self.0.path()).env("TWINRAIL_PROFILE", "vm1");
         script.env("PATH", format!("{}:/usr/bin:/bin", self.0.path().display()));
         script.output().unwrap().status.success()
     }

@@ -3,8 +3,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AdapterId, AllowedMacs, Application, Epoch, HostAddress, IpRoute, LunChoice, MacAddress, Mtu, Name, ProfileMove,
-    Revision, VlanMode, Wwn,
+    AdapterId, AllowedMacs, Application, Claims, Epoch, HostAddress, IpRoute, LunChoice, MacAddress, Mtu, Name,
+    ProfileMove, Revision, VlanMode, Wwn,
 };
 
 /// Where a vNIC's MAC comes from.
@@ -150,6 +150,8 @@ pub struct Binding {
     /// The target of a live move, from its preparation until the release is complete. Excludes `pending`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub prepared: Option<Prepared>,
+    #[serde(default, skip_serializing_if = "Claims::is_empty")]
+    pub claims: Claims,
 }
 
 /// A server that has a virtual machine's devices before the profile arrives. No director serves them yet.
@@ -174,7 +176,15 @@ pub struct PendingRelease {
 
 impl Binding {
     pub fn active(server: Name, since: Option<Revision>) -> Self {
-        Self { server, phase: BindingPhase::Active, renamed: Renamed::default(), since, pending: None, prepared: None }
+        Self {
+            server,
+            phase: BindingPhase::Active,
+            renamed: Renamed::default(),
+            since,
+            pending: None,
+            prepared: None,
+            claims: Claims::default(),
+        }
     }
 
     /// See [`PendingRelease::stopping_since`].

@@ -6,6 +6,7 @@ mod adapter;
 mod allowed_macs;
 pub mod api_address;
 mod application;
+mod claims;
 mod cluster;
 mod failover;
 mod identity;
@@ -25,6 +26,7 @@ pub use adapter::{
 };
 pub use allowed_macs::{AllowedMacs, AllowedMacsError};
 pub use application::{Application, Labels, Mount, MoveProblem, MoveState, OnServerLoss, ProfileMove};
+pub use claims::Claims;
 pub use cluster::{AdminState, Director, DirectorRole, Rail, RailAddresses, Server};
 pub use failover::{FailoverCause, FailoverReceipt, HomeMove, PhaseTime, ReceiptMove};
 pub use identity::{IdentityError, MacAddress, Wwn};

@@ -69,6 +69,7 @@ fn profile(phase: BindingPhase) -> Profile {
         ]),
         vhbas: BTreeMap::from([vhba("hba0", false), vhba("hba1", true)]),
         binding: Some(Binding {
+            claims: Default::default(),
             server: name("s1"),
             phase,
             renamed: Renamed::default(),

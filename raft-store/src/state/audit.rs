@@ -158,6 +158,7 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
             let (verb, detail) = describe_step(step);
             (verb, format!("profiles/{profile}"), detail)
         }
+        Claim { profile, .. } => ("record the disks and addresses of", format!("profiles/{profile}"), String::new()),
         KeepBinding { profile, server, .. } => {
             ("keep", format!("profiles/{profile}"), format!(" on {server}, which reports that it runs there"))
         }

@@ -2,7 +2,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, AdminState, Application, Director, DirectorId, Epoch, FailoverReceipt, HomeMove,
+    AdapterId, AdapterKind, AdminState, Application, Claims, Director, DirectorId, Epoch, FailoverReceipt, HomeMove,
     HostAddress, KeyId, Lan, LunChoice, MacAddress, MacSource, MoveProblem, Name, PendingRelease, PhaseTime, Pool,
     Prepared, QosPolicy, RailAddresses, Renamed, ResourceKey, Revision, SanSpec, Server, Template, Timing, UnixMillis,
     User, VnicSettings, Wwn, WwnSource,
@@ -373,6 +373,13 @@ pub enum Operation {
         profile: Name,
         step: MoveStep,
         if_match: Option<Revision>,
+    },
+    /// Replaces the claims of a deployed profile, as its server requested at the profile's revision `if_match`.
+    /// Rejected if another profile has claimed one of the disks.
+    Claim {
+        profile: Name,
+        claims: Claims,
+        if_match: Revision,
     },
     /// After a restore or recovery: a server runs this profile by a binding that the state has lost. Ignored unless the state still
     /// awaits reports and `since` is newer than the binding that it has.

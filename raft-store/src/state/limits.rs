@@ -77,3 +77,6 @@ pub const MAX_LABEL_TEXT: usize = 63;
 pub const MAX_PROBLEM_TEXT: usize = 1_000;
 /// The values of `server_lost_after`, in milliseconds. Hellos to a silent server slow down to one a second.
 pub const SERVER_LOST_AFTER_MS: std::ops::RangeInclusive<u64> = 2_000..=3_600_000;
+
+/// The longest name in a claim on a disk: a SCSI designator of 255 bytes in hexadecimal, and a file system's UUID.
+pub const MAX_DISK_NAME: usize = 640;

@@ -31,6 +31,7 @@ impl Operation {
     pub fn vocabulary(&self) -> Vocabulary {
         match self {
             Self::Finalize { level } => Vocabulary(*level),
+            Self::Claim { .. } => Vocabulary::RELEASE_0_4,
             Self::DeferRelease { .. }
             | Self::CancelRelease { .. }
             | Self::KeepBinding { .. }

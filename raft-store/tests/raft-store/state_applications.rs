@@ -57,6 +57,44 @@ fn an_address_is_unique_within_its_lan_and_vlan() {
 }
 
 #[test]
+fn a_gateway_is_neither_allocated_nor_accepted() {
+    let mut cluster = site();
+    cluster.run("pool more ip=10.0.1.1/24-10.0.1.9/24");
+    cluster.run("template t vnic:eth0=prod,macs,ip-pool=more,route=default@10.0.1.3");
+    cluster.run("profile b vnic:eth0=prod,macs,ip-pool=more,route=default@10.0.1.1");
+    cluster.run("profile c vnic:eth0=prod,macs,ip-pool=more");
+    assert_eq!([addresses(&cluster, "b"), addresses(&cluster, "c")].concat(), ["10.0.1.2/24", "10.0.1.4/24"]);
+    refused(&mut cluster, "profile d vnic:eth0=prod,macs,address=10.0.1.1/24", "gateway of profiles/b/vnics/eth0");
+    refused(
+        &mut cluster,
+        "update-vnic c/eth0 prod,macs,ip-pool=more,route=default@10.0.1.4",
+        "10.0.1.4 is the gateway",
+    );
+    cluster.run("profile d vnic:eth0=dev,macs,address=10.0.1.1/24");
+}
+
+#[test]
+fn a_log_of_release_0_3_allocates_as_it_did() {
+    let mut cluster = site();
+    cluster.run("profile b vnic:eth0=prod,macs,ip-pool=ips,route=default@10.0.0.2 old-rules");
+    assert_eq!(addresses(&cluster, "b"), ["10.0.0.2/24"]);
+}
+
+#[test]
+fn a_disk_has_one_writer_until_that_profile_is_undeployed() {
+    let mut cluster = site();
+    cluster.run("profile b vhba:hba1=fast,wwns\nbind b s2 *=d1\nclaim a disk=naa.61\nclaim b disk=naa.62");
+    for step in ["move a stop s3", "move a release", "complete a s1 *=d1", "rename profiles/a c", "release c"] {
+        cluster.run(step);
+        refused(&mut cluster, "claim b disk=naa.61", "naa.61");
+    }
+    cluster.run("complete c s3\nclaim b disk=naa.61");
+    refused(&mut cluster, "claim c disk=naa.63", "not bound");
+    refused(&mut cluster, "claim b etag=1", "etag");
+    assert_eq!(cluster.command("claim b").operation.vocabulary(), Vocabulary::RELEASE_0_4);
+}
+
+#[test]
 fn settings_that_cannot_work_are_refused() {
     let mut cluster = site();
     for (line, words) in [

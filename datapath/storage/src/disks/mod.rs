@@ -33,5 +33,5 @@ mod vhba;
 pub use passthrough::{Completion, ScsiDevice};
 pub use prepared::Requested;
 pub use status::{Counts, DiskState, Path};
-pub use unit::Unit;
+pub use unit::{Unit, is_worldwide};
 pub use vhba::{Changed, Vhba, VhbaConfig};

@@ -26,6 +26,13 @@ impl Unit {
     }
 }
 
+/// Whether no unit of any other array has this designator. tgt writes NAA 6 with a company ID of zero, followed by the
+/// numbers of the target and the LUN.
+pub fn is_worldwide(identity: &str) -> bool {
+    let is_registered = ["naa.2", "naa.5", "naa.6", "eui."].iter().any(|prefix| identity.starts_with(prefix));
+    is_registered && !identity.starts_with("naa.6000000")
+}
+
 /// As [`crate::san::file`] calls its units.
 const FILE_LUN: &str = "TWINRAIL FILE LUN";
 

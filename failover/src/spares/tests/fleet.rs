@@ -73,8 +73,15 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
     let (home, addresses, device_name, renamed, since, pending, mut last_move) = Default::default();
     let (id, mac_source) = (AdapterId(1), MacSource::Fixed(mac));
     let mut vnic = Vnic { name: name(called), id, mac, mac_source, settings, home, addresses, device_name };
-    let mut binding =
-        Binding { server: name(server), phase: BindingPhase::Active, renamed, since, pending, prepared: None };
+    let mut binding = Binding {
+        server: name(server),
+        phase: BindingPhase::Active,
+        renamed,
+        since,
+        pending,
+        prepared: None,
+        claims: Default::default(),
+    };
     let mut application = Application { on_server_loss: OnServerLoss::Spare, ..Application::default() };
     for (key, value) in options.iter().map(|it| it.split_once('=').unwrap_or((it, ""))) {
         let to = value.parse().ok();

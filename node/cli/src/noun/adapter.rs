@@ -201,6 +201,13 @@ adapter_command!(
     move_vhba_home MoveVhbaHomeRequest, rename_vhba RenameVhbaRequest, force
 );
 
+/// The warnings about a profile's disks that another profile also has.
+pub fn shared_disks(profile: &v1::Profile) -> impl Iterator<Item = String> {
+    profile.vhbas.iter().flat_map(|(name, vhba)| {
+        vhba.device.iter().flat_map(|device| &device.warnings).map(move |warning| format!("{name}: {}", warning.text))
+    })
+}
+
 pub fn epoch(home: Option<&v1::Home>) -> String {
     home.map_or_else(|| NOTHING.to_owned(), |home| home.epoch.to_string())
 }
@@ -210,7 +217,8 @@ pub fn device(device: Option<&v1::Device>) -> String {
     let Some(known) = device.filter(|it| it.state() != v1::DeviceState::Unspecified) else { return NOTHING.to_owned() };
     let state = word(known.state().as_str_name(), "DEVICE_STATE_");
     let state = if known.name.is_empty() { state } else { format!("{state} as {}", known.name) };
-    let loses_frames = known.warnings.iter().any(|it| it.reason() != v1::Reason::LanPortHasAddress);
+    let loses_frames =
+        known.warnings.iter().any(|it| !matches!(it.reason(), v1::Reason::LanPortHasAddress | v1::Reason::DiskShared));
     let state = if loses_frames { format!("{state}, LAN PORT PROBLEM") } else { state };
     if known.problem.is_empty() { state } else { format!("{state}: {}", known.problem) }
 }

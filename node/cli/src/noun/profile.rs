@@ -263,6 +263,7 @@ impl Readable for v1::Profile {
         facts.extend(self.binding.as_ref().map(|_| ("server state", server_state(self))));
         facts.extend(self.binding.iter().flat_map(|it| &it.blockers).map(|it| ("WAITING", it.text.clone())));
         facts.extend(live_move::of(self).map(|it| ("live move", live_move::state(it))));
+        facts.extend(super::adapter::shared_disks(self).map(|text| ("SHARED", text)));
         facts.extend(setting_facts(self));
         facts.extend(self.application.as_ref().map(|it| ("application", state_text(Some(it)))));
         if let Some(record) = &self.last_move {

@@ -188,6 +188,7 @@ impl Readable for v1::Vhba {
             ("device", device(self.device.as_ref())),
         ];
         facts.extend(self.device.iter().flat_map(|it| &it.guarantee_problem).map(|it| ("GUARANTEE", it.text.clone())));
+        facts.extend(self.device.iter().flat_map(|it| &it.warnings).map(|it| ("SHARED", it.text.clone())));
         facts.extend(traffic_facts(self.device.as_ref(), ["writing", "reading"]));
         facts.push(("etag", or_nothing(&self.etag)));
         facts

@@ -1,8 +1,8 @@
 //! The addresses and routes of a vNIC, configured with iproute2.
 //!
 //! Each vNIC has its own routing table, selected by source address, so that replies leave through the vNIC even if the
-//! server or another profile has its own default route. The main table gets the same routes with a high metric: they
-//! never replace one of the server's.
+//! server or another profile has its own default route. The main table gets the same routes, and the subnet's route,
+//! with a high metric: they never replace one of the server's.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use tokio::process::Command;
 use twinrail_datapath::announce_addresses;
 use twinrail_proto::domain::{HostAddress, IpNet, IpRoute};
 
-use super::command::tool;
+use super::command::{query, tool};
 use super::plan::Nic;
 use crate::agent::status::Adapter;
 
@@ -19,6 +19,8 @@ use crate::agent::status::Adapter;
 pub const PRIORITY: u32 = 7405;
 /// Added to the adapter ID, this is the number of the vNIC's routing table.
 const FIRST_TABLE: u32 = 740_500_000;
+/// Increases when a release configures vNICs differently, so that a new agent updates those of the previous one.
+pub const LAYOUT: u32 = 1;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// One object of the kernel's configuration, in the words of `ip`.
@@ -32,7 +34,45 @@ struct Object {
 
 /// Changes the configuration from `before` to `after`.
 pub async fn configure(before: Option<&Nic>, after: &Nic) -> Result<(), String> {
-    change(after.device.as_str(), &before.map(objects).unwrap_or_default(), &objects(after)).await
+    restrict_arp("all")?;
+    // A gateway is accepted only while its subnet has a route, which may have yielded to one of the server's.
+    for address in before.iter().flat_map(|nic| &nic.addresses).filter(|address| after.addresses.contains(address)) {
+        _ = apply([&subnet_route(after, address.subnet())].into_iter(), |_| "add").await;
+    }
+    change(after.device.as_str(), &before.map(objects).unwrap_or_default(), &objects(after)).await?;
+    for address in &after.addresses {
+        yield_to_wider_subnet(after, address.subnet()).await?;
+    }
+    Ok(())
+}
+
+/// By default Linux answers ARP for any of its addresses on every NIC, with that NIC's MAC, and names any of them in
+/// its requests. The setting of the NIC that sends counts, so the server's own NICs need it too. A stricter value stays.
+fn restrict_arp(device: &str) -> Result<(), String> {
+    for (setting, value, sufficient) in [("arp_ignore", "1", &["1", "2", "8"][..]), ("arp_announce", "2", &["2"])] {
+        let path = format!("/proc/sys/net/ipv4/conf/{device}/{setting}");
+        if !std::fs::read_to_string(&path).is_ok_and(|present| sufficient.contains(&present.trim())) {
+            std::fs::write(&path, value).map_err(|error| format!("cannot write {path}: {error}"))?;
+        }
+    }
+    Ok(())
+}
+
+/// A metric does not help against a longer prefix. If one of the server's own subnets contains the vNIC's, the vNIC's
+/// route leaves the main table.
+async fn yield_to_wider_subnet(nic: &Nic, subnet: IpNet) -> Result<(), String> {
+    let family = if subnet.addr().is_ipv4() { "-4" } else { "-6" };
+    let routes = query("ip", &[family, "-json", "route", "show", "match", &subnet.to_string()]).await?;
+    let is_own_wider_subnet = |route: &serde_json::Value| {
+        let destination = route["dst"].as_str().and_then(|text| text.parse::<IpNet>().ok());
+        let is_own = route["metric"].as_u64().is_none_or(|metric| metric < PRIORITY.into());
+        is_own && route["gateway"].is_null() && destination.is_some_and(|it| it.prefix_len() < subnet.prefix_len())
+    };
+    if serde_json::from_str::<Vec<_>>(&routes).unwrap_or_default().iter().any(is_own_wider_subnet) {
+        // It is already gone if another address has the same subnet.
+        _ = apply([&subnet_route(nic, subnet)].into_iter(), |_| "delete").await;
+    }
+    Ok(())
 }
 
 /// Configures a vNIC that is named `device` in the calling thread's namespace. The name must be safe in `ip -batch`.
@@ -43,11 +83,7 @@ pub async fn configure_in_container(vnic: &Adapter, device: &str) -> Result<(), 
 }
 
 async fn change(device: &str, old: &[Object], wanted: &[Object]) -> Result<(), String> {
-    // By default Linux answers ARP for any of its addresses on every NIC, with that NIC's MAC.
-    for (setting, value) in [("arp_ignore", "1"), ("arp_announce", "2")] {
-        let path = format!("/proc/sys/net/ipv4/conf/{device}/{setting}");
-        std::fs::write(&path, value).map_err(|error| format!("cannot write {path}: {error}"))?;
-    }
+    restrict_arp(device)?;
     // A rule cannot be replaced, so it is deleted and added.
     _ = apply(old.iter().filter(|it| it.kind == "rule" || !wanted.contains(it)), |_| "delete").await;
     apply(wanted.iter(), |it| if it.kind == "rule" { "add" } else { "replace" }).await
@@ -86,6 +122,12 @@ pub fn check(nic: &Nic, rails: &[IpAddr]) -> Result<(), String> {
     Ok(())
 }
 
+/// The route that the kernel adds to the main table for an address.
+fn subnet_route(nic: &Nic, subnet: IpNet) -> Object {
+    let arguments = format!("{subnet} dev {} metric {}", nic.device, PRIORITY.saturating_add(nic.adapter));
+    Object { is_ipv4: subnet.addr().is_ipv4(), kind: "route", arguments }
+}
+
 fn objects(Nic { adapter, device, addresses, routes }: &Nic) -> Vec<Object> {
     objects_of(*adapter, device.as_str(), addresses, routes)
 }
@@ -96,16 +138,17 @@ fn objects_of(adapter: u32, device: &str, addresses: &[HostAddress], routes: &[I
     let mut add =
         |network: IpNet, kind, arguments| objects.push(Object { is_ipv4: network.addr().is_ipv4(), kind, arguments });
     for address in addresses {
-        // The cluster keeps addresses unique, and detecting duplicates would delay a move by a second.
+        // An address is probed before its first use, and detecting duplicates again would delay a move by a second.
         let (subnet, flags) = (address.subnet(), if address.ip().is_ipv6() { " nodad" } else { "" });
-        add(subnet, "address", format!("{address} dev {device}{flags}"));
+        add(subnet, "address", format!("{address} dev {device} metric {metric}{flags}"));
         add(subnet, "route", format!("{subnet} dev {device} table {table}"));
         add(subnet, "rule", format!("from {} lookup {table} priority {PRIORITY}", address.ip()));
     }
     // A gateway may be reachable only by a route on the link.
     let (on_link, others): (Vec<&IpRoute>, Vec<&IpRoute>) = routes.iter().partition(|it| it.gateway().is_none());
     for route in on_link.into_iter().chain(others) {
-        let (to, via) = (route.destination(), route.gateway().map(|it| format!(" via {it}")).unwrap_or_default());
+        let to = route.destination();
+        let via = route.gateway().map(|gateway| format!(" via {gateway}")).unwrap_or_default();
         add(to, "route", format!("{to}{via} dev {device} metric {metric}"));
         add(to, "route", format!("{to}{via} dev {device} table {table}"));
     }

@@ -11,6 +11,18 @@ use tokio::process::Command;
 
 /// How much of the end of a command's output is kept, in bytes.
 const KEPT_OUTPUT: u64 = 600;
+pub const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The process group of a command that timed out or was cancelled. It must not act after the next command.
+struct KillOnDrop(Option<Pid>);
+
+impl Drop for KillOnDrop {
+    fn drop(&mut self) {
+        if let Some(group) = self.0 {
+            _ = kill_process_group(group, Signal::KILL);
+        }
+    }
+}
 
 /// Runs the command to its end and returns its output. The error says how it ended, and what it printed.
 ///
@@ -20,11 +32,11 @@ pub async fn run(command: &mut Command, input: &str, timeout: Duration, output: 
         command.stdin(holding(input)?).stdout(output.try_clone()?).stderr(output.try_clone()?);
         crate::systemd::VARIABLES.iter().for_each(|it| _ = command.env_remove(it));
         let mut child = command.process_group(0).spawn()?;
+        let mut unfinished = KillOnDrop(child.id().and_then(|it| Pid::from_raw(it as i32)));
         let Ok(status) = tokio::time::timeout(timeout, child.wait()).await else {
-            let group = child.id().and_then(|it| Pid::from_raw(it as i32));
-            group.map_or(Ok(()), |it| kill_process_group(it, Signal::KILL))?;
             return Ok(Some(format!("did not finish within {} s", timeout.as_secs())));
         };
+        unfinished.0 = None;
         io::Result::Ok(Some(status?).filter(|it| !it.success()).map(|it| format!("failed ({it})")))
     };
     match (ended.await, tail(output)) {
@@ -40,6 +52,18 @@ pub async fn tool(command: &mut Command, input: &str, timeout: Duration) -> Resu
     let name = command.as_std().get_program().to_string_lossy().into_owned();
     let output = memfd_create("output", MemfdFlags::CLOEXEC).map_err(|error| format!("cannot run {name}: {error}"))?;
     run(command.env("LC_ALL", "C"), input, timeout, output.into()).await.map_err(|error| format!("{name} {error}"))
+}
+
+/// Runs a system tool that only reads, and returns all of its standard output, whatever its exit status is.
+pub async fn query(program: &str, arguments: &[&str]) -> Result<String, String> {
+    let mut command = Command::new(program);
+    crate::systemd::VARIABLES.iter().for_each(|it| _ = command.env_remove(it));
+    command.args(arguments).env("LC_ALL", "C").stdin(Stdio::null()).kill_on_drop(true);
+    match tokio::time::timeout(QUERY_TIMEOUT, command.output()).await {
+        Ok(Ok(output)) => Ok(String::from_utf8_lossy(&output.stdout).into_owned()),
+        Ok(Err(error)) => Err(format!("cannot run {program}: {error}")),
+        Err(_) => Err(format!("{program} did not finish within {} s", QUERY_TIMEOUT.as_secs())),
+    }
 }
 
 fn holding(text: &str) -> io::Result<Stdio> {

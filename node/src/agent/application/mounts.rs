@@ -1,15 +1,19 @@
 //! Mounts of a profile's file systems, with util-linux. No option, type or path comes from the API.
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
 use twinrail_proto::grpc::v1::{Problem, Reason};
+use twinrail_storage::disks::is_worldwide;
 
 use super::command::tool;
-use super::plan::Disk;
+use super::contents::{self, FileSystem};
+use super::kernel_log::KernelLog;
+use super::mount_point;
+use super::plan::{Disk, Node};
 use crate::agent::vhba::is_mount_point;
 use crate::reason::problem;
 
@@ -25,9 +29,32 @@ pub struct Mounted {
     /// The block device of the whole LUN.
     pub node: PathBuf,
     pub path: PathBuf,
+    /// The type of the file system. Empty in the records of release 0.3.
+    #[serde(default)]
+    pub kind: String,
+    /// The disk's name in claims. Empty in the records of release 0.3.
+    #[serde(default)]
+    pub cluster_name: String,
 }
 
 impl Mounted {
+    /// Reads the disk, and describes its mount on `path`.
+    pub async fn examine(disk: Disk, node: &Node, path: PathBuf) -> Result<Self, Problem> {
+        let mounted = Self { disk, node: node.path.clone(), path, kind: String::new(), cluster_name: String::new() };
+        let device = mounted.device();
+        if !device.exists() {
+            let label = format!("LUN {} ({})", disk.lun, node.path.display());
+            let reason = match contents::is_blank(&node.path, &label).await? {
+                true => Reason::NoFileSystem,
+                false => Reason::DiskHasOtherData,
+            };
+            return Err(problem(reason, format!("the kernel finds no partition {} on {label}", disk.partition)));
+        }
+        let label = format!("LUN {} ({})", disk.lun, device.display());
+        let FileSystem { kind, uuid } = contents::file_system(&device, &label).await?;
+        Ok(Self { kind, cluster_name: cluster_name(&node.identity, &uuid), ..mounted })
+    }
+
     pub fn is_mounted(&self) -> bool {
         is_mount_point(&self.path)
     }
@@ -36,12 +63,15 @@ impl Mounted {
         let (device, path) = (self.device(), self.path.display());
         let failed =
             |cause| problem(Reason::MountFailed, format!("cannot mount {} on {path}: {cause}", device.display()));
-        let kind = self.file_system(&device).await?;
-        std::fs::create_dir_all(&self.path).map_err(|error| failed(error.to_string()))?;
-        let options = if self.disk.read_only { "nosuid,nodev,ro" } else { "nosuid,nodev" };
+        mount_point::prepare(&self.path).map_err(|error| failed(error.to_string()))?;
         let mut mount = Command::new("mount");
-        mount.args(["--internal-only", "--types", &kind, "--options", options]).arg(&device).arg(&self.path);
-        tool(&mut mount, "", TIMEOUT).await.map(drop).map_err(failed)
+        mount.args(["--internal-only", "--types", &self.kind, "--options", &options(&self.kind, self.disk.read_only)]);
+        let kernel_log = KernelLog::from_now();
+        let Err(cause) = tool(mount.arg(&device).arg(&self.path), "", TIMEOUT).await else { return Ok(()) };
+        Err(failed(match kernel_log.and_then(|log| log.messages_of(&self.kind)) {
+            Some(messages) => format!("the kernel reports: {messages}"),
+            None => cause,
+        }))
     }
 
     /// Writes out the file system and unmounts it. `umount` alone would not report a write error.
@@ -58,7 +88,7 @@ impl Mounted {
                 Ok(()) => {}
             }
         }
-        self.remove_directories();
+        self.lock_mount_point();
         Ok(())
     }
 
@@ -70,7 +100,7 @@ impl Mounted {
         {
             tracing::warn!(path = ?self.path, error, "cannot unmount a file system");
         }
-        self.remove_directories();
+        self.lock_mount_point();
     }
 
     fn device(&self) -> PathBuf {
@@ -83,34 +113,49 @@ impl Mounted {
         }
     }
 
-    /// The type is probed separately, because a failed `mount` does not tell an empty disk from a damaged one.
-    async fn file_system(&self, device: &Path) -> Result<String, Problem> {
-        let (lun, shown) = (self.disk.lun, device.display());
-        let absent = |text| Err(problem(Reason::NoFileSystem, text));
-        if !device.exists() {
-            return absent(format!("LUN {lun} ({}) has no partition {}", self.node.display(), self.disk.partition));
-        }
-        let mut blkid = Command::new("blkid");
-        blkid.args(["--probe", "--usages", "filesystem", "--match-tag", "TYPE", "--output", "value"]).arg(device);
-        // Status 2: nothing was found.
-        match tool(&mut blkid, "", TIMEOUT).await {
-            Ok(kind) if !kind.is_empty() => Ok(kind),
-            Err(cause) if !cause.ends_with("(exit status: 2)") => {
-                Err(problem(Reason::MountFailed, format!("cannot read {shown}: {cause}")))
-            }
-            _ => absent(format!(
-                "no file system was found on {shown} (LUN {lun}). If the disk has partitions, name one in the mount. If it \
-                 is new, format it on the server: Twinrail never does"
-            )),
-        }
-    }
-
     async fn run(&self, program: &str, option: &str) -> Result<(), String> {
         tool(Command::new(program).arg(option).arg(&self.path), "", TIMEOUT).await.map(drop)
     }
 
-    /// Without the directory, a program cannot write to the server's own disk by mistake.
-    fn remove_directories(&self) {
-        _ = self.path.ancestors().take(2).try_for_each(std::fs::remove_dir);
+    /// A mount point that release 0.3 created is not locked yet.
+    fn lock_mount_point(&self) {
+        _ = mount_point::prepare(&self.path);
+    }
+}
+
+/// A read-only mount goes through a read-only loop device, because `ro` alone lets a file system replay its journal or
+/// delete orphaned files. It then mounts after a crash only if it is told to skip the recovery.
+fn options(kind: &str, read_only: bool) -> String {
+    let without_recovery = match kind {
+        "ext3" | "ext4" => Some("noload"),
+        "xfs" | "f2fs" | "nilfs2" => Some("norecovery"),
+        "btrfs" => Some("rescue=nologreplay"),
+        _ => None,
+    };
+    let mut options = vec!["nosuid", "nodev"];
+    if read_only {
+        options.extend(["ro", "loop"].into_iter().chain(without_recovery));
+    }
+    // XFS refuses a clone beside its original. Claims already prevent two writers of one disk.
+    options.extend((kind == "xfs").then_some("nouuid"));
+    options.join(",")
+}
+
+/// The name of a disk throughout the cluster. Software targets such as tgt number their LUNs alike on every host, so
+/// the file system's UUID is added to a designator that is not worldwide unique.
+fn cluster_name(identity: &str, uuid: &str) -> String {
+    let name = if is_worldwide(identity) { identity.to_owned() } else { format!("{identity}/{uuid}") };
+    name.replace(|character: char| !character.is_ascii_graphic(), "?")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn disks_of_two_software_targets_are_told_apart_by_their_file_systems() {
+        let names_differ = |identity| cluster_name(identity, "a") != cluster_name(identity, "b");
+        assert!(["naa.60000000000000000e00000000010001", "naa.3000000100000001", ""].into_iter().all(names_differ));
+        assert!(!names_differ("naa.6001405f3a2b7c9d1e04b6a8c5d2e7f1"), "its partitions are one disk");
     }
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{HostAddress, IpRoute, Name};
+use twinrail_proto::domain::{Claims, HostAddress, IpRoute, Name};
+use twinrail_proto::grpc::convert::read_address_claims;
 use twinrail_proto::grpc::internal::v1 as wire;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
@@ -24,6 +25,25 @@ pub struct Plan {
     pub service: Option<Name>,
     /// Another server is the target of a live move.
     pub prepared_elsewhere: bool,
+    /// The service may run only under a permit.
+    pub needs_permit: bool,
+}
+
+/// A profile's part of the assignment.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Assigned {
+    pub revision: u64,
+    pub plan: Plan,
+    /// `None`: the cluster does not record claims yet.
+    pub granted: Option<Granted>,
+}
+
+/// The answer to the claims that the agent has reported.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Granted {
+    pub claims: Claims,
+    /// The refused disks, each with a description of its writer.
+    pub writers: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -49,12 +69,42 @@ pub struct Devices {
     /// The first device that is not ready.
     pub missing: Option<Problem>,
     /// The block device of each mount's LUN, if it has one.
-    pub nodes: BTreeMap<Name, PathBuf>,
+    pub nodes: BTreeMap<Name, Node>,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub struct Node {
+    pub path: PathBuf,
+    /// The LUN's designator. Empty if it has none.
+    pub identity: String,
+}
+
+impl Assigned {
+    /// `None`: the profile has no application and no claims, is being released, or is only prepared here.
+    pub fn read(profile: &wire::AssignedProfile) -> Result<Option<Self>, MessageError> {
+        let plan = Plan::read(profile)?;
+        let granted = profile.claims.as_ref().map(Granted::read);
+        let has_application = !(plan.nics.is_empty() && plan.mounts.is_empty() && plan.service.is_none());
+        // Claims end only when a report omits them.
+        let has_claims = granted.as_ref().is_some_and(|granted| !granted.claims.is_empty());
+        let is_needed = has_application || has_claims || plan.stopping_since != 0;
+        let is_here = !profile.releasing && !profile.prepared;
+        Ok((is_here && is_needed).then_some(Self { revision: profile.revision, plan, granted }))
+    }
+}
+
+impl Granted {
+    fn read(wire::AssignedClaims { disks, addresses, writers }: &wire::AssignedClaims) -> Self {
+        let claims = Claims {
+            disks: disks.iter().flat_map(|disks| disks.names.clone()).collect(),
+            addresses: addresses.as_ref().map(read_address_claims).unwrap_or_default(),
+        };
+        Self { claims, writers: writers.clone() }
+    }
 }
 
 impl Plan {
-    /// `None`: the profile has no application, is being released, or is only prepared here.
-    pub fn read(profile: &wire::AssignedProfile) -> Result<Option<Self>, MessageError> {
+    fn read(profile: &wire::AssignedProfile) -> Result<Self, MessageError> {
         let nic = |it: &wire::AssignedVnic| -> Result<Nic, MessageError> {
             let addresses = it.addresses.iter().map(|it| it.parse()).collect::<Result<_, _>>()?;
             let routes = it.routes.iter().map(|it| it.parse()).collect::<Result<_, _>>()?;
@@ -63,16 +113,15 @@ impl Plan {
         let mount = |&wire::AssignedMount { ref name, adapter, lun, partition, read_only }| {
             name.parse().map(|name| (name, Disk { adapter, lun, partition, read_only }))
         };
-        let plan = Self {
+        Ok(Self {
             bound_since: profile.bound_since,
             stopping_since: profile.stopping_since,
             nics: profile.vnics.iter().filter(|it| !it.addresses.is_empty()).map(nic).collect::<Result<_, _>>()?,
             mounts: profile.mounts.iter().map(mount).collect::<Result<_, _>>()?,
             service: (!profile.service.is_empty()).then(|| profile.service.parse()).transpose()?,
             prepared_elsewhere: profile.prepared_elsewhere,
-        };
-        let is_empty = plan.nics.is_empty() && plan.mounts.is_empty() && plan.service.is_none();
-        Ok((!profile.releasing && !profile.prepared && (!is_empty || plan.stopping_since != 0)).then_some(plan))
+            needs_permit: profile.needs_permit,
+        })
     }
 
     /// A service may use any adapter of its profile. Without one, only the adapters in the plan matter.
@@ -95,7 +144,10 @@ impl Plan {
                 None => (Reason::LunMissing, "the SAN does not present it"),
                 Some(lun) if lun.device.is_empty() => (Reason::DeviceNotReported, "it has no block device yet"),
                 Some(lun) => {
-                    nodes.insert(name.clone(), PathBuf::from(&lun.device));
+                    nodes.insert(
+                        name.clone(),
+                        Node { path: PathBuf::from(&lun.device), identity: lun.identity.clone() },
+                    );
                     continue;
                 }
             };

@@ -1,8 +1,11 @@
 //! The steps of an arrival or departure, with their states and durations.
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use twinrail_proto::domain::AdapterId;
 use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStep, Problem, StepState};
 
 use super::plan::Plan;
@@ -18,6 +21,9 @@ pub const UNMOUNT: &str = "unmount";
 pub struct Progress {
     pub plan: Plan,
     pub steps: Vec<ApplicationStep>,
+    /// The claims that this plan needs, once they are known.
+    pub disks: Option<BTreeSet<String>>,
+    pub addresses: Option<BTreeSet<(AdapterId, IpAddr)>>,
     /// When the current step began.
     began: Instant,
 }
@@ -36,7 +42,7 @@ impl Progress {
             ..Default::default()
         };
         let steps = needed.into_iter().filter(|it| it.1).map(|it| waiting(it.0)).collect();
-        Self { plan, steps, began: Instant::now() }
+        Self { plan, steps, disks: None, addresses: None, began: Instant::now() }
     }
 
     pub fn state(&self) -> ApplicationState {
@@ -67,6 +73,14 @@ impl Progress {
         match self.steps.iter_mut().find(|it| it.name == name) {
             Some(step) if self.began.elapsed() < timeout => step.problem = Some(problem),
             _ => self.end(name, Err(problem)),
+        }
+    }
+
+    /// Ends the wait of a step that does not run next.
+    pub fn postpone(&mut self, name: &str) {
+        if let Some(step) = self.steps.iter_mut().find(|it| it.name == name && it.state() == StepState::InProgress) {
+            step.set_state(StepState::Waiting);
+            step.problem = None;
         }
     }
 

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 use twinrail_datapath::interface_index;
+use twinrail_failover::Moment;
 use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
@@ -30,11 +31,16 @@ pub struct Setup {
     pub bound_since: u64,
     /// By adapter, each with the index of its device once it is completely configured.
     nics: BTreeMap<u32, (Nic, Option<i32>)>,
+    /// The [`addresses::LAYOUT`] in which the vNICs were configured.
+    address_layout: u32,
     mounts: BTreeMap<Name, Mounted>,
     /// The service that may be running.
     pub service: Option<Service>,
     /// Its last start succeeded, and no stop has been tried since.
     pub started: bool,
+    /// It was killed, so its script may not have cleaned up.
+    #[serde(skip)]
+    was_killed: bool,
 }
 
 impl Setup {
@@ -56,6 +62,16 @@ impl Setup {
 
     pub fn has_addresses(&self, plan: &Plan) -> bool {
         self.nics.len() == plan.nics.len() && plan.nics.iter().all(|it| self.has_nic(it))
+    }
+
+    /// Whether the address is configured on this server, and not in a container.
+    pub fn uses_address(&self, adapter: u32, ip: IpAddr) -> bool {
+        let configured = self.nics.get(&adapter).filter(|(_, index)| index.is_some_and(|index| index != ABSENT));
+        configured.is_some_and(|(nic, _)| nic.addresses.iter().any(|address| address.ip() == ip))
+    }
+
+    pub fn has_mount(&self, name: &Name) -> bool {
+        self.mounts.contains_key(name)
     }
 
     pub fn has_mounts(&self, plan: &Plan) -> bool {
@@ -89,7 +105,16 @@ impl Setup {
             let index = configure_nic(before.as_ref(), nic).await.map_err(failed)?;
             self.nics.insert(nic.adapter, (nic.clone(), Some(index)));
         }
+        self.address_layout = addresses::LAYOUT;
         self.save()
+    }
+
+    pub async fn remove_addresses(&mut self) {
+        for (nic, _) in self.nics.values() {
+            addresses::remove(nic).await;
+        }
+        self.nics.clear();
+        self.save_or_warn();
     }
 
     /// Makes the next arrival configure the addresses again. Linux drops routes when a device goes down.
@@ -97,10 +122,35 @@ impl Setup {
         self.nics.values_mut().for_each(|it| it.1 = None);
     }
 
-    pub async fn mount(&mut self, plan: &Plan, devices: &Devices, directory: &Path) -> Result<(), Problem> {
+    /// Describes the plan's mounts. It reads the disks that are not mounted yet, or that release 0.3 has mounted. A
+    /// mount is omitted if its disk is unknown and has no device just now.
+    pub async fn examine(
+        &mut self,
+        plan: &Plan,
+        devices: &Devices,
+        directory: &Path,
+    ) -> Result<BTreeMap<Name, Mounted>, Problem> {
+        let mut examined = BTreeMap::new();
         for (name, &disk) in &plan.mounts {
-            let Some(node) = devices.nodes.get(name).filter(|_| !self.mounts.contains_key(name)) else { continue };
-            let mounted = Mounted { disk, node: node.clone(), path: directory.join(name.as_str()) };
+            let mounted = match (self.mounts.get_mut(name), devices.nodes.get(name)) {
+                (Some(mounted), _) if !mounted.kind.is_empty() => mounted.clone(),
+                (Some(adopted), Some(node)) if devices.missing.is_none() => {
+                    *adopted = Mounted::examine(disk, node, adopted.path.clone()).await?;
+                    adopted.clone()
+                }
+                (None, Some(node)) => Mounted::examine(disk, node, directory.join(name.as_str())).await?,
+                _ => continue,
+            };
+            examined.insert(name.clone(), mounted);
+        }
+        Ok(examined)
+    }
+
+    pub async fn mount(&mut self, examined: &BTreeMap<Name, Mounted>) -> Result<(), Problem> {
+        for (name, mounted) in examined {
+            if self.has_mount(name) {
+                continue;
+            }
             self.mounts.insert(name.clone(), mounted.clone());
             let done = match self.save() {
                 Ok(()) => mounted.mount().await,
@@ -117,6 +167,9 @@ impl Setup {
     }
 
     pub async fn start(&mut self, service: Service) -> Result<(), Problem> {
+        if std::mem::take(&mut self.was_killed) {
+            _ = self.stop().await;
+        }
         self.service = Some(service.clone());
         self.save()?;
         service.start(self.directory()).await?;
@@ -132,6 +185,23 @@ impl Setup {
         self.service = None;
         self.save_or_warn();
         Ok(())
+    }
+
+    /// Stops the service, and kills it and removes the addresses if that fails or is not done by the deadline.
+    pub async fn stop_or_kill(&mut self, deadline: Moment) -> Result<(), Problem> {
+        let Some(service) = self.service.clone() else { return Ok(()) };
+        self.started = false;
+        self.save_or_warn();
+        if service.stop_by(deadline, self.directory()).await {
+            self.service = None;
+            self.save_or_warn();
+            return Ok(());
+        }
+        tracing::warn!(profile = %service.profile, "killing a service that did not stop before the end of its permit");
+        self.was_killed = true;
+        // A script may hang here too, which must not keep the addresses in place.
+        let directory = self.directory().to_owned();
+        tokio::join!(service.kill(&directory), self.remove_addresses()).0
     }
 
     pub async fn unmount(&mut self) -> Result<(), Problem> {
@@ -171,7 +241,8 @@ impl Setup {
     /// A device that was moved to a container, or renamed, is left alone.
     fn has_nic(&self, nic: &Nic) -> bool {
         let is_same_device = |index| interface_index(nic.device.as_str()).map_or(true, |it| it == index);
-        self.nics.get(&nic.adapter).is_some_and(|(it, index)| it == nic && index.is_some_and(is_same_device))
+        self.address_layout == addresses::LAYOUT
+            && self.nics.get(&nic.adapter).is_some_and(|(it, index)| it == nic && index.is_some_and(is_same_device))
     }
 
     fn directory(&self) -> &Path {
@@ -216,5 +287,5 @@ async fn configure_nic(before: Option<&Nic>, nic: &Nic) -> Result<i32, String> {
 
 /// A LUN whose device is not reported just now is taken to be the same. Another device means that the mount is dead.
 fn is_current((name, mounted): (&Name, &Mounted), plan: &Plan, devices: &Devices) -> bool {
-    plan.mounts.get(name) == Some(&mounted.disk) && devices.nodes.get(name).is_none_or(|it| *it == mounted.node)
+    plan.mounts.get(name) == Some(&mounted.disk) && devices.nodes.get(name).is_none_or(|it| it.path == mounted.node)
 }

@@ -28,10 +28,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use twinrail_datapath::edge::tap::{OpenTaps, TapDevices};
-use twinrail_proto::domain::{Name, RailAddresses};
+use twinrail_proto::domain::{AdapterId, Name, RailAddresses};
 use twinrail_proto::grpc::internal::v1::{HolderOrder, HolderReport, device_report};
 
-use super::vhba::Common;
+use super::vhba::{Common, LunMemory};
 use channels::Channels;
 pub use link::{Launch, remove_abandoned_disks, stop_holders};
 pub use order::{Order, Wanted};
@@ -46,6 +46,7 @@ pub struct Holder {
     /// `[vhba] poll`. Each order carries it, so a change needs no new holder.
     pub polls: bool,
     rails: RailAddresses,
+    memory: LunMemory,
     orders: watch::Sender<HolderOrder>,
     reports: watch::Receiver<HolderReport>,
     taps: watch::Sender<OpenTaps>,
@@ -68,6 +69,7 @@ impl Holder {
             tasks.spawn(taps::share(address.of_taps(), taps.subscribe()));
         }
         let (polls, rails) = (common.settings.poll, common.rails);
+        let memory = common.memory.clone();
         let note = note(Arc::clone(&hangs), Arc::clone(&news));
         let (mut channels, wanted) = (Channels { orders: ordered, reports: reported, news }, taps.subscribe());
         tasks.spawn(async move {
@@ -78,7 +80,7 @@ impl Holder {
             }
             hold::hold(common, channels).await;
         });
-        Self { polls, rails, orders, reports, taps, hangs, _tasks: tasks }
+        Self { polls, rails, memory, orders, reports, taps, hangs, _tasks: tasks }
     }
 
     /// They begin with those that the holder had.
@@ -105,6 +107,12 @@ impl Holder {
 
     pub fn reports(&self) -> Vec<device_report::Device> {
         let mut vhbas = self.reports.borrow().vhbas.clone();
+        // A daemon of release 0.3 does not report the identities of its LUNs, but saves them.
+        for vhba in &mut vhbas {
+            for lun in vhba.luns.iter_mut().filter(|lun| lun.identity.is_empty() && !lun.device.is_empty()) {
+                lun.identity = self.memory.identity(AdapterId(vhba.adapter), lun.lun).unwrap_or_default();
+            }
+        }
         if let Some(problem) = self.problem() {
             vhbas.iter_mut().for_each(|it| it.problem.clone_from(&problem));
         }

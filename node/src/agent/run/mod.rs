@@ -19,7 +19,7 @@ use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses, R
 use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMessage};
 use twinrail_proto::grpc::v1::Problem;
 
-use super::application::Applications;
+use super::application::{Applications, shutdown};
 use super::attach::{Attacher, stay_attached};
 use super::carriers::Carriers;
 use super::convert::{self, Device};
@@ -43,7 +43,7 @@ use crate::problems::Problems;
 use crate::rail_speed::RailSpeeds;
 use crate::telemetry::error_text;
 use crate::ways;
-use crate::{clock, stop, systemd};
+use crate::{clock, systemd};
 
 /// Assignments that wait to be decided upon; directors wait when the agent is slow.
 const HEARD: usize = 64;
@@ -89,7 +89,7 @@ struct Runner {
     director_ids: BTreeMap<DirectorId, Name>,
     /// The vHBAs of the newest assignment; None: there was none since the start, and what is remembered stays.
     assigned_vhbas: Option<BTreeMap<AdapterId, Assigned>>,
-    /// Profiles to be released whose vHBAs have not gone yet.
+    /// Profiles to be released whose vHBAs or protected services have not gone yet.
     releasing: BTreeMap<Name, Revision>,
     applications: Applications,
     arrivals: Arrivals,
@@ -136,9 +136,10 @@ async fn run_until_told(
     let mut refresh = clock::every(REFRESH_PATHS);
     let mut watch_guests = clock::every(vms::WATCH_EVERY);
     let mut look_at_ways = clock::every(ways::LOOK_EVERY);
-    let (mut stopped, mut watchdog) = (Box::pin(stop::signal()), systemd::Watchdog::from_environment());
-    systemd::ready();
     let applications = runner.applications.shared.clone();
+    let mut stopped = Box::pin(shutdown::wait(applications.clone()));
+    let mut watchdog = systemd::Watchdog::from_environment();
+    systemd::ready();
     loop {
         let deadline = runner.agent.next_deadline();
         tokio::select! {
@@ -182,7 +183,7 @@ async fn run_until_told(
             }
             Some(reply) = status_requests.recv() => drop(reply.send(runner.status(&config))),
             () = watchdog.feed() => {}
-            () = applications.news.notified() => {}
+            () = applications.news.notified() => runner.look_at_vhbas(),
             () = vhba_news.notified() => runner.look_at_vhbas(),
             () = clock::sleep_until(deadline) => {
                 let effects = runner.agent.tick(clock::now());
@@ -242,6 +243,7 @@ impl Runner {
             has: Arc::new(learnt.has.clone().into()),
             sessions: Arc::default(),
             inspector: Arc::new(Inspector::new(hears.clone(), applications.shared.clone())),
+            applications: applications.shared.clone(),
             followed: Arc::default(),
             refusals: Arc::default(),
             copy: Arc::new(CopyMark::open(config.state_dir.clone(), rails)),

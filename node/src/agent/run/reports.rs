@@ -40,7 +40,7 @@ impl Runner {
             (Reason::ClockSkew, self.keys.problem()),
         ];
         let others = others.into_iter().filter_map(|(reason, text)| Some(problem(reason, text?)));
-        self.network_problems().into_iter().chain(others).collect()
+        self.network_problems().into_iter().chain(others).chain(self.applications.problems()).collect()
     }
 
     fn device_report(&self) -> DeviceReport {

@@ -36,16 +36,18 @@ impl Runner {
         Wanted { assigned, home, up, class: self.datapath.qos_class(id), source_luns: self.arrivals.source_luns(id) }
     }
 
-    /// Handles a change in a vHBA, and resumes work that was waiting for its removal.
+    /// Handles a change in a vHBA or an application, and acknowledges the releases that were waiting for it.
     pub(super) fn look_at_vhbas(&mut self) {
-        let gone = self.releasing.extract_if(.., |profile, _| !self.holder.may_have(profile));
+        let gone = self
+            .releasing
+            .extract_if(.., |profile, _| !self.holder.may_have(profile) && !self.applications.delays_release(profile));
         gone.for_each(|(profile, revision)| self.keeper.acknowledge(profile, revision));
         self.say();
     }
 
     /// A release is acknowledged when nothing of the profile is left: its vNICs went with the last table.
     pub(super) fn acknowledge_release(&mut self, profile: Name, revision: Revision) {
-        if self.holder.may_have(&profile) {
+        if self.holder.may_have(&profile) || self.applications.delays_release(&profile) {
             self.releasing.insert(profile, revision);
         } else {
             self.keeper.acknowledge(profile, revision);

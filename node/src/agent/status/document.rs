@@ -96,6 +96,8 @@ pub struct Lun {
     pub lun: u32,
     pub export: String,
     pub device: String,
+    /// The designator, such as `naa.6001405…`. Empty if the LUN has none.
+    pub identity: String,
 }
 
 impl Status {
@@ -140,7 +142,14 @@ impl Facts<'_> {
             home: self.homes.get(&id).map(Name::to_string),
             ready: problem.is_none(),
             problem,
-            luns: luns.map(|it| Lun { lun: it.lun, export: it.export.clone(), device: it.device.clone() }).collect(),
+            luns: luns
+                .map(|it| Lun {
+                    lun: it.lun,
+                    export: it.export.clone(),
+                    device: it.device.clone(),
+                    identity: it.identity.clone(),
+                })
+                .collect(),
             mac: held.mac.iter().map(|it| format!("{it:02x}")).collect::<Vec<_>>().join(":"),
             ..Adapter::default()
         }

@@ -54,6 +54,7 @@ fn lun(lun: u16, state: &DiskState, place: &Place, assigned: &Assigned) -> wire:
         },
         read_only: facts.is_some_and(|it| it.write_protected),
         product: unit.as_ref().map_or_else(String::new, |it| it.product.clone()),
+        identity: unit.as_ref().map_or_else(String::new, |it| it.identity.clone()),
         description: assigned.vm_user.and(unit.as_ref()).map(memory::describe).unwrap_or_default(),
     }
 }

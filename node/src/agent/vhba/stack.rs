@@ -26,6 +26,11 @@ impl Member {
         Path::new("/dev").join(&self.name)
     }
 
+    /// Whether it is a loop device that the kernel detaches when its last user closes it.
+    pub fn detaches_itself(&self) -> bool {
+        attribute(&self.name, "loop/autoclear").as_deref() == Some("1")
+    }
+
     /// Whether the kernel's tables of mounts and swap areas mean this device by the path.
     pub fn is_called(&self, path: &str) -> bool {
         let is_mapped = self.mapped.as_deref().is_some_and(|it| path.strip_prefix("/dev/mapper/") == Some(it));

@@ -141,8 +141,10 @@ fn exports_outlive_the_agent_and_go_with_the_vhba() {
         block_length: 512,
         export: socket.clone(),
         product: "TWINRAIL FILE LUN".into(),
+        identity: found.identity.clone(),
         ..Lun::default()
     };
+    assert!(found.identity.starts_with("naa.3"), "{found:?}");
     assert_eq!(found, expected);
     io(&socket, &["write -P 7 0 1M"]);
     let path = report(&vhbas).vhba.unwrap();

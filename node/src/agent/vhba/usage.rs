@@ -85,7 +85,10 @@ pub fn write_back(device: &Path) -> io::Result<()> {
 fn device_uses(device: &Path) -> Vec<Use> {
     let Ok(members) = stack(device) else { return Vec::new() };
     let mounts = procfs::mounts(&members).into_iter().map(|it| Use::Mounted(it.path));
-    let stacked = members.iter().filter_map(|it| it.stacked.clone());
+    // The loop device of a read-only mount is a part of that mount.
+    let is_of_mount =
+        |member: &Member| member.detaches_itself() && !procfs::mounts(std::slice::from_ref(member)).is_empty();
+    let stacked = members.iter().filter(|member| !is_of_mount(member)).filter_map(|it| it.stacked.clone());
     let swap = procfs::is_swap(&members).then(|| "swap".to_owned());
     let openers = procfs::openers(&members).into_iter().map(Use::Open);
     let mut uses: BTreeSet<Use> = mounts.chain(stacked.chain(swap).map(Use::Held)).chain(openers).collect();

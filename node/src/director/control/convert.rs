@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use twinrail_control::{
-    Admitted, CutOff, LeaseGrant, LeaseRequest, Path, Peer, Renewal, Report, ServerPath, Trouble, Troubles,
+    Admitted, CutOff, LastPermit, LeaseGrant, LeaseRequest, Path, Peer, Renewal, Report, ServerPath, Trouble, Troubles,
 };
 use twinrail_datapath::{Machine, PathState};
 use twinrail_failover::Moment;
@@ -51,7 +51,7 @@ pub fn server_paths(report: &PathReport) -> Vec<ServerPath> {
 }
 
 pub fn write_request(renewal: &Renewal, director_id: u64, newest: Option<StoredChange>) -> RenewLeaseRequest {
-    let LeaseRequest { director: _, enforced, troubles, cut_off, lost_servers } = &renewal.request;
+    let LeaseRequest { director: _, enforced, troubles, cut_off, lost_servers, last_permits } = &renewal.request;
     let [uplinks, san_uplinks] = write_troubles(troubles);
     RenewLeaseRequest {
         director_id,
@@ -62,6 +62,7 @@ pub fn write_request(renewal: &Renewal, director_id: u64, newest: Option<StoredC
         san_uplinks,
         cut_off: cut_off.iter().map(write_cut_off).collect(),
         lost_servers: lost_servers.iter().map(write_loss).collect(),
+        last_permits: last_permits.iter().map(write_last_permit).collect(),
         may_wait: renewal.may_wait,
     }
 }
@@ -74,7 +75,24 @@ pub fn read_request(director: Name, request: &RenewLeaseRequest) -> LeaseRequest
     let troubles = read_troubles(&request.uplinks, &request.san_uplinks);
     let (enforced, lost_servers) =
         (Revision(request.enforced_revision), request.lost_servers.iter().filter_map(read_loss));
-    LeaseRequest { director, enforced, troubles, cut_off: cut_off.collect(), lost_servers: lost_servers.collect() }
+    let last_permits = request.last_permits.iter().filter_map(read_last_permit).collect();
+    LeaseRequest {
+        director,
+        enforced,
+        troubles,
+        cut_off: cut_off.collect(),
+        lost_servers: lost_servers.collect(),
+        last_permits,
+    }
+}
+
+fn write_last_permit((profile, last): (&Name, &LastPermit)) -> (String, wire::LastPermit) {
+    (profile.to_string(), wire::LastPermit { revision: last.revision.0, age_ms: last.age.as_millis() as u64 })
+}
+
+fn read_last_permit((profile, last): (&String, &wire::LastPermit)) -> Option<(Name, LastPermit)> {
+    let last = LastPermit { revision: Revision(last.revision), age: Duration::from_millis(last.age_ms) };
+    Some((Name::new(profile).ok()?, last))
 }
 
 pub fn write_grant(grant: LeaseGrant, newest: Option<StoredChange>) -> RenewLeaseResponse {

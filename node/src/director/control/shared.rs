@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, oneshot, watch};
-use twinrail_control::{Control, Event, LeaseGrant, Refusal, Troubles, World};
+use twinrail_control::{Control, Event, LeaseGrant, PermitGrant, Refusal, Troubles, World};
 use twinrail_failover::Health;
 use twinrail_proto::domain::{Name, Timing};
+use twinrail_raft_store::state::State;
 
 use crate::clock;
 
@@ -80,6 +81,11 @@ impl SharedControl {
     /// See [`Control::lease_ended`].
     pub fn lease_ended(&self, term: u64, director: &Name) -> Result<(), Duration> {
         self.core.lock().lease_ended(term, director, clock::now())
+    }
+
+    /// See [`Control::grant_permits`].
+    pub fn grant_permits(&self, server: &Name, state: &State) -> Option<PermitGrant> {
+        self.core.lock().grant_permits(server, state, clock::now())
     }
 
     pub fn read<T>(&self, query: impl FnOnce(&Control) -> T) -> T {

@@ -377,7 +377,15 @@ mod tests {
             last_move: None,
             vnics: [(name("eth0"), vnic)].into(),
             vhbas: [(name("hba0"), vhba)].into(),
-            binding: Some(Binding { server: name("s1"), phase, renamed, since: None, pending: None, prepared: None }),
+            binding: Some(Binding {
+                server: name("s1"),
+                phase,
+                renamed,
+                since: None,
+                pending: None,
+                prepared: None,
+                claims: Default::default(),
+            }),
         }
     }
 

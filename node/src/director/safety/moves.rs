@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep, timeout};
 use twinrail_proto::domain::{BindingPhase, MoveProblem, MoveState, Name, PhaseTime, Profile, Resource};
 use twinrail_proto::grpc::internal::v1::Inspection;
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
-use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStatus, Reason, StepState};
+use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStatus, ApplicationStep, Reason, StepState};
 use twinrail_raft_store::state::{MoveStep, Operation, RejectionKind, Versioned};
 use twinrail_raft_store::store::Notice;
 
@@ -146,7 +146,7 @@ impl Cluster {
             _ if !profile.has_application() => None,
             (Contact::Off, _) => cannot(Reason::ServerOffline, "is offline"),
             (Contact::OldAgent, _) => cannot(Reason::ApplicationUnknown, "runs a version before 0.3"),
-            (_, Some(status)) if status.state() == ApplicationState::Running => None,
+            (_, Some(status)) if has_arrived(&status) => None,
             (_, Some(status)) if status.state() == ApplicationState::Failed => {
                 let problem = failure(&status, server)?;
                 let (back, deadline) = (Move::of(profile, &record.from), Instant::now() + CHECK_TIMEOUT);
@@ -180,6 +180,14 @@ impl Cluster {
         core.applied(applied.revision).await;
         true
     }
+}
+
+/// An address that another host has is refused on every server, so a return would only restart the service again.
+fn has_arrived(status: &ApplicationStatus) -> bool {
+    let is_refused =
+        |step: &ApplicationStep| step.problem.as_ref().is_some_and(|it| it.reason() == Reason::AddressInUse);
+    let is_rest_done = || status.steps.iter().all(|step| step.state() == StepState::Done || is_refused(step));
+    status.state() == ApplicationState::Running || status.state() == ApplicationState::Failed && is_rest_done()
 }
 
 fn durations(status: &ApplicationStatus) -> Vec<PhaseTime> {

@@ -14,10 +14,11 @@ use twinrail_proto::domain::{KeyId, Name, RailAddresses, Revision};
 use twinrail_proto::grpc::convert::timestamp;
 use twinrail_proto::grpc::internal::v1::agent_message::Message;
 use twinrail_proto::grpc::internal::v1::agent_service_server::AgentService;
-use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMessage, Released};
+use twinrail_proto::grpc::internal::v1::{AgentMessage, AttachRequest, DirectorMessage, PermitGrant, Released};
 use twinrail_raft_store::state::{Operation, Rejection, State};
 
 use super::claims::{ClaimError, known_elsewhere};
+use super::disk_claims::follow_claims;
 use super::held::{REGISTER_TIMEOUT, lay_to_rest};
 use super::renewal::Renewal;
 use super::reported::settle_bindings;
@@ -183,11 +184,14 @@ impl AgentService for AgentEndpoint {
         tokio::spawn(async move {
             core.control.send(Event::Agent { server: server.clone(), session, event: AgentEvent::Attached }).await;
             let (cluster, reported) = (Cluster::new(core.clone()), Notify::new());
+            let claims_changed = Notify::new();
+            let replies = sender.clone();
             let pushing = push(core.clone(), (&machine, renewal), (server.clone(), session), (wake, &reported), sender);
             // Stop listening as soon as the machine is no longer registered as the server.
             tokio::select! {
                 () = pushing => {}
-                () = listen(&core, &machine, &server, session, incoming, &reported) => {}
+                () = listen(&core, &machine, &server, session, (incoming, replies), [&reported, &claims_changed]) => {}
+                never = follow_claims(&cluster, &server, &claims_changed) => match never {},
                 never = cluster.follow_live_moves(&server, &reported) => match never {},
             }
             detach(&core, &server, session).await;
@@ -246,8 +250,8 @@ async fn listen(
     machine: &Attaching,
     server: &Name,
     session: u64,
-    mut incoming: Streaming<AgentMessage>,
-    reported: &Notify,
+    (mut incoming, replies): (Streaming<AgentMessage>, mpsc::Sender<Result<DirectorMessage, Status>>),
+    reported: [&Notify; 2],
 ) {
     let send = |event| core.control.send(Event::Agent { server: server.clone(), session, event });
     while let Some(Ok(AgentMessage { message: Some(message) })) = incoming.next().await {
@@ -264,12 +268,24 @@ async fn listen(
             }
             Message::Devices(report) => {
                 core.agents.on_devices(server, session, report);
-                reported.notify_one();
+                reported.into_iter().for_each(Notify::notify_one);
+            }
+            Message::Permit(request) => {
+                if let Some(permit) = grant_permits(core, server, request.asked_at) {
+                    // If the queue is full, the agent's next request replaces this one.
+                    _ = replies.try_send(Ok(DirectorMessage { permit: Some(permit), ..DirectorMessage::default() }));
+                }
             }
             Message::Inspected(result) => core.agents.on_inspected(server, session, result),
             Message::Attach(_) => break,
         }
     }
+}
+
+fn grant_permits(core: &Core, server: &Name, asked_at: u64) -> Option<PermitGrant> {
+    let grant = core.control.grant_permits(server, &core.state.read())?;
+    let profiles = grant.profiles.into_iter().map(|(profile, since)| (profile.into(), since.0)).collect();
+    Some(PermitGrant { asked_at, duration_ms: grant.duration.as_millis() as u64, profiles })
 }
 
 async fn detach(core: &Core, server: &Name, session: u64) {

@@ -1,15 +1,15 @@
 //! A server's assignment: its profiles, their adapters and the home of each, by the names that the server knows.
 
+use twinrail_control::needs_permit;
 use twinrail_datapath::AdapterQos;
-use twinrail_proto::domain::{
-    AdapterId, Binding, BindingPhase, Mount, Name, Profile, Revision, Timing, Vhba, VlanMode, Vnic,
-};
+use twinrail_proto::domain::{AdapterId, Binding, BindingPhase, Mount, Name, Profile, Timing, Vhba, VlanMode, Vnic};
 use twinrail_proto::grpc::convert::write_luns;
 use twinrail_proto::grpc::internal::v1::{
     self as wire, AssignedMount, AssignedProfile, AssignedVhba, AssignedVnic, DirectorMessage, DirectorPeer,
 };
 use twinrail_raft_store::state::{Link, State};
 
+use super::disk_claims;
 use crate::director::carrying::table::adapter_qos;
 use crate::director::core::Core;
 
@@ -26,8 +26,8 @@ pub fn assignment(core: &Core, server: &Name) -> DirectorMessage {
         rail_b: it.value.rails.b.to_string(),
         id: it.value.id.0,
     });
-    let profiles = state.profiles_on(server).map(|it| profile(core, it, state.profiles()[&it.name].modified));
-    let prepared = state.profiles_prepared_on(server).map(|it| prepared(core, it, state.profiles()[&it.name].modified));
+    let profiles = state.profiles_on(server).map(|it| profile(core, &state, it));
+    let prepared = state.profiles_prepared_on(server).map(|it| prepared(core, &state, it));
     DirectorMessage {
         director: core.own.to_string(),
         revision: state.told_revision().0,
@@ -54,12 +54,14 @@ fn timing(timing: Timing) -> wire::Timing {
     wire::Timing { hello_interval_ms, missed_hellos, director_lost_after_ms, lease_ms }
 }
 
-fn profile(core: &Core, profile: &Profile, revision: Revision) -> AssignedProfile {
+fn profile(core: &Core, state: &State, profile: &Profile) -> AssignedProfile {
     let releasing = profile.binding.as_ref().is_some_and(|it| matches!(it.phase, BindingPhase::Releasing { .. }));
     AssignedProfile {
         name: profile.name_there().to_string(),
-        revision: revision.0,
+        revision: state.profiles()[&profile.name].modified.0,
         releasing,
+        needs_permit: needs_permit(state, profile),
+        claims: disk_claims::assigned(core, state, profile),
         vm: profile.application.vm,
         prepared: false,
         prepared_elsewhere: profile.prepared().is_some(),
@@ -73,8 +75,8 @@ fn profile(core: &Core, profile: &Profile, revision: Revision) -> AssignedProfil
 }
 
 /// The profile as the target of its live move gets it.
-fn prepared(core: &Core, found: &Profile, revision: Revision) -> AssignedProfile {
-    let mut assigned = profile(core, found, revision);
+fn prepared(core: &Core, state: &State, found: &Profile) -> AssignedProfile {
+    let mut assigned = profile(core, state, found);
     assigned.vnics.iter_mut().for_each(|it| (it.home, it.successors, it.carrying) = Default::default());
     for vhba in &mut assigned.vhbas {
         (vhba.home, vhba.successors, vhba.carrying) = Default::default();

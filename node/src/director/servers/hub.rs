@@ -202,6 +202,17 @@ impl AgentHub {
         self.agents.lock().get(server)?.vhbas.get(&adapter).cloned()
     }
 
+    /// The vHBAs that report a LUN with the same designator and size, each with its server.
+    pub fn vhbas_with(&self, lun: &Lun) -> Vec<(Name, AdapterId)> {
+        let is_same = |other: &Lun| other.identity == lun.identity && other.octets == lun.octets;
+        let mut found = Vec::new();
+        for (server, agent) in self.agents.lock().iter() {
+            let vhbas = agent.vhbas.iter().filter(|(_, report)| report.luns.iter().any(is_same));
+            found.extend(vhbas.map(|(&adapter, _)| (server.clone(), adapter)));
+        }
+        found
+    }
+
     /// What carries this vNIC's frames, as the server's agent said.
     pub fn carrier(&self, server: &Name, adapter: AdapterId) -> Option<Carrier> {
         self.agents.lock().get(server)?.carriers.get(&adapter).cloned()

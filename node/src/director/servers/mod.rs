@@ -4,9 +4,11 @@
 //!   agents       the service: a machine registers as a server, and receives its assignment
 //!   hub          the attached agents' streams and device reports
 //!   claims       machines that ask for another machine's name
+//!   disk_claims  the disks and addresses that servers claim for their profiles
 //!   held         identities that servers hold and a restored cluster does not know
 //!   reported     profiles that servers run and a restored cluster has elsewhere
 //!   condition    each server's state, paths and problems
+//!   shared_disks the disks that vHBAs of several profiles have
 //!   spares       the replacement of lost servers
 //! ```
 
@@ -14,9 +16,11 @@ pub mod agents;
 pub mod assignment;
 pub mod claims;
 mod condition;
+mod disk_claims;
 pub mod held;
 pub mod hub;
 mod live_moves;
 mod renewal;
 mod reported;
+mod shared_disks;
 pub mod spares;

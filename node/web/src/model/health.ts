@@ -6,6 +6,7 @@ import { type DirectorStatus, UplinkState } from "@v1/cluster";
 import { DeviceState, Rail, ServerState } from "@v1/common";
 import { AdminState, type Director, DirectorRole } from "@v1/director";
 import { BindingState, type Profile } from "@v1/profile";
+import { Reason } from "@v1/reason";
 import type { Server } from "@v1/server";
 import { count, last, short, words } from "./format";
 import { type Adapter, adaptersOf, all, cluster, get, profileOf, statusOf } from "./store";
@@ -64,6 +65,7 @@ function deviceCondition({ home, device }: Adapter): Condition {
   if (!device?.state || device.state === DeviceState.PENDING) return ["busy", "pending"];
   if (device.state !== DeviceState.UP) return ["bad", words(DeviceState[device.state])];
   if (device.guaranteeProblem) return ["warn", "no guarantee"];
+  if (device.warnings.some((it) => it.reason === Reason.DISK_SHARED)) return ["warn", "shared disk"];
   return device.warnings.length > 0 ? ["warn", "LAN problem"] : ["good", "up"];
 }
 

@@ -12,6 +12,7 @@
 
 mod adapter;
 mod application;
+mod claims;
 mod director;
 mod failover;
 mod name;
@@ -32,6 +33,7 @@ pub use adapter::{
     write_vhba, write_vnic, write_vnic_template,
 };
 pub use application::{ApplicationFields, read_application, write_application, write_profile_move};
+pub use claims::{read_address_claims, write_address_claims, write_disk_claims};
 pub use director::{read_director, write_admin_state, write_director, write_director_role};
 pub use failover::write_failover;
 pub use name::{

@@ -37,7 +37,7 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
 
 /// A pending release shows as RELEASING: clients wait in that state until the profile has left its server.
 fn write_binding(binding: &Binding) -> v1::Binding {
-    let Binding { server, phase, renamed: _, since: _, pending, prepared } = binding;
+    let Binding { server, phase, renamed: _, since: _, pending, prepared, claims: _ } = binding;
     let stays = *phase == BindingPhase::Active && pending.is_none();
     v1::Binding {
         server: resource_name(ResourceKind::Server, server),

@@ -23,6 +23,7 @@ impl Operation {
             Self::AdvanceMove { step, .. } => matches!(step, MoveStep::Stop { .. } | MoveStep::Prepare { .. }),
             Self::TakeBack { operation, .. } => operation.must_fit(),
             Self::CompleteRelease { .. }
+            | Self::Claim { .. }
             | Self::KeepBinding { .. }
             | Self::RecordLinkSpeeds(_)
             | Self::Rename { .. } => false,

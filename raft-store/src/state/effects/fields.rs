@@ -217,7 +217,7 @@ impl Described for Profile {
     }
 }
 
-fn binding_text(Binding { server, phase, renamed: _, since: _, pending, prepared }: &Binding) -> String {
+fn binding_text(Binding { server, phase, renamed: _, since: _, pending, prepared, claims: _ }: &Binding) -> String {
     match phase {
         BindingPhase::Active => match pending.as_ref().map(|it| (&it.to, it.stopping_since)) {
             None => prepared

@@ -29,7 +29,10 @@ pub(super) fn bind(
 fn begin(draft: &mut Draft<'_>, profile: &Name, server: Name, homes: &[HomeMove]) -> Result<(), Rejection> {
     let prepared = draft.require::<Profile>(profile)?.prepared().map(|it| it.since);
     let since = prepared.or((draft.rules >= rules::BINDING_REVISION).then_some(draft.revision));
-    draft.edit::<Profile>(profile)?.binding = Some(Binding::active(server, since));
+    let binding = &mut draft.edit::<Profile>(profile)?.binding;
+    // Otherwise a waiting writer could take a disk during the move.
+    let claims = binding.take().map(|previous| previous.claims).unwrap_or_default();
+    *binding = Some(Binding { claims, ..Binding::active(server, since) });
     arrive(draft, profile, homes)
 }
 

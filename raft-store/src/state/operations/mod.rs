@@ -5,6 +5,7 @@ pub(super) mod addresses;
 mod applications;
 mod bindings;
 mod checks;
+mod claims;
 mod delete;
 mod directors;
 mod homes;
@@ -136,6 +137,7 @@ fn run_on_profiles(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         DeferRelease { profile, release, if_match } => bindings::defer(draft, profile, release, *if_match),
         CancelRelease { profile, if_match } => bindings::cancel(draft, profile, *if_match),
         AdvanceMove { profile, step, if_match } => moves::advance(draft, profile, step, *if_match),
+        Claim { profile, claims, if_match } => claims::replace(draft, profile, claims, *if_match),
         KeepBinding { profile, server, since, renamed } => bindings::keep(draft, profile, server, *since, renamed),
         // `State::commit` does it: the set of awaited servers is not a resource.
         StopAwaiting { .. } => Ok(()),

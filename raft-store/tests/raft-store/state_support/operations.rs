@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, AdminState, Director, DirectorId, DirectorRole, Epoch, FailoverCause, HomeMove, Lan, Name,
-    PendingRelease, Pool, PoolRanges, QosPolicy, RailAddresses, ResourceKey, ResourceKind, Revision, SanPort, SanSpec,
-    Server, Template, TemplateMode, Timing, UnixMillis,
+    AdapterId, AdapterKind, AdminState, Claims, Director, DirectorId, DirectorRole, Epoch, FailoverCause, HomeMove,
+    Lan, Name, PendingRelease, Pool, PoolRanges, QosPolicy, RailAddresses, ResourceKey, ResourceKind, Revision,
+    SanPort, SanSpec, Server, Template, TemplateMode, Timing, UnixMillis,
 };
 use twinrail_raft_store::state::{Former, Operation, ProfileSpec, State};
 
@@ -148,6 +148,12 @@ fn parse_profiles(verb: &str, words: &mut Line<'_>, state: &State, if_match: Opt
         }
         "update-profile" => Operation::UpdateProfile { name: words.name(), application: application(words), if_match },
         "move" => Operation::AdvanceMove { profile: words.name(), step: move_step(words), if_match },
+        "claim" => {
+            let profile = words.name();
+            let if_match = if_match.unwrap_or(state.profiles()[&profile].modified);
+            let disks = std::iter::from_fn(|| words.option("disk")).collect();
+            Operation::Claim { profile, claims: Claims { disks, ..Claims::default() }, if_match }
+        }
         "cancel" => Operation::CancelRelease { profile: words.name(), if_match },
         "complete" => {
             let (profile, from) = (words.name(), words.next());

@@ -1,0 +1,23 @@
+//! Claims in the messages between agents and directors.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+
+use crate::domain::AdapterId;
+use crate::grpc::internal::v1::address_claims::Address;
+use crate::grpc::internal::v1::{AddressClaims, DiskClaims};
+
+pub fn write_disk_claims(disks: &BTreeSet<String>) -> DiskClaims {
+    DiskClaims { names: disks.iter().cloned().collect() }
+}
+
+pub fn write_address_claims(addresses: &BTreeSet<(AdapterId, IpAddr)>) -> AddressClaims {
+    let addresses = addresses.iter().map(|(adapter, ip)| Address { adapter: adapter.0, ip: ip.to_string() });
+    AddressClaims { addresses: addresses.collect() }
+}
+
+/// An address that cannot be parsed is not claimed.
+pub fn read_address_claims(claims: &AddressClaims) -> BTreeSet<(AdapterId, IpAddr)> {
+    let read = |address: &Address| Some((AdapterId(address.adapter), address.ip.parse().ok()?));
+    claims.addresses.iter().filter_map(read).collect()
+}
