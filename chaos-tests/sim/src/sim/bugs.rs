@@ -35,6 +35,7 @@ twinrail_chaos_tests::named! { Bug "bug" {
     TrafficIgnored "traffic-ignored" "a server with a silent agent counts as lost although its frames are forwarded",
     StaleSwitch "stale-switch" "a late switch request counts for a later preparation",
     TargetServed "target-served" "directors serve the vNICs of a prepared target",
+    PermitUnrecorded "permit-unrecorded" "a director grants permits that the leader does not wait for",
 } }
 
 impl harness::Bug for Bug {
@@ -50,6 +51,8 @@ impl harness::Bug for Bug {
             Self::WordWithoutNumber => vec![Kind::Pause],
             // The kernel keeps sending without its agent. The mild faults keep kills from taking the quorum too often.
             Self::TrafficIgnored => vec![Kind::Kill, Kind::Jump, Kind::SlowArray, Kind::RailOut],
+            // Only a server that is cut off keeps its service running.
+            Self::PermitUnrecorded => vec![Kind::Isolate],
             _ => Vec::new(),
         }
     }

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use twinrail_control::{AgentEvent, LeaseGrant, Renewal};
-use twinrail_failover::agent;
+use twinrail_control::{AgentEvent, LeaseGrant, PermitGrant, Renewal};
+use twinrail_failover::{Moment, agent};
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Prepared, Revision};
 use twinrail_raft_store::state::Operation;
 
@@ -38,6 +38,13 @@ pub enum Message {
     },
     Agent(AgentEvent),
     Assigned(Rc<Assigned>),
+    AskPermits {
+        asked_at: Moment,
+    },
+    GrantPermits {
+        asked_at: Moment,
+        grant: PermitGrant,
+    },
     /// An agent reports that the guest of this preparation has resumed.
     Resumed {
         since: Revision,
@@ -127,6 +134,8 @@ pub struct Assigned {
     pub devices: Vec<(AdapterId, Device)>,
     /// The adapters of each preparation on this server.
     pub prepared: BTreeMap<Revision, Vec<AdapterId>>,
+    /// The active profiles that need a permit, each with the revision at which its binding began.
+    pub services: BTreeMap<Name, Revision>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

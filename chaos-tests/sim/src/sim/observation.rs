@@ -1,6 +1,6 @@
 //! Observations: the events that invariants see, from outside all machines.
 
-use twinrail_proto::domain::{AdapterId, Epoch, Revision};
+use twinrail_proto::domain::{AdapterId, Epoch, Name, Revision};
 use twinrail_raft_store::state::{Applied, Command, State};
 
 use super::queue::Nanos;
@@ -102,6 +102,12 @@ pub enum Observation<'a> {
     /// The guest of this preparation began to send and write on the target.
     Resumed {
         server: u8,
+        since: Revision,
+    },
+    /// A service that needs a permit is running, for the binding that began at `since`.
+    ServiceRuns {
+        server: u8,
+        profile: &'a Name,
         since: Revision,
     },
     /// A frame went into a server's device.

@@ -19,6 +19,9 @@ pub const SERVER_LOST_AFTER: Nanos = 2 * SECOND;
 /// How long a released identity rests, in seconds of the state's own time.
 pub const QUARANTINE_SECONDS: u64 = 6;
 
+/// The application that every server defines.
+pub const SERVICE: &str = "service";
+
 #[derive(Clone, Debug)]
 pub struct Params {
     pub directors: u8,
@@ -30,6 +33,8 @@ pub struct Params {
     pub profiles: u8,
     /// The first of the `profiles`: virtual machines, which also move live.
     pub vms: u8,
+    /// The profiles that ask for a spare have a service, which needs a permit.
+    pub services: bool,
     /// Of a thousand writes of the array, how many are slow; a fault makes it more.
     pub slow_writes: u64,
     /// The array answers a login only when the former session's writes have ended.
@@ -53,6 +58,7 @@ impl Params {
             spare_servers: 0,
             profiles: rng.between(3, 5) as u8,
             vms: 0,
+            services: false,
             slow_writes: rng.between(5, 40),
             login_waits: rng.permille(200),
             quarantine_seconds: if mac_rests { QUARANTINE_SECONDS } else { 0 },
@@ -73,10 +79,10 @@ impl Params {
         Self { kernels, user_space_switches: seed % 8 == 2, ..self }
     }
 
-    /// Every fifth world has two spare servers, and profiles that ask for them.
+    /// Every fifth world has two spare servers, and profiles that ask for them. In every tenth, those have services.
     pub fn with_spare_servers(self, seed: u64) -> Self {
         let spare_servers = if seed % 5 == 2 { 2 } else { 0 };
-        Self { servers: self.servers + spare_servers, spare_servers, ..self }
+        Self { servers: self.servers + spare_servers, spare_servers, services: seed % 10 == 2, ..self }
     }
 
     /// These seeds include every mix of datapaths, and worlds with spare servers.

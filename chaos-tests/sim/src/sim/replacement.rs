@@ -1,5 +1,6 @@
 //! The liveness check for spares: a server loses power in the calm, and its protected profiles serve from a spare.
 
+use twinrail_failover::permit;
 use twinrail_failover::spares::is_protected;
 use twinrail_proto::domain::{Name, Profile};
 use twinrail_raft_store::state::Operation;
@@ -68,5 +69,7 @@ fn check(world: &World, profile: &Profile, lost: &Name, since: Nanos) -> Result<
     {
         return Err((COMMITTED_WITHIN, format!("profile {} has no spare: {:?}", profile.name, profile.last_move)));
     }
-    serves_profile(world, profile, since + SERVER_LOST_AFTER).map_err(|it| (SERVES_WITHIN, it))
+    // The shortest permit lasts longer than this world's `server_lost_after`.
+    let permit = if world.ctx.params.services { permit::SHORTEST.as_nanos() as Nanos - SERVER_LOST_AFTER } else { 0 };
+    serves_profile(world, profile, since + SERVER_LOST_AFTER).map_err(|it| (SERVES_WITHIN + permit, it))
 }

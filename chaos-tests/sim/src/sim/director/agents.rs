@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use twinrail_control::{AgentEvent, Event};
+use twinrail_control::{AgentEvent, Event, PermitGrant, needs_permit};
 use twinrail_failover::agent::{AssignedAdapter, AssignedProfile, Assignment, Phase, Route};
-use twinrail_failover::spares;
+use twinrail_failover::{Moment, permit, spares};
 use twinrail_proto::domain::{Adapter, BindingPhase, Name, Profile, Revision};
 
 use super::Director;
@@ -14,6 +14,7 @@ use crate::sim::bugs::Bug;
 use crate::sim::context::Context;
 use crate::sim::message::{Assigned, Device, Message};
 use crate::sim::network::Node;
+use crate::sim::params::SERVICE;
 
 #[derive(Debug, Default)]
 pub(super) struct Agents {
@@ -58,9 +59,32 @@ impl Director {
         }
     }
 
-    /// Simulated servers define no applications.
     pub(super) fn running_agents(&self, ctx: &Context) -> spares::Agents {
-        self.agents.attached.keys().map(|it| (ctx.names.servers[usize::from(*it)].clone(), BTreeMap::new())).collect()
+        let applications = BTreeMap::from([(SERVICE.parse().expect("a name"), false)]);
+        self.agents
+            .attached
+            .keys()
+            .map(|it| (ctx.names.servers[usize::from(*it)].clone(), applications.clone()))
+            .collect()
+    }
+
+    pub(super) fn on_ask_permits(&mut self, server: u8, asked_at: Moment, ctx: &mut Context) {
+        let name = &ctx.names.servers[usize::from(server)];
+        let grant = match ctx.has(Bug::PermitUnrecorded) {
+            true => Some(PermitGrant { duration: permit::SHORTEST, profiles: self.services(name) }),
+            false => self.driver.core.grant_permits(name, &self.state, self.now(ctx)),
+        };
+        if let Some(grant) = grant {
+            ctx.stream(self.node(), Node::Server(server), Message::GrantPermits { asked_at, grant });
+        }
+    }
+
+    fn services(&self, server: &Name) -> BTreeMap<Name, Revision> {
+        let active = |profile: &Profile| {
+            let binding = profile.binding.as_ref().filter(|binding| binding.phase == BindingPhase::Active)?;
+            Some((profile.name.clone(), binding.since?))
+        };
+        self.state.profiles_on(server).filter(|profile| needs_permit(&self.state, profile)).filter_map(active).collect()
     }
 
     pub(super) fn notify_agents(&mut self, servers: Option<&BTreeSet<Name>>, ctx: &mut Context) {
@@ -101,6 +125,7 @@ impl Director {
             assignment: Assignment { from: self.name.clone(), founded: 0, revision, profiles },
             devices,
             prepared,
+            services: self.services(name),
         }
     }
 

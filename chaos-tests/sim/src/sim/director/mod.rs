@@ -199,6 +199,7 @@ impl Director {
             (Node::Director(_), Message::Index { question, index }) => self.on_index(question, index, ctx),
             (Node::Director(_), Message::Switch { profile, target }) => self.on_switch(profile, target, ctx),
             (Node::Server(server), Message::Resumed { since }) => self.on_resumed(server, since, ctx),
+            (Node::Server(server), Message::AskPermits { asked_at }) => self.on_ask_permits(server, asked_at, ctx),
             (_, Message::Call(call)) => self.on_call(call, ctx),
             (Node::Server(server), Message::Agent(event)) => self.on_agent(server, event, ctx),
             (Node::Server(server), Message::Frame(frame)) => self.on_frame(server, frame, ctx),

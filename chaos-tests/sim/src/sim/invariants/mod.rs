@@ -16,6 +16,7 @@ mod live_move;
 mod needless_replacement;
 mod one_home;
 mod one_server;
+mod one_service;
 mod san_admission;
 mod san_order;
 mod server_order;
@@ -53,7 +54,7 @@ pub trait Invariant {
 
 type Make = fn() -> Box<dyn Invariant>;
 
-pub const ALL: [(&str, Make); 21] = [
+pub const ALL: [(&str, Make); 22] = [
     ("unique-identity", boxed::<unique_identity::UniqueIdentity>),
     ("live-move", boxed::<live_move::LiveMove>),
     ("one-home", boxed::<one_home::OneHome>),
@@ -74,6 +75,7 @@ pub const ALL: [(&str, Make); 21] = [
     ("convergence", boxed::<convergence::Convergence>),
     ("watch", boxed::<watch::Watch>),
     ("one-server", boxed::<one_server::OneServer>),
+    ("one-service", boxed::<one_service::OneService>),
     ("needless-replacement", boxed::<needless_replacement::NeedlessReplacement>),
 ];
 

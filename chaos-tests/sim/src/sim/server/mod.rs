@@ -4,6 +4,7 @@
 mod choice;
 mod guests;
 mod initiator;
+mod services;
 mod traffic;
 
 use std::collections::BTreeMap;
@@ -23,6 +24,7 @@ use super::rng::{Rng, Stream};
 use choice::Beacons;
 use guests::Guest;
 use initiator::Initiator;
+use services::Services;
 use traffic::Vnic;
 
 pub const TICK: Nanos = 10 * MILLI;
@@ -67,6 +69,7 @@ pub struct Server {
     initiators: BTreeMap<AdapterId, Initiator>,
     /// By the revision of their preparation.
     guests: BTreeMap<Revision, Guest>,
+    services: Services,
     rng: Rng,
     /// When each vHBA did something last that was acknowledged, for those who wait until it serves.
     pub acknowledged: BTreeMap<AdapterId, Nanos>,
@@ -92,6 +95,7 @@ impl Server {
             vnics: BTreeMap::new(),
             initiators: BTreeMap::new(),
             guests: BTreeMap::new(),
+            services: Services::default(),
             rng: ctx.rng_of(Stream::Servers, Node::Server(me), 0),
             acknowledged: BTreeMap::new(),
             values: 0,
@@ -101,7 +105,8 @@ impl Server {
     pub fn start(&mut self, kept: AgentMemory, ctx: &mut Context) {
         let (me, life, clock, values) = (self.me, self.life + 1, self.clock.clone(), self.values);
         let (vnics, guests) = (std::mem::take(&mut self.vnics), std::mem::take(&mut self.guests));
-        *self = Self { vnics, guests, ..Self::new(me, clock, ctx) };
+        let services = std::mem::take(&mut self.services);
+        *self = Self { vnics, guests, services, ..Self::new(me, clock, ctx) };
         (self.life, self.runs, self.values) = (life, true, values);
         self.rng = ctx.rng_of(Stream::Servers, Node::Server(me), life);
         let epochs = kept.0.epochs.iter().map(|(&adapter, &epoch)| (adapter, epoch)).collect();
@@ -127,6 +132,7 @@ impl Server {
     pub fn end_kernel(&mut self) {
         self.vnics.clear();
         self.guests.clear();
+        self.services = Services::default();
     }
 
     pub fn node(&self) -> Node {
@@ -136,6 +142,7 @@ impl Server {
     pub fn tick(&mut self, ctx: &mut Context) {
         ctx.queue.push(ctx.now + TICK, Event::Tick { node: self.node(), life: self.life });
         self.run_guests(ctx);
+        self.run_services(ctx);
         if !self.runs {
             return self.speak(ctx);
         }
@@ -154,6 +161,7 @@ impl Server {
     pub fn on_message(&mut self, from: u8, message: Message, ctx: &mut Context) {
         match message {
             Message::Assigned(assigned) => self.on_assigned(&assigned, ctx),
+            Message::GrantPermits { asked_at, grant } => self.services.on_grant(asked_at, grant),
             Message::Frame(frame) => self.on_frame(from, frame, ctx),
             Message::Disk(message) => self.on_disk_message(from, message, ctx),
             message => unreachable!("director {from} says {message:?} to a server"),
@@ -181,6 +189,7 @@ impl Server {
         if assignment.revision >= self.agent.memory().revision {
             self.devices = assigned.devices.iter().copied().collect();
             self.follow_preparations(assigned, ctx.now);
+            self.services.assign(&assigned.services);
             if std::mem::take(&mut self.inherited) {
                 self.vnics.clear();
             }

@@ -6,13 +6,13 @@ use twinrail_proto::domain::{
     AdminState, Application, Director, DirectorId, DirectorRole, Lan, LunChoice, MacAddress, Name, OnServerLoss, Pool,
     PoolRanges, RailAddresses, Revision, SanPort, SanSpec, Server, Timing, Wwn, WwnSource,
 };
-use twinrail_raft_store::state::{Command, Operation, ProfileSpec, State, VhbaSpec};
+use twinrail_raft_store::state::{Command, Operation, ProfileSpec, State, VhbaSpec, Vocabulary};
 
 use crate::sim::client::{REGISTERS, register, vnic_name, vnic_spec};
 use crate::sim::consensus::{Durable, Log, Snapshot};
 use crate::sim::context::Names;
 use crate::sim::director::encode;
-use crate::sim::params::{Params, SERVER_LOST_AFTER};
+use crate::sim::params::{Params, SERVER_LOST_AFTER, SERVICE};
 use crate::sim::queue::MILLI;
 
 /// So many MACs beyond those that the profiles need: few, so that they are soon used again.
@@ -68,6 +68,7 @@ fn operations(params: &Params, names: &Names) -> Vec<Operation> {
         let (timing, server_lost_after_ms) = (Timing::default(), Some(SERVER_LOST_AFTER / MILLI));
         operations.push(Operation::SetTiming { timing, if_unset: false, before: None, server_lost_after_ms });
     }
+    operations.extend(params.services.then_some(Operation::Finalize { level: Vocabulary::NEWEST.0 }));
     operations
 }
 
@@ -129,7 +130,8 @@ fn profile_spec(number: u8, params: &Params) -> ProfileSpec {
         VhbaSpec { san: name("array"), qos: None, wwn: WwnSource::Pool(name("wwns")), luns: LunChoice::default() };
     let vhbas = if number < 2 { BTreeMap::from([(name(&format!("h{number}")), vhba)]) } else { BTreeMap::new() };
     let on_server_loss = if params.spare_servers > 0 && number != 2 { OnServerLoss::Spare } else { OnServerLoss::Stay };
-    let application = Application { on_server_loss, vm: number < params.vms, ..Application::default() };
+    let service = (params.services && on_server_loss == OnServerLoss::Spare).then(|| name(SERVICE));
+    let application = Application { on_server_loss, service, vm: number < params.vms, ..Application::default() };
     ProfileSpec {
         vnics: BTreeMap::from([(vnic_name(number.into()), vnic_spec())]),
         vhbas,
