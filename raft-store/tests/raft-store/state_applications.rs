@@ -90,7 +90,7 @@ fn a_disk_has_one_writer_until_that_profile_is_undeployed() {
     }
     cluster.run("complete c s3\nclaim b disk=naa.61");
     refused(&mut cluster, "claim c disk=naa.63", "not bound");
-    refused(&mut cluster, "claim b etag=1", "etag");
+    refused(&mut cluster, "claim b etag=1", "was modified");
     assert_eq!(cluster.command("claim b").operation.vocabulary(), Vocabulary::RELEASE_0_4);
 }
 
