@@ -105,9 +105,14 @@ fn failed_moves_leave_it_running(lab: &Lab, cli: &Cli, site: &Site) -> Result<()
 
 /// Waits until the server has neither the site's process, nor its mount, nor its address.
 pub fn is_gone_from(lab: &Lab, site: &Site, server: &str) -> Result<()> {
-    let (directory, address) = (site.directory(lab, server), format!("{}/", site.address));
-    wait_until(WITHIN, &format!("{server} to drop {}", site.profile), || {
-        let left = lab.script(server, "cat /proc/mounts; ip address; ss --listening --tcp --numeric")?;
-        Ok(![directory.as_str(), &address, ":80 "].iter().any(|it| left.contains(it)))
-    })
+    let traces = [
+        ("mount", "cat /proc/mounts", site.directory(lab, server)),
+        ("address", "ip address", format!(" {}/", site.address)),
+        ("listener", "ss --listening --tcp --numeric", ":80 ".to_owned()),
+    ];
+    for (what, command, trace) in traces {
+        let what = format!("{server} to drop the {what} of {}", site.profile);
+        wait_until(WITHIN, &what, || Ok(!lab.script(server, command)?.contains(&trace)))?;
+    }
+    Ok(())
 }
