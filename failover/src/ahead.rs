@@ -1,4 +1,4 @@
-//! The switch ahead of the commit (rule 4): by which director a server sends a vNIC's frames within one epoch.
+//! The director through which a server sends a vNIC's frames within one epoch (safety rule "Switch without waiting").
 //!
 //! ```text
 //!              the home is silent, a successor is steady
@@ -13,7 +13,7 @@
 //! choice needs no agreement and changes no epoch. A commit confirms the choice or overrules it. If no commit comes,
 //! the home was not lost, and the server returns to it.
 //!
-//! vHBAs never switch ahead: they need a commit and a fence (rule 6).
+//! vHBAs never switch ahead: they need a commit and a fence (safety rule "Storage fence").
 
 use std::time::Duration;
 

@@ -16,20 +16,20 @@
 //!   server    assignments, paths ─▶ agent ─▶ Create, Switch, Remove, AcknowledgeRelease
 //! ```
 //!
-//! | module | decides | rule of the design |
+//! | module | decides | safety rules (`docs/internals/safety-rules.md`) |
 //! |---|---|---|
-//! | [`detector`] | which director has failed, which server has lost its paths | 5 (liveness) |
-//! | [`placement`] | the homes and successors of adapters | 2, 4 |
-//! | [`lease`] | how long a director may carry, and when it has certainly stopped | 3 |
-//! | [`release`] | when a profile that leaves a server may start on another | 5 |
-//! | [`permit`] | how long a protected service may run, and when it has certainly stopped | 15 |
-//! | [`spares`] | when a server is lost, and which spare takes its profiles | 5 |
-//! | [`agent`] | which home a server's adapters follow | 2, 4, 5 |
-//! | [`ahead`] | by which director a server sends before a commit | 4 |
-//! | [`takeover`] | what a vHBA's new home does before its first command | 6 |
-//! | [`uplinks`] | which LAN ports of a director can be relied upon | 2 |
-//! | [`timing`] | by which of two timings a machine acts while the cluster's changes | 3 |
-//! | [`election`] | which survivor stands for election, and when | 4 (speed) |
+//! | [`detector`] | which director has failed, which server has lost its paths | none: it affects only speed |
+//! | [`placement`] | the homes and successors of adapters | "Plan, commit, execute", "Switch without waiting" |
+//! | [`lease`] | how long a director may carry, and when it has certainly stopped | "Serve under a lease" |
+//! | [`release`] | when a profile that leaves a server may start on another | "Release before activation" |
+//! | [`permit`] | how long a protected service may run, and when it has certainly stopped | "One writer, one service" |
+//! | [`spares`] | when a server is lost, and which spare takes its profiles | "Release before activation" |
+//! | [`agent`] | an adapter's route | "Plan, commit, execute", "Switch without waiting", "Release before activation" |
+//! | [`ahead`] | by which director a server sends before a commit | "Switch without waiting" |
+//! | [`takeover`] | what a vHBA's new home does before its first command | "Storage fence" |
+//! | [`uplinks`] | which LAN ports of a director can be relied upon | "Plan, commit, execute" |
+//! | [`timing`] | which timeouts a machine uses while they are being changed | "Serve under a lease" |
+//! | [`election`] | which survivor stands for election, and when | none: it affects only speed |
 
 pub mod agent;
 pub mod ahead;

@@ -36,7 +36,8 @@
 //!   adapter (an agent may have switched to it already), and only what makes the loads uneven goes elsewhere.
 //! * **Deterministic**: the order of the view does not matter. A second `refresh` or `rebalance` after the first was
 //!   applied finds nothing to do.
-//! * Adapters whose profile is being released are left alone: only the end of the release says where they go (rule 5).
+//! * Adapters whose profile is being released are left alone: only the end of the release says where they go
+//!   (safety rule "Release before activation").
 
 mod choose;
 mod fitness;

@@ -12,7 +12,7 @@
 //!   fenced  =  the director runs on tables of this release or later, or its lease has certainly ended
 //! ```
 //!
-//! Guarantees (rule 5):
+//! Guarantees (safety rule "Release before activation"):
 //! * The new server is never activated while the old one may still send or be sent to: either the old server's agent has
 //!   removed the devices, or no director carries for them.
 //! * *Every* director counts, not only the present homes. A home that just failed may only be cut off from us, and then

@@ -60,7 +60,7 @@
 //! | Admitted | a list with LUNs not seen before | TestUnitReady each | UnitAttentions, for those |
 //! | any phase, Away | SLOW_AFTER, again and again | Report | |
 //!
-//! Guarantees (rule 6):
+//! Guarantees (safety rule "Storage fence"):
 //! * No command of the initiator goes out before every command of earlier homes is dead at the target. Either LUN RESET
 //!   has been answered in *this* session for each admitted LUN, or the SAN is declared to fence by its login and showed
 //!   the LUN from the beginning, or this director had fenced it for its last session, left that with nothing unanswered,

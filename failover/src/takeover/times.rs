@@ -4,7 +4,7 @@ use std::time::Duration;
 use super::SLOW_AFTER;
 use crate::Moment;
 
-/// The steps of rule 6, in their order.
+/// The steps of a takeover, in order (safety rule "Storage fence").
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Phase {
     Login,

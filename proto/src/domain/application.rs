@@ -11,7 +11,7 @@ use super::{LunNumber, Name, PhaseTime, UnixMillis};
 pub type Labels = BTreeMap<String, String>;
 
 /// The settings of a profile or template other than its adapters. They hold only names: the server defines what a
-/// service runs and where mounts go (rule 13).
+/// service runs and where mounts go (safety rule "No root through the API").
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Application {

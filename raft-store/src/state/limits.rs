@@ -43,7 +43,7 @@ pub const MAX_ANSWERS: usize = 20_000;
 pub const MAX_TOUCHED_PER_ANSWER: usize = 16;
 
 /// Identities of one kind in quarantine. When it is full, what would release another one is refused: a MAC that came back
-/// too early would break rule 1.
+/// too early would break the safety rule "Unique identities".
 pub const MAX_QUARANTINED: usize = 200_000;
 /// The longest quarantine that a pool may ask for: one year.
 pub const MAX_QUARANTINE_SECONDS: u64 = 366 * 24 * 3_600;

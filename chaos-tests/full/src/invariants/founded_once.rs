@@ -1,5 +1,5 @@
 //! A cluster is founded once: all directors with its state report the same founding time, whatever happens to stores
-//! and machines (rule 11).
+//! and machines (safety rule "Bootstrap once").
 
 #[derive(Debug, Default)]
 pub struct FoundedOnce {

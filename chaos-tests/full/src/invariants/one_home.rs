@@ -1,7 +1,7 @@
 //! An adapter has one home in each epoch, and its epoch never decreases on a director that carries it. A director with
-//! a live lease may still carry it for a former server only if that server has acknowledged the release (rule 5: an
-//! acknowledgement, or the end of the lease). A former home for the *same* server is harmless: its frames are refused
-//! by their epoch (rule 4).
+//! a live lease may still carry it for a former server only if that server has acknowledged the release (safety rule
+//! "Release before activation": an acknowledgement, or the end of the lease). A former home for the *same* server is
+//! harmless: its frames are refused by their epoch (safety rule "Switch without waiting").
 
 use std::collections::BTreeMap;
 

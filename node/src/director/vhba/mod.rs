@@ -3,9 +3,11 @@
 //! ```text
 //!   applied state ─▶ table ─┐                                  ┌─▶ carrying, phases ─▶ agents, receipts
 //!   granted lease ──────────┼─▶ shared ─▶ thread: Carrier ─▶ shared ─▶ facts ─▶ HomeService, metrics
-//!   Rescan ─────────────────┘           Home (one for each vHBA) ─▶ a lease is asked for at once (confirmation of rule 6)
+//!   Rescan ─────────────────┘           Home (one for each vHBA) ─▶ a lease is asked for at once
 //!   sans: the objects of the SANs in use
 //! ```
+//!
+//! That lease request is the confirmation step of the safety rule "Storage fence".
 
 mod convert;
 mod home;

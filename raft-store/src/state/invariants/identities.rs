@@ -1,5 +1,5 @@
-//! Invariant (rule 1): no two adapters hold the same MAC or WWN, and no adapter holds one that is in quarantine. The
-//! exception is the WWNN that vHBAs of one profile share.
+//! Invariant (safety rule "Unique identities"): no two adapters hold the same MAC or WWN, and no adapter holds one that
+//! is in quarantine. The exception is the WWNN that vHBAs of one profile share.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,9 +1,9 @@
 //! Nothing of an older epoch takes effect on the LAN after a newer one did.
 //!
 //! A server is the only source of its adapters' frames, so a newer epoch takes effect with its first frame. Until the
-//! server follows the new home, the old home may carry (rule 4 waits for no lease). Frames sent to the former home
-//! before the switch may arrive late by at most a frame's transit time. A profile that moves to another server (rule 5)
-//! has no such allowance.
+//! server follows the new home, the old home may carry (safety rule "Switch without waiting"). Frames sent to the
+//! former home before the switch may arrive late by at most a frame's transit time. A profile that moves to another
+//! server has no such allowance (safety rule "Release before activation").
 
 use std::collections::BTreeMap;
 

@@ -4,7 +4,7 @@ use twinrail_datapath::Nanos;
 
 use crate::scsi::{Cdb, Lun, Opcode};
 
-/// To which LUNs the agent's commands go: what rule 6 leaves of each (the fence of `failover::takeover` decides it).
+/// Which LUNs accept the agent's commands. `failover::takeover` decides this (safety rule "Storage fence").
 #[derive(Debug, Default)]
 pub struct Admission {
     shown: BTreeSet<Lun>,

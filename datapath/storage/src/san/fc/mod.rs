@@ -7,7 +7,7 @@
 //! ```
 //!
 //! A port outlives its process, and the kernel logs it in again by itself. So a login is reported, and the fence begins,
-//! only when both of these hold (rule 6):
+//! only when both of these hold (safety rule "Storage fence"):
 //! * The previous home's lease has ended. Its guard has then deleted the port, with the commands queued for it.
 //! * The fabric confirms that the previous port is not logged in. Where the first login wins, this login is the proof.
 //!   Where the second login wins, the name server is asked first.
