@@ -1,4 +1,5 @@
-//! The director through which a server sends a vNIC's frames within one epoch (safety rule "Switch without waiting").
+//! Switching ahead of the commit: the choice of the director through which a server sends a vNIC's frames within one
+//! epoch (safety rule "Switch without waiting").
 //!
 //! ```text
 //!              the home is silent, a successor is steady
@@ -8,10 +9,10 @@
 //!                or a commit has made a new epoch
 //! ```
 //!
-//! The *candidates* of an epoch are its home and the successors that the committed state lists. Each of them may carry
-//! the vNIC under its lease, for the bound server alone. The server is the only source of the vNIC's frames, so its
-//! choice needs no agreement and changes no epoch. A commit confirms the choice or overrules it. If no commit comes,
-//! the home was not lost, and the server returns to it.
+//! The *candidates* of an epoch are its home and the successors that the committed state lists. Each candidate may
+//! serve the vNIC under its lease, but only for the bound server. The server is the only source of the vNIC's frames,
+//! so its choice needs no agreement and changes no epoch. A commit confirms the choice or overrules it. If no commit
+//! follows, the home was not lost, and the server returns to it.
 //!
 //! vHBAs never switch ahead: they need a commit and a fence (safety rule "Storage fence").
 
@@ -25,11 +26,12 @@ pub const STEADY: Duration = Duration::from_millis(10);
 /// sees the MAC move between two working directors.
 pub const RETURN_AFTER: Duration = Duration::from_millis(500);
 
-/// The place of the home among the candidates. Each epoch begins with it.
+/// The index of the home among the candidates. Each epoch starts with this choice.
 pub const HOME: usize = 0;
 
-/// The candidate to send by from now on. `heard_for` has the home first and then the successors in their committed
-/// order: for how long each one was heard without a break, or `None` if it is silent.
+/// Returns the index of the candidate to use from now on. `heard_for` lists the home and then the successors in their
+/// committed order. Each entry is the time for which that candidate has been continuously reachable, or `None` if it is
+/// silent.
 pub fn choose(current: usize, heard_for: &[Option<Duration>]) -> usize {
     let heard = |place: usize, at_least| heard_for.get(place).copied().flatten().is_some_and(|it| it >= at_least);
     if heard(HOME, RETURN_AFTER) {

@@ -1,13 +1,13 @@
-/// What the deciding director believes of another one.
+/// A director's health, as judged by the director that makes the decisions.
 ///
-/// Two levels of life, because a director that has just fallen silent must neither lose what it carries (it may be a
-/// hiccup) nor be given more (it may be dying too: two directors often share a power supply).
+/// `Suspect` exists because a director that has just fallen silent must neither lose its adapters (the silence may be
+/// brief) nor get more (it may be failing too: two directors often share a power supply).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Health {
-    /// Heard of on at least one path: keeps what it has and may get more.
+    /// Reachable on at least one path. The director keeps its adapters and may get more.
     Alive,
-    /// Not heard of yet, silent for a moment, or back for a moment: keeps what it has, gets nothing.
+    /// Not seen yet, briefly silent, or only just recovered. The director keeps its adapters but gets no new ones.
     Suspect,
-    /// Silent on both rails for longer than the limit: what it has goes to others.
+    /// Silent on both rails for longer than the timeout. The director's adapters move to other directors.
     Failed,
 }

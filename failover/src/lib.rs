@@ -20,16 +20,16 @@
 //! |---|---|---|
 //! | [`detector`] | which director has failed, which server has lost its paths | none: it affects only speed |
 //! | [`placement`] | the homes and successors of adapters | "Plan, commit, execute", "Switch without waiting" |
-//! | [`lease`] | how long a director may carry, and when it has certainly stopped | "Serve under a lease" |
+//! | [`lease`] | how long a director may serve, and when it has certainly stopped | "Serve under a lease" |
 //! | [`release`] | when a profile that leaves a server may start on another | "Release before activation" |
 //! | [`permit`] | how long a protected service may run, and when it has certainly stopped | "One writer, one service" |
 //! | [`spares`] | when a server is lost, and which spare takes its profiles | "Release before activation" |
 //! | [`agent`] | an adapter's route | "Plan, commit, execute", "Switch without waiting", "Release before activation" |
-//! | [`ahead`] | by which director a server sends before a commit | "Switch without waiting" |
+//! | [`ahead`] | which director a server uses before a commit | "Switch without waiting" |
 //! | [`takeover`] | what a vHBA's new home does before its first command | "Storage fence" |
-//! | [`uplinks`] | which LAN ports of a director can be relied upon | "Plan, commit, execute" |
+//! | [`uplinks`] | which of a director's LAN and SAN ports are usable | "Plan, commit, execute" |
 //! | [`timing`] | which timeouts a machine uses while they are being changed | "Serve under a lease" |
-//! | [`election`] | which survivor stands for election, and when | none: it affects only speed |
+//! | [`election`] | which surviving director stands for election, and when | none: it affects only speed |
 
 pub mod agent;
 pub mod ahead;

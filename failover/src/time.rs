@@ -1,10 +1,10 @@
 use std::ops::{Add, Sub};
 use std::time::Duration;
 
-/// A point on *one machine's* monotonic clock: nanoseconds since an arbitrary start. Points of two machines are never
-/// compared; what crosses machines is a [`Duration`] with a margin for drift (see [`crate::lease`]).
+/// A point on *one machine's* monotonic clock, in nanoseconds since an arbitrary start. Moments of different machines
+/// are never compared. Machines exchange only a [`Duration`], with a margin for drift (see [`crate::lease`]).
 ///
-/// Sums stop at the end of the range (584 years): a far deadline stays far, it does not wrap into the past.
+/// Addition saturates at the end of the range (584 years), so a distant deadline never wraps into the past.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Moment(u64);
 
@@ -21,7 +21,7 @@ impl Moment {
         self.0
     }
 
-    /// How long after `earlier` this is; zero when it is not after it.
+    /// The time elapsed since `earlier`, or zero if `earlier` is in fact later.
     pub const fn since(self, earlier: Self) -> Duration {
         Duration::from_nanos(self.0.saturating_sub(earlier.0))
     }

@@ -1,16 +1,16 @@
-//! The cluster's timing on one machine, also during a change.
+//! The timeouts that one machine uses, including while the cluster's timing is being changed.
 //!
 //! Machines learn of a change at different times, and a partitioned machine does not learn of it at all. So both
 //! timings may be in use for a while, and each machine uses the value that is safe with both:
 //!
 //! ```text
-//!   what it does itself        (hellos, own lease, own pauses)      the shorter one
-//!   what it waits for          (silence, others' leases)            the longer one
-//!                                                 ├── change ── overlap ──▶ then the new one alone
+//!   for its own actions        (hellos, own lease, own pauses)      the shorter value
+//!   when waiting for others    (silence, others' leases)            the longer value
+//!                                                 ├── change ── overlap ──▶ then only the new timing
 //! ```
 //!
-//! The overlap lasts until every lease of the old length has certainly ended. A director that has missed the change
-//! carries nothing by then.
+//! The overlap lasts until every lease of the old duration has certainly ended. By then, a director that has missed the
+//! change no longer serves any adapter.
 
 use std::time::Duration;
 
@@ -19,7 +19,8 @@ use twinrail_proto::domain::Timing;
 use crate::Moment;
 use crate::lease::grantor_wait;
 
-/// Longer than a directors' state, or a server's assignment, takes to arrive.
+/// The minimum overlap. It exceeds the time that a change needs to reach all directors and, in an assignment, all
+/// servers.
 const LEAST_OVERLAP: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug)]
@@ -40,7 +41,7 @@ impl InForce {
         Self { newest: timing, overlap: None }
     }
 
-    /// False: it was so already.
+    /// Switches to a new timing and starts an overlap. Returns false if the timing is unchanged.
     pub fn change(&mut self, to: Timing, now: Moment) -> bool {
         if to == self.newest {
             return false;
@@ -66,18 +67,19 @@ impl InForce {
         self.newest
     }
 
-    /// For what this machine does itself. How many hellos may be missed is about others.
+    /// The timing for this machine's own actions: the shortest values in use. `missed_hellos` is the exception, because
+    /// it is a timeout for other machines.
     pub fn own(&self, now: Moment) -> Timing {
         let shortest = self.overlap(now).map_or(self.newest, |it| each(self.newest, it.shortest, Ord::min));
         Timing { missed_hellos: self.of_others(now).missed_hellos, ..shortest }
     }
 
-    /// For what it waits for from others.
+    /// The timing for waiting on other machines: the longest values in use.
     pub fn of_others(&self, now: Moment) -> Timing {
         self.overlap(now).map_or(self.newest, |it| each(self.newest, it.longest, Ord::max))
     }
 
-    /// When the new timing holds alone; None: it does.
+    /// When the overlap ends, or `None` if only the newest timing is in use.
     pub fn next_deadline(&self, now: Moment) -> Option<Moment> {
         self.overlap(now).map(|it| it.until)
     }
@@ -87,7 +89,7 @@ impl InForce {
     }
 }
 
-/// One timing of two, value by value.
+/// Combines two timings field by field.
 fn each(a: Timing, b: Timing, choose: fn(u64, u64) -> u64) -> Timing {
     Timing {
         hello_interval_ms: choose(a.hello_interval_ms, b.hello_interval_ms),

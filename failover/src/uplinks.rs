@@ -1,6 +1,7 @@
 //! The health of a director's ports on LANs and SANs. A recovered port counts as up only after a delay, so that a
-//! flapping port does not make adapters move. A LAN port counts as down at once, a SAN port after [`san_lost_after`]:
-//! an array that restarts is away for all directors, and by then they have all reported it.
+//! flapping port does not make adapters move. A LAN port counts as down at once. A SAN port counts as down only after
+//! [`san_lost_after`], because a restarting array is unreachable for all directors, and by then they have all reported
+//! that.
 //!
 //! ```text
 //!          seen bad (a SAN: for a while)                      seen up            up for UP_AFTER
@@ -17,7 +18,8 @@ use twinrail_proto::domain::{Name, UplinkState};
 use crate::Moment;
 use crate::lease::renew_every;
 
-/// How often a director looks at its ports, with one system call each. This is most of the gap that a dead port makes.
+/// The interval at which a director polls its ports, with one system call each. It accounts for most of the traffic gap
+/// after a port fails.
 pub const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 /// How long a failed port must be up before it is used again. This exceeds link negotiation, the forwarding delay of
@@ -30,18 +32,19 @@ pub fn san_lost_after(lease: Duration) -> Duration {
     Duration::from_secs(3) + 2 * renew_every(lease)
 }
 
-/// A director's port on a LAN, as it is judged.
+/// A director's port on a LAN, with the state that [`Uplinks`] has determined for it.
 #[derive(Clone, Copy, Debug)]
 pub struct Port<'a> {
     pub director: &'a Name,
     pub lan: &'a Name,
-    /// Whether its director may carry anything now.
+    /// Whether the director may currently serve adapters.
     pub fit: bool,
     pub state: UplinkState,
 }
 
-/// The ports (director, LAN) that adapters are not given to: those that do not work, and those that settle, unless no
-/// fit director has one that is relied upon. A port that only just came back is better than no port.
+/// The ports, as (director, LAN), that must not get adapters. These are the failed ports, and the settling ports on
+/// LANs where a fit director has a port that is up. Otherwise a settling port is used, because it is better than no
+/// port.
 pub fn avoided<'a>(ports: &[Port<'a>]) -> BTreeSet<(&'a Name, &'a Name)> {
     let reliable = |it: &&Port<'a>| it.fit && it.state == UplinkState::Up;
     let served: BTreeSet<&Name> = ports.iter().filter(reliable).map(|it| it.lan).collect();
@@ -53,7 +56,7 @@ pub fn avoided<'a>(ports: &[Port<'a>]) -> BTreeSet<(&'a Name, &'a Name)> {
     ports.iter().filter(is_avoided).map(|it| (it.director, it.lan)).collect()
 }
 
-/// A director's ports of one kind, by LAN or SAN.
+/// A director's LAN ports or its SAN ports, by network name.
 #[derive(Debug, Default)]
 pub struct Uplinks {
     ports: BTreeMap<Name, Uplink>,
@@ -63,7 +66,7 @@ pub struct Uplinks {
 #[derive(Clone, Copy, Debug)]
 struct Uplink {
     state: UplinkState,
-    /// What it looked like last, and since when it has been good or bad.
+    /// Whether the port was up at the last observation. `since` is when this last changed.
     good: bool,
     since: Moment,
 }
@@ -74,8 +77,8 @@ impl Uplinks {
         self.lost_after = lost_after;
     }
 
-    /// What the ports are like now, by network. Says which are judged otherwise than before. A network that is not named has no port
-    /// here any more.
+    /// Records the observed state of each network's port, and returns the ports that are new or whose resulting state
+    /// has changed. Ports on networks that are missing from `seen` are forgotten.
     pub fn observe(&mut self, seen: &BTreeMap<Name, UplinkState>, now: Moment) -> Vec<(Name, UplinkState)> {
         self.ports.retain(|network, _| seen.contains_key(network));
         let mut changed = Vec::new();
@@ -92,11 +95,11 @@ impl Uplinks {
         changed
     }
 
-    /// `lasted`: for how long it has been good, or bad.
+    /// `lasted` is how long the port has been continuously up, or continuously failed.
     fn judge(&self, known: Option<UplinkState>, seen: UplinkState, lasted: Duration) -> UplinkState {
         use UplinkState::{Settling, Up};
         match (known, seen) {
-            // The first sight of a port is all that is known of it: a director that starts does not wait.
+            // A port that is up when first observed counts as up at once, so a starting director does not wait.
             (None | Some(Up), Up) => Up,
             (Some(_), Up) if lasted >= UP_AFTER => Up,
             (Some(_), Up) => Settling,
@@ -117,7 +120,7 @@ mod tests {
         Name::new("prod").unwrap()
     }
 
-    /// What is said when the port looks like this at these times, in ms.
+    /// The state changes that are reported for these observations. Times are in ms.
     fn said(seen: &[(u64, UplinkState)]) -> Vec<(u64, UplinkState)> {
         said_by(Uplinks::default(), seen)
     }

@@ -5,7 +5,7 @@ use twinrail_proto::domain::{Name, Rail};
 use super::{FOLLOW_GRACE, Route};
 use crate::Moment;
 
-/// One adapter of this server.
+/// The routing state of one of this server's adapters.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Followed {
     route: Route,
@@ -18,11 +18,11 @@ pub(super) struct Followed {
 #[derive(Clone, Debug, Hash)]
 struct Pending {
     route: Route,
-    /// Counted from when the *first* newer route was told: from then on the followed one was out of date.
+    /// Counted from the arrival of the *first* newer route, because the current route has been outdated since then.
     deadline: Moment,
 }
 
-/// What it means that a director told of a route.
+/// The outcome of receiving a route from a director.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Told {
     Known,
@@ -43,7 +43,7 @@ impl Followed {
         self.prepared || self.pending.is_some()
     }
 
-    /// A director told of a route that is at least as new as the newest one.
+    /// Handles a route from a director. The caller has already refused epochs below the newest known one.
     pub fn on_told(&mut self, route: &Route, successors: &[Name], paths: &Paths, now: Moment) -> Told {
         let newest = self.newest();
         if route.epoch <= newest.epoch {
@@ -59,13 +59,14 @@ impl Followed {
         self.on_time(paths, now).map_or(Told::Known, Told::Switch)
     }
 
-    /// The home of this route says that it carries under it.
+    /// Handles a home's report that it serves the adapter on `route`. Switches if that is the pending route.
     pub fn on_carrying(&mut self, route: &Route) -> Option<Route> {
         let pending = self.pending.as_ref()?;
         (pending.route == *route).then(|| self.switch())?
     }
 
-    /// The old home cannot be reached (or there is none), the new route leads nowhere, or the wait is over.
+    /// Switches to the pending route if that route has no home, the deadline has passed, or the old home is unreachable
+    /// or absent. A prepared adapter never has an old home, so the last condition does not apply to it.
     pub fn on_time(&mut self, paths: &Paths, now: Moment) -> Option<Route> {
         let pending = self.pending.as_ref()?;
         let reached = self.route.home.as_ref().is_some_and(|it| paths.reaches(it));
@@ -81,7 +82,7 @@ impl Followed {
         &self.route
     }
 
-    /// The one that is waited for, if there is one.
+    /// The pending route if there is one, otherwise the current route.
     pub fn newest(&self) -> &Route {
         self.pending.as_ref().map_or(&self.route, |it| &it.route)
     }
@@ -97,7 +98,7 @@ impl Followed {
     }
 }
 
-/// The paths of this server that are up. An unknown director has no path up.
+/// This server's paths that are up, by director and rail. A director without an entry is unreachable.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct Paths(BTreeMap<Name, [bool; 2]>);
 

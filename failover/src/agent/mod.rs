@@ -1,30 +1,33 @@
 //! The server agent's decision logic: it tracks the adapters of this server and the home that each one follows.
 //!
 //! ```text
-//!              named              a newer route, told by another than its home
+//!              assigned           a newer route, not yet confirmed by its home
 //!   (absent) ────────▶ Following ─────────────────────────────────────────────▶ Pending
 //!       ▲                │  ▲ ▲                                                    │
-//!       │                │  │ │   the new home says that it carries,                │
+//!       │                │  │ │   the new home reports that it serves,              │
 //!       │                │  │ └── or the old home has no path up,                ◀──┤
 //!       │                │  └──── or FOLLOW_GRACE has passed                       │
 //!       └────────────────┴─────────────────────────────────────────────────────────┘
-//!           released, or named no more
+//!           released, or no longer assigned
 //! ```
 //!
 //! Each director sends the server's assignment when *it* has applied a change, so an update arrives several times, from
-//! the new and the old home in any order. An early switch sends frames to a home that refuses them; a late one, to a
-//! home that has stopped. So the agent waits for the new home's own report, at most for the grace period.
+//! the new and the old home in any order. If the agent switches too early, the new home refuses its frames. If it
+//! switches too late, the old home has already stopped. So the agent waits for the new home's own report, but at most
+//! for the grace period.
 //!
 //! Guarantees:
-//! * A newly founded cluster has its own epochs: the agent refuses its assignments while it remembers an earlier
-//!   cluster.
+//! * A newly bootstrapped cluster has its own epochs, so the agent refuses its assignments while it remembers an
+//!   earlier cluster.
 //! * The agent refuses an assignment older than the newest that it accepted, and an epoch older than the newest that it
 //!   saw for that adapter. [`Memory`] keeps this true after a restart.
-//! * A release is acknowledged after its devices were removed and that was written down ([`Effect::Persist`] comes between), and
-//!   again on every assignment that still asks for it: an acknowledgement may be lost.
-//! * Traffic never waits for the disk: [`Effect::Persist`] comes after every switch.
-//! * An adapter that gets its first home, or loses its last one, does so at once: there is nothing to wait for.
-//! * A prepared adapter has no home. Its frames wait until the home of its next epoch reports, as after any other change.
+//! * A release is acknowledged only after its devices are removed and that is saved to disk ([`Effect::Persist`] comes
+//!   in between). The acknowledgement may be lost, so it is repeated for every assignment that still requests the
+//!   release.
+//! * Traffic never waits for the disk: [`Effect::Persist`] is ordered after all switches.
+//! * An adapter that gets its first home, or is left without a home, switches at once: there is nothing to wait for.
+//! * A prepared adapter has no home. Its frames wait until the home of its next epoch reports, as after any other
+//!   change.
 
 mod adapter;
 
@@ -36,18 +39,19 @@ use twinrail_proto::domain::{AdapterId, Epoch, Name, Rail, Revision, UnixMillis}
 use crate::Moment;
 use adapter::{Followed, Paths, Told};
 
-/// How long to wait for the new home's own word after another director told of it. Directors apply a commit within a few
-/// milliseconds of each other. Frames wait in their device meanwhile; a home that is slow refuses what comes too early.
+/// How long to wait for the new home's own report after the agent has learned of a new route. Directors apply a commit
+/// within a few milliseconds of each other. Meanwhile, frames wait in their device. A home that is slower than this
+/// refuses the frames that arrive too early.
 pub const FOLLOW_GRACE: Duration = Duration::from_millis(45);
 
-/// What one director says that this server has.
+/// The profiles and adapters of this server, according to one director.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Assignment {
-    /// The director that says so.
+    /// The director that sent the assignment.
     pub from: Name,
     /// When its cluster was bootstrapped, or 0 if that was not recorded.
     pub founded: UnixMillis,
-    /// What it had applied when it did.
+    /// The revision that the director had applied when it sent the assignment.
     pub revision: Revision,
     pub profiles: Vec<AssignedProfile>,
 }
@@ -64,7 +68,7 @@ pub struct AssignedProfile {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     Active,
-    /// Remove its devices and say so.
+    /// The agent must remove the profile's devices and acknowledge the release.
     Releasing,
     /// This server is the target of a live move: create the devices, and follow no home.
     Prepared,
@@ -75,29 +79,29 @@ pub struct AssignedAdapter {
     pub adapter: AdapterId,
     pub route: Route,
     pub successors: Vec<Name>,
-    /// The sender is this home, and its datapath carries the adapter under this epoch now.
+    /// Whether the sender is the route's home, and its datapath already serves the adapter in the route's epoch.
     pub carrying: bool,
 }
 
-/// Where an adapter's traffic goes. No home: nowhere, for now.
+/// Where an adapter's traffic goes. While there is no home, the traffic is not forwarded.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Route {
     pub home: Option<Name>,
     pub epoch: Epoch,
 }
 
-/// What must survive a restart of the agent. As large as the assignment.
+/// The state that must survive a restart of the agent. Its size is bounded by that of one assignment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Memory {
-    /// Of the cluster that is followed; 0: not known.
+    /// The bootstrap time of the cluster that the agent follows, or 0 if unknown.
     pub founded: UnixMillis,
     pub revision: Revision,
-    /// The highest epoch seen of each adapter of the last assignment.
+    /// The highest epoch seen for each adapter in the last accepted assignment.
     pub epochs: BTreeMap<AdapterId, Epoch>,
 }
 
 impl Memory {
-    /// When the cluster was founded that no other may replace here; 0: any may.
+    /// The bootstrap time of the only cluster that the agent accepts, or 0 if it accepts any cluster.
     pub fn bound_to(&self) -> UnixMillis {
         if self.epochs.is_empty() { 0 } else { self.founded }
     }
@@ -118,7 +122,7 @@ impl Memory {
     }
 }
 
-/// What is to be done, in this order.
+/// An action for the caller. Effects must be executed in the order in which they are returned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
     Switch {
@@ -132,19 +136,19 @@ pub enum Effect {
         adapter: AdapterId,
         route: Route,
     },
-    /// Write [`Agent::memory`] to disk. Only an acknowledgement that comes after it has to wait for that.
+    /// Write [`Agent::memory`] to disk. Only the acknowledgements that follow must wait for the write.
     Persist,
     AcknowledgeRelease {
         profile: Name,
         revision: Revision,
     },
-    /// A message that must not be followed. Only counted and logged.
+    /// The agent refused an assignment, or a part of it. The caller only counts and logs this.
     Refuse(Refusal),
 }
 
 impl Effect {
-    /// Its place in the order of execution: traffic first, then devices (the old ones before the new ones, which may have the
-    /// same name), then the disk, then what relies on it.
+    /// The effect's position in the execution order: switch traffic, remove devices, create devices (which may reuse
+    /// the removed devices' names), write to disk, and finally acknowledge, which depends on that write.
     fn rank(&self) -> u8 {
         match self {
             Self::Switch { .. } => 0,
@@ -160,13 +164,13 @@ impl Effect {
 pub enum Refusal {
     #[error("director {from} belongs to a different cluster with the same name")]
     OtherCluster { from: Name },
-    /// Common: directors apply at different speeds.
+    /// This is normal, because directors apply commits at different speeds.
     #[error("director {from} sent an assignment of revision {revision}, but revision {newest} was already accepted")]
     OldRevision { from: Name, revision: Revision, newest: Revision },
-    /// Never, unless the cluster's state was replaced by an older one.
+    /// Happens only if the cluster's state was rolled back.
     #[error("director {from} sent stale epoch {epoch} for adapter {adapter}; the latest epoch is {newest}")]
     OldEpoch { from: Name, adapter: AdapterId, epoch: Epoch, newest: Epoch },
-    /// Never, unless two directors disagree about the committed state.
+    /// Happens only if two directors disagree about the committed state.
     #[error("director {from} sent a conflicting home for adapter {adapter} in epoch {epoch}")]
     Conflict { from: Name, adapter: AdapterId, epoch: Epoch },
 }
@@ -183,7 +187,8 @@ impl Agent {
         Self { memory, adapters: BTreeMap::new(), paths: Paths::default() }
     }
 
-    /// A director pushed an assignment. From an old one only its word about what it carries counts.
+    /// Handles an assignment from a director. From an outdated assignment, only the sender's report of the adapters
+    /// that it serves is used.
     pub fn on_assignment(&mut self, assignment: &Assignment, now: Moment) -> Vec<Effect> {
         let Assignment { from, founded, revision, profiles } = assignment;
         let known = self.memory.founded;
@@ -214,7 +219,7 @@ impl Agent {
         self.tick(now)
     }
 
-    /// Switches what has waited long enough, or for a home that cannot be reached any more.
+    /// Switches the adapters whose grace period has ended, or whose old home has become unreachable.
     pub fn tick(&mut self, now: Moment) -> Vec<Effect> {
         let mut effects = Vec::new();
         for (&adapter, followed) in &mut self.adapters {
@@ -223,29 +228,29 @@ impl Agent {
         effects
     }
 
-    /// When `tick` should be called next, if nothing comes before.
+    /// When to call `tick` next, unless another event arrives first.
     pub fn next_deadline(&self) -> Option<Moment> {
         self.adapters.values().filter_map(Followed::deadline).min()
     }
 
-    /// The adapters that have a device here, with the route that each follows: the whole table, for the datapath.
+    /// The datapath's complete table: every adapter that has a device on this server, with its current route.
     pub fn routes(&self) -> impl Iterator<Item = (AdapterId, &Route)> {
         self.adapters.iter().map(|(&adapter, followed)| (adapter, followed.route()))
     }
 
-    /// The same with the newest route that was told of each, whether it is followed yet or not: for what may go to a new
-    /// home at once, since that refuses whatever comes too early.
+    /// Like [`Self::routes`], but with each adapter's newest known route, even if it is still pending. This is for
+    /// traffic that may go to a new home at once, because the home refuses whatever arrives too early.
     pub fn newest_routes(&self) -> impl Iterator<Item = (AdapterId, &Route)> {
         self.adapters.iter().map(|(&adapter, followed)| (adapter, followed.newest()))
     }
 
-    /// The adapters whose home is out of date, and whose next one has not spoken yet: what they send now would be refused by both,
-    /// so it should wait in their devices. Prepared adapters wait too.
+    /// The adapters whose route is outdated and whose new home has not reported yet. Both homes would refuse their
+    /// frames, so the frames should wait in the devices. Prepared adapters wait too.
     pub fn waiting(&self) -> impl Iterator<Item = AdapterId> {
         self.adapters.iter().filter(|(_, followed)| followed.waits()).map(|(&adapter, _)| adapter)
     }
 
-    /// Who may be switched to when an adapter's home dies, best first, as committed.
+    /// The committed successors of an adapter, best first: the directors that it may switch to if its home fails.
     pub fn successors(&self, adapter: AdapterId) -> &[Name] {
         self.adapters.get(&adapter).map_or(&[], Followed::successors)
     }
@@ -290,8 +295,8 @@ impl Agent {
         }
     }
 
-    /// Epochs never go back, and adapters that are named no more are forgotten: from then on the revision guards them.
-    /// Returns whether there is something to write: a mere new revision is not worth it.
+    /// Records the highest epoch of each assigned adapter, and forgets all other adapters: the revision check protects
+    /// those from outdated assignments. Returns whether the epochs changed; a new revision alone is not worth a write.
     fn remember(&mut self, revision: Revision, profiles: &[AssignedProfile]) -> bool {
         let named = profiles.iter().flat_map(|it| &it.adapters);
         let before = std::mem::take(&mut self.memory.epochs);

@@ -20,7 +20,7 @@ fn assignment(from: &str, revision: u64, profiles: Vec<AssignedProfile>) -> Assi
     Assignment { from: name(from), founded: 0, revision: Revision(revision), profiles }
 }
 
-/// `from` says at `revision` that the adapter is at home and epoch.
+/// An assignment from director `from` at `revision`, with the adapter at `home` in `epoch`.
 fn told(from: &str, revision: u64, home: &str, epoch: u64, carrying: bool) -> Assignment {
     let adapter = assigned(route(home, epoch), carrying);
     assignment(from, revision, vec![profile(Phase::Active, vec![adapter])])
@@ -43,7 +43,8 @@ fn short(effects: &[Effect]) -> String {
     effects.iter().map(one).collect::<Vec<String>>().join(", ")
 }
 
-/// All paths up. At 1000 ms: absent, following d1 in epoch 5 (revision 50), or pending for d2 in epoch 6 (revision 60).
+/// One agent in each state at 1000 ms, with all directors reachable: absent, following d1 in epoch 5 (revision 50), and
+/// pending for d2 in epoch 6 (revision 60).
 fn agents() -> [Agent; 3] {
     let mut agents = [(); 3].map(|()| Agent::new(Memory::default()));
     for agent in &mut agents {

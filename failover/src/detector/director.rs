@@ -7,13 +7,13 @@ use crate::{Health, Moment};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PathChange {
     Up,
-    /// `last_heard`: the last traffic that came in by this path before it was called down.
+    /// `last_heard` is when traffic last arrived on this path before it was declared down.
     Down {
         last_heard: Moment,
     },
 }
 
-/// What is known of one director.
+/// The liveness state of one watched director.
 ///
 /// ```text
 ///              up                    last path down
@@ -26,8 +26,8 @@ pub enum PathChange {
 ///      └─────────────────────────────────────────────────┘
 /// ```
 ///
-/// One that comes back is not lost again at the first silence: Raft may have made it the leader meanwhile, and its followers
-/// would depose it for a stall of one moment.
+/// A returning director does not fail again at its first silence. Raft may have made it the leader meanwhile, and its
+/// followers would then depose it because of a brief stall.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PeerState {
     Unheard { since: Moment },
@@ -71,7 +71,7 @@ impl Watched {
         }
     }
 
-    /// By any path, now.
+    /// Whether at least one path is currently up.
     pub fn is_heard(&self) -> bool {
         self.up != [false; 2]
     }
@@ -87,7 +87,8 @@ impl Watched {
                 self.last_seen = self.last_seen.max(last_heard);
             }
         }
-        // Further lateness does not count: this machine may have stood still itself.
+        // Backdate by the report's delay, but at most by one hello interval: a longer delay may mean that this machine
+        // itself was stalled.
         let late = now.since(self.last_seen + timing.down_after).min(timing.hello_interval);
         self.state = next(self.state, self.is_heard(), now - late);
     }
@@ -98,7 +99,7 @@ impl Watched {
         }
         let (state, verdict) = match self.state {
             PeerState::Returning { .. } => (PeerState::Alive, Some(Verdict::Returned)),
-            // It was said to be lost, and never to be back.
+            // Its loss was already reported and its return was not, so there is nothing new to report.
             PeerState::Relapsed { .. } => (PeerState::Failed, None),
             _ => (PeerState::Failed, Some(Verdict::Lost { last_seen: self.last_seen })),
         };
@@ -116,7 +117,7 @@ impl Watched {
     }
 }
 
-/// The transitions that paths make; those that time makes are in `tick`.
+/// The transitions caused by path changes. Those caused by timeouts are in `tick`.
 fn next(state: PeerState, any_path_up: bool, now: Moment) -> PeerState {
     match (state, any_path_up) {
         (PeerState::Unheard { .. } | PeerState::Suspect { .. } | PeerState::Alive, true) => PeerState::Alive,
@@ -185,7 +186,8 @@ mod tests {
         row
     }
 
-    /// Columns: A up, B up, A down, B down, then a tick after 10, 110, 410 and 4010 ms in the state; `!` marks a verdict.
+    /// Columns: A up, B up, A down, B down, then a tick after 10, 110, 410 and 4010 ms in the state. `!` marks a
+    /// verdict.
     #[test]
     fn the_whole_table() {
         let table: Vec<String> = states().iter().map(row).collect();

@@ -6,18 +6,19 @@
 //!   agents: path reports ────────▶ one pair per (server, director) ──▶ PathsLost
 //! ```
 //!
-//! | what | after | default |
+//! | conclusion | condition | default |
 //! |---|---|---|
 //! | a director has failed | both its paths have been down for `lost_after` | 80 ms |
-//! | a failed director is back | a path has been up for `hold_down` | 300 ms |
-//! | a director was never there | nothing was heard of it for `never_heard` | 3 s |
-//! | less than a majority has a path up: nobody's adapters are given away | at once | |
-//! | after less than a majority was heard of, the others are waited for | at most `gathering`, until all are alive or a leader that does not wait has served this one | 1.5 s |
+//! | a failed director has returned | a path has been up for `hold_down` | 300 ms |
+//! | a director never appeared | no path has come up for `never_heard` | 3 s |
+//! | no adapter may fail over | less than a majority is reachable | at once |
+//! | failovers wait for missing directors | the majority has just returned, see [`Detector::gathering`] | up to 1.5 s |
 //! | a server has lost its paths | both its paths to an *alive* director have been down for `lost_after` | 80 ms |
 //!
-//! Guarantees: a failed director is reported once, and so is its return. A pair is reported once for each loss of its
-//! paths. While a director is suspect or failed, its servers' reports wait, so that its failure causes one plan, not
-//! one per server. The detector may be wrong: that costs only speed, because epochs and leases give the safety.
+//! Guarantees: a failed director is reported once, and so is its return. A (server, director) pair is reported once for
+//! each loss of its paths. While a director is suspect or failed, the servers' reports about it are deferred, so that
+//! its failure causes one plan, not one per server. A wrong verdict costs only time, because safety comes from epochs
+//! and leases.
 
 mod director;
 mod pairs;
@@ -35,15 +36,15 @@ use pairs::Pairs;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timing {
-    /// How long both paths must be down before the peer is lost. Two hello timeouts more than `down_after`.
+    /// How long both paths must be down before the peer is lost. This time is in addition to `down_after`.
     pub lost_after: Duration,
     /// The silence after which a path is down. The datapath notices at its next hello, up to `hello_interval` later.
     pub down_after: Duration,
     pub hello_interval: Duration,
     /// How long a path must be up before the peer counts as back, so that a flapping link moves no adapters.
     pub hold_down: Duration,
-    /// Never heard since we began to watch: lost. Long, because after a power cut of all, directors start one by one, and
-    /// the first must not take everything from those that are still booting their programs.
+    /// How long to wait for a director that has not been seen since watching began. This is long, because directors
+    /// start one by one after a total power loss, and the first must not take the adapters of those still starting.
     pub never_heard: Duration,
     /// The grace period after quorum returns. Directors come back one by one, and the first must not take all adapters.
     /// Longer than address resolution on a rail that was down (1 s) plus `hold_down`.
@@ -65,7 +66,7 @@ impl Default for Timing {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
-    /// `last_seen`: the last sign of life on any path (for one never heard: when we began to watch).
+    /// `last_seen` is the last sign of life on any path or, for a director that was never seen, when watching began.
     Lost {
         director: Name,
         last_seen: Moment,
@@ -73,7 +74,7 @@ pub enum Event {
     Returned {
         director: Name,
     },
-    /// `since`: when the last of its paths went down.
+    /// The server lost both paths to an alive director. `since` is when the second path went down.
     PathsLost {
         server: Name,
         director: Name,
@@ -86,15 +87,15 @@ pub struct Detector {
     timing: Timing,
     me: Name,
     directors: BTreeMap<Name, Watched>,
-    /// Empty: all of them.
+    /// The directors that vote. An empty set means that all of them do.
     voters: BTreeSet<Name>,
     pairs: Pairs,
-    /// When less than a majority was heard of last.
+    /// The last time at which the directors that had not failed were less than a majority.
     short_at: Option<Moment>,
 }
 
 impl Detector {
-    /// `me` is the director that watches: it trusts itself.
+    /// `me` is the watching director, which always counts as alive.
     pub fn new(me: Name, timing: Timing) -> Self {
         Self {
             timing,
@@ -106,14 +107,14 @@ impl Detector {
         }
     }
 
-    /// Takes the cluster's timing. Silence that has begun counts.
+    /// Adopts the cluster's timing. The new timeouts also apply to a silence that has already begun.
     pub fn set_timing(&mut self, cluster: domain::Timing) {
         let (lost_after, hello_interval) = (cluster.director_lost_after(), cluster.hello_interval());
         let down_after = hello_interval * cluster.missed_hellos;
         self.timing = Timing { lost_after, down_after, hello_interval, ..self.timing };
     }
 
-    /// Sets the directors to watch, as the state names them. Those that stay keep their history.
+    /// Sets the directors to watch, from the replicated state. Directors that were already watched keep their history.
     pub fn set_directors(&mut self, names: impl IntoIterator<Item = Name>, now: Moment) {
         let names: BTreeSet<Name> = names.into_iter().filter(|it| *it != self.me).collect();
         self.directors.retain(|it, _| names.contains(it));
@@ -139,19 +140,19 @@ impl Detector {
         }
     }
 
-    /// A server's agent says how a path of its is. Reports about directors that are not watched are ignored.
+    /// Handles an agent's report about one of its server's paths. Reports about unknown directors are ignored.
     pub fn on_report(&mut self, server: &Name, director: &Name, rail: Rail, up: bool, now: Moment) {
         if *director == self.me || self.directors.contains_key(director) {
             self.pairs.on_report(server, director, rail, up, now, self.timing.lost_after);
         }
     }
 
-    /// A server's agent is not attached any more: nothing is known of its paths. Memory is bounded by the attached agents.
+    /// Forgets the paths of a server whose agent has detached. Memory use is thus bounded by the attached agents.
     pub fn forget_server(&mut self, server: &Name) {
         self.pairs.forget_server(server);
     }
 
-    /// What has become certain by now, directors first.
+    /// Returns the events whose timeouts have expired by `now`, those about directors first.
     pub fn tick(&mut self, now: Moment) -> Vec<Event> {
         let mut events = Vec::new();
         for (name, watched) in &mut self.directors {
@@ -171,22 +172,25 @@ impl Detector {
         events
     }
 
-    /// Another director leads with a quorum, and has served this one since it asked at that time: if it heard of too few before,
-    /// it alone was cut off, and the others need not gather. Unless that leader gathers, too: then all were cut off from each other.
+    /// Handles a lease grant from another director, the leader, for a request sent at `asked_at`. If this director
+    /// lacked a majority only before that request, then it alone was cut off, and its grace period ends. The grace
+    /// period continues if the leader is in one too (`leader_gathers`), because then all directors were cut off from
+    /// each other.
     pub fn on_served(&mut self, asked_at: Moment, leader_gathers: bool) {
         self.short_at = self.short_at.filter(|short| leader_gathers || *short >= asked_at);
     }
 
     /// The end of the grace period, if quorum has just returned and some directors are still missing. No adapter should
-    /// fail over before then.
+    /// fail over before then. The period ends early when all directors are alive, or through [`Self::on_served`].
     pub fn gathering(&self, now: Moment) -> Option<Moment> {
         let until = self.short_at? + self.timing.gathering;
         let all_back = self.directors.values().all(|it| it.health() == Health::Alive);
         (now < until && !all_back).then_some(until)
     }
 
-    /// Whether this director and those that it has a path to are a majority of the voters. Without one no plan can be committed, and
-    /// a plan that is made all the same, of the first of many that fall silent, would come true when they are all back.
+    /// Whether this director and those that it has a path to are a majority of the voters. Without a majority, no plan
+    /// should be made: a plan for the first of many directors to fall silent could not be committed now, and would take
+    /// effect when they have all returned.
     pub fn hears_majority(&self) -> bool {
         self.are_majority(Watched::is_heard)
     }
@@ -197,7 +201,7 @@ impl Detector {
         }
     }
 
-    /// This director counts for itself.
+    /// Whether the voters that satisfy `counts` are a majority. This director is always counted, if it votes.
     fn are_majority(&self, counts: impl Fn(&Watched) -> bool) -> bool {
         let votes = |name: &Name| self.voters.is_empty() || self.voters.contains(name);
         let own = usize::from(votes(&self.me));
@@ -206,7 +210,7 @@ impl Detector {
         counted * 2 > own + others.len()
     }
 
-    /// When `tick` should be called next; None: not before something happens.
+    /// When to call `tick` next, or `None` if no timeout is running.
     pub fn next_deadline(&self) -> Option<Moment> {
         let directors = self.directors.values().filter_map(|it| it.deadline(&self.timing)).min();
         directors.into_iter().chain(self.pairs.next_deadline()).min()

@@ -17,14 +17,14 @@ use crate::placement::Reach;
 ///      └───────────────────────────┴── a path up (from any of the three) ┘
 /// ```
 ///
-/// Deadlines are ordered, so that a thousand reports in the moment when a director dies cost a thousand insertions
-/// and not a thousand scans.
+/// Deadlines are kept sorted, so that a thousand simultaneous reports about a failed director cost a thousand
+/// insertions, not a thousand scans.
 #[derive(Debug, Default)]
 pub(super) struct Pairs {
     servers: BTreeMap<Name, BTreeMap<Name, Pair>>,
-    /// (deadline, server, director) of the pairs that wait.
+    /// The pairs in the state Waiting, as (deadline, server, director).
     waiting: BTreeSet<(Moment, Name, Name)>,
-    /// Director → servers of the pairs that are parked until it is alive.
+    /// The pairs in the state Parked: for each director, the servers whose loss is deferred until it is alive.
     parked: BTreeMap<Name, BTreeSet<Name>>,
 }
 
@@ -37,7 +37,7 @@ struct Pair {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Down {
     since: Moment,
-    /// When it is next looked at; None: parked, or told.
+    /// When the pair is checked next. `None` if it is parked or was already reported.
     deadline: Option<Moment>,
 }
 
@@ -86,7 +86,7 @@ impl Pairs {
         self.parked.retain(|director, _| keep(director));
     }
 
-    /// A director is alive (again): its parked pairs are looked at in the next tick.
+    /// Schedules the parked pairs of a director that is alive again for the next tick.
     pub fn resume(&mut self, director: &Name, now: Moment) {
         for server in self.parked.remove(director).unwrap_or_default() {
             self.set_deadline(&server, director, Some(now));
@@ -94,7 +94,7 @@ impl Pairs {
         }
     }
 
-    /// (server, director, since) of the pairs whose paths are lost from now on.
+    /// Returns the pairs whose paths have newly been lost, as (server, director, down since).
     pub fn tick(&mut self, now: Moment, alive: impl Fn(&Name) -> bool) -> Vec<(Name, Name, Moment)> {
         let mut lost = Vec::new();
         while self.waiting.first().is_some_and(|(deadline, ..)| *deadline <= now) {
@@ -134,7 +134,7 @@ impl Pairs {
         }
     }
 
-    /// Returns since when the pair is down. Only for pairs that wait or are parked: those are down.
+    /// Sets the deadline of a waiting or parked pair, and returns when its paths went down. Panics if the pair is up.
     fn set_deadline(&mut self, server: &Name, director: &Name, deadline: Option<Moment>) -> Moment {
         let pair = self.servers.get_mut(server).and_then(|pairs| pairs.get_mut(director));
         let down = pair.and_then(|it| it.down.as_mut()).expect("a pair that waits is down");

@@ -103,7 +103,8 @@ fn a_flap_shorter_than_the_limit_is_nothing() {
     assert_eq!((detector.tick(at(2000)), detector.next_deadline()), (vec![], None));
 }
 
-/// The servers notice at the same time as the directors, a little before or after: one loss, no flood of pairs.
+/// Servers notice a director's failure at about the same time as the other directors. The result must be one event, not
+/// one for each server.
 #[test]
 fn a_dead_director_is_one_event_and_not_one_for_each_server() {
     let mut detector = quiet_cluster();

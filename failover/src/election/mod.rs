@@ -12,8 +12,9 @@
 //!   leads itself ──deposed, and the leader before it is still lost──▶ Stood: its next turn comes after a round
 //! ```
 //!
-//! Raft elects a leader by itself after its election timeout, which must be long because disks stall. The detector knows
-//! sooner, from both rails, so the survivors do not wait for the timeout. They stand in the order of their ranks:
+//! Raft elects a leader by itself after its election timeout, which must be long because disks stall. The failure
+//! detector watches both rails and notices the loss sooner, so the survivors do not wait for that timeout. They stand
+//! in the order of their ranks:
 //!
 //! | rank | who |
 //! |---|---|
@@ -32,15 +33,15 @@ use twinrail_proto::domain::{DirectorId, DirectorRole, Name};
 
 use crate::{Health, Moment};
 
-/// How long each survivor lets those before it try. An election is two round trips and one durable write of the vote:
-/// a few milliseconds, but disks stall for up to 50 now and then.
+/// The delay between the turns of two successive candidates. An election takes two round trips and one durable write of
+/// the vote. That is normally a few milliseconds, but disks occasionally stall for up to 50 ms.
 pub const STAGGER: Duration = Duration::from_millis(60);
 
-/// How long after the last survivor's turn the first one tries again. By then Raft's own timeout has had its turn too.
+/// The pause between the last survivor's turn and the next round. By then, Raft's own timeout has had a chance too.
 pub const PAUSE: Duration = Duration::from_millis(300);
 
-/// Each round is twice as long as the one before, this many times: where disks or machines are so slow that a vote takes longer than a
-/// round, the next candidacy would end it, for ever.
+/// How many times the length of a round doubles. If disks or machines are so slow that a vote takes longer than a
+/// round, each new candidacy would otherwise abort the previous one, for ever.
 const DOUBLINGS: u32 = 3;
 
 #[derive(Clone, Debug)]
@@ -55,11 +56,11 @@ pub struct Voter<'a> {
 #[derive(Clone, Debug)]
 pub struct ElectionView<'a> {
     pub me: &'a Name,
-    /// A name is given again when a director is replaced, an id is not: who applies the log from its beginning sees a time in which
-    /// another director, which is gone, had its name and voted.
+    /// Identifies this director among the voters. A replacement director reuses the name but not the id, and while it
+    /// replays the log from the beginning, the voter with its name is still its predecessor.
     pub my_id: DirectorId,
     pub voters: &'a [Voter<'a>],
-    /// The leader that Raft last knew of. None: Raft is looking for one by itself.
+    /// The last leader that Raft knew. `None` if there is none, in which case Raft holds an election by itself.
     pub leader: Option<&'a Name>,
 }
 
@@ -74,12 +75,12 @@ pub struct Election {
     led: bool,
 }
 
-/// The leader that an election is about: while Raft knows no leader, the last one other than this director.
+/// Remembers the last leader other than this director. While Raft knows no leader, elections refer to that one.
 #[derive(Debug, Default)]
 pub struct LastLeader(Option<Name>);
 
 impl LastLeader {
-    /// `leader`: the current leader, as Raft knows it.
+    /// Returns `leader`, the current leader according to Raft, or the remembered leader if there is none.
     pub fn of<'a>(&'a mut self, me: &Name, leader: Option<&'a Name>) -> Option<&'a Name> {
         if let Some(other) = leader.filter(|it| *it != me) {
             self.0 = Some(other.clone());
@@ -88,7 +89,8 @@ impl LastLeader {
     }
 }
 
-/// Another director that this one has given its vote to, and that may lead by now: not the one that is lost.
+/// The candidacy of another director that got this director's vote and may have won by now. The candidate is never the
+/// lost leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Candidacy {
     pub term: u64,
@@ -106,7 +108,8 @@ impl Courtesy {
         self.0 = Some(candidacy);
     }
 
-    /// `given`: as Raft knows it when the turn has come, not when it was due.
+    /// Whether to skip this turn. `given` must be Raft's vote at the time of the call, not at the time when the turn
+    /// was due.
     pub fn leaves_out(&mut self, given: Option<Candidacy>) -> bool {
         given.is_some() && std::mem::replace(&mut self.0, given) != given
     }
@@ -117,13 +120,14 @@ struct Armed {
     leader: Name,
     /// When the loss was noticed, or when this director last stood.
     since: Moment,
-    /// How often it has stood for the loss of this leader.
+    /// How many times this director has stood since it lost this leader.
     candidacies: u32,
     deadline: Moment,
 }
 
 impl Election {
-    /// Looks at the world again: call it when a voter's health or the leader changes, and at the deadline.
+    /// Returns whether to stand for election now. Call this when a voter's health or the leader changes, and at the
+    /// deadline.
     pub fn step(&mut self, view: &ElectionView, now: Moment) -> Option<StandForElection> {
         let (Some(leader), Some(turn)) = (lost_leader(view), Turn::of(view)) else {
             *self = Self { armed: None, led: view.leader == Some(view.me) };
@@ -154,7 +158,7 @@ impl Election {
         }
     }
 
-    /// When `step` should be called next, if nothing changes before.
+    /// When to call `step` next, unless something changes first.
     pub fn next_deadline(&self) -> Option<Moment> {
         self.armed.as_ref().map(|it| it.deadline)
     }
@@ -167,14 +171,14 @@ fn lost_leader<'a>(view: &ElectionView<'a>) -> Option<&'a Name> {
     lost.then_some(leader)
 }
 
-/// This director's place among the survivors.
+/// This director's rank among the surviving voters.
 struct Turn {
     rank: u32,
     survivors: u32,
 }
 
 impl Turn {
-    /// None: it is not a voter, or the survivors are not a majority.
+    /// `None` if this director is not a voter, or the survivors are not a majority.
     fn of(view: &ElectionView) -> Option<Self> {
         let is_live = |it: &&Voter| it.id == view.my_id || it.health != Health::Failed;
         let mut live: Vec<&Voter> = view.voters.iter().filter(is_live).collect();

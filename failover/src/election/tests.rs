@@ -8,7 +8,7 @@ fn names() -> [Name; 5] {
     ["w1", "d2", "d3", "d4", "d5"].map(|it| it.parse().unwrap())
 }
 
-/// w1 to d5, all voters, of which those with a bit in `lost` are lost.
+/// The five voters w1 and d2 to d5. `lost` is a bit mask of those that have failed.
 fn voters(names: &[Name; 5], lost: u8) -> Vec<Voter<'_>> {
     let health = |at: usize| if lost & (1 << at) != 0 { Health::Failed } else { Health::Alive };
     let voter = |at: usize| Voter { name: &names[at], id: DirectorId(at as u64), role: ROLES[at], health: health(at) };
@@ -25,7 +25,8 @@ enum Leader {
     NoMajority,
 }
 
-/// d3's election after a step with the leader in this condition. d2 is what it may have lost.
+/// Steps d3's election with the leader in the given condition. The leader is d2, except for `OtherLost` (d5), `Me` and
+/// `Unknown`.
 fn step(election: &mut Election, leader: Leader, now: Moment) -> Option<StandForElection> {
     let names = names();
     let lost = match leader {
@@ -52,7 +53,7 @@ fn letter(election: &Election) -> char {
     }
 }
 
-/// d3 in each state since 1000 ms, about the loss of d2.
+/// The election of d3 in the given state, which it entered at 1000 ms after the loss of d2.
 fn in_state(state: char) -> Election {
     let armed = |candidacies, deadline| Armed { leader: names()[1].clone(), since: at(1000), candidacies, deadline };
     let armed = match state {
@@ -77,7 +78,7 @@ fn every_state_meets_every_event() {
         }
         table.push(row);
     }
-    // d3 is first in rank: it stands in the moment when it learns that a leader is lost, once for each leader.
+    // d3 has the first rank, so it stands as soon as it learns that a leader is lost, once for each leader.
     assert_eq!(table, ["I:I I I I S! S! ", "W:I I I I S! S! ", "S:I I I I S S! "]);
 }
 
@@ -126,7 +127,7 @@ fn a_turn_comes_again_at_once_when_the_refusing_candidate_cannot_win() {
     assert!(!courtesy.leaves_out(Some(hopeless)));
 }
 
-/// On a machine where a vote takes seconds the next candidacy must not end it.
+/// On a machine where a vote takes seconds, the next candidacy must not abort it.
 #[test]
 fn rounds_grow_until_a_slow_election_can_end() {
     let mut election = Election::default();
@@ -166,7 +167,7 @@ fn who_is_no_voter_never_stands() {
     assert_eq!(Election::default().step(&view, at(0)), None);
 }
 
-/// A director that was replaced applies the log from its beginning, where its name was another's, who voted.
+/// A replacement director replays the log from the beginning, where its name still belongs to the former voter.
 #[test]
 fn who_has_the_name_of_a_former_voter_never_stands() {
     let names = names();
@@ -175,7 +176,7 @@ fn who_has_the_name_of_a_former_voter_never_stands() {
     assert_eq!(Election::default().step(&view, at(0)), None);
 }
 
-/// Neither does a voter that was away while another was replaced, which leads by now.
+/// This voter was offline while another director was replaced, and the replacement is now the leader.
 #[test]
 fn a_leader_that_is_no_voter_here_yet_is_not_lost() {
     let names = names();
@@ -184,7 +185,8 @@ fn a_leader_that_is_no_voter_here_yet_is_not_lost() {
     assert_eq!(Election::default().step(&view, at(0)), None);
 }
 
-/// A candidate whose log is too short deposes the winner of an election, and cannot win itself: the winner must come back.
+/// A candidate whose log is too short deposes the winner of an election but cannot win itself, so the winner must stand
+/// again.
 #[test]
 fn a_leader_that_is_deposed_stands_again_after_a_round() {
     let names = names();

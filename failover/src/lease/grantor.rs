@@ -6,19 +6,19 @@ use twinrail_proto::domain::Name;
 use super::grantor_wait;
 use crate::Moment;
 
-/// The leader's side of all leases. One exists only while its director leads: it is made on election and dropped when the
-/// leadership goes, so that nothing said by an old leader survives into its next term.
+/// The leader's side of all leases. It is created at the election and dropped when the leadership ends, so that no
+/// record from one term is used in a later one.
 #[derive(Clone, Debug, Hash)]
 pub struct Grantor {
     wait: Duration,
-    /// Leases given by earlier leaders count as given at this moment.
+    /// Leases from earlier leaders are treated as granted at this moment.
     elected: Moment,
-    /// The last grant to each director. One entry a director that ever asked in this term; [`Self::forget`] ends it.
+    /// The time of the last grant to each director in this term. Only [`Self::forget`] removes an entry.
     granted: BTreeMap<Name, Moment>,
 }
 
 impl Grantor {
-    /// This director leads since `now`: the moment when it learned that a quorum voted for it.
+    /// `now` is when this director learned that a quorum had elected it.
     pub fn became_leader(lease: Duration, now: Moment) -> Self {
         Self { wait: grantor_wait(lease), elected: now, granted: BTreeMap::new() }
     }
@@ -28,21 +28,21 @@ impl Grantor {
         self.wait = grantor_wait(lease);
     }
 
-    /// A grant goes out. Call it *before* it is sent and after the quorum round.
+    /// Records a grant. Call this after the quorum round and *before* sending the grant.
     pub fn on_granted(&mut self, director: &Name, now: Moment) {
         let last = self.granted.entry(director.clone()).or_insert(now);
         *last = now.max(*last);
     }
 
-    /// A director that was removed from the cluster; grants to it must have stopped. Ignored before its lease has
-    /// certainly ended, so that forgetting never makes an answer come sooner.
+    /// Forgets a director that was removed from the cluster and gets no more grants. Does nothing until its lease has
+    /// certainly ended, so that forgetting never shortens a wait.
     pub fn forget(&mut self, director: &Name, now: Moment) {
         if self.certainly_ended(director, now).is_ok() {
             self.granted.remove(director);
         }
     }
 
-    /// Whether this director cannot be carrying any more; if it may be, for how long it is still to be waited for.
+    /// `Ok` if the director has certainly stopped serving. Otherwise, the error is the remaining time to wait.
     pub fn certainly_ended(&self, director: &Name, now: Moment) -> Result<(), Duration> {
         let end = self.ends_at(director);
         if now >= end { Ok(()) } else { Err(end.since(now)) }
@@ -53,7 +53,7 @@ impl Grantor {
         self.end_of_one_given(self.granted.get(director).copied())
     }
 
-    /// When a lease that was granted then will certainly have ended, and those that leaders before gave.
+    /// When a lease granted at `at`, and all leases from earlier leaders, will certainly have ended.
     pub fn end_of_one_given(&self, at: Option<Moment>) -> Moment {
         at.map_or(self.elected, |it| it.max(self.elected)) + self.wait
     }

@@ -5,8 +5,9 @@ use twinrail_proto::domain::Revision;
 
 use crate::Moment;
 
-/// Most requests that wait for their grant. Two leases' worth of renewals: an older one could not lengthen the lease any
-/// more. When there are more, the oldest is forgotten and its grant, should it come, is refused as unknown.
+/// The maximum number of unanswered requests. It covers two leases' worth of renewals; a grant for an older request
+/// could no longer extend the lease. Beyond the limit, the oldest request is forgotten, and its grant is refused as
+/// unknown.
 pub const MAX_OUTSTANDING: usize = 32;
 
 /// A director's side of its lease.
@@ -24,10 +25,10 @@ pub const MAX_OUTSTANDING: usize = 32;
 pub struct Holder {
     lease: Duration,
     next_sequence: u64,
-    /// When each request that is still unanswered was sent.
+    /// The send time of each unanswered request, by sequence number.
     outstanding: BTreeMap<u64, Moment>,
     carry_until: Option<Moment>,
-    /// What must be applied before this lease may be used.
+    /// The revision that must be applied before the lease may be used.
     required: Revision,
     applied: Revision,
 }
@@ -58,12 +59,12 @@ impl Holder {
         }
     }
 
-    /// What the next grants give.
+    /// Sets the duration of the leases that future grants give.
     pub fn set_lease(&mut self, lease: Duration) {
         self.lease = lease;
     }
 
-    /// A request to send *now*: the lease that its grant gives counts from this moment.
+    /// Creates a request, which must be sent *now*: the resulting lease counts from this moment.
     pub fn on_request(&mut self, now: Moment) -> Request {
         let sequence = self.next_sequence;
         self.next_sequence += 1;
@@ -74,13 +75,13 @@ impl Holder {
         Request { sequence }
     }
 
-    /// When this request was sent, if its grant may still come.
+    /// When the request was sent, or `None` if it is no longer outstanding.
     pub fn asked_at(&self, sequence: u64) -> Option<Moment> {
         self.outstanding.get(&sequence).copied()
     }
 
-    /// The leader granted a request. `commit` is the index that the leader's quorum round confirmed as committed.
-    /// Returns until when this director may carry, once it has caught up.
+    /// Handles the leader's grant of a request. `commit` is the index that the leader's quorum round confirmed as
+    /// committed. Returns the time until which this director may serve, once it has caught up.
     pub fn on_grant(&mut self, sequence: u64, commit: Revision, now: Moment) -> Result<Moment, GrantError> {
         let sent = self.outstanding.remove(&sequence).ok_or(GrantError::Unknown(sequence))?;
         let until = sent + self.lease;
@@ -95,7 +96,7 @@ impl Holder {
         Ok(until)
     }
 
-    /// This director's tables show everything up to `revision`.
+    /// Records that this director's tables reflect all changes up to `revision`.
     pub fn on_applied(&mut self, revision: Revision) {
         self.applied = self.applied.max(revision);
     }
@@ -104,7 +105,8 @@ impl Holder {
         self.carry_until_if_caught_up().is_some_and(|until| now < until)
     }
 
-    /// What the datapath's deadline is to be set to. None: nothing may be carried, whatever the time.
+    /// The lease deadline for the datapath. `None` if this director has had no grant or has not caught up, and so must
+    /// not serve at all.
     pub fn carry_until_if_caught_up(&self) -> Option<Moment> {
         self.carry_until.filter(|_| self.applied >= self.required)
     }

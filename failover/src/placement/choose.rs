@@ -8,8 +8,8 @@ use twinrail_proto::domain::{AdapterId, HomeMove, Name};
 use super::load_table::{DirectorSet, LoadTable, Piece};
 use super::view::{Place, Plan};
 
-/// Gives each piece a new home among its candidates. A piece without a candidate stays where it was, and its adapters
-/// are returned. All are lifted before the first is seated, so that none counts as load twice.
+/// Gives each piece a new home among its candidates. A piece without a candidate stays where it was, and its adapter is
+/// returned. All pieces are lifted before the first is seated, so that none counts as load twice.
 pub(super) fn settle(table: &mut LoadTable, pieces: &mut [Piece]) -> Vec<AdapterId> {
     let before: Vec<Option<Place>> = pieces.iter().map(|it| it.home).collect();
     for piece in pieces.iter_mut() {
@@ -74,8 +74,8 @@ pub(super) fn relieve(table: &mut LoadTable, pieces: &mut [Piece]) -> bool {
     moved
 }
 
-/// Servers switch to the first successor ahead of the commit. For each guarantee, this puts an active director first
-/// that has room for it when all adapters of the same home fail over together.
+/// Servers switch to the first successor ahead of the commit. So for each adapter with a guarantee, this moves an
+/// active director to the front of the list that has room even if all adapters of the same home fail over together.
 pub(super) fn promote_successors(table: &LoadTable, pieces: &[Piece], plan: &mut Plan) {
     let (mut rooms, mut added) = (BTreeMap::new(), Vec::new());
     let planned = plan.moves.iter_mut().chain(&mut plan.successors);
@@ -94,8 +94,9 @@ pub(super) fn promote_successors(table: &LoadTable, pieces: &[Piece], plan: &mut
     plan.successors.extend(added);
 }
 
-/// An adapter that loses its home goes to the first successor that can carry it. One that has none goes where
-/// its server has least, then where there is least, then to the first by name.
+/// An adapter that loses its home goes to its first allowed successor. If there is no such successor, or the adapter
+/// had no home, it goes to the director with the fewest adapters of its server, then the lowest load, then the first
+/// name.
 fn choose(table: &LoadTable, piece: &Piece, is_allowed: impl Fn(Place) -> bool) -> Option<Place> {
     let is_allowed = |it| is_allowed(it) && table.room.has_port(piece.adapter, it);
     let home = &piece.adapter.home;
@@ -108,15 +109,15 @@ fn choose(table: &LoadTable, piece: &Piece, is_allowed: impl Fn(Place) -> bool) 
     successor.or_else(least)
 }
 
-/// Moves pieces from fuller directors to emptier ones, as long as a move makes the loads more even (a difference of two or
-/// more) and brings no two adapters of a server closer together.
+/// Moves pieces from busier directors to less busy ones. A move requires that the loads differ by at least two, and
+/// that the target has fewer adapters of the piece's server than the source.
 ///
-/// The second condition costs nothing where directors are alike: if one has two adapters more than another, then
-/// some server has more adapters on the first than on the second, and moving that one's brings nothing together.
+/// The second condition is no restriction if the directors are equivalent: if one has two adapters more than another,
+/// then some server has more adapters on the first than on the second, and one of those can move.
 ///
-/// Each move makes the sum of the squares of the loads smaller, so this ends; each move goes between the two directors that
-/// differ most, so there are as few as possible. Each pair of directors looks through the pieces of the fuller one
-/// with a cursor that only advances: a round is linear in the pieces, not quadratic.
+/// The loop terminates because each move reduces the sum of the squared loads. Each move is between the two directors
+/// whose loads differ most, which minimises the number of moves. Each pair of directors has a cursor into the busier
+/// director's pieces, and each search resumes there, so a round is linear in the pieces, not quadratic.
 pub(super) fn even_out(table: &mut LoadTable, pieces: &mut [Piece]) {
     loop {
         let mut round = Round::new(table, pieces);
@@ -138,7 +139,7 @@ pub(super) fn even_out(table: &mut LoadTable, pieces: &mut [Piece]) {
 
 struct Round {
     directors: usize,
-    /// Indices of the pieces that were at each director at some time in this round.
+    /// For each director, the indexes of the pieces that have been there at any time in this round.
     at: Vec<Vec<usize>>,
     cursors: Vec<usize>,
     exhausted: Vec<bool>,
@@ -157,7 +158,7 @@ impl Round {
         Self { directors, at, cursors: vec![0; pairs], exhausted: vec![false; pairs] }
     }
 
-    /// The pair with the greatest difference of loads, if that is two or more and it was not looked through in vain.
+    /// The pair of directors whose loads differ most, by at least two. Pairs without a movable piece are skipped.
     fn widest_gap(&self, table: &LoadTable) -> Option<(Place, Place)> {
         let pairs = (0..self.directors).flat_map(|from| (0..self.directors).map(move |to| (from, to)));
         let gap = |&(from, to): &(Place, Place)| table.load(from).saturating_sub(table.load(to));
@@ -165,8 +166,8 @@ impl Round {
         open.max_by_key(|it| (gap(it), Reverse(*it)))
     }
 
-    /// A piece at `from` that may go to `to`. Looks from the cursor to the end, and once more from the start, because moves
-    /// since then may have made room.
+    /// Finds a piece that may move from `from` to `to`. The search starts at the cursor and wraps around, because moves
+    /// since the last search may have made a skipped piece eligible.
     fn find(&mut self, table: &LoadTable, pieces: &[Piece], from: Place, to: Place) -> Option<usize> {
         let pair = self.pair(from, to);
         let fits = |index: usize| {
@@ -197,7 +198,7 @@ impl Round {
     }
 }
 
-/// Who succeeds a piece that has just been seated: the committed order where it still fits, a new one otherwise.
+/// The successors of a piece that has just been seated: the committed order if it is still valid, otherwise a new one.
 pub(super) fn succession(table: &mut LoadTable, piece: &Piece) -> Vec<Name> {
     kept(table, piece).unwrap_or_else(|| fresh(table, piece))
 }
@@ -205,8 +206,8 @@ pub(super) fn succession(table: &mut LoadTable, piece: &Piece) -> Vec<Name> {
 /// The committed successor order, without directors that are no longer eligible. `None` if a new order is needed,
 /// because a candidate is missing or a spare precedes an active director.
 ///
-/// Keeping it matters: a list that changed with every change of load would be written again for thousands of adapters
-/// whenever one is made.
+/// Keeping the order matters: if it depended on the current load, creating one adapter would rewrite the lists of
+/// thousands.
 pub(super) fn kept(table: &LoadTable, piece: &Piece) -> Option<Vec<Name>> {
     let wanted = candidates(piece);
     let mut order: Vec<Place> = Vec::with_capacity(wanted.len());

@@ -3,7 +3,7 @@ use twinrail_proto::domain::{AdminState, DirectorRole, Name};
 use super::view::{AdapterView, DirectorView, Reach};
 use crate::Health;
 
-/// Why a director cannot carry an adapter.
+/// Why a director cannot serve an adapter.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unfit {
     #[error("director {0} is a witness and cannot serve adapters")]
@@ -20,7 +20,7 @@ pub enum Unfit {
     OutOfReach { server: Name, director: Name },
 }
 
-/// Whether a director could ever be a home, apart from any adapter and from how it is at the moment.
+/// Whether the director's role and admin state allow it to be a home, regardless of its health and of the adapter.
 pub(super) fn may_be_home(director: &DirectorView) -> Result<(), Unfit> {
     if director.role == DirectorRole::Witness {
         return Err(Unfit::Witness(director.name.clone()));

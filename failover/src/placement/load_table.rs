@@ -8,60 +8,63 @@ use super::room::Room;
 use super::view::{AdapterView, DirectorView, NetworkKey, Place, View};
 use crate::Health;
 
-/// The view with everything counted and names turned into places, so that planning thousands of adapters compares
-/// numbers. It changes as adapters are seated and lifted.
+/// The planner's working copy of a view, with the loads counted and names replaced by indexes, so that planning
+/// thousands of adapters compares only numbers.
+///
+/// An adapter in the table is a [`Piece`]. To *seat* a piece assigns it to a director and counts its load there; to
+/// *lift* it undoes that.
 pub(super) struct LoadTable<'v> {
     view: &'v View<'v>,
     /// Sorted by name.
     directors: Vec<&'v DirectorView<'v>>,
     /// Sorted by name.
     servers: Vec<&'v Name>,
-    /// The server that was looked for last: the adapters of one follow each other.
+    /// Caches the index of the last server that was looked up, because a server's adapters are usually adjacent.
     last_server: usize,
     /// Which directors each server reaches.
     reached: Vec<DirectorSet>,
     networks: BTreeMap<NetworkKey<'v>, Network>,
     pub active: DirectorSet,
-    /// Alive: may be given more, if they may keep what they have.
+    /// The directors that are alive. They may get new adapters if they are also in `keeping`.
     pub fit: DirectorSet,
-    /// May keep what they have.
+    /// The directors that may keep their adapters: not a witness, drained, failed or excluded.
     pub keeping: DirectorSet,
     pub room: Room<'v>,
     load: Vec<u32>,
-    /// How many adapters of each server each director carries: `server * directors + director`.
+    /// The number of each server's adapters on each director, indexed by `server * directors + director`.
     spread: Vec<u32>,
-    /// How many adapters of a home have which director as first successor: `home * directors + successor`.
+    /// The number of a home's adapters with a given first successor, indexed by `home * directors + successor`.
     first_successors: Vec<u32>,
 }
 
-/// Which directors have a port to a network.
+/// The directors that have a port on a network. `meant` has all of them, whether the port works or not.
 #[derive(Clone, Copy)]
 struct Network {
     meant: DirectorSet,
-    /// One that works.
+    /// Those whose port is not known to be down.
     working: DirectorSet,
-    /// One that certainly does.
+    /// Those whose port is neither down nor in doubt.
     reliable: DirectorSet,
 }
 
-/// An adapter on the table.
+/// An adapter in the [`LoadTable`], with the directors that are eligible for it.
 #[derive(Clone, Debug)]
 pub(super) struct Piece<'v> {
     pub adapter: &'v AdapterView<'v>,
     pub server: usize,
-    /// The directors that may get it now.
+    /// The directors that may become its home now.
     pub candidates: DirectorSet,
-    /// The spares that may get it if its guarantee fits on no candidate.
+    /// The spares that may become its home if its guarantee fits on no candidate.
     pub spares: DirectorSet,
-    /// Who may have it at all at this time: its home and its successors are of these.
+    /// The directors that may remain its home or be listed as successors. This includes suspect directors and spares.
     pub able: DirectorSet,
-    /// Where it is on the table. None: lifted, or homeless.
+    /// The director at which it is seated. `None` if it is lifted or has no home.
     pub home: Option<Place>,
 }
 
 impl<'v> LoadTable<'v> {
-    /// A table with all adapters of the view in their places, except `lifted` ones: they are about to be placed, and may be
-    /// of the view or new.
+    /// Counts all adapters of the view at their homes, except the `lifted` ones. Those are about to be placed, and may
+    /// be in the view or new.
     pub fn new(view: &'v View<'v>, lifted: &'v [AdapterView<'v>]) -> Self {
         let mut table = Self::empty(view, lifted);
         let apart: BTreeSet<AdapterId> = lifted.iter().map(|it| it.id).collect();
@@ -78,7 +81,7 @@ impl<'v> LoadTable<'v> {
         let mut directors: Vec<&DirectorView> = view.directors.iter().collect();
         directors.sort_by_key(|it| it.name);
         let mut servers: Vec<&Name> = view.adapters.iter().chain(lifted).filter_map(AdapterView::server).collect();
-        // The adapters of one follow each other: there is little left to sort.
+        // A server's adapters are usually adjacent, so removing duplicates first leaves little to sort.
         servers.dedup();
         servers.sort();
         servers.dedup();
@@ -101,7 +104,7 @@ impl<'v> LoadTable<'v> {
         }
     }
 
-    /// Nothing goes to this director, whatever the view says of it.
+    /// Makes the director ineligible for all adapters, whatever its state in the view.
     pub fn exclude(&mut self, director: &Name) {
         if let Some(place) = self.place_of(director) {
             self.keeping = self.keeping - DirectorSet::one(place);
@@ -127,19 +130,20 @@ impl<'v> LoadTable<'v> {
         self.last_server
     }
 
-    /// The pieces of the view that traffic flows to and from.
+    /// The pieces for the view's adapters that are in service, which excludes idle adapters and those being released.
     pub fn carried(&mut self) -> Vec<Piece<'v>> {
         self.pieces(self.view.adapters.iter().filter(|it| it.is_carried()))
     }
 
-    /// By server and id, however they were given.
+    /// The pieces for these adapters, sorted by server and id so that the input order does not matter.
     pub fn pieces(&mut self, adapters: impl IntoIterator<Item = &'v AdapterView<'v>>) -> Vec<Piece<'v>> {
         let mut pieces: Vec<Piece> = adapters.into_iter().filter_map(|it| self.piece(it)).collect();
         pieces.sort_by_key(|it| (it.server, it.adapter.id));
         pieces
     }
 
-    /// Spares are for what no active director can carry at the moment, though one is there for it.
+    /// Narrows `able` to its active directors. If it has none, the spares qualify, but only if some active director has
+    /// a port on the network (`meant`).
     fn with_spares_last(&self, able: DirectorSet, meant: DirectorSet) -> DirectorSet {
         let active = able & self.active;
         match active.is_empty() {
@@ -211,14 +215,14 @@ impl<'v> LoadTable<'v> {
         *self.first_successors_mut(home, successor) += 1;
     }
 
-    /// The committed first successor of a piece that stays in its place does not count any more: another list comes.
+    /// Stops counting the committed first successor of a piece that keeps its home but is about to get a new list.
     pub fn forget_first_successor(&mut self, piece: &Piece) {
         if let (Some(home), Some(successor)) = (piece.home, self.first_successor(piece)) {
             *self.first_successors_mut(home, successor) -= 1;
         }
     }
 
-    /// Takes a piece from its place.
+    /// Removes a piece, and its load, from its director.
     pub fn lift(&mut self, piece: &mut Piece) {
         if let Some(home) = piece.home.take() {
             self.load[home] -= 1;
@@ -235,7 +239,7 @@ impl<'v> LoadTable<'v> {
         *self.spread_mut(piece.server, director) += 1;
     }
 
-    /// What the piece's place on the table means for the state.
+    /// The change to the replicated state that records the piece's planned home.
     pub fn home_move(&self, piece: &Piece, successors: Vec<Name>) -> HomeMove {
         let to = piece.home.map(|it| self.name_of(it).clone());
         HomeMove { adapter: piece.adapter.id, expected: piece.adapter.home.epoch, to, successors }

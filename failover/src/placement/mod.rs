@@ -4,40 +4,41 @@
 //!   View (directors, adapters, reach)
 //!      │
 //!      ▼                            choose: for each adapter that needs a home
-//!   LoadTable: who may carry  ───▶ even:     undo what is needlessly uneven      ───▶ Plan
-//!   what, how much all have        succession: who comes next, best first
+//!   LoadTable: eligible       ───▶ even:     remove needless imbalance           ───▶ Plan
+//!   directors and their loads      succession: order the successors, best first
 //! ```
 //!
-//! | function | when | moves |
+//! | function | when | effect |
 //! |---|---|---|
 //! | [`place`] | a profile is bound | gives each adapter a home |
-//! | [`keep_or_place`] | a released profile comes to its new server | keeps the home where it can carry there too |
-//! | [`on_director_lost`], [`drain`] | a director has failed, or is drained | all that it has |
-//! | [`on_uplink_lost`] | an alive director's port on a LAN or SAN does not work | what it has there |
-//! | [`on_paths_lost`] | a server lost all paths to an alive director | what that server has there |
-//! | [`refresh`] | anything else changed | what has no home, or one that cannot serve; successors out of date |
-//! | [`rebalance`] | the operator asks | as few as make it even, and those on spares |
-//! | [`move_to`] | the operator moves one adapter | that one, or says why not |
+//! | [`keep_or_place`] | a released profile reaches its new server | keeps each home that can serve the new server |
+//! | [`on_director_lost`], [`drain`] | a director has failed, or is drained | moves all its adapters |
+//! | [`on_uplink_lost`] | an alive director's LAN or SAN port has failed | moves its adapters on that network |
+//! | [`on_paths_lost`] | a server lost all paths to an alive director | moves that server's adapters away from it |
+//! | [`refresh`] | anything else changed | places adapters without a usable home, and updates successors |
+//! | [`rebalance`] | the operator asks | evens out the load with the fewest moves, and empties spares |
+//! | [`move_to`] | the operator moves one adapter | moves it, or returns the reason for refusing |
 //!
 //! Guarantees, all of them tested as properties:
-//! * **Fit**: nothing goes to a witness, a drained, failed or suspect director, one without a working uplink to the
-//!   adapter's network, or one that the adapter's server is known not to reach.
-//! * **Spares stand in**: a spare is chosen only for a network that an active director serves, and only while no such
-//!   director can carry (failed, cut off, drained, uplink down).
-//! * **Complete**: what can be carried is carried. What cannot keeps the home that it has ([`Plan::stranded`]): taking it
-//!   away would help nobody, and its director may come back.
-//! * **Guarantees first**: an adapter with guaranteed bandwidth goes to a director whose rail and port have room for it; if it
-//!   loses its home, even to a spare. If no director has room, it is placed like any other adapter.
-//! * **Spread before load**: the adapters of one server prefer different homes, so that one loss does not take
-//!   all; then the director with the least load; then the first by name. Where all directors are alike, loads end within one of
-//!   each other if everything was placed here.
-//! * **Sticky**: what has a home that can serve is not moved, except by [`drain`], [`rebalance`] and [`move_to`].
-//! * **Succession is kept**: when a home fails, the first successor in the committed list that can carry gets the
-//!   adapter (an agent may have switched to it already), and only what makes the loads uneven goes elsewhere.
+//! * **Fit**: no adapter goes to a witness, to a drained, failed or suspect director, to a director without a working
+//!   uplink to the adapter's network, or to a director that the adapter's server is known not to reach.
+//! * **Spares stand in**: a spare is chosen only for a network to which an active director has an uplink, and only
+//!   while no such director can serve the adapter (failed, cut off, drained, uplink down).
+//! * **Complete**: every adapter that some director can serve gets a home. The others keep their current home
+//!   ([`Plan::stranded`]): removing it would gain nothing, and that director may return.
+//! * **Guarantees first**: an adapter with guaranteed bandwidth goes to a director whose rail and port have room for
+//!   it. After the loss of its home, that may even be a spare. If no director has room, it is placed like any other
+//!   adapter.
+//! * **Spread before load**: the adapters of one server prefer different homes, so that one failure does not affect
+//!   them all. Ties go to the director with the lowest load, then to the first by name. If all directors are equivalent
+//!   and this module placed every adapter, the loads differ by at most one.
+//! * **Sticky**: an adapter whose home can serve it is moved only by [`drain`], [`rebalance`] and [`move_to`].
+//! * **Succession is kept**: when a home fails, each adapter goes to the first committed successor that can serve it,
+//!   because its agent may already have switched there. It goes elsewhere only if the loads would be uneven.
 //! * **Deterministic**: the order of the view does not matter. A second `refresh` or `rebalance` after the first was
 //!   applied finds nothing to do.
-//! * Adapters whose profile is being released are left alone: only the end of the release says where they go
-//!   (safety rule "Release before activation").
+//! * Adapters whose profile is being released are left alone: their homes are chosen when the release completes (safety
+//!   rule "Release before activation").
 
 mod choose;
 mod fitness;

@@ -24,8 +24,9 @@ pub enum MoveRefused {
     Unfit(#[from] Unfit),
 }
 
-/// Chooses homes for the adapters of a profile that is being bound, as they will be. They need not be
-/// in the view. An adapter that no director can serve is omitted, until [`super::refresh`] finds it a home.
+/// Chooses homes for the adapters of a profile that is being bound. `adapters` describes them as they will be after the
+/// binding; they need not be in the view. An adapter that no director can serve is omitted, until [`super::refresh`]
+/// finds it a home.
 pub fn place(view: &View, adapters: &[AdapterView]) -> Vec<HomeMove> {
     let mut table = LoadTable::new(view, adapters);
     let mut pieces = table.pieces(adapters);
@@ -33,8 +34,9 @@ pub fn place(view: &View, adapters: &[AdapterView]) -> Vec<HomeMove> {
     named(&mut table, pieces)
 }
 
-/// Homes for adapters that come to another server, as they will be. Each keeps its home where that can carry it for the
-/// new server too (it holds frames for it); the others are placed. Those that stay are in the answer as well.
+/// Chooses homes for adapters that move to another server. `adapters` describes them as they will be after the move. An
+/// adapter keeps its home if that director can also serve the new server, because the home is buffering its frames. The
+/// others get new homes. The result includes the adapters that stay.
 pub fn keep_or_place(view: &View, adapters: &[AdapterView]) -> Vec<HomeMove> {
     let mut table = LoadTable::new(view, adapters);
     let pieces = table.pieces(adapters);
@@ -49,7 +51,7 @@ pub fn keep_or_place(view: &View, adapters: &[AdapterView]) -> Vec<HomeMove> {
     named(&mut table, staying)
 }
 
-/// One adapter goes where the operator wants it. Moving it to where it is names it with its present home.
+/// Moves one adapter to the director that the operator named. If that is already its home, the result names that home.
 pub fn move_to(view: &View, adapter: AdapterId, to: &Name) -> Result<HomeMove, MoveRefused> {
     let found = view.adapters.iter().find(|it| it.id == adapter).ok_or(MoveRefused::UnknownAdapter(adapter))?;
     let director =
@@ -70,7 +72,8 @@ pub fn move_to(view: &View, adapter: AdapterId, to: &Name) -> Result<HomeMove, M
     Ok(move_of(&mut table, &piece))
 }
 
-/// Lifted pieces are not counted on the table, so there is nothing to lift and nowhere to go back to.
+/// Places pieces that the table does not count yet. Their old homes are cleared first: there is no load to subtract,
+/// and no home to fall back to.
 fn settle_new(table: &mut LoadTable, pieces: &mut [Piece]) {
     pieces.iter_mut().for_each(|it| it.home = None);
     settle(table, pieces);
@@ -88,19 +91,19 @@ fn move_of(table: &mut LoadTable, piece: &Piece) -> HomeMove {
     table.home_move(piece, successors)
 }
 
-/// Everything that a lost director has goes to others. The lists of successors that name it elsewhere are left to
-/// [`super::refresh`]: this plan is urgent, and as small as it can be.
+/// Moves all adapters away from a lost director. This plan is urgent and therefore minimal: [`super::refresh`] later
+/// removes the director from other adapters' successor lists.
 pub fn on_director_lost(view: &View, director: &Name) -> Plan {
     leave(view, director, |_| true)
 }
 
-/// Everything that a drained director has goes to others. Whatever its admin state in the view is, it gets nothing.
+/// Moves all adapters away from a director. It is treated as drained, whatever its admin state in the view.
 pub fn drain(view: &View, director: &Name) -> Plan {
     leave(view, director, |_| true)
 }
 
-/// What a director has of a LAN or SAN that its port does not reach any more goes to directors whose port works. Where there is
-/// none, it stays.
+/// Moves a director's adapters on a LAN or SAN that it no longer reaches to directors whose port works. If there is no
+/// such director, the adapters stay.
 pub fn on_uplink_lost(view: &View, director: &Name, network: NetworkKey<'_>) -> Plan {
     leave(view, director, |piece| piece.adapter.needs_uplink && piece.adapter.network == network)
 }
@@ -127,15 +130,15 @@ fn leave(view: &View, director: &Name, which: impl Fn(&Piece) -> bool) -> Plan {
     Plan { moves: moves(&mut table, &pieces), successors: Vec::new(), stranded }.sorted()
 }
 
-/// The moves of those pieces that have another home now than the state says.
+/// The moves of the pieces whose planned home differs from the committed one.
 fn moves(table: &mut LoadTable, pieces: &[Piece]) -> Vec<HomeMove> {
     let moved: Vec<&Piece> = pieces.iter().filter(|it| table.has_moved(it)).collect();
     moved.into_iter().map(|it| move_of(table, it)).collect()
 }
 
-/// Evens out the loads with as few moves as possible, and gives back to active directors what spares hold for them. The
-/// only way back to a director that was lost and returned. What sits on a director that is not alive at the
-/// moment is left alone: that is a matter of loss, not of balance.
+/// Evens out the loads with as few moves as possible, and returns adapters from spares to active directors. This is the
+/// only way in which adapters fail back to a recovered director. Adapters on a director that is not alive are left
+/// alone, because failover handles those.
 pub fn rebalance(view: &View) -> Plan {
     let mut table = LoadTable::new(view, &[]);
     let mut pieces = table.carried();
@@ -156,9 +159,9 @@ pub fn rebalance(view: &View) -> Plan {
     Plan { moves: moves(&mut table, &staying), ..Plan::default() }.sorted()
 }
 
-/// Brings everything up to date: adapters without a home, or with one that cannot serve (lost, drained, no uplink any more,
-/// out of the server's reach), get one if anybody can carry them; lists of successors that are out of date are
-/// written again. Whatever is in order stays as it is: after the plan was applied, there is nothing to do.
+/// Brings the placement up to date. An adapter gets a new home, if any director can serve it, when it has none or its
+/// home is unusable (failed, drained, without an uplink, or unreachable from the server). Outdated successor lists are
+/// rewritten. Nothing else changes, so a second refresh after this plan is applied finds nothing to do.
 pub fn refresh(view: &View) -> Plan {
     let mut table = LoadTable::new(view, &[]);
     let serves = |it: &Piece| it.home.is_some_and(|home| it.able.contains(home));

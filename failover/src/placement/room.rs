@@ -1,4 +1,4 @@
-//! The bandwidth that is left for guarantees on the directors' rails and LAN ports, and the NPIV ports left on their HBAs.
+//! The capacity left on each director: bandwidth for guarantees on its rails and LAN ports, and NPIV ports on its HBAs.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use twinrail_proto::domain::{AdapterKind, Name};
 
 use super::view::{AdapterView, DirectorView, Place, Reservable};
 
-/// A director's port by its device, or with `None` its rail.
+/// One of a director's links: a LAN port, by device name, or the rail if the name is `None`.
 type Link<'v> = (Place, Option<&'v str>);
 
 #[derive(Clone)]
@@ -25,7 +25,7 @@ impl<'v> Room<'v> {
         }
     }
 
-    /// Whether the adapter's guarantee fits in addition to those at the director.
+    /// Whether the director has room for the adapter's guarantee, beside the existing ones, and for its NPIV port.
     pub fn fits(&self, adapter: &AdapterView, director: Place) -> bool {
         self.has_left(adapter, director, adapter.guarantee.into()) && self.has_port(adapter, director)
     }
@@ -35,7 +35,7 @@ impl<'v> Room<'v> {
         self.hba(adapter, director).is_none_or(|(hba, limit)| *self.npiv_ports.get(&hba).unwrap_or(&0) < limit)
     }
 
-    /// Whether the adapter has a guarantee, and one of its links at its home has too many.
+    /// Whether the adapter has a guarantee, and the guarantees on one of its links at `home` exceed that link's limit.
     pub fn is_overcommitted(&self, adapter: &AdapterView, home: Place) -> bool {
         !self.has_left(adapter, home, 0)
     }

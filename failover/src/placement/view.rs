@@ -6,18 +6,18 @@ use twinrail_proto::domain::{
 
 use crate::Health;
 
-/// A LAN, by the kind of its adapters, or a SAN: both may have the same name.
+/// Identifies a LAN or a SAN. The adapter kind distinguishes them, because a LAN and a SAN may have the same name.
 pub type NetworkKey<'a> = (AdapterKind, &'a Name);
 
-/// A director's place in the list sorted by name. Comparing places compares names.
+/// A director's index in the list sorted by name, so indexes compare like names.
 pub(super) type Place = usize;
 
-/// The world as the planner sees it. It borrows from the state, so that looking costs no copies.
+/// The planner's input. It borrows from the replicated state to avoid copies.
 #[derive(Clone, Debug)]
 pub struct View<'a> {
     /// All directors of the cluster, in any order.
     pub directors: Vec<DirectorView<'a>>,
-    /// All adapters of the cluster, in any order: those that stay are the load that the others are spread around.
+    /// All adapters of the cluster, in any order. Those that do not move still count as load.
     pub adapters: Vec<AdapterView<'a>>,
     pub reach: &'a Reach,
 }
@@ -28,11 +28,11 @@ pub struct DirectorView<'a> {
     pub role: DirectorRole,
     pub admin_state: AdminState,
     pub health: Health,
-    /// The networks (LANs and SANs) that it has a port to.
+    /// The LANs and SANs on which the director has a port.
     pub uplinks: BTreeSet<NetworkKey<'a>>,
-    /// Those of them whose port does not work now.
+    /// The networks in `uplinks` whose port is down.
     pub uplinks_down: BTreeSet<NetworkKey<'a>>,
-    /// Those of them whose port may not work: what is there stays, and nothing comes.
+    /// The networks in `uplinks` whose port may be down. The director keeps its adapters on them, but gets no new ones.
     pub uplinks_in_doubt: BTreeSet<NetworkKey<'a>>,
     pub reservable: Reservable<'a>,
 }
@@ -51,17 +51,16 @@ pub struct Reservable<'a> {
 pub struct AdapterView<'a> {
     pub id: AdapterId,
     pub network: NetworkKey<'a>,
-    /// False: any director can carry it, with or without a port to its network.
+    /// If false, any director can serve the adapter, even without a port on its network.
     pub needs_uplink: bool,
     pub home: &'a Home,
-    /// By which server it is used. For an adapter that is about to be bound or moved: as it will be.
+    /// Which server uses the adapter. For an adapter that is about to be bound or moved, this is its future state.
     pub traffic: TrafficState<'a>,
     /// The guaranteed bandwidth in Mb/s, or 0.
     pub guarantee: u32,
 }
 
-/// Which directors each server has a path to. A server that is not in here is unknown: it is planned for as though it
-/// reached all.
+/// The directors that each server has a path to. A server without an entry is assumed to reach all directors.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reach(BTreeMap<Name, BTreeSet<Name>>);
 
@@ -100,19 +99,19 @@ impl Reach {
         self.directors_of(server).is_none_or(|directors| directors.contains(director))
     }
 
-    /// None: nothing is known of this server.
+    /// `None` if the server's paths are unknown.
     pub fn directors_of(&self, server: &Name) -> Option<&BTreeSet<Name>> {
         self.0.get(server)
     }
 }
 
-/// What is to be committed. Every adapter is named at most once, in the order of the ids.
+/// The changes to commit. Each adapter appears at most once, and each list is sorted by adapter id.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
-    /// New homes: the epoch of each of these adapters grows.
+    /// New homes. Each of these increments the adapter's epoch.
     pub moves: Vec<HomeMove>,
-    /// New successors with the same home (`to` is the present one): no epoch grows and no traffic is touched. Not urgent:
-    /// commit them after the moves, in a command of their own.
+    /// New successor lists for adapters that keep their home (`to` is the current one). They change no epoch and affect
+    /// no traffic, so they are not urgent: commit them after the moves, in a separate command.
     pub successors: Vec<HomeMove>,
     /// Adapters that neither their home nor another director can serve. They keep their current home.
     pub stranded: Vec<AdapterId>,

@@ -6,27 +6,27 @@ use super::{AGENT_GRACE, RETRY, Releasing, WITHHOLD_AFTER};
 use crate::Moment;
 use crate::lease::Grantor;
 
-/// What all releases depend on.
+/// The inputs that all releases share.
 #[derive(Clone, Debug, Default, Hash)]
 pub(super) struct World {
-    /// Every director of the cluster: each may have been the home of anything a moment ago.
+    /// All directors of the cluster, because any of them may have been serving any adapter a moment ago.
     pub carriers: BTreeSet<Name>,
-    /// The revision that each carrier's datapath is known to have reached.
+    /// The revision that each director's datapath is known to have applied.
     pub applied: BTreeMap<Name, Revision>,
     /// Servers whose agent is attached.
     pub attached: BTreeSet<Name>,
 }
 
-/// One profile in release.
+/// The progress of one profile's release.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Machine {
     pub from: Name,
-    /// Tables and acknowledgements of this revision of the profile, or a later one, know of the release.
+    /// The profile's revision. Directors' tables and agents' acknowledgements count only from this revision on.
     pub revision: Revision,
     since: Moment,
     pub acknowledged: bool,
-    /// Directors whose lease was seen to have ended since. That cannot be undone: a director that comes back must apply
-    /// everything committed before it may carry again.
+    /// The directors whose lease has ended since the release began. They stay fenced even with a new lease, because a
+    /// returning director must apply all earlier commits before it serves again.
     ended: BTreeSet<Name>,
     proposed: Option<Moment>,
 }
@@ -43,8 +43,8 @@ impl Machine {
         }
     }
 
-    /// Anything else is another release: the profile may have been elsewhere and come back since, in changes that were
-    /// applied together, so that nothing heard about this one says anything about that one.
+    /// Whether this is still the same release. After a change of server or revision, the profile may have moved away
+    /// and back in changes that were applied together, so the reports collected so far no longer count.
     pub fn is_about(&self, releasing: &Releasing) -> bool {
         self.from == releasing.from && self.revision == releasing.revision
     }
@@ -89,7 +89,7 @@ impl Machine {
         if world.attached.contains(&self.from) { self.since + AGENT_GRACE } else { self.since }
     }
 
-    /// The carriers that may still carry for the old server, as far as is known.
+    /// The directors that may still be serving the old server.
     fn unfenced<'a>(&'a self, world: &'a World) -> impl Iterator<Item = &'a Name> {
         let applied = |it: &Name| world.applied.get(it).is_some_and(|&revision| revision >= self.revision);
         world.carriers.iter().filter(move |it| !applied(it) && !self.ended.contains(*it))

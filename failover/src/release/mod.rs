@@ -5,18 +5,19 @@
 //!   ───────────────────────▶ Waiting ─────────────▶ Completing ───────────────────────▶ (gone)
 //!                               │                     │    ▲
 //!                               │                     └────┘ not committed within RETRY: proposed again
-//!                               └─▶ WITHHOLD_AFTER: directors in the way get no new lease
+//!                               └─▶ WITHHOLD_AFTER: directors that are not fenced get no new lease
 //!
 //!   let go  =  the old server's agent has acknowledged
-//!           or every carrier is fenced, and the agent is away or had AGENT_GRACE to acknowledge
-//!   fenced  =  the director runs on tables of this release or later, or its lease has certainly ended
+//!           or every director is fenced, and the agent is detached or had AGENT_GRACE to acknowledge
+//!   fenced  =  the director's datapath has applied this release, or its lease has certainly ended
 //! ```
 //!
 //! Guarantees (safety rule "Release before activation"):
-//! * The new server is never activated while the old one may still send or be sent to: either the old server's agent has
-//!   removed the devices, or no director carries for them.
-//! * *Every* director counts, not only the present homes. A home that just failed may only be cut off from us, and then
-//!   it still carries under its lease. Its adapters have a new home, but the old server still uses the old one.
+//! * The new server is never activated while the old one may still send or receive: either the old server's agent has
+//!   removed the devices, or no director serves them any more.
+//! * *Every* director counts, not only the current homes. A home that has just failed may merely be cut off from the
+//!   leader, and still be serving under its lease. Its adapters have a new home, but the old server still uses the old
+//!   one.
 //! * A director that is reachable but does not apply the release does not block the move for ever: after
 //!   [`WITHHOLD_AFTER`] the leader grants it no further lease ([`Releases::withholds_from`]), which then certainly
 //!   ends.
@@ -42,15 +43,15 @@ use machine::{Machine, World};
 /// milliseconds. After this time the move continues anyway, since the devices are already disconnected.
 pub const AGENT_GRACE: Duration = Duration::from_secs(1);
 
-/// After how long a director that did not apply the release gets no lease any more. A healthy one needs milliseconds, one
-/// with a stalled disk some tens of them.
+/// How long a director may take to apply a release before it is refused further leases. A healthy director needs
+/// milliseconds, and one with a stalled disk some tens of milliseconds.
 pub const WITHHOLD_AFTER: Duration = Duration::from_secs(1);
 
 /// How long a proposed completion may take before it is proposed again. A commit takes milliseconds; one that was lost
 /// with an election would otherwise leave the profile without a server.
 pub const RETRY: Duration = Duration::from_millis(200);
 
-/// A profile in release, as the state shows it.
+/// A profile that is being released, according to the replicated state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Releasing {
     pub profile: Name,
@@ -61,7 +62,7 @@ pub struct Releasing {
 }
 
 impl Releasing {
-    /// None: the profile is not in release.
+    /// `None` if the profile is not being released.
     pub fn of_profile(profile: &Profile, revision: Revision) -> Option<Self> {
         let binding = profile.binding.as_ref()?;
         let is_releasing = matches!(binding.phase, BindingPhase::Releasing { .. });
@@ -69,7 +70,7 @@ impl Releasing {
     }
 }
 
-/// Where a profile in release goes; None: nowhere.
+/// The server to which a releasing profile moves. `None` if it is being undeployed, or is not being released.
 pub fn target(profile: &Profile) -> Option<&Name> {
     match &profile.binding.as_ref()?.phase {
         BindingPhase::Releasing { to } => to.as_ref(),
@@ -82,7 +83,7 @@ pub fn target(profile: &Profile) -> Option<&Name> {
 pub struct Complete {
     pub profile: Name,
     pub from: Name,
-    /// The profile's revision that this was decided on.
+    /// The profile's revision on which this decision is based.
     pub revision: Revision,
 }
 
@@ -93,9 +94,10 @@ pub struct Releases {
 }
 
 impl Releases {
-    /// What the state says now: the profiles in release, and all directors, whatever their role is (it may just have
-    /// changed). Call it after every applied change that touches either. A director must not leave the state before its
-    /// lease has certainly ended: one that is not in `carriers` is not waited for.
+    /// Updates the releasing profiles and the directors from the replicated state. Call this after every applied change
+    /// to either. `carriers` must list all directors, whatever their role, because a role may just have changed.
+    /// Releases do not wait for unlisted directors, so a director must not leave the state before its lease has
+    /// certainly ended.
     pub fn sync(&mut self, releasing: Vec<Releasing>, carriers: BTreeSet<Name>, now: Moment) {
         let mut before = std::mem::take(&mut self.machines);
         self.world.applied.retain(|it, _| carriers.contains(it));
@@ -107,7 +109,7 @@ impl Releases {
         }
     }
 
-    /// A server's agent is attached, or is not any more.
+    /// Records whether a server's agent is attached.
     pub fn on_agent(&mut self, server: &Name, attached: bool) {
         if attached {
             self.world.attached.insert(server.clone());
@@ -116,16 +118,16 @@ impl Releases {
         }
     }
 
-    /// A server's agent has removed the profile's devices, as an assignment with this profile revision asked it to. Only when
-    /// [`Self::sync`] has shown the release; an acknowledgement that comes before is repeated on the agent's next assignment,
-    /// or not needed, because the directors confirm.
+    /// Records that a server's agent has removed the profile's devices, as requested by an assignment with this profile
+    /// revision. This is ignored if [`Self::sync`] has not reported the release yet. That is harmless: the agent
+    /// acknowledges again at its next assignment, or the directors' reports complete the release.
     pub fn on_acknowledged(&mut self, profile: &Name, server: &Name, revision: Revision) {
         if let Some(machine) = self.machines.get_mut(profile) {
             machine.on_acknowledged(server, revision);
         }
     }
 
-    /// A director's *datapath* runs on tables of this revision. Directors that are not in the state are ignored.
+    /// Records that a director's *datapath* uses the tables of this revision. Unknown directors are ignored.
     pub fn on_applied(&mut self, director: &Name, revision: Revision) {
         if self.world.carriers.contains(director) {
             let applied = self.world.applied.entry(director.clone()).or_default();
@@ -150,12 +152,12 @@ impl Releases {
         self.machines.get(profile).is_some_and(|machine| machine.acknowledged)
     }
 
-    /// When `tick` should be called next, if nothing is heard before.
+    /// When to call `tick` next, unless a report arrives first.
     pub fn next_deadline(&self, leases: &Grantor) -> Option<Moment> {
         self.machines.values().filter_map(|it| it.deadline(&self.world, leases)).min()
     }
 
-    /// Whether this director is to get no lease: it has been in the way of a release for too long.
+    /// Whether to refuse this director a lease, because it has blocked a release for too long.
     pub fn withholds_from(&self, director: &Name, now: Moment) -> bool {
         self.machines.values().any(|it| it.withholds_from(&self.world, director, now))
     }

@@ -14,7 +14,8 @@ fn carriers() -> BTreeSet<Name> {
     ["d1", "d2"].map(name).into()
 }
 
-/// Profile `web` in release from s1 at revision 50 since 10 s; d1 and d2 can carry; elected at 0, both granted at 9.9 s.
+/// s1 has been releasing profile `web` at revision 50 since 10 s. The leader was elected at 0 s, and granted leases to
+/// d1 and d2 at 9.9 s.
 fn waiting(attached: bool) -> (Releases, Grantor) {
     let mut leases = Grantor::became_leader(LEASE, at(0));
     carriers().iter().for_each(|it| leases.on_granted(it, at(9900)));
@@ -59,7 +60,7 @@ fn an_absent_agent_is_not_waited_for_and_a_silent_one_only_for_its_grace() {
     }
 }
 
-/// d2 was the home until it was cut off a moment ago; the adapters have another home since. It still counts.
+/// d2 was the home until it was cut off a moment ago. The release waits for it, although the adapters have a new home.
 #[test]
 fn a_director_that_is_cut_off_is_waited_for_until_its_lease_has_ended() {
     let (mut releases, leases) = waiting(false);

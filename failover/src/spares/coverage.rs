@@ -12,9 +12,9 @@ pub struct Coverage<'a> {
     /// Spares that are running and empty.
     pub available_spares: usize,
     pub protected_profiles: usize,
-    /// The number of servers that can be lost, whichever they are. It is a lower bound.
+    /// A lower bound for the number of server losses that the spares cover, whichever servers are lost.
     pub losses_covered: usize,
-    /// The profiles that would stay if only their server were lost.
+    /// The profiles that would get no spare even if only their own server were lost.
     pub uncovered: Vec<(&'a Profile, MoveProblem)>,
 }
 

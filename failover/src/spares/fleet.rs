@@ -122,7 +122,8 @@ impl<'a> Fleet<'a> {
         std::cmp::min_by_key(preferred, regardless, |it| it.iter().filter(|it| it.target.is_err()).count())
     }
 
-    /// The target of a live move does not count: that move needs a running guest.
+    /// The target of the profile's move, if that server is running. The target of a live move does not count, because
+    /// that move needs a running guest.
     fn running_target(&self, profile: &'a Profile) -> Option<&'a Name> {
         let target = profile.binding.as_ref().filter(|it| it.prepared.is_none())?.target()?;
         self.hosts.get(target)?.applications.map(|_| target)
@@ -144,7 +145,8 @@ pub(super) fn place<'a>(
     placed.into_iter().chain(urgent.into_iter().flatten().map(stay)).collect()
 }
 
-/// Each round gives every group one more spare, until no profile fits any more. The others remain in `urgent`.
+/// Assigns spares in rounds, at most one more per group and round, until no further profile fits. Profiles without a
+/// spare remain in `urgent`.
 fn fill<'a>(spares: &mut [Host<'a>], urgent: &mut [Group<'a>], expected: &[Group<'a>]) -> Vec<Decision<'a>> {
     let mut decisions = Vec::new();
     while urgent.iter().any(|it| !it.is_empty()) {
@@ -174,7 +176,7 @@ fn no_spare<'a>(spares: &[Host<'a>], profile: &'a Profile) -> MoveProblem {
     if spares.is_empty() {
         return problem(NO_SPARE, "the cluster has no spare server".to_owned());
     }
-    // The reasons of free spares are the ones that an operator can act on.
+    // List free spares first, because an operator can act on their reasons.
     let mut spares: Vec<&Host<'a>> = spares.iter().collect();
     spares.sort_by_key(|it| !it.occupants.is_empty());
     let explain = |it: &&Host<'a>| Some(format!("{} {}", it.server.name, it.check_as_spare(profile).err()?));

@@ -48,7 +48,7 @@ pub(super) struct Host<'a> {
 }
 
 impl<'a> Host<'a> {
-    /// The conditions for any target.
+    /// Checks the conditions that every target must meet, whether it is a spare or not.
     pub fn check(&self, profile: &'a Profile) -> Result<(), Misfit<'a>> {
         if server_of(profile) == Some(&self.server.name) {
             return Err(Misfit::SameServer);

@@ -27,8 +27,8 @@ pub use watch::{LONG_GRACE, Loss, Report, Signs, Verdict, Watch};
 /// The servers that the cluster has lost. `running` has the report of every director that has not failed, and whether
 /// that director votes.
 ///
-/// A server is lost if all of them have lost it, and they are a majority of the `voters`. The verdict comes from the
-/// director that heard the server last: the others lost it earlier, for a reason of their own.
+/// A server is lost if all these directors report it, and they include a majority of the `voters`. The verdict comes
+/// from the director that saw the server last; the others lost contact earlier, for reasons of their own.
 pub fn agree(running: &[(&Report, bool)], voters: usize) -> Report {
     let has_majority = running.iter().filter(|(_, votes)| *votes).count() * 2 > voters;
     let Some((first, _)) = running.first().filter(|_| has_majority) else { return Report::new() };

@@ -3,9 +3,9 @@
 //! | the server | is lost after |
 //! |---|---|
 //! | fell silent | `lost_after` |
-//! | said goodbye | `lost_after` + [`LONG_GRACE`] |
+//! | announced an orderly stop | `lost_after` + [`LONG_GRACE`] |
 //! | refuses hellos: its kernel runs, but its agent does not | the same, or `lost_after` after the last refusal |
-//! | was not heard since this director started or regained quorum | the same, unless another director confirms the loss |
+//! | was not seen since this director started or regained quorum | the same, unless another director confirms it |
 //! | vanished together with too many others | `lost_after` after enough of them have returned |
 
 use std::collections::BTreeMap;
@@ -24,7 +24,8 @@ const QUORUM_GAP: Duration = Duration::from_millis(1500);
 /// A busy server misses some hellos. After this silence it counts as vanished.
 const VANISHED_AFTER: Duration = Duration::from_secs(1);
 
-/// This many servers can vanish together in a cluster of any size. In a larger cluster the limit is a third.
+/// Up to this many servers that vanish together are replaced in a cluster of any size. In a larger cluster, the limit
+/// is a third of the running servers.
 const ALWAYS_PLAUSIBLE: usize = 2;
 
 /// A server's signs of life.
@@ -40,7 +41,7 @@ pub struct Signs {
     pub observed_since: Option<Moment>,
 }
 
-/// The servers for which a director has waited long enough.
+/// The servers that have been silent for long enough to get a verdict from this director.
 pub type Report = BTreeMap<Name, Loss>;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,7 +71,7 @@ pub struct Watch {
     held: BTreeMap<Name, Held>,
 }
 
-/// A server that was recently one of too many.
+/// A server whose replacement is held back, because it recently vanished together with too many others.
 #[derive(Clone, Copy, Debug)]
 struct Held {
     /// Kept across a short return, so that flapping servers remain in their group.
@@ -85,7 +86,7 @@ impl Watch {
         self.quorum = Some((self.quorum_since(now).unwrap_or(now), now));
     }
 
-    /// `servers` has every server that a machine has claimed.
+    /// Returns this director's verdicts. `servers` must list every server that a machine has claimed.
     pub fn judge(&mut self, servers: &[(&Name, Signs)], lost_after: Duration, now: Moment) -> Report {
         let Some(quorum_since) = self.quorum_since(now) else { return Report::new() };
         self.hold_large_groups(servers, lost_after, now);

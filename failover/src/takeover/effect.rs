@@ -5,16 +5,17 @@ use twinrail_proto::domain::Epoch;
 
 use super::{Identity, LoginNumber, LoginRefusal, Lun, Phase};
 
-/// What is to be done, in this order.
+/// An action for the caller. Effects must be executed in the order in which they are returned.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Begin a login, through the security stage: one that starts in the operational stage skips reinstatement.
+    /// Start a login. It must pass through the security stage, because a login that starts in the operational stage
+    /// skips session reinstatement.
     LogIn {
         login: LoginNumber,
         identity: Identity,
     },
-    /// Ask for a lease grant now, with a request sent after this effect; then [`super::Event::Confirmed`] with this number.
-    /// Renewals that are sent later serve as well.
+    /// Request a lease now, and answer its grant with [`super::Event::Confirmed`] and this number. Any request that is
+    /// sent after this effect qualifies, including an ordinary renewal.
     Confirm {
         number: u64,
     },
@@ -24,25 +25,26 @@ pub enum Effect {
     TestUnitReady(Lun),
     /// Send LUN RESET (SAM-5, clause 7.7).
     ResetLun(Lun),
-    /// Send what is unanswered for these LUNs as [`super::plan_replay`] says, then say [`super::Heard::Replayed`].
+    /// Replay the unanswered commands for these LUNs according to [`super::plan_replay`], then report
+    /// [`super::Heard::Replayed`].
     Replay(BTreeSet<Lun>),
-    /// New commands to these LUNs go out from now on. Those to a LUN that is shown, but was not admitted, wait.
+    /// Start sending new commands to these LUNs. Commands for a LUN that the array presents wait until it is admitted.
     Admit(BTreeSet<Lun>),
-    /// These LUNs are not shown any more: no command to them goes out until they are admitted again.
+    /// The array no longer presents these LUNs. Send no command to them until they are admitted again.
     Withdraw(BTreeSet<Lun>),
     /// Hold all new and replayed commands until the initiator is admitted again. Commands in flight continue as long as
     /// their session does.
     Hold,
-    /// Cut the connection without a word and hold: nothing more goes out. What was in flight has an unknown outcome.
+    /// Close the connection without a logout, and send nothing more. Commands in flight have an unknown outcome.
     Stop,
     LogOut,
     /// Report that this director has released the vHBA and sends no more commands.
     Released(Epoch),
-    /// Only logged, counted and shown.
+    /// Log, count and display the report. No other action is needed.
     Report(Report),
 }
 
-/// What an operator wants to know.
+/// A problem to report to the operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Report {
     /// The takeover keeps waiting.

@@ -7,7 +7,8 @@ use twinrail_proto::domain::{Epoch, Wwn};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Lun(pub [u8; 8]);
 
-/// Who logs in, in every epoch alike, so that the target ends the session of the home before (RFC 7143, clause 6.3.5).
+/// The initiator's identity. It is the same in every epoch, so that a login makes the target end the previous home's
+/// session (RFC 7143, clause 6.3.5).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Identity {
     pub wwpn: Wwn,
@@ -15,17 +16,17 @@ pub struct Identity {
     pub session: [u8; 6],
 }
 
-/// What makes every earlier command dead at the target, as the SAN's administrator declares it.
+/// The step that ends all earlier commands at the target, as declared by the SAN's administrator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum FencedBy {
-    /// LUN RESET, once it is answered: what holds for an array of which nothing is known.
+    /// The response to LUN RESET. This is the safe choice for an array whose behaviour is unknown.
     LunReset,
-    /// The login itself: it is answered only when every command of the former session has ended (session reinstatement as
-    /// RFC 7143, clause 6.3.5, asks for). LUNs that appear later in the session are reset all the same.
+    /// The login itself: the target responds only when every command of the former session has ended, as session
+    /// reinstatement requires (RFC 7143, clause 6.3.5). LUNs that appear later in the session are still reset.
     Login,
 }
 
-/// This director is the vHBA's home.
+/// Makes this director the vHBA's home for one epoch.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Assignment {
     pub epoch: Epoch,
@@ -33,20 +34,21 @@ pub struct Assignment {
     pub fenced_by: FencedBy,
 }
 
-/// Counts the logins of one [`super::Takeover`]; tells what was heard in one session from what comes late of another.
+/// Numbers the logins of one [`super::Takeover`], so that late events of an earlier session can be ignored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct LoginNumber(pub u64);
 
-/// What happens to a vHBA at its home.
+/// An input of the takeover state machine.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Event {
-    /// The applied state names this director as home. The same again changes nothing.
+    /// The applied state names this director as the home. Repeating an assignment has no effect.
     Assigned(Assignment),
-    /// This director may carry: its lease runs, and what was committed when it began to run is applied.
+    /// This director may serve: it has a lease, and has applied everything that was committed when the lease began.
     LeaseLive,
     LeaseLapsed,
-    /// Answers [`super::Effect::Confirm`] with its number: a quorum round that began *after* that effect granted a lease, and
-    /// everything that it found committed is applied here. So [`Event::NewerEpoch`] came before, if there is one.
+    /// Answers the [`super::Effect::Confirm`] with this number. A quorum round that began *after* that effect has
+    /// granted a lease, and this director has applied everything that was committed by then. If a newer epoch was among
+    /// those commits, [`Event::NewerEpoch`] has therefore already been delivered.
     Confirmed {
         number: u64,
     },
@@ -54,7 +56,7 @@ pub enum Event {
     NewerEpoch(Epoch),
     /// A planned move: the home of this epoch must finish its commands in flight and release the vHBA.
     LetGo(Epoch),
-    /// Something was heard in the session (or in the attempt) that [`super::Effect::LogIn`] with this number began.
+    /// An event of the session or login attempt that the [`super::Effect::LogIn`] with this number started.
     Session {
         login: LoginNumber,
         heard: Heard,
@@ -63,7 +65,7 @@ pub enum Event {
     Tick,
 }
 
-/// What comes out of one session.
+/// An event of one session with the array.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum Heard {
     LoggedIn,
@@ -71,22 +73,22 @@ pub enum Heard {
         cause: LoginRefusal,
         retry_after: Option<Duration>,
     },
-    /// The login was not answered within the time of the session's driver, which has given it up.
+    /// The session driver abandoned the login after its timeout.
     LoginTimedOut,
     /// The logout was answered.
     LoggedOut,
-    /// The session ended without being asked to, for whatever reason.
+    /// The session ended unexpectedly, for any reason.
     Lost,
-    /// The answer to REPORT LUNS: all that are shown now.
+    /// The response to REPORT LUNS: all LUNs that the array currently presents.
     LunsReported(BTreeSet<Lun>),
-    /// A unit attention said that other LUNs may be shown now.
+    /// A unit attention reported that the list of LUNs may have changed.
     LunsChanged,
     /// TEST UNIT READY ended with a unit attention.
     UnitAttention(Lun),
     /// TEST UNIT READY ended with GOOD or any other result except a unit attention, so no attention is pending. Whether
     /// the unit is ready concerns only the initiator.
     Ready(Lun),
-    /// It answers that it is busy, and has done so for some time. It is not asked again by itself.
+    /// The LUN has been answering that it is busy for some time. The session driver does not retry by itself.
     Busy(Lun),
     Reset {
         lun: Lun,
@@ -94,10 +96,10 @@ pub enum Heard {
     },
     /// LUN RESET exceeded the session driver's timeout. The driver keeps waiting for the response.
     ResetUnanswered(Lun),
-    /// Everything that the last [`super::Effect::Replay`] named was answered or given back.
+    /// Every command of the last [`super::Effect::Replay`] has been answered or returned to the initiator.
     Replayed,
-    /// Nothing that was sent in this session is unanswered; said after a hold, and before the end of a session
-    /// that the array asked for.
+    /// Every command sent in this session has been answered. This is reported after a hold, and before a logout that
+    /// the array requested.
     Drained,
 }
 
@@ -105,16 +107,16 @@ pub enum Heard {
 pub enum LoginRefusal {
     /// The target rejects this initiator until an operator changes the configuration.
     Denied,
-    /// The target does not take logins now.
+    /// The target is temporarily not accepting logins.
     Unavailable,
 }
 
 /// How LUN RESET was answered (SAM-5, clause 7.7).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ResetAnswer {
-    /// Every command that came before it is dead or finished.
+    /// Every earlier command has been aborted or has completed.
     Complete,
-    /// Not done, for whatever reason: no command is known to be dead.
+    /// The reset was not executed, for any reason, so earlier commands may still be running.
     Rejected,
     NoSuchLun,
 }

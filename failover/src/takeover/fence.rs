@@ -3,24 +3,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::{Effect, FencedBy, GIVE_UP_RESET, Heard, Lun, MAX_LUNS, Phase, RETRY_RESET, Report, ResetAnswer, Times};
 use crate::Moment;
 
-/// The fence in one session: the LUNs of a batch go through the phases together. The first batch is what the first list
-/// shows; LUNs that appear later wait until it is admitted, and are the next one.
+/// The fence within one session. LUNs pass through the phases in batches. The first batch has the LUNs of the first
+/// REPORT LUNS response. LUNs that appear later wait until the current batch is admitted, and form the next batch.
 #[derive(Clone, Debug, Hash)]
 pub(super) struct Fence {
     fenced_by: FencedBy,
-    /// Nothing is left to end at these, in the first batch.
+    /// LUNs that need no reset in the first batch, because no old command can be running on them.
     spared: BTreeSet<Lun>,
     phase: Phase,
-    /// A list has come.
+    /// Whether a response to REPORT LUNS has arrived.
     listed: bool,
-    /// A batch has been admitted, or was not needed any more: the next ones are of LUNs that appeared later.
+    /// Whether the first batch is finished. All further batches have LUNs that appeared later or were deferred.
     past_first: bool,
-    /// A quorum has said, after this session began, that the home is here.
+    /// Whether a quorum has confirmed, since this session began, that this director is still the home.
     confirmed: bool,
     batch: BTreeMap<Lun, Step>,
     later: BTreeSet<Lun>,
     admitted: BTreeSet<Lun>,
-    /// What was said to be busy, and is since.
+    /// LUNs that were reported as busy and have not been ready since, so that each is reported only once.
     busy: BTreeSet<Lun>,
 }
 
@@ -31,15 +31,15 @@ enum Step {
     Test,
     /// The answer to LUN RESET.
     Reset,
-    /// The same, which is late: the session is given up then.
+    /// The overdue answer to LUN RESET. The session may be abandoned at this time, see [`Fence::given_up_at`].
     LateReset(Moment),
     /// The time at which a rejected LUN RESET is sent again.
     ResetAgain(Moment),
-    /// The other LUNs.
+    /// Nothing but the other LUNs of the batch.
     Done,
 }
 
-/// What the fence uses beside its own state.
+/// The outputs and the current time, for one step of the fence.
 pub(super) struct Context<'a> {
     pub times: &'a mut Times,
     pub effects: &'a mut Vec<Effect>,
@@ -62,13 +62,13 @@ impl Fence {
         }
     }
 
-    /// The login was answered.
+    /// Starts the fence after a successful login.
     pub fn begin(&mut self, context: &mut Context) {
         context.times.enter(Phase::UnitAttentions, context.now);
         context.effects.push(Effect::ReportLuns);
     }
 
-    /// Whether new commands go out to some LUN.
+    /// Whether at least one LUN is admitted.
     pub fn carries(&self) -> bool {
         !self.admitted.is_empty()
     }
@@ -111,7 +111,7 @@ impl Fence {
         self.advance(context);
     }
 
-    /// Sends the rejected resets again that have waited long enough.
+    /// Resends the rejected resets whose retry delay has passed.
     pub fn on_time(&mut self, context: &mut Context) {
         for (&lun, step) in &mut self.batch {
             if matches!(step, Step::ResetAgain(at) if context.now >= *at) {
@@ -126,8 +126,9 @@ impl Fence {
         self.batch.values().filter_map(at).chain(self.given_up_at()).min()
     }
 
-    /// An array that lost a reset never answers it, and one that works on it will be faster the next time. While other LUNs are carried in this
-    /// session it is waited for without end.
+    /// When to abandon the session because of an overdue reset. An array that lost a reset never answers it, and an
+    /// array that is still working on it will be faster the next time. While the session serves other LUNs, it is never
+    /// abandoned for this reason.
     pub fn given_up_at(&self) -> Option<Moment> {
         let late = |step: &Step| if let Step::LateReset(at) = step { Some(*at) } else { None };
         self.batch.values().filter_map(late).min().filter(|_| !self.carries())
@@ -183,7 +184,7 @@ impl Fence {
         }
     }
 
-    /// A reset may leave a unit attention for who asked for it as well.
+    /// A completed reset is followed by TEST UNIT READY, because it may leave a unit attention for its own sender too.
     fn on_reset(&mut self, lun: Lun, answer: ResetAnswer, context: &mut Context) {
         if !matches!(self.batch.get(&lun), Some(Step::Reset | Step::LateReset(_))) {
             return;
@@ -204,7 +205,8 @@ impl Fence {
         }
     }
 
-    /// It is not sent again in this session: a second one, executed after the first was answered, would end its own commands.
+    /// The reset is not resent in this session. A second reset might execute after the first was answered, and abort
+    /// the session's own commands.
     fn on_reset_unanswered(&mut self, lun: Lun, context: &mut Context) {
         if self.batch.get(&lun) == Some(&Step::Reset) {
             context.effects.push(Effect::Report(Report::ResetUnanswered(lun)));
@@ -227,7 +229,7 @@ impl Fence {
         }
     }
 
-    /// Enters the next phase as long as the present one has nothing left to wait for.
+    /// Advances through the phases until one has to wait.
     fn advance(&mut self, context: &mut Context) {
         while let Some(next) = self.next_phase() {
             self.enter(next, context);
@@ -248,7 +250,8 @@ impl Fence {
         }
     }
 
-    /// None of the LUNs that were to be admitted beside others is shown any more.
+    /// Whether other LUNs are already admitted and the current batch has become empty, because its LUNs have
+    /// disappeared or were deferred.
     fn is_later_batch_gone(&self) -> bool {
         self.batch.is_empty() && self.carries()
     }
@@ -271,8 +274,8 @@ impl Fence {
         }
     }
 
-    /// A login ends what came before it. A LUN that was shown, was hidden and is shown again may still hold commands of this
-    /// session, and they are to be dead before they are replayed.
+    /// A fence by login ends only the commands from before the login, so later batches always need a reset. A LUN that
+    /// disappeared and returned may still have commands of this session, which must end before they are replayed.
     fn needs_reset(&self) -> bool {
         self.fenced_by == FencedBy::LunReset || self.past_first
     }

@@ -48,35 +48,41 @@
 //! | LoggingIn | refused, unanswered, lost | Report, Confirm | Away |
 //! | Open | lost | Report, Hold, Confirm | Away |
 //! | UnitAttentions | first list | TestUnitReady each | |
-//! | UnitAttentions, Reset | one busy for long | Report; it is one of those not seen before | |
-//! | UnitAttentions | all ready | ResetLun each, but for those that a clean logout spares | Reset |
-//! | Reset | one complete | TestUnitReady | |
-//! | Reset | one rejected | Report, and ResetLun after RETRY_RESET | |
-//! | Reset | one unanswered in time | Report | |
+//! | UnitAttentions, Reset | a LUN stays busy | Report; the LUN is deferred to a later batch | |
+//! | UnitAttentions | all ready | ResetLun each, except those exempt after a clean logout | Reset |
+//! | Reset | a reset completes | TestUnitReady | |
+//! | Reset | a reset is rejected | Report, and ResetLun after RETRY_RESET | |
+//! | Reset | a reset times out | Report | |
 //! | Reset, no LUN admitted | GIVE_UP_RESET after that | Stop, Report, Hold, Confirm | Away |
 //! | Reset | all complete and ready | | Confirmation |
 //! | Confirmation | confirmed | Replay | Replay |
 //! | Replay | replayed | Admit | Admitted |
 //! | Admitted | a list with LUNs not seen before | TestUnitReady each | UnitAttentions, for those |
-//! | any phase, Away | SLOW_AFTER, again and again | Report | |
+//! | any phase, Away | every SLOW_AFTER | Report | |
 //!
 //! Guarantees (safety rule "Storage fence"):
-//! * No command of the initiator goes out before every command of earlier homes is dead at the target. Either LUN RESET
-//!   has been answered in *this* session for each admitted LUN, or the SAN is declared to fence by its login and showed
-//!   the LUN from the beginning, or this director had fenced it for its last session, left that with nothing unanswered,
-//!   and no other one can have been the home since. A reset ends other hosts' commands, so it is spared where it can be.
-//! * An array that blocks the login until old commands have ended is waited for, and fenced like any other: what blocks
-//!   today may not tomorrow. A slow array is reported and waited for. No phase is skipped because it takes long.
-//! * **A replaced home that does not know it yet does no harm.** Its login may arrive late and end the *successor's*
-//!   session: a login does not prove that a director is the home. So each session replays and admits only after a
-//!   quorum round that began when its login had been answered ([`Effect::Confirm`]). If the successor's epoch was
-//!   committed by then, the round shows it; if not, the successor's login is yet to come, ends this session, and its
-//!   resets end what this session has sent. The round runs beside the fence and costs no time. Another one comes before
-//!   each login after a loss, so that two homes do not go on ending each other's sessions.
-//! * A session that is lost in any phase starts the fence again from the login; only what is still unanswered then is
-//!   replayed. The agent knows the new session, if it is in the same epoch, by the instance of the target that admits
+//! * No command of the initiator is sent before every command of earlier homes has ended at the target. A reset also
+//!   aborts other hosts' commands, so it is skipped where that is safe. Each admitted LUN meets one of these
+//!   conditions:
+//!   - LUN RESET has been answered in *this* session.
+//!   - The SAN is declared to fence by its login, and presented the LUN from the start of the session.
+//!   - This director fenced the LUN in its previous session, ended that session with every command answered, and no
+//!     other director can have been the home since.
+//! * If an array delays the login until old commands have ended, the home waits, and then fences it like any other
+//!   array, because that behaviour may change. A slow array is reported and waited for. No phase is skipped because it
+//!   takes long.
+//! * **A home that does not know yet that it was replaced does no harm.** Its login may arrive late and end the
+//!   *successor's* session, so a login does not prove that a director is the home. Each session therefore replays and
+//!   admits commands only after a quorum round that began after its login was answered ([`Effect::Confirm`]). If the
+//!   successor's epoch was committed by then, the round reveals it. If not, the successor's login is still to come: it
+//!   will end this session, and the successor's resets will end this session's commands. The round runs in parallel
+//!   with the fence, so it normally adds no time. Another round precedes each login after a lost session, so that two
+//!   homes do not keep ending each other's sessions.
+//! * If the session is lost in any phase, the fence restarts from the login, and only commands that are still
+//!   unanswered are replayed. Within one epoch, the agent recognises the new session by the target instance that admits
 //!   it (`rail::command::Attached`). Events of an earlier session and unrequested responses are ignored.
-//! * After [`Effect::Stop`] nothing goes out. The datapath stops by itself when the lease runs out; the event only makes it known.
+//! * Nothing is sent after [`Effect::Stop`]. The datapath stops by itself when the lease expires;
+//!   [`Event::LeaseLapsed`] only informs this state machine.
 
 mod effect;
 mod event;
@@ -102,19 +108,21 @@ pub use times::{Phase, Span, Times};
 /// order are used.
 pub const MAX_LUNS: usize = 256;
 
-/// How long a phase may take before it is reported, and how often after that. A fence without slow writes takes milliseconds.
+/// How long a phase may take before it is reported as slow, and the interval between further reports. Without slow
+/// writes, a fence takes milliseconds.
 pub const SLOW_AFTER: Duration = Duration::from_secs(1);
 
-/// When a login is tried again that was not taken now, or whose session broke. Short: the vHBA's commands wait.
+/// The delay before the next login, after one that was temporarily refused or timed out, or after a session broke
+/// before any LUN was admitted. It is short because the vHBA's commands are waiting.
 pub const RETRY_LOGIN: Duration = Duration::from_millis(250);
 
 /// The retry interval for a denied login, which needs an operator's action to succeed.
 pub const RETRY_DENIED: Duration = Duration::from_secs(5);
 
-/// The longest wait that a target may ask for: one that asks for more is asked again earlier.
+/// The upper bound for a retry delay that a target requests.
 pub const MAX_RETRY: Duration = Duration::from_secs(30);
 
-/// When a rejected LUN RESET is sent again.
+/// The delay before a rejected LUN RESET is resent.
 pub const RETRY_RESET: Duration = Duration::from_millis(500);
 
 /// How long after a LUN RESET timeout the session is closed. The next session sends its own resets.
@@ -123,30 +131,30 @@ pub const GIVE_UP_RESET: Duration = Duration::from_secs(20);
 /// How long a release waits for commands in flight. The next home's fence handles any that remain.
 pub const FINISH_WITHIN: Duration = Duration::from_secs(5);
 
-/// How long the answer to a logout is waited for. The next home fences anyway.
+/// The timeout of a logout. Giving up is safe, because the next home fences anyway.
 pub const LOG_OUT_WITHIN: Duration = Duration::from_secs(1);
 
-/// One vHBA at one SAN, as its home drives it.
+/// The state machine with which a home takes over, serves and releases one vHBA on one SAN.
 #[derive(Clone, Debug, Default)]
 pub struct Takeover {
-    /// The highest epoch that anybody named.
+    /// The highest epoch seen from any source.
     newest: Epoch,
-    /// The last assignment; its epoch is not assigned again.
+    /// The last assignment. Another assignment with the same epoch is ignored.
     assignment: Option<Assignment>,
     lease: bool,
-    /// Of the last login.
+    /// The number of the latest login.
     login: LoginNumber,
-    /// Of the last question. Answers to earlier ones say too little.
+    /// The number of the latest [`Effect::Confirm`]. Answers to earlier ones are outdated, and are ignored.
     confirmation: u64,
     state: State,
-    /// What the last session has admitted.
+    /// The LUNs that the latest session admitted.
     fenced: Fenced,
-    /// That session has nothing unanswered, and sends nothing more.
+    /// Whether all commands of that session have been answered, and it will send no more.
     drained: bool,
     times: Times,
 }
 
-/// LUNs at which no command of an epoch before this one is alive.
+/// LUNs on which no command from before `epoch` can still be running.
 #[derive(Clone, Debug, Default, Hash)]
 struct Fenced {
     epoch: Epoch,
@@ -155,12 +163,12 @@ struct Fenced {
 
 #[derive(Clone, Debug, Default, Hash)]
 enum State {
-    /// Nothing is assigned, or it has ended.
+    /// The vHBA is not assigned to this director, or its assignment has ended.
     #[default]
     Idle,
-    /// Assigned; this director may not carry.
+    /// The vHBA is assigned, but this director has no usable lease.
     Lapsed,
-    /// No session. The next login waits for both.
+    /// There is no session. The next login waits until the time `until`, and for a confirmation.
     Away {
         until: Moment,
         confirmed: bool,
@@ -177,14 +185,14 @@ enum State {
     },
 }
 
-/// What follows on a logout.
+/// What to do after a logout.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Then {
     Release,
     LogIn,
 }
 
-/// All but the times, which decide nothing: machines that differ only in those do the same from here on.
+/// Omits the times, which affect no decision: machines that differ only in their times behave identically.
 impl Hash for Takeover {
     fn hash<H: Hasher>(&self, hasher: &mut H) {
         let Self { newest, assignment, lease, login, confirmation, state, fenced, drained, times: _ } = self;
@@ -195,7 +203,7 @@ impl Hash for Takeover {
 }
 
 impl Takeover {
-    /// Something happened. Returns what is to be done, in order.
+    /// Handles an event, and returns the effects to execute in order.
     pub fn on_event(&mut self, event: Event, now: Moment) -> Vec<Effect> {
         let mut effects = Vec::new();
         match event {
@@ -213,7 +221,7 @@ impl Takeover {
         effects
     }
 
-    /// When [`Event::Tick`] should come next, if nothing comes before.
+    /// When to send [`Event::Tick`] next, unless another event arrives first.
     pub fn next_deadline(&self) -> Option<Moment> {
         let own = match &self.state {
             State::Away { until, confirmed: true } => Some(*until),
@@ -224,7 +232,7 @@ impl Takeover {
         own.into_iter().chain(self.times.next_deadline()).min()
     }
 
-    /// The phase that is being gone through; None: neither carried nor being taken over.
+    /// The current phase, or `None` if the vHBA is neither being served nor being taken over.
     pub fn phase(&self) -> Option<Phase> {
         match &self.state {
             State::Away { .. } | State::LoggingIn => Some(Phase::Login),
@@ -233,7 +241,7 @@ impl Takeover {
         }
     }
 
-    /// For the receipt of the failover.
+    /// The duration of each phase, for the failover record.
     pub fn times(&self) -> &Times {
         &self.times
     }

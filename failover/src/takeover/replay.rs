@@ -2,22 +2,22 @@ use std::collections::BTreeSet;
 
 use super::Lun;
 
-/// A command that may have been sent, by this home or one before it, and whose answer never came.
+/// A command that this or an earlier home may have sent, and that has had no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unanswered {
-    /// Its place in the order in which the initiator's commands first went out.
+    /// The command's position in the order in which the initiator's commands were first sent.
     pub order: u64,
     pub lun: Lun,
-    /// Executing it twice in a row leaves and answers the same as once.
+    /// Whether executing it twice in a row has the same effect and response as executing it once.
     pub idempotent: bool,
 }
 
-/// What becomes of unanswered commands, by their places.
+/// What to do with each unanswered command. Commands are identified by [`Unanswered::order`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplayPlan {
-    /// To be sent again, in this order.
+    /// The commands to resend, in this order.
     pub send: Vec<u64>,
-    /// To be ended with the status that makes the initiator decide; never to be sent.
+    /// The commands that must never be resent. They end with a status that leaves the decision to the initiator.
     pub give_back: Vec<u64>,
 }
 

@@ -46,14 +46,16 @@ impl Takeover {
         }
     }
 
-    /// The LUNs that need no reset. Epochs grow by one, so no other home was between.
+    /// The LUNs that need no reset: those that the previous session had admitted, if it ended with every command
+    /// answered. The epoch must have grown by at most one, which proves that there was no other home in between.
     fn take_spared(&mut self) -> BTreeSet<Lun> {
         let Fenced { epoch, luns } = std::mem::take(&mut self.fenced);
         let is_clean = std::mem::take(&mut self.drained) && self.assigned() <= epoch.next();
         if is_clean { luns } else { BTreeSet::new() }
     }
 
-    /// A session that carried is missed at once; one that broke on the way there may break again.
+    /// Handles the loss of the session. If it was serving LUNs, the next login needs no delay. If it broke during the
+    /// fence, the next one may break too, so that login waits for [`RETRY_LOGIN`].
     pub(super) fn on_lost(&mut self, now: Moment, effects: &mut Vec<Effect>) {
         let State::Open(fence) = &self.state else { return };
         let (phase, carried) = (fence.phase(), fence.carries());
@@ -74,7 +76,8 @@ impl Takeover {
         }
     }
 
-    /// To the first login of an assignment. It is as new as what was applied; the login's own confirmation tells the rest.
+    /// Starts the first login of an assignment. It needs no prior confirmation: the assignment reflects the applied
+    /// state, and the confirmation after the login reveals any newer epoch.
     pub(super) fn begin(&mut self, now: Moment, effects: &mut Vec<Effect>) {
         if self.lease {
             self.log_in(now, effects);
@@ -96,7 +99,7 @@ impl Takeover {
         effects.push(Effect::LogIn { login: self.login, identity: self.assignment().identity });
     }
 
-    /// There is no session: the next login is not before `until`.
+    /// Enters the state without a session. The next login waits until `until`, and for a new confirmation.
     pub(super) fn go_away(&mut self, until: Moment, now: Moment, effects: &mut Vec<Effect>) {
         self.times.enter(Phase::Login, now);
         self.state = State::Away { until, confirmed: false };

@@ -66,7 +66,7 @@ fn state(takeover: &Takeover) -> String {
     }
 }
 
-/// What is heard in the newest session.
+/// Delivers an event of the newest session, and returns the effects as text.
 fn hear(takeover: &mut Takeover, heard: Heard, now: u64) -> String {
     let login = takeover.login;
     short(&takeover.on_event(Event::Session { login, heard }, at(now)))
@@ -77,7 +77,7 @@ fn confirm(takeover: &mut Takeover, now: u64) -> String {
     short(&takeover.on_event(Event::Confirmed { number }, at(now)))
 }
 
-/// One step of the way from nothing to admitted, at the time of all states.
+/// One step between two states of a takeover. All steps happen at `REACHED`.
 type Step = fn(&mut Takeover);
 
 fn heard(takeover: &mut Takeover, heard: Heard) {
@@ -96,7 +96,7 @@ fn ready(takeover: &mut Takeover, numbers: &[u8]) {
     numbers.iter().for_each(|&it| heard(takeover, Heard::Ready(lun(it))));
 }
 
-/// The way of a takeover whose LUNs are 1 and 2, with the name of what each step reaches.
+/// The normal course of a takeover with LUNs 1 and 2. Each step is named after the state that it reaches.
 const WAY: [(&str, Step); 11] = [
     ("Idle", |_| {}),
     ("LoggingIn", |it| {
@@ -130,7 +130,7 @@ fn on_the_way(name: &str) -> Takeover {
     takeover
 }
 
-/// States beside the way, by where they leave it.
+/// States outside the normal course: the name, the state of `WAY` to start from, and the step from there.
 const BESIDE: [(&str, &str, Step); 9] = [
     ("Idle, released", "UnitAttentions, nothing listed", |it| {
         told(it, Event::LetGo(Epoch(EPOCH)));
@@ -162,7 +162,7 @@ fn states() -> Vec<(&'static str, Takeover)> {
     WAY.iter().map(|&(name, _)| (name, on_the_way(name))).chain(beside).collect()
 }
 
-/// An event, made for the machine that meets it.
+/// Builds an event for a given machine, so that it can use the machine's login and confirmation numbers.
 type Make = fn(&Takeover) -> Event;
 
 fn session(takeover: &Takeover, heard: Heard) -> Event {
@@ -235,7 +235,7 @@ fn every_state_meets_every_event() {
     insta::assert_snapshot!(table);
 }
 
-/// Beside the table, in words of its own: what no state and no event may do.
+/// Checks, independently of the snapshot table, that no other state and event can replay or admit commands.
 #[test]
 fn commands_go_out_only_at_the_end_of_the_way() {
     for (name, reached) in states() {

@@ -10,9 +10,10 @@ pub enum Phase {
     Login,
     UnitAttentions,
     Reset,
-    /// Takes no time, and remains for the released receipts: the server restores its reservations before it replays.
+    /// Takes no time, because the server restores its reservations before it replays. The phase remains because
+    /// released versions include it in their failover records.
     Reservations,
-    /// The rest of the quorum round that began with the login's answer; mostly over by now.
+    /// The remaining wait for the quorum round that began after the login. The round has usually finished by now.
     Confirmation,
     Replay,
     Admitted,
@@ -29,7 +30,7 @@ impl Phase {
         Self::Admitted,
     ];
 
-    /// As receipts, logs and the API name it.
+    /// The phase's name in failover records, logs and the API.
     pub fn name(self) -> &'static str {
         match self {
             Self::Login => "login",
@@ -51,8 +52,9 @@ pub struct Span {
     pub end: Option<Moment>,
 }
 
-/// The phases of one takeover, for the receipt of the failover: up to the first admission. LUNs that come later do not
-/// change them; a session that is lost afterwards begins a new takeover. A phase that had nothing to do took no time.
+/// The times of one takeover's phases up to the first admission, for the failover record. LUNs that appear later do not
+/// change them, and a session loss after the admission starts a new takeover. A phase with nothing to do has zero
+/// duration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Times {
     began: Moment,
@@ -61,7 +63,7 @@ pub struct Times {
     current: Option<Watch>,
 }
 
-/// The phase that is being gone through, in the receipt or after it.
+/// The current phase. It is tracked after the first admission too, so that slow phases are still reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Watch {
     phase: Phase,
@@ -74,17 +76,19 @@ impl Times {
         Self { began: now, ..Self::default() }
     }
 
-    /// When the vHBA was assigned; or, after it had been admitted, when the session or the lease was lost.
+    /// When the takeover began: at the assignment or, if the vHBA had already been admitted, at the loss of the session
+    /// or the lease.
     pub fn began(&self) -> Moment {
         self.began
     }
 
-    /// How often the way began again, because a session was lost, or the lease. The spans are those of the last time.
+    /// How many times the takeover restarted because the session or the lease was lost. The spans describe the last
+    /// attempt.
     pub fn restarts(&self) -> u32 {
         self.restarts
     }
 
-    /// None: not reached.
+    /// `None` if the phase has not been reached.
     pub fn span(&self, phase: Phase) -> Option<Span> {
         self.spans[phase as usize]
     }
@@ -102,7 +106,8 @@ impl Times {
         self.current = Some(Watch { phase, since: now, report_at: now + SLOW_AFTER });
     }
 
-    /// The session is lost, or the lease: what comes is another fence.
+    /// Handles the loss of the session or the lease. This starts a new takeover after an admission, and otherwise
+    /// counts as a restart of the current one.
     pub(super) fn restart(&mut self, now: Moment) {
         *self = match self.span(Phase::Admitted) {
             Some(_) => Self::new(now),
@@ -110,13 +115,13 @@ impl Times {
         };
     }
 
-    /// Nothing is gone through any more.
+    /// Ends the current phase without entering another.
     pub(super) fn leave(&mut self, now: Moment) {
         self.end_current(now);
         self.current = None;
     }
 
-    /// How long the present phase has taken, each time that it has been too long.
+    /// Returns the current phase and its duration if it is due to be reported as slow, once every [`SLOW_AFTER`].
     pub(super) fn slow(&mut self, now: Moment) -> Option<(Phase, Duration)> {
         let watch = self.current.as_mut().filter(|it| it.phase != Phase::Admitted && now >= it.report_at)?;
         watch.report_at = now + SLOW_AFTER;

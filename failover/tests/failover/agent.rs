@@ -15,7 +15,7 @@ use twinrail_proto::domain::{AdapterId, Epoch, Name, Rail, Revision};
 const DIRECTORS: [&str; 3] = ["d1", "d2", "d3"];
 const PROFILES: usize = 2;
 
-/// One committed change: what happens to the profile with this number, and to which home it goes.
+/// One committed change. `profile` and `home` are indexes.
 #[derive(Clone, Copy, Debug)]
 enum Change {
     Bind {
@@ -32,13 +32,13 @@ enum Change {
     Complete {
         profile: usize,
     },
-    /// Something that does not concern this server: only the revision grows.
+    /// A change that does not concern this server, and only increments the revision.
     Other,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Event {
-    /// A director pushes the state that it has applied, a share of the history that only grows.
+    /// A director applies up to `ahead` more changes of the history, and pushes its assignment.
     Push {
         director: usize,
         ahead: usize,
@@ -56,7 +56,7 @@ enum Event {
 
 #[derive(Clone, Debug, Default)]
 struct Bound {
-    /// None: not bound to this server.
+    /// `None` if the profile is not bound to this server.
     phase: Option<Phase>,
     home: Option<usize>,
     epoch: u64,
@@ -65,7 +65,7 @@ struct Bound {
 
 type Snapshot = [Bound; PROFILES];
 
-/// The state after each revision. Each profile has one adapter, numbered like it.
+/// The state after each revision. Each profile has one adapter, whose id is the profile's index.
 fn history(changes: &[Change]) -> Vec<Snapshot> {
     let mut states = vec![Snapshot::default()];
     for (at, change) in changes.iter().enumerate() {
@@ -127,7 +127,7 @@ fn id(number: usize) -> AdapterId {
     AdapterId(number as u32)
 }
 
-/// The server: runs the effects, and looks that each makes sense.
+/// A model of the server, which executes the effects and checks that each is valid.
 struct Server {
     agent: Agent,
     now: Moment,
@@ -201,7 +201,7 @@ impl Server {
         }
     }
 
-    /// Each step is to a newer epoch, also after restarts; and never back to what was released.
+    /// Checks that the epoch never decreases, even across restarts, and that a released epoch is never used again.
     fn follow(&mut self, adapter: AdapterId, route: &Route) {
         let highest = self.highest.entry(adapter).or_default();
         assert!(route.epoch >= *highest, "{adapter} back from {highest} to {route:?}");
@@ -220,7 +220,7 @@ impl Server {
         self.released.insert(adapter, revision);
     }
 
-    /// Everybody catches up, and the waits are over.
+    /// Lets all directors catch up and all grace periods expire.
     fn settle(&mut self, states: &[Snapshot]) {
         for director in 0..3 {
             self.step(states, Event::Push { director, ahead: states.len() });

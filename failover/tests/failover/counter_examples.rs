@@ -1,5 +1,5 @@
-//! The counterexamples that the model (`chaos-tests/sim/src/model`) finds when a rule is switched off, replayed step by
-//! step against the real code with the rule in force.
+//! The counterexamples that the model checker (`chaos-tests/sim/src/model`) finds when one of its rules is disabled,
+//! replayed step by step against the real code, which obeys the rule.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -24,11 +24,11 @@ fn at(millis: u64) -> Moment {
     Moment::from_millis(millis)
 }
 
-/// A vHBA at its home: what is told at once, and what comes of it.
+/// A vHBA's takeover, with helpers that deliver events at time 0 and return the effects.
 struct Home(Takeover);
 
 impl Home {
-    /// Logged in, its LUN tested: in the reset.
+    /// A home that has logged in and tested its LUN, and is waiting for the response to LUN RESET.
     fn in_reset() -> Self {
         let mut home = Self(Takeover::default());
         let identity = Identity { wwpn: Wwn::new(0x5001_4380_0000_0001).unwrap(), session: [1; 6] };
@@ -47,7 +47,7 @@ impl Home {
         self.tell(Event::Session { login: LoginNumber(login), heard })
     }
 
-    /// The number of the question that the login's answer asks.
+    /// Runs the fence up to the reset, and returns the number of the confirmation that was requested after the login.
     fn fence_until_reset(&mut self, login: u64) -> u64 {
         let asked = self.hear(login, Heard::LoggedIn);
         self.hear(login, Heard::LunsReported(BTreeSet::from([LUN])));
@@ -71,7 +71,7 @@ fn replay() -> takeover::Effect {
     takeover::Effect::Replay(BTreeSet::from([LUN]))
 }
 
-/// `reset-answer`: the array has LUN RESET, and executes a write of the former home after it.
+/// `reset-answer`: the array has received LUN RESET but not answered it, and still executes a former home's write.
 #[test]
 fn a_reset_that_has_no_answer_admits_nothing() {
     let mut home = Home::in_reset();
@@ -82,7 +82,8 @@ fn a_reset_that_has_no_answer_admits_nothing() {
     assert_eq!(home.reset_done(1), [replay()]);
 }
 
-/// `confirmation` and `confirmation-after-login`: the home changes while the session is broken; the login of the former home comes late.
+/// `confirmation` and `confirmation-after-login`: the home changes while the session is broken, and the former home's
+/// login arrives late.
 #[test]
 fn a_round_from_before_the_login_confirms_nothing() {
     let mut home = Home::in_reset();
@@ -114,7 +115,7 @@ fn told(from: &str, revision: u64, home: &str, epoch: u64) -> Assignment {
     Assignment { from: name(from), founded: 0, revision: Revision(revision), profiles: vec![profile] }
 }
 
-/// `agent-keeps-order`: the former home has not heard yet that it is none any more, and says so last.
+/// `agent-keeps-order`: the former home does not know yet that it was replaced, and its assignment arrives last.
 #[test]
 fn an_agent_does_not_go_back_to_a_home_that_speaks_last() {
     let mut agent = Agent::new(Memory::default());
@@ -127,7 +128,7 @@ fn an_agent_does_not_go_back_to_a_home_that_speaks_last() {
     }
 }
 
-/// `catch-up`: the lease lapses, the profile goes to another server meanwhile, and the director comes back.
+/// `catch-up`: the lease expires, the profile moves to another server, and then the director returns.
 #[test]
 fn a_director_that_was_away_carries_when_it_knows_what_happened() {
     let mut holder = Holder::new(LEASE);
@@ -143,8 +144,8 @@ fn a_director_that_was_away_carries_when_it_knows_what_happened() {
     assert!(holder.may_carry(later));
 }
 
-/// `lease-from-asking`, `drift-margin`, `election-wait`: the holder's clock is slow, the leaders' are fast, the grant is under way for
-/// long, and another leads before it comes.
+/// `lease-from-asking`, `drift-margin`, `election-wait`: the holder's clock is slow, the leaders' clocks are fast, and
+/// the grant is delayed until after a new leader is elected.
 #[test]
 fn no_leader_says_that_a_lease_has_ended_which_runs() {
     let fast = |real: Duration| at(7) + real * (100 + DRIFT_MARGIN_PERCENT) / 100;
@@ -166,7 +167,7 @@ fn no_leader_says_that_a_lease_has_ended_which_runs() {
     }
 }
 
-/// `release-wait` and `release-ends`: the home and the server that is to let go are both silent.
+/// `release-wait` and `release-ends`: the home and the releasing server are both silent.
 #[test]
 fn a_release_waits_for_a_silent_home_and_not_for_ever() {
     let mut leases = Grantor::became_leader(LEASE, at(0));

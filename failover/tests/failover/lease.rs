@@ -1,6 +1,6 @@
 //! Property test of leases. The clocks of three directors drift by up to the margin, messages take any time, and
 //! deposed leaders do not know it yet. No director may conclude that a lease has certainly ended while its holder may
-//! still carry.
+//! still serve.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,7 +12,7 @@ use twinrail_proto::domain::{Name, Revision};
 
 const LEASE: Duration = Duration::from_millis(150);
 const DIRECTORS: usize = 3;
-/// Real time passes in steps of a tenth of a millisecond: the drift makes up to a tenth of a step.
+/// Real time passes in steps of 0.1 ms. Drift adds up to a tenth to each step.
 const STEP_NANOS: u64 = 100_000;
 
 #[derive(Clone, Debug)]
@@ -24,11 +24,11 @@ enum Event {
     Ask {
         holder: usize,
     },
-    /// Some leader that thinks it leads runs the quorum round for its oldest waiting request.
+    /// A director that believes it is the leader runs the quorum round for its oldest waiting request.
     Confirm {
         leader: usize,
     },
-    /// A confirmed grant is sent at last (the leader may have slept in between).
+    /// A leader sends a confirmed grant. It may have been paused since the quorum round.
     Send {
         leader: usize,
     },
@@ -55,11 +55,11 @@ struct Leader {
 
 struct World {
     real: u64,
-    /// Parts of a thousand by which each clock is faster than the slowest that the margin allows.
+    /// The speed of each clock in thousandths of real time. The margin allows 1000 to 1100.
     rates: [u64; DIRECTORS],
     holders: [Holder; DIRECTORS],
     leaders: [Leader; DIRECTORS],
-    /// Who holds the newest term: only its quorum rounds succeed.
+    /// The leader of the newest term. Only its quorum rounds succeed.
     newest: usize,
     in_flight: Vec<Message>,
 }
@@ -131,12 +131,12 @@ impl World {
         }
         let message = self.in_flight.swap_remove(which % self.in_flight.len());
         let now = self.clock(message.holder);
-        // Late and repeated grants are refused; that is the holder's business.
+        // The holder refuses late and repeated grants, which is not a failure of the test.
         let _ = self.holders[message.holder].on_grant(message.sequence, Revision(0), now);
     }
 
-    /// The holders that may carry although the newest leader says that their lease has certainly ended. Only the newest
-    /// leader is asked: what an older one believes cannot be committed.
+    /// The holders that may still serve although the newest leader considers their lease certainly ended. Older leaders
+    /// are not checked, because they cannot commit their conclusions.
     fn contradictions(&self) -> Vec<usize> {
         let grantor = self.leaders[self.newest].grantor.as_ref().unwrap();
         let now = self.clock(self.newest);
@@ -151,7 +151,7 @@ fn name(director: usize) -> Name {
     Name::new(format!("d{director}")).unwrap()
 }
 
-/// A long wait, looked into every millisecond: the margin is 15 ms wide, so no contradiction slips through between.
+/// Splits a long wait into steps of 1 ms. The margin is 15 ms, so no contradiction can fall between two checks.
 fn strides(event: &Event) -> Vec<Event> {
     match *event {
         Event::Pass { steps } => (0..steps.div_ceil(10)).map(|_| Event::Pass { steps: 10 }).collect(),
@@ -189,7 +189,7 @@ proptest! {
     }
 }
 
-/// The same world must also show a contradiction once the margin is not kept: or the property above could not fail.
+/// Negative control: drift beyond the margin must cause a contradiction, which shows that the property above can fail.
 #[test]
 fn clocks_beyond_the_margin_are_caught() {
     let mut world = World::new([1000, 1000, 1250]);
@@ -205,7 +205,7 @@ fn clocks_beyond_the_margin_are_caught() {
     assert!(caught);
 }
 
-/// Liveness: with a quiet cluster every lease does end, within the margin and one step.
+/// Liveness: without renewals, every lease ends within the margin plus one step.
 #[test]
 fn a_silent_director_is_given_up_in_time() {
     let mut world = World::new([1000, 1100, 1050]);

@@ -1,4 +1,4 @@
-//! Tests of the failover crate's guarantees, from outside: properties over random worlds, and scenarios.
+//! Tests of the crate's guarantees through its public API: property tests on random clusters, and fixed scenarios.
 
 mod agent;
 mod counter_examples;

@@ -14,7 +14,7 @@ const END: u64 = 1_000;
 enum Fault {
     /// These servers are silent during these seconds.
     Off(RangeInclusive<u64>, Range<u64>),
-    /// s1 said goodbye before its silence.
+    /// s1 announced an orderly stop before its silence.
     Goodbye,
     /// The kernel of s1 refuses hellos.
     Refuses(Range<u64>),

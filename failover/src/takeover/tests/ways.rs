@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// Assigned at 1000 ms and logged in at 1010 ms; LUN 1 is shown.
+/// A takeover that was assigned at 1000 ms and logged in at 1010 ms. The array presents LUN 1.
 fn logged_in(fenced_by: FencedBy) -> Takeover {
     let mut takeover = Takeover::default();
     assert_eq!(takeover.on_event(Event::LeaseLive, at(900)), []);
@@ -17,7 +17,7 @@ fn reset_answer(answer: ResetAnswer) -> Heard {
     Heard::Reset { lun: lun(1), answer }
 }
 
-/// From the first unit attention to new commands.
+/// Runs the fence from the first unit attention to the admission.
 fn fence(takeover: &mut Takeover) {
     assert_eq!(hear(takeover, Heard::UnitAttention(lun(1)), 1012), "test 1");
     assert_eq!(hear(takeover, Heard::Ready(lun(1)), 1013), "reset 1");
@@ -110,7 +110,7 @@ fn a_session_lost_in_any_phase_starts_again_from_the_login() {
     }
 }
 
-/// An array that answers the login when its old writes have ended, after seconds, and then its resets as slowly.
+/// The array delays the login for seconds, until its old writes have ended, and is just as slow to answer resets.
 #[test]
 fn a_slow_array_is_reported_and_waited_for() {
     let mut takeover = Takeover::default();
@@ -215,7 +215,7 @@ fn a_planned_move_finishes_logs_out_and_releases_in_this_order() {
     assert_eq!(short(&again), "released 5", "the word may have been lost");
 }
 
-/// What the next session does when its LUNs are ready. The former one had 1 and 2.
+/// Logs in again, and returns the effects once LUNs 1 to 3 are ready. The previous session had LUNs 1 and 2.
 fn resets_of(mut takeover: Takeover) -> String {
     heard(&mut takeover, Heard::LoggedIn);
     heard(&mut takeover, Heard::LunsReported(luns(&[1, 2, 3])));
@@ -279,7 +279,7 @@ fn a_move_does_not_wait_for_ever() {
     assert_eq!(short(&takeover.on_event(Event::Tick, later)), "(LogoutUnanswered), stop, released 5");
 }
 
-/// The state may show a home its own newer epoch after an agent has named it.
+/// An agent may report a newer epoch before the home has applied the commit that assigns this epoch to it.
 #[test]
 fn an_epoch_that_was_named_before_it_is_assigned_is_accepted() {
     let mut takeover = on_the_way("Admitted");

@@ -121,7 +121,7 @@ fn a_port_to_a_lan_is_none_to_a_san_of_the_same_name() {
     view.adapters[1].network.0 = AdapterKind::Vhba;
     let plan = refresh(&view);
     assert_eq!(plan.moves.iter().map(|it| it.adapter.0).collect::<Vec<_>>(), [1]);
-    // Nor does that LAN's port, when it fails, take the SAN's adapters away.
+    // A failure of the LAN's port does not move the SAN's adapters either.
     let world = world.settled();
     let mut view = world.view();
     let home = view.adapters[1].home.director.clone().unwrap();
@@ -131,7 +131,7 @@ fn a_port_to_a_lan_is_none_to_a_san_of_the_same_name() {
     assert!(moved.iter().all(|it| it.adapter.0 != 2), "{moved:?}");
 }
 
-/// An array that restarts is away for all directors, and not all of them notice in the same moment.
+/// A restarting array is unreachable for all directors, but they do not all notice at the same time.
 #[test]
 fn a_port_that_may_not_work_keeps_what_it_has_and_gets_nothing() {
     let world = World::uniform(3, 6, 1).settled();

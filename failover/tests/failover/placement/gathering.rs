@@ -13,7 +13,7 @@ use super::world::{World, name};
 const OUTAGE: Duration = Duration::from_secs(5);
 const TURN: Duration = Duration::from_millis(10);
 
-/// The leader d1: what it sees, and the homes that it decides on.
+/// The leader d1, with its failure detector and the placement that it maintains.
 struct Leader {
     detector: Detector,
     world: World,
@@ -21,7 +21,7 @@ struct Leader {
 }
 
 impl Leader {
-    /// All directors are there and have their shares.
+    /// A cluster in which all directors are alive and the adapters are evenly placed.
     fn new(directors: usize, adapters: usize) -> Self {
         let world = World::uniform(directors, adapters, 1).settled();
         let mut leader =
@@ -49,7 +49,7 @@ impl Leader {
         }
     }
 
-    /// As the reconciler does it; a leader that hears no majority cannot commit.
+    /// One turn of the reconciler. A leader without a majority cannot commit.
     fn turn(&mut self) {
         self.detector.tick(self.now);
         for director in &mut self.world.directors {
@@ -66,13 +66,13 @@ impl Leader {
         self.world.commit(refresh);
     }
 
-    /// Everybody is lost for a while.
+    /// Disconnects all peers for the duration of `OUTAGE`.
     fn lose_all(&mut self) {
         self.peers().iter().for_each(|peer| self.path(peer, false));
         self.turns(OUTAGE);
     }
 
-    /// Each comes back after so many ms.
+    /// Reconnects each peer after its delay in `returns`, in ms.
     fn return_all(&mut self, returns: &[u64]) {
         let peers = self.peers();
         let start = self.now;
@@ -87,7 +87,8 @@ impl Leader {
     }
 }
 
-/// Up to nine directors that come back within what a gathering waits for, less the time until one is alive again.
+/// The delays, in ms, after which two to seven peers return. Each is short enough that the peer counts as alive again
+/// before the grace period ends.
 fn returns() -> impl Strategy<Value = Vec<u64>> {
     proptest::collection::vec(0..1_100u64, 2..8)
 }
@@ -118,7 +119,7 @@ proptest! {
         prop_assert!(leader.world.gap() <= 1, "{:?}", leader.world.loads());
     }
 
-    /// One that does not come back is waited for, and not for ever; the others share what it had.
+    /// The wait for a director that never returns is bounded, and the other directors then share its adapters.
     #[test]
     fn the_wait_is_bounded(returns in returns(), adapters in 1..30usize) {
         let mut leader = Leader::new(returns.len() + 2, adapters);
@@ -131,7 +132,7 @@ proptest! {
         prop_assert!(alive.clone().max().unwrap() - alive.min().unwrap() <= 1, "{:?}", loads);
     }
 
-    /// While a majority is heard of nothing waits, whoever dies and whoever has just come back.
+    /// While a majority is reachable there is no grace period, whichever director fails or has just returned.
     #[test]
     fn a_death_among_the_living_waits_for_nothing(directors in 3..8usize, dies in any::<usize>(), returned in any::<bool>()) {
         let mut leader = Leader::new(directors, 12);

@@ -9,7 +9,8 @@ use twinrail_proto::domain::{AdminState, DirectorRole, HomeMove, Name, TrafficSt
 
 use super::world::{Use, World, world};
 
-/// What every list of moves must be, whoever made it: in order, of adapters in use, with the epochs of the view, to those that fit.
+/// Checks what holds for the moves of every plan: they are sorted by adapter, expect the view's epochs, and go to
+/// eligible directors with valid successors.
 fn check_moves(world: &World, moves: &[HomeMove]) -> Result<(), TestCaseError> {
     prop_assert!(moves.is_sorted_by(|a, b| a.adapter < b.adapter), "each adapter once");
     for it in moves {
@@ -23,7 +24,7 @@ fn check_moves(world: &World, moves: &[HomeMove]) -> Result<(), TestCaseError> {
     Ok(())
 }
 
-/// The successors are exactly the others that could have it, active ones first.
+/// Checks that the successors are exactly the other eligible directors, with the active ones first.
 fn check_successors(world: &World, it: &HomeMove, home: &Name) -> Result<(), TestCaseError> {
     let adapter = world.adapter(it.adapter);
     let hopeful = hopeful(world);
@@ -63,7 +64,7 @@ fn plans(view: &View, director: &Name, server: &Name) -> Vec<(Plan, bool)> {
     ]
 }
 
-/// Whether a move of this adapter would make things more even without bringing two of a server together.
+/// Whether moving the adapter to `to` would even out both the total load and its server's adapters.
 fn improvement(world: &World, adapter: &super::world::Adapter, to: &Name) -> bool {
     let Some(from) = adapter.home.director.as_ref() else { return false };
     let loads = world.loads();
@@ -80,7 +81,7 @@ proptest! {
         let server = world.adapters.first().map_or(super::world::name("s0"), |it| it.server.clone());
         let view = world.view();
         let others = plans(&shuffled(&view, by), &director, &server);
-        // To a plan that takes adapters away from a director, that director is as good as drained.
+        // A plan that takes adapters away from a director must treat that director as drained.
         let mut without = world.clone();
         without.director(director.as_str()).admin_state = AdminState::Drained;
         for ((plan, leaves), (again, _)) in plans(&view, &director, &server).into_iter().zip(others) {
@@ -210,8 +211,9 @@ proptest! {
         }
     }
 
-    /// The lists of successors share the heritage out: whoever is lost, most of its adapters go to their first successor,
-    /// and the others end even. (With more directors and several vNICs a server, keeping those apart may cost some evenness.)
+    /// The successor lists spread each director's adapters over the others. Whichever director is lost, most of its
+    /// adapters go to their first successor, and the remaining loads are even. (With more directors and several vNICs
+    /// per server, separating a server's vNICs may leave the loads less even, so that case is excluded.)
     #[test]
     fn after_the_loss_of_one_of_alike_directors_the_others_are_even(
         (directors, vnics) in prop_oneof![(Just(3usize), 1..5usize), (2..7usize, Just(1usize))],
@@ -229,7 +231,7 @@ proptest! {
     }
 }
 
-/// A home that may keep the adapter: suspect directors may, lost ones may not.
+/// Whether the adapter's home may keep it. A suspect director may, but a failed one may not.
 fn keeps(world: &World, adapter: &super::world::Adapter) -> bool {
     fits_where_it_is(&hopeful(world), adapter)
 }
@@ -248,7 +250,8 @@ fn fits_where_it_is(world: &World, adapter: &super::world::Adapter) -> bool {
     home.is_some_and(|it| world.fits(it, adapter))
 }
 
-/// Fullest directors keep the odd ones: what is above their share must go.
+/// The minimum number of moves that evens out the loads. The busiest directors keep the remainder of the division, and
+/// every adapter above a director's share must move.
 fn fewest_moves(mut loads: Vec<i64>) -> i64 {
     loads.sort_by_key(|it| std::cmp::Reverse(*it));
     let (total, count) = (loads.iter().sum::<i64>(), loads.len() as i64);

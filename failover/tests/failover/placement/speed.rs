@@ -5,10 +5,10 @@ use twinrail_failover::placement::{on_director_lost, rebalance, refresh};
 
 use super::world::{World, name};
 
-/// Many times what it takes, and far less than what quadratic work over 4,000 adapters would.
+/// Many times the expected duration, but far less than a quadratic algorithm would need for 4,000 adapters.
 const GENEROUS: Duration = Duration::from_millis(500);
 
-/// What this thread had of a processor so far: other programs do not count.
+/// The CPU time that this thread has used, which excludes time spent on other programs.
 fn processor_time() -> Duration {
     let said = std::fs::read_to_string("/proc/thread-self/schedstat").expect("Linux says it");
     Duration::from_nanos(said.split(' ').next().expect("a number").parse().expect("nanoseconds"))

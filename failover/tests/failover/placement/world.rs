@@ -55,7 +55,7 @@ pub fn name(text: impl Into<String>) -> Name {
 }
 
 impl World {
-    /// Directors d1… that are alike, and servers s0001… with `vnics` adapters each, without homes.
+    /// Equivalent directors d1, d2, …, and servers s0000, s0001, … with `vnics` adapters each. No adapter has a home.
     pub fn uniform(directors: usize, servers: usize, vnics: usize) -> Self {
         let director = |index: usize| Director {
             name: name(format!("d{index}")),
@@ -121,7 +121,7 @@ impl World {
         plan
     }
 
-    /// What the replicated state does with a plan: a stale epoch is refused, a new home raises the epoch.
+    /// Applies a plan as the replicated state does: the expected epoch must match, and a new home increments it.
     pub fn apply(&mut self, plan: &Plan) {
         self.change(&plan.moves);
         self.change(&plan.successors);
@@ -160,7 +160,7 @@ impl World {
         self.adapters.iter().filter(there).filter(|it| it.home.director.as_ref() == Some(director)).count()
     }
 
-    /// May be given this adapter, written down once more in the simplest way.
+    /// Whether the director is eligible for the adapter. This is a simple, independent version of the planner's check.
     pub fn fits(&self, director: &Director, adapter: &Adapter) -> bool {
         let alone = self.directors.iter().all(|it| !self.reach.allows(&adapter.server, &it.name));
         director.role != DirectorRole::Witness
@@ -171,7 +171,8 @@ impl World {
             && (alone || self.reach.allows(&adapter.server, &director.name))
     }
 
-    /// Who may be chosen for it: spares only where some active director is meant for the network, and none fits.
+    /// The directors that may become the adapter's home. Spares qualify only if an active director has an uplink to the
+    /// network, but no active director is eligible.
     pub fn candidates(&self, adapter: &Adapter) -> BTreeSet<Name> {
         let fit = || self.directors.iter().filter(|it| self.fits(it, adapter));
         let active = |it: &&Director| it.role == DirectorRole::Active;
@@ -250,7 +251,7 @@ fn adapter(directors: usize) -> impl Strategy<Value = Adapter> {
     let network = proptest::sample::select(vec!["lan-a", "lan-b", "san"]);
     let used = prop_oneof![6 => Just(Use::Carried), 1 => Just(Use::Releasing), 1 => Just(Use::Idle)];
     let home = proptest::option::weighted(0.7, 0..directors);
-    // One more than there are: a list may still name a director that was removed.
+    // The range includes one unknown director, because a list may still name a director that was removed.
     let successors = proptest::collection::vec(0..=directors, 0..4);
     (network, 0..8usize, used, home, 0u64..9, successors).prop_map(
         |(network, server, used, home, epoch, successors)| Adapter {

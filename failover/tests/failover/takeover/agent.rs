@@ -9,19 +9,19 @@ pub const BLOCKS: usize = 6;
 
 #[derive(Debug, Default)]
 pub struct Agent {
-    /// The home and the epoch that it follows.
+    /// The home and the epoch that the agent follows.
     pub follows: Option<(usize, u64)>,
     pub unanswered: BTreeMap<u64, Command>,
     issued: u64,
-    /// The newest write of each block that was answered.
+    /// For each block, the `order` of its newest acknowledged write.
     acknowledged: [u64; BLOCKS],
     pub answered: u64,
 }
 
-/// What an agent says to a home, in order.
+/// A message from the agent to a home. Messages arrive in order.
 #[derive(Clone, Debug)]
 pub enum Say {
-    /// From now on it follows this home; these commands may have been sent by homes before.
+    /// The agent now follows this home. Earlier homes may have sent the `unanswered` commands.
     Attach {
         epoch: u64,
         unanswered: Vec<Command>,
@@ -46,7 +46,7 @@ impl Agent {
         Say::Attach { epoch, unanswered: self.unanswered.values().copied().collect() }
     }
 
-    /// A new write to a block that has none in flight. Blocks of odd numbers are on LUN 2.
+    /// Issues a write, unless the block already has one in flight. Odd-numbered blocks are on LUN 2.
     pub fn issue(&mut self, which: usize, idempotent: bool) -> Option<(usize, Say)> {
         let (home, epoch) = self.follows?;
         let block = which % BLOCKS;
@@ -59,7 +59,8 @@ impl Agent {
         Some((home, Say::New { epoch, command }))
     }
 
-    /// A home answered, or left the decision to the initiator, who goes on with the next write.
+    /// Handles a home's response. If `written` is false, the outcome is left to the initiator, which continues with its
+    /// next write.
     pub fn on_answer(&mut self, home: usize, epoch: u64, order: u64, written: bool) {
         if self.follows != Some((home, epoch)) {
             return;
@@ -72,7 +73,7 @@ impl Agent {
         }
     }
 
-    /// Whether executing this write now undoes one that was acknowledged.
+    /// Whether executing this write now would overwrite a newer, acknowledged write.
     pub fn is_stale(&self, command: &Command) -> bool {
         command.order < self.acknowledged[command.block]
     }

@@ -1,15 +1,15 @@
-//! An array that keeps one session of the vHBA, and holds writes for as long as it likes, whoever has logged in since.
+//! A model of an array. It keeps one session for the vHBA, and may delay writes indefinitely, even past later logins.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use twinrail_failover::takeover::{Heard, Lun, ResetAnswer};
 
-/// A home's connection: its number, and the number of the login.
+/// Identifies a connection by the home's number and the login's number.
 pub type Connection = (usize, u64);
 
 #[derive(Clone, Copy, Debug)]
 pub struct Command {
-    /// The place in the initiator's order.
+    /// The command's position in the initiator's order.
     pub order: u64,
     pub lun: Lun,
     pub block: usize,
@@ -22,7 +22,7 @@ pub enum Request {
     ReportLuns,
     Test(Lun),
     Reset(Lun),
-    /// Under this epoch.
+    /// A write, with the epoch in which it was sent.
     Write(Command, u64),
     LogOut,
 }
@@ -37,9 +37,9 @@ pub enum Answer {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Login {
-    /// Answered while writes of the former session go on.
+    /// The login is answered while writes of the former session are still pending.
     AtOnce,
-    /// Answered when they have ended.
+    /// The login is answered only when those writes have ended.
     Waits,
 }
 
@@ -62,9 +62,9 @@ pub struct Array {
     taken: Vec<Taken>,
     shown: BTreeSet<Lun>,
     attentions: BTreeSet<Lun>,
-    /// The next reset is rejected.
+    /// Whether to reject the next reset.
     pub rejects: bool,
-    /// The newest (epoch, login) of which something was executed, by LUN.
+    /// For each LUN, the newest (epoch, login) from which a write was executed.
     executed: BTreeMap<Lun, (u64, u64)>,
     pub violations: Vec<String>,
 }
@@ -94,7 +94,7 @@ impl Array {
         self.taken.len()
     }
 
-    /// The next request of this connection arrives.
+    /// Receives the next request of this connection.
     pub fn arrive(&mut self, from: Connection) {
         let Some(request) = self.requests.get_mut(&from).and_then(VecDeque::pop_front) else { return };
         match request {
@@ -112,7 +112,7 @@ impl Array {
         }
     }
 
-    /// The session breaks, and nothing that it had sent.
+    /// Breaks the session. Writes that the array has already accepted remain pending.
     pub fn cut(&mut self) {
         if let Some(former) = self.session.take() {
             self.answer(former, Heard::Lost);
@@ -132,7 +132,7 @@ impl Array {
         self.shown.contains(&lun)
     }
 
-    /// One of the writes that were taken is executed at last. Returns its place in the initiator's order, and its block.
+    /// Executes one of the pending writes, and returns it.
     pub fn execute(&mut self, which: usize) -> Command {
         let Taken { from, generation, command, epoch } = self.taken.remove(which);
         let newest = self.executed.entry(command.lun).or_default();

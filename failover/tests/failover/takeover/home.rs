@@ -12,7 +12,7 @@ use twinrail_proto::domain::{Epoch, Wwn};
 use super::agent::Say;
 use super::array::{Answer, Array, Command, Request};
 
-/// What is left out of the machine's output, to see whether the model notices.
+/// A step of the fence to omit or break, to check that the model detects the consequences.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Sabotage {
     None,
@@ -28,16 +28,16 @@ pub struct Home {
     sabotage: Sabotage,
     fenced_by: FencedBy,
     pub machine: Takeover,
-    /// How much of the committed log is applied: the epoch of the last entry.
+    /// The epoch of the last log entry that this director has applied.
     pub applied: u64,
-    /// The epoch in which it is home.
+    /// The latest epoch in which this director was made the home.
     epoch: u64,
     pub leased: bool,
     session: Option<u64>,
-    /// The epoch in which the session began. A director's target has one session and one epoch for all its life.
+    /// The epoch in which the session began. As in a real director, a session keeps one epoch for its whole life.
     session_epoch: u64,
     attached: bool,
-    /// Questions that wait for a quorum, and those that a quorum has answered, with what it had committed.
+    /// The confirmations that wait for a quorum. `grants` has the answered ones, each with the epoch committed by then.
     pub questions: Vec<u64>,
     pub grants: VecDeque<(u64, u64)>,
     pub inbox: VecDeque<Say>,
@@ -48,21 +48,21 @@ pub struct Home {
     said_drained: bool,
     admitted: BTreeSet<Lun>,
     replaying: Option<Replaying>,
-    /// Events that the machine gets first.
+    /// Events that are queued for the state machine.
     local: VecDeque<Event>,
 }
 
 #[derive(Debug)]
 struct Replaying {
     luns: BTreeSet<Lun>,
-    /// None: the agent has not said what is unanswered.
+    /// The replayed commands that have not completed. `None` until the agent has reported its unanswered commands.
     pending: Option<BTreeSet<u64>>,
 }
 
-/// What a home reaches.
+/// The parts of the world that a home can access.
 pub struct Reach<'a> {
     pub array: &'a mut Array,
-    /// How often each command that is not idempotent was sent.
+    /// How many times each non-idempotent command was sent.
     pub once: &'a mut BTreeMap<u64, u64>,
     pub now: Moment,
 }
@@ -96,7 +96,7 @@ impl Home {
         }
     }
 
-    /// The next entry of the log: the epoch after the last one has this home.
+    /// Applies the next log entry, which assigns the next epoch to `home`.
     pub fn apply(&mut self, home: usize, reach: &mut Reach) {
         self.applied += 1;
         if home != self.number {
@@ -130,7 +130,7 @@ impl Home {
         self.tell(Event::Confirmed { number }, reach);
     }
 
-    /// Of the session that it has.
+    /// Delivers an event of the current session, if there is one.
     pub fn hear_now(&mut self, heard: Heard, reach: &mut Reach) {
         if let Some(login) = self.session {
             self.hear(login, heard, reach);
@@ -141,7 +141,7 @@ impl Home {
         self.tell(Event::Session { login: LoginNumber(login), heard }, reach);
     }
 
-    /// Something of the array comes in.
+    /// Handles a response from the array.
     pub fn on_answer(&mut self, login: u64, answer: Answer, reach: &mut Reach) {
         match answer {
             Answer::Heard(heard) => self.hear(login, heard, reach),
@@ -160,7 +160,7 @@ impl Home {
         self.settle(reach);
     }
 
-    /// The next word of the agent. It waits until this home knows its epoch.
+    /// Handles the agent's next message. The message stays queued until this home has applied its epoch.
     pub fn on_say(&mut self, reach: &mut Reach) {
         let Some(epoch) = self.inbox.front().map(Say::epoch) else { return };
         if epoch > self.applied {
@@ -188,7 +188,7 @@ impl Home {
         self.settle(reach);
     }
 
-    /// Tells the machine what there is to tell, and does what it says, until nothing is left.
+    /// Delivers the queued events to the state machine and executes its effects, until no event is left.
     fn settle(&mut self, reach: &mut Reach) {
         loop {
             while let Some(event) = self.local.pop_front() {
@@ -203,7 +203,7 @@ impl Home {
         }
     }
 
-    /// What a home itself has to say of its session.
+    /// The next session event that the home itself generates: `Replayed` or `Drained`.
     fn own_word(&mut self) -> Option<Event> {
         let login = LoginNumber(self.session?);
         let replayed = self.replaying.take_if(|it| it.pending.as_ref().is_some_and(BTreeSet::is_empty));
@@ -308,7 +308,8 @@ impl Home {
         self.outbox.push_back((self.epoch, order, written));
     }
 
-    /// The session is logging out. Its answers bear its own epoch, and change nothing of what the new epoch replays.
+    /// Completes a command of a session that is logging out. The response has that session's epoch, and does not affect
+    /// what the new epoch replays.
     fn end_in_former_epoch(&mut self, order: u64, written: bool) {
         self.in_flight.remove(&order);
         self.outbox.push_back((self.session_epoch, order, written));

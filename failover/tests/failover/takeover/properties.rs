@@ -8,7 +8,8 @@ use super::world::World;
 
 const STEPS: usize = 800;
 
-/// An array that answers logins at once, one that lets them wait, and one that is declared to do so.
+/// Three arrays: one that answers logins at once, one that delays them until old writes have ended, and one that delays
+/// them and is declared to fence by its login.
 const ARRAYS: [(Login, FencedBy); 3] =
     [(Login::AtOnce, FencedBy::LunReset), (Login::Waits, FencedBy::LunReset), (Login::Waits, FencedBy::Login)];
 
@@ -19,8 +20,8 @@ fn choices() -> impl Strategy<Value = Vec<u32>> {
 proptest! {
     #![proptest_config(Config { cases: 500, ..Config::default() })]
 
-    /// And when nothing goes wrong any more, the vHBA is carried and everything is answered: the fence does not keep
-    /// commands dead by never letting them out.
+    /// Also checks liveness: once the faults stop, the vHBA is admitted and commands complete. A fence that never sent
+    /// a command would otherwise pass.
     #[test]
     fn nothing_old_is_executed_after_anything_new(choices in choices(), array in 0..ARRAYS.len()) {
         let (login, fenced_by) = ARRAYS[array];
@@ -36,7 +37,7 @@ proptest! {
     }
 }
 
-/// The first violation that chance finds in so many worlds when the machine's output is spoilt.
+/// The first violation found in `cases` random runs with the given sabotage.
 fn violation(cases: u32, login: Login, fenced_by: FencedBy, sabotage: Sabotage) -> Option<String> {
     let config = Config {
         cases,
@@ -57,7 +58,7 @@ fn violation(cases: u32, login: Login, fenced_by: FencedBy, sabotage: Sabotage) 
     }
 }
 
-/// The negative controls: the model sees what each step of the fence prevents.
+/// Negative controls: the model detects the violation that each step of the fence prevents.
 #[test]
 fn without_any_one_step_the_model_finds_a_violation() {
     let by_reset = FencedBy::LunReset;

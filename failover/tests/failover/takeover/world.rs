@@ -10,11 +10,11 @@ use super::array::{Array, Connection, Login, lun};
 use super::home::{Home, Reach, Sabotage};
 
 const HOMES: usize = 2;
-/// Of so many steps, one is a disturbance: a fence takes some tens of them.
+/// On average, one in this many steps is a fault. A fence takes some tens of steps.
 const DISTURB_EVERY: u32 = 30;
-/// So many requests or answers arrive at a time.
+/// The maximum number of requests or responses that arrive in one step.
 const BURST: usize = 3;
-/// The array executes something in at most one of so many steps: its writes are slow.
+/// The array executes a write in at most one of this many steps, which makes its writes slow.
 const EXECUTE_EVERY: u64 = 4;
 const STEP_MILLIS: u64 = 20;
 
@@ -35,15 +35,15 @@ enum Action {
 
 pub struct World {
     now: u64,
-    /// The committed homes: entry n is that of epoch n + 1.
+    /// The committed homes. Entry n is the home of epoch n + 1.
     committed: Vec<usize>,
     pub array: Array,
     pub homes: [Home; HOMES],
     pub agent: Agent,
     once: BTreeMap<u64, u64>,
-    /// Until when nothing of this home happens: it is paused.
+    /// The time until which each home is paused.
     frozen: [u64; HOMES],
-    /// Until when this home reaches the array, and neither the other directors nor the agent.
+    /// The time until which each home reaches only the array, but neither the other directors nor the agent.
     cut_off: [u64; HOMES],
     pub violations: Vec<String>,
 }
@@ -75,7 +75,7 @@ impl World {
         self.judge();
     }
 
-    /// Nothing goes wrong any more: what was let go gets a home again, and everything that can happen does, in turn.
+    /// Ends all faults, commits a new home in case the vHBA was released, and runs for long enough to recover.
     pub fn settle(&mut self) {
         self.committed.push(1);
         self.frozen = [0; HOMES];
@@ -206,7 +206,7 @@ impl World {
         }
     }
 
-    /// What the quorum had committed is applied first.
+    /// Delivers the next confirmation, after applying everything that was committed at the time of its quorum round.
     fn grant(&mut self, home: usize) {
         if let Some((number, committed)) = self.homes[home].grants.pop_front() {
             self.apply_up_to(home, committed);
@@ -231,7 +231,7 @@ impl World {
     }
 }
 
-/// A home that took this answer for one of the new epoch would replay a write that the initiator has left behind.
+/// A home that credited this response to the new epoch would replay a write that the initiator considers finished.
 #[test]
 fn an_answer_in_the_session_of_the_former_epoch_ends_no_command_of_the_new_one() {
     let finish = |world: &mut World| {
