@@ -12,27 +12,28 @@ use twinrail_raft_store::state::{Operation, State};
 use crate::World;
 use crate::receipt::{Loss, receipt, receipt_moves};
 
-/// The losses that homes have to follow.
+/// The losses that may require new homes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Losses {
     pub(crate) directors: BTreeMap<Name, Loss>,
-    /// (server, director) pairs without a path, though the director lives. Each is looked at once.
+    /// The (server, director) pairs that have no path although the director is alive. Each is planned for once.
     pub(crate) paths: BTreeMap<(Name, Name), Loss>,
 }
 
-/// Homes that must change, and why.
+/// A plan that changes homes, with its cause.
 #[derive(Clone, Debug)]
 pub struct Change {
     pub cause: FailoverCause,
     loss: Option<Loss>,
     pub moves: Vec<HomeMove>,
     successors: Vec<HomeMove>,
-    /// What the moves do, as of the state from which they were planned.
+    /// The moves for the receipt, described from the state on which they were planned.
     moved: Vec<ReceiptMove>,
 }
 
 impl Change {
-    /// The next one that is due. It is to be committed and applied before the next is asked for, since that is planned around it.
+    /// Plans the next change that is due. The caller must commit and apply it before calling again, because the next
+    /// plan builds on it.
     pub fn next(state: &State, world: &World, losses: &mut Losses) -> Option<Self> {
         world.view(state, |view| {
             let director_lost = |(director, loss): (&Name, &Loss)| {
@@ -71,13 +72,13 @@ impl Change {
         is_due.then_some(Self { cause, loss, moves: plan.moves, successors: plan.successors, moved })
     }
 
-    /// For directors that do not know the cause.
+    /// Replaces the cause with one that older directors can decode.
     pub fn in_older_words(self) -> Self {
         Self { cause: FailoverCause::Homeless, ..self }
     }
 
-    /// What is to be committed: first the moves, with a receipt where adapters that had a home get another one; then, apart from them since
-    /// they touch no traffic, new successors.
+    /// The operations to commit. The moves come first, with a receipt if any of their adapters had a home. New
+    /// successors follow in a separate operation, because they do not affect traffic.
     pub fn operations(self, decided_by: &Name, now: UnixMillis, trace_id: Option<String>) -> Vec<Operation> {
         let Self { cause, loss, moves, successors, moved } = self;
         let cause_note = note(&cause);
@@ -103,8 +104,8 @@ pub fn planned_change(
     Operation::ChangeHomes { cause_note, moves, receipt: receipt(decided_by, cause, None, moved, now, trace_id) }
 }
 
-/// (director, LAN or SAN, since when): ports that do not work though their directors live. One that settles is none of them: what it had has
-/// gone, and what came to it since found no better one.
+/// The lost ports of running directors, as (director, LAN or SAN, since when). A settling port does not count: its
+/// adapters have already moved, and any that were placed on it since had no better port.
 fn lost_ports<'a>(state: &State, world: &'a World) -> Vec<(&'a Name, &'a ResourceKey, UnixMillis)> {
     let sans_off = world.sans_off(state);
     let is_off = |network: &ResourceKey| network.kind == ResourceKind::San && sans_off.contains(&network.name);
@@ -113,7 +114,7 @@ fn lost_ports<'a>(state: &State, world: &'a World) -> Vec<(&'a Name, &'a Resourc
     lost.map(|(director, (network, it))| (director, network, it.since)).collect()
 }
 
-/// How a cause is called in the audit trail.
+/// The text for a cause in the audit trail.
 pub fn note(cause: &FailoverCause) -> String {
     match cause {
         FailoverCause::DirectorLost(director) => format!("director {director} lost"),

@@ -1,4 +1,4 @@
-//! Enforcement: puts each applied revision into force in the datapath.
+//! Enforcement: makes the datapath's tables follow each applied revision.
 //!
 //! ```text
 //!            a change concerns the tables                     Published
@@ -20,10 +20,10 @@ use twinrail_raft_store::state::{Change, Event, State};
 use crate::reports::Reports;
 use crate::{Admitted, Effect};
 
-/// The time between telling a server that its vNIC has another home, and dropping the vNIC here. By then the server
-/// holds its frames back, instead of sending them here to be refused. Until then this director carries frames from the
-/// LAN, which learns of the new home only when that is ready. A server waits longer than this before it refuses the old
-/// epoch.
+/// The time between notifying a server that its vNIC has another home, and removing the vNIC here. By then the server
+/// queues its frames, instead of sending them here to be refused. Until then this director forwards frames from the
+/// LAN, which learns of the new home only when that home is ready. A server waits longer than this before it refuses
+/// the old epoch.
 const HAND_OVER: Duration = Duration::from_millis(30);
 
 #[derive(Debug)]
@@ -35,10 +35,11 @@ pub struct Enforcement {
     touched: Touched,
     /// The last value of [`State::qos_revision`].
     qos_revision: Revision,
-    /// The servers that have each bound profile in their assignment. An event has the new binding only.
+    /// For each bound profile, the servers that have it in their assignment. Kept because an event has only the new
+    /// binding.
     bound: BTreeMap<Name, Vec<Name>>,
     under_way: Option<UnderWay>,
-    /// The numbers of the newest table, of the one that the vHBAs run on, and of the last [`Effect::Settled`].
+    /// Table numbers: the newest published, the one that the vHBAs use, and the one at the last [`Effect::Settled`].
     published: u64,
     adopted: u64,
     settled: u64,
@@ -48,7 +49,7 @@ pub struct Enforcement {
     vhbas: BTreeMap<AdapterId, Epoch>,
 }
 
-/// What has changed since the last table was begun.
+/// What has changed since the publication of the last table began.
 #[derive(Debug)]
 enum Touched {
     /// No table is needed.
@@ -63,7 +64,7 @@ struct UnderWay {
     revision: Revision,
     /// For [`Effect::NotifyAgents`].
     servers: Option<BTreeSet<Name>>,
-    /// The end of the hand-over. Without it, the driver is publishing.
+    /// The end of the hand-over. `None` while the driver is publishing.
     publish_at: Option<Moment>,
 }
 
@@ -128,7 +129,7 @@ impl Enforcement {
         match (key.kind, resource) {
             (ResourceKind::Director, _) => self.republish(),
             (ResourceKind::QosPolicy, _) if state.is_qos_active() => self.republish(),
-            // Another machine may be the server now, so its agent's session is checked.
+            // Another machine may have claimed the server, so its agent's session must be checked.
             (ResourceKind::Server, _) => self.touch([key.name.clone()]),
             (ResourceKind::Lan | ResourceKind::San, _) => self.touch([]),
             (ResourceKind::Profile, Some(Resource::Profile(profile))) => {

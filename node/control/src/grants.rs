@@ -13,7 +13,7 @@ use crate::{CutOff, LastPermits, Troubles};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaseRequest {
     pub director: Name,
-    /// The revision that its datapath has put into force.
+    /// The newest revision that the director's datapath enforces.
     pub enforced: Revision,
     pub troubles: Troubles,
     pub cut_off: Vec<CutOff>,
@@ -26,9 +26,9 @@ pub struct LeaseGrant {
     /// The grant takes effect once this revision is enforced.
     pub commit: Revision,
     pub lease: Duration,
-    /// The ports that do not work, of each director.
+    /// For each director, the ports that do not work.
     pub troubles: BTreeMap<Name, Troubles>,
-    /// The leader itself is waiting for directors that come back.
+    /// Whether the leader delays failovers, because quorum has just returned and some directors are still missing.
     pub gathering: bool,
 }
 
@@ -36,9 +36,9 @@ pub struct LeaseGrant {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Refusal {
     NotLeader,
-    /// A release has waited for it for too long.
+    /// A profile's release has waited too long for this director.
     Release,
-    /// It is being removed.
+    /// The director is being removed.
     Leaving,
 }
 
@@ -51,7 +51,7 @@ pub struct Grants {
     term: Option<Term>,
 }
 
-/// Everything that ends with a term.
+/// The leader's state that is valid for one Raft term only.
 #[derive(Debug)]
 struct Term {
     number: u64,
@@ -62,7 +62,7 @@ struct Term {
     stalled: BTreeSet<Name>,
 }
 
-/// The grants to one director. A grant is valid once the director has put its revision into force.
+/// The grants to one director. A grant becomes valid once the director enforces the grant's revision.
 #[derive(Debug, Default)]
 struct Holding {
     enforced: Option<Revision>,
@@ -71,10 +71,11 @@ struct Holding {
 }
 
 impl Grants {
-    /// The grants of this director as the leader of a term. The other methods work on the term that was named last.
+    /// Selects the term in which this director leads, and returns its grantor. A new term discards the previous term's
+    /// grants. The other methods use the term that was selected last.
     pub fn in_term(&mut self, number: u64, lease: Duration, now: Moment) -> &mut Grantor {
         self.term.take_if(|it| it.number != number);
-        // This is later than the election, which only makes the wait for earlier leases longer.
+        // `now` is later than the election. That is safe: it only lengthens the wait for earlier leaders' leases.
         let term = self.term.get_or_insert_with(|| {
             let (holders, stopped, stalled) = Default::default();
             Term { number, grantor: Grantor::became_leader(lease, now), holders, stopped, stalled }
@@ -83,14 +84,14 @@ impl Grants {
         &mut term.grantor
     }
 
-    /// Whether a later request of this director was seen already.
+    /// Records the ticket, and returns whether a later request from this director was already seen.
     pub fn is_overtaken(&mut self, director: &Name, ticket: u64) -> bool {
         let newest = self.tickets.entry(director.clone()).or_default();
         *newest = ticket.max(*newest);
         ticket < *newest
     }
 
-    /// Notes the revision that a director has put into force. Returns whether it is news.
+    /// Records the revision that a director enforces. Returns whether it has changed.
     pub fn hear(&mut self, director: &Name, enforced: Revision) -> bool {
         let holding = self.term.as_mut().map(|it| it.holders.entry(director.clone()).or_default());
         holding.is_some_and(|it| it.enforced.replace(enforced) != Some(enforced))
@@ -100,7 +101,7 @@ impl Grants {
         self.term.as_ref().filter(|it| it.number == term)?.holders.get(director)?.enforced
     }
 
-    /// Notes a grant before it is sent.
+    /// Records a grant. Must be called before the grant is sent.
     pub fn grant(&mut self, director: &Name, commit: Revision, lease: Duration, now: Moment) -> Result<(), Refusal> {
         if self.leaving.as_ref() == Some(director) {
             return Err(Refusal::Leaving);
@@ -111,13 +112,14 @@ impl Grants {
         waiting.push((commit, now));
         let valid = waiting.extract_if(.., |(commit, _)| *commit <= enforced.unwrap_or_default()).map(|(_, at)| at);
         *last_valid = valid.chain(*last_valid).max();
-        // The director forgets a waiting grant a little sooner, and its report takes some time.
+        // The director drops a waiting grant after two of these periods. The third leaves time for its report to
+        // arrive.
         waiting.retain(|(_, at)| now.since(*at) < 3 * renew_within(lease));
         Ok(())
     }
 
-    /// Finds the directors that have had no valid lease for the length of one, although they could have renewed it all
-    /// that time. Call it regularly. Returns whether the result has changed.
+    /// Finds the directors that have had no valid lease for a whole lease duration, although they could have renewed it
+    /// all that time. Call it regularly. Returns whether the result has changed.
     pub fn find_stalled<'a>(
         &mut self,
         term: u64,

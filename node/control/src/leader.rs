@@ -3,15 +3,15 @@
 use twinrail_proto::domain::{AdminState, Director, DirectorRole, Name};
 use twinrail_raft_store::state::State;
 
-/// The director that should lead if `own` must not: one that is fit and not drained. A witness comes last.
+/// The director that should lead instead of `own`: one that is `fit` and not drained. A witness is the last choice.
 pub fn best_leader<'s>(state: &'s State, own: &Name, fit: impl Fn(&Director) -> bool) -> Option<&'s Director> {
     let others = state.directors().values().map(|it| &it.value);
     let fit = others.filter(|it| it.name != *own && it.admin_state == AdminState::Enabled && fit(it));
     fit.min_by_key(|it| (it.role == DirectorRole::Witness, it.id))
 }
 
-/// Whether the leadership is to go from one to the other by itself. Of two that are as good neither gives it away: they would hand it to
-/// each other for ever.
+/// Whether `own` should transfer the leadership to `successor` automatically. The successor must be strictly better, or
+/// two equal directors would pass the leadership back and forth for ever.
 pub fn leads_better(successor: &Director, own: &Director) -> bool {
     let flaws = |it: &Director| (it.admin_state == AdminState::Drained, it.role == DirectorRole::Witness);
     flaws(successor) < flaws(own)

@@ -14,13 +14,13 @@ use crate::{CutOff, Losses, Member, Now, Path, Peer, ServerPath};
 pub struct Liveness {
     pub detector: Detector,
     own: Name,
-    /// The directors of the cluster, with the rails on which the detector takes each to be up.
+    /// The cluster's directors, with the state of each rail (up or down) as last given to the detector.
     directors: BTreeMap<Name, [bool; 2]>,
-    /// The newest paths to directors, also to those that are not members yet.
+    /// The latest state of the paths to directors, including directors that are not members yet.
     paths: Vec<Path>,
-    /// The rails on which this director hears each server.
+    /// For each server, the rails on which its path to this director is up.
     servers: BTreeMap<Name, Vec<Rail>>,
-    /// Whether a majority was heard at the last look, and the health of each director.
+    /// The result of the last evaluation: whether a majority was reachable, and the health of each director.
     verdicts: (bool, Vec<Health>),
     look_at: Option<Moment>,
     losses: Losses,
@@ -77,7 +77,7 @@ impl Liveness {
         self.report_paths(now);
     }
 
-    /// Gives the detector the paths that have changed.
+    /// Passes the paths that have changed to the detector.
     fn report_paths(&mut self, now: Moment) {
         for &Path { ref peer, rail, up, last_heard, .. } in &self.paths {
             if let Peer::Director(director) = peer
@@ -91,7 +91,8 @@ impl Liveness {
         self.look_again();
     }
 
-    /// The new verdicts, if there are any, or if the health of a director or the majority has changed.
+    /// Runs the detector if it is due. Returns its events, which may be empty if only a director's health or the
+    /// reachability of a majority has changed, or `None` if nothing has.
     pub fn verdicts(&mut self, now: Now) -> Option<Vec<Event>> {
         self.look_at.filter(|it| *it <= now.moment)?;
         self.relayed_paths.forgo(&mut self.detector, &self.own, &|it| rails(&self.servers, it), now.moment);
@@ -103,7 +104,7 @@ impl Liveness {
         (!events.is_empty() || self.verdicts != before).then_some(events)
     }
 
-    /// The losses that homes have to follow. Lost paths are returned once.
+    /// The losses that may require new homes. Each lost path is returned only once.
     pub fn losses(&mut self) -> Losses {
         Losses { directors: self.losses.directors.clone(), paths: std::mem::take(&mut self.losses.paths) }
     }
@@ -113,12 +114,12 @@ impl Liveness {
         self.servers.contains_key(server)
     }
 
-    /// A server's report, to be relayed to the leader.
+    /// Wraps a server's path report for relaying to the leader.
     pub fn cut_off(&self, (server, paths): (&Name, &[ServerPath])) -> CutOff {
         CutOff { server: server.clone(), paths: paths.to_vec(), heard: self.hears(server) }
     }
 
-    /// Takes the reports that another director relays. Returns whether a server is new among them.
+    /// Processes the reports that another director relays. Returns whether they include a new server.
     pub fn hear_relayed(&mut self, cut_off: Vec<CutOff>, now: Moment) -> bool {
         if !cut_off.is_empty() {
             self.look_again();
@@ -159,7 +160,7 @@ mod tests {
     fn a_director_that_was_removed_and_is_added_again_under_its_name_is_heard() {
         let mut liveness = Liveness::new(name("d1"));
         liveness.on_paths(paths(&[("d2", true)], 1), at(1).moment);
-        // Its paths stay up all the time.
+        // The paths to d2 stay up throughout.
         for (ms, directors) in [(1, &["d1", "d2"][..]), (100, &["d1"]), (200, &["d1", "d2"])] {
             liveness.on_members(&members(directors), at(ms).moment);
             liveness.verdicts(at(ms));

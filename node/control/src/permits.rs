@@ -1,8 +1,8 @@
 //! The [permits](twinrail_failover::permit) that this director grants, and the leader's wait for them.
 //!
-//! A release that the old server has not acknowledged completes only when no permit of any director can still be
-//! valid. Each director reports the age of its last one with its lease requests. For a director that does not, the end
-//! of its lease counts as its last grant.
+//! A release that the old server has not acknowledged completes only when no permit of any director can still be valid.
+//! Each director reports the age of its last permit in its lease requests. For a director that sends no report, the end
+//! of its lease counts as the time of its last permit.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,7 +29,7 @@ pub struct LastPermit {
     pub age: Duration,
 }
 
-/// By profile.
+/// The last permits of one director, by profile.
 pub type LastPermits = BTreeMap<Name, LastPermit>;
 
 /// Whether the profile's service runs only under a permit. Directors before 0.4 neither grant nor await permits.
@@ -42,7 +42,7 @@ pub struct Permits {
     /// Until this time, a previous process or a director that is now removed may have granted any permit.
     unknown_until: Moment,
     directors: Vec<Name>,
-    /// The last grant, by server and by the profile's name there.
+    /// The time of the last permit, by server and by the name under which that server knows the profile.
     granted: BTreeMap<(Name, Name), Moment>,
     /// The longest duration that a valid permit may have, and when it was last configured.
     longest: (Duration, Moment),
@@ -69,7 +69,8 @@ impl Permits {
         }
     }
 
-    /// Follows `server_lost_after`. After a reduction, the earlier duration counts until its permits have ended.
+    /// Tracks the permit duration, which follows `server_lost_after`. After a reduction, the longer duration counts
+    /// until its permits have expired.
     pub fn follow_duration(&mut self, state: &State, now: Moment) {
         let duration = permit::duration(state.server_lost_after());
         let (longest, configured_at) = self.longest;
@@ -79,7 +80,8 @@ impl Permits {
         }
     }
 
-    /// The caller must have a lease. After a restore, a profile may be running on another server than the state says.
+    /// Grants permits for a server's active profiles. The caller must hold a lease. Returns `None` while reports are
+    /// awaited after a restore, because a profile may be running on another server than the state says.
     pub fn grant(&mut self, server: &Name, state: &State, now: Moment) -> Option<PermitGrant> {
         if !state.awaited_servers().is_empty() {
             return None;
@@ -95,7 +97,7 @@ impl Permits {
         Some(PermitGrant { duration: permit::duration(state.server_lost_after()), profiles })
     }
 
-    /// This director's part of a lease request.
+    /// The last permits to report in this director's next lease request.
     pub fn report(&mut self, state: &State, now: Moment) -> LastPermits {
         self.scan(state, now);
         let last_permit = |(name, &revision): (&Name, &Revision)| {
@@ -110,7 +112,8 @@ impl Permits {
         self.reports.insert(director.clone(), (now, report));
     }
 
-    /// When the old server's service has certainly stopped. All directors must be fenced for this release.
+    /// The time by which the old server's service has certainly stopped. Call it only when all directors are fenced for
+    /// this release.
     pub fn end_of(&mut self, release: &Complete, state: &State, leases: &Grantor, now: Moment) -> Moment {
         self.scan(state, now);
         if !self.releasing.contains_key(&release.profile) {
@@ -142,7 +145,8 @@ impl Permits {
     }
 }
 
-/// In a live move, the hypervisor has already paused the guest on the old server.
+/// Whether the profile is in a release that must wait for permits to expire. A live move need not wait, because the
+/// hypervisor has already paused the guest on the old server.
 fn is_awaited(state: &State, profile: &Profile) -> bool {
     let is_releasing = profile.binding.as_ref().is_some_and(|binding| binding.phase != BindingPhase::Active);
     is_releasing && profile.prepared().is_none() && needs_permit(state, profile)
@@ -187,8 +191,8 @@ mod tests {
         Complete { profile: name("db"), from: name("s1"), revision: state.revision() }
     }
 
-    /// The second at which the release may complete, as d1 sees it at 30 s. It has led since 0 s, and granted its own
-    /// last permit at 20 s.
+    /// The second at which the release may complete, as d1 computes it at 30 s. d1 has led since 0 s, and granted its
+    /// own last permit at 20 s.
     fn end(state: &mut State, leases: &Grantor, other: Option<&mut Permits>, change: impl FnOnce(&mut State)) -> u64 {
         let mut leader = Permits::new(at(0));
         leader.follow_duration(state, at(20));

@@ -1,4 +1,4 @@
-//! This director's own ports of one kind: from what is seen of them to their troubles.
+//! Turns observations of this director's own LAN or SAN ports into their [`Troubles`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use twinrail_proto::domain::{Name, ResourceKey, ResourceKind, UplinkState};
 
 use crate::{Now, Trouble, Troubles};
 
-/// The state of each port, by network. A port has no state if the director failed to look at it.
+/// The state of each port, by network. `None` if the director could not read the port's state.
 pub type Seen = BTreeMap<Name, Option<UplinkState>>;
 
 #[derive(Debug, PartialEq, Eq)]
@@ -19,9 +19,9 @@ pub struct PortChange {
 
 pub struct Observed {
     pub changes: Vec<PortChange>,
-    /// The troubles have changed.
+    /// Whether the troubles have changed.
     pub news: bool,
-    /// A device has come or gone, or may be another one by now.
+    /// Whether the ports must be reopened: a device has appeared or disappeared, or may have been replaced.
     pub reopen: bool,
 }
 
@@ -38,7 +38,7 @@ impl Ports {
         Self { judge: Uplinks::default(), kind, seen: BTreeMap::new(), unseen: BTreeSet::new() }
     }
 
-    /// `seen` has all ports of this kind. Updates the troubles of this kind.
+    /// Updates the entries in `troubles` for this kind of port. `seen` must include all ports of this kind.
     pub fn observe(&mut self, seen: Seen, troubles: &mut Troubles, now: Now) -> Observed {
         let before = troubles.clone();
         let reappeared = self.unseen.iter().any(|it| seen.get(it).is_some_and(Option::is_some));
@@ -62,7 +62,8 @@ impl Ports {
         Observed { changes, news: *troubles != before, reopen }
     }
 
-    /// A port that was bad only for moments does not become lost because the director cannot look at it.
+    /// The state to assume for a port that could not be read. A port that was down only briefly must not become lost
+    /// for that reason.
     fn as_before(&self, network: &Name, troubles: &Troubles) -> UplinkState {
         let key = ResourceKey { kind: self.kind, name: network.clone() };
         match self.seen.get(network) {
@@ -78,7 +79,7 @@ mod tests {
     use super::*;
     use crate::tests::{at, name};
 
-    /// Looks at one port at each of these seconds, and returns its trouble after each look.
+    /// Observes one port at each of these seconds, and returns its trouble after each observation.
     fn troubles<const N: usize>(looks: [(u64, Option<UplinkState>); N]) -> [Option<Trouble>; N] {
         let (mut ports, mut troubles) = (Ports::new(ResourceKind::San), Troubles::new());
         looks.map(|(seconds, state)| {
@@ -94,7 +95,7 @@ mod tests {
         assert_eq!(found.map(|it| it.map(|it| it.state)), [None, None, None, down, down, down]);
     }
 
-    /// After a switch was off, all ports settle. Adapters must not go from one to the next meanwhile.
+    /// After a switch was off, all ports are settling. Adapters must not move from one port to the next meanwhile.
     #[test]
     fn a_port_that_settles_is_not_lost() {
         let found = troubles([(0, Some(UplinkState::Down)), (1, Some(UplinkState::Up))]);

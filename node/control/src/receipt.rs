@@ -1,19 +1,20 @@
-//! The receipt of a plan: what it moves and why, for `twinrail failover list`. Its name and its epochs are filled in when it is
-//! committed, the times of its execution when the new homes report them.
+//! The receipt of a plan: what it moves and why, for `twinrail failover list`. Its name and epochs are filled in when
+//! it is committed, and the times of its execution when the new homes report them.
 
 use twinrail_proto::domain::{
     AdapterKind, Epoch, FailoverCause, FailoverReceipt, HomeMove, Name, ReceiptMove, UnixMillis,
 };
 use twinrail_raft_store::state::State;
 
-/// When something was lost.
+/// When a director, path or port was last seen working, and when its loss was detected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Loss {
     pub last_seen: UnixMillis,
     pub detected: UnixMillis,
 }
 
-/// What the moves do, as of the state from which they were planned. One that changes only successors moves nothing.
+/// Describes the moves for a receipt, from the state on which they were planned. Omits those that change only
+/// successors.
 pub fn receipt_moves(state: &State, moves: &[HomeMove]) -> Vec<ReceiptMove> {
     let moves = moves.iter().filter_map(|it| {
         let (profile, adapter) = state.adapter(it.adapter)?;
@@ -38,8 +39,8 @@ pub fn receipt_moves(state: &State, moves: &[HomeMove]) -> Vec<ReceiptMove> {
     moves.collect()
 }
 
-/// None where no adapter had a home before: that is a first placement, and no failover. A planned move has lost nothing: its
-/// times begin with the call.
+/// Returns `None` if no adapter had a home before: that is a first placement, not a failover. A planned move has no
+/// `loss`, so its times begin at `now`.
 pub fn receipt(
     decided_by: &Name,
     cause: FailoverCause,

@@ -1,6 +1,7 @@
 //! The schedule of the leader's work.
 //!
-//! The work is level-triggered: each turn looks at everything and does what is due, so a new leader needs no history.
+//! The work is level-triggered: each turn examines the whole state and does what is due, so a new leader needs no
+//! history.
 //!
 //! ```text
 //!                      ┌─ committed ─┐
@@ -18,11 +19,12 @@ use crate::Losses;
 
 /// The longest time between two turns.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
-/// The rest after a turn is this many times as long as the turn: a burst of API calls must not make the leader plan all
-/// the time.
+/// The pause after a turn is this many times as long as the turn, so that a burst of API calls does not keep the leader
+/// planning continuously.
 const REST_FACTOR: u32 = 4;
 const LEAST_REST: Duration = Duration::from_millis(2);
-/// A turn can last as long as a partition. A hand-over that fails blocks writes, and must not be repeated at once.
+/// Limits the pause, because a turn can last as long as a partition. The limit is high because a failing leadership
+/// transfer blocks writes, and must not be repeated at once.
 const LONGEST_REST: Duration = Duration::from_secs(8);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,16 +41,16 @@ pub struct Reconciler {
     wanted: Urgency,
     rests_until: Moment,
     look_at: Moment,
-    /// Lost paths that the plans of this turn have not looked at yet.
+    /// Lost paths that no plan of this turn has handled yet.
     left: Losses,
 }
 
 #[derive(Debug)]
 struct Turn {
     began: Moment,
-    /// No stage is left at the end of a turn.
+    /// `None` when all stages of the turn are done.
     stage: Option<Stage>,
-    /// The job of the stage is with the driver.
+    /// Whether the driver is running the stage's job.
     busy: bool,
 }
 
@@ -61,17 +63,17 @@ enum Urgency {
 }
 
 impl Reconciler {
-    /// Asks for a turn after the rest.
+    /// Requests a turn after the pause.
     pub fn wake(&mut self) {
         self.wanted = self.wanted.max(Urgency::AfterRest);
     }
 
-    /// Asks for a turn without the rest: traffic may be waiting for it.
+    /// Requests a turn without the pause, because traffic may be waiting for it.
     pub fn hurry(&mut self) {
         self.wanted = Urgency::AtOnce;
     }
 
-    /// Asks for a turn at this time at the latest.
+    /// Requests a turn at this time at the latest, but not before the pause has ended.
     pub fn look_at(&mut self, deadline: Option<Moment>) {
         self.look_at = deadline.map_or(self.look_at, |it| it.min(self.look_at));
     }
@@ -100,7 +102,8 @@ impl Reconciler {
         turn.stage
     }
 
-    /// Ends the stage. With losses that are left, a plan was committed and the next one follows.
+    /// Ends the current stage. After `Place`, `Some` means that a plan was committed: the stage then repeats, with the
+    /// losses that are left.
     pub fn on_done(&mut self, left: Option<Losses>) {
         let Some(turn) = &mut self.turn else { return };
         turn.busy = false;
@@ -116,7 +119,7 @@ impl Reconciler {
         };
     }
 
-    /// Adds the lost paths that the last plan left to the present losses.
+    /// Adds the lost paths that the previous plan did not handle to `losses`.
     pub fn with_those_left(&mut self, mut losses: Losses) -> Losses {
         losses.paths.append(&mut self.left.paths);
         losses

@@ -1,6 +1,7 @@
 //! Path reports of servers that cannot reach the leader, relayed by other directors with every renewal of their leases.
 //!
-//! They count only while the leader does not hear the server: a late report, from before the paths came back, moves nothing.
+//! They count only while the leader has no path to the server, so a late report from before the paths recovered moves
+//! no adapter.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,12 +15,12 @@ use crate::ServerPath;
 /// A report expires after this time. It is normally repeated ten times a second.
 const LASTS: Duration = Duration::from_secs(1);
 
-/// The servers that do not reach this director, as others say, and when that was said last.
+/// The servers that other directors report as cut off from this director, each with the time of the last report.
 #[derive(Debug, Default)]
 pub struct RelayedPaths(BTreeMap<Name, Moment>);
 
 impl RelayedPaths {
-    /// True: of one of these servers nothing was known in this way.
+    /// Passes relayed reports to the detector, and expires old ones. Returns whether a server is newly reported.
     pub fn hear(
         &mut self,
         detector: &mut Detector,
@@ -43,7 +44,8 @@ impl RelayedPaths {
         news
     }
 
-    /// A server that is heard here is not cut off, whatever others said of it, and says the rest itself.
+    /// Drops the relayed reports of servers that have a path to this director again, and marks those paths as up. Such
+    /// a server reports its other paths itself.
     pub fn forgo(
         &mut self,
         detector: &mut Detector,
@@ -56,7 +58,8 @@ impl RelayedPaths {
         }
         let known = detector.reach(now);
         for (server, _) in self.0.extract_if(.., |server, _| !server_rails(server).is_empty()) {
-            // Its session ended meanwhile and took what others had said along: this path alone would look as if there were no other.
+            // The server's session has ended since, which cleared its relayed paths. Adding only this path would
+            // suggest that the server reaches no other director.
             if known.directors_of(&server).is_none_or(BTreeSet::is_empty) {
                 continue;
             }
@@ -80,7 +83,7 @@ mod tests {
 
     type Said = Vec<(Name, Vec<ServerPath>)>;
 
-    /// d1 leads, and watches d2, through which s1 says that it reaches d2 alone.
+    /// d1 leads. d2 relays a report in which s1 reaches only d2.
     fn told() -> (RelayedPaths, Detector, Said) {
         let mut detector = Detector::new(name("d1"), Timing::default());
         detector.set_directors(["d1", "d2"].map(name), at(0));

@@ -27,12 +27,12 @@ pub struct Heard<'a> {
     pub grants: &'a Grants,
     /// The stream of a lost server's agent may remain open, but no acknowledgement will come.
     pub lost: &'a Report,
-    /// An agent that reports a higher revision speaks of a cluster that has ended.
+    /// The leader's applied revision. An agent that reports a higher one got it from a former branch of the cluster.
     pub applied: Revision,
 }
 
 impl ReleaseBook {
-    /// Whether this director is to get no lease because a release has waited for it for too long.
+    /// Whether this director must be refused a lease, because a release has waited too long for it.
     pub fn withholds_from(&self, director: &Name, now: Moment) -> bool {
         self.releases.withholds_from(director, now)
     }
@@ -43,7 +43,7 @@ impl ReleaseBook {
         }
         let profiles = state.profiles().values();
         let releasing = profiles.filter_map(|it| Some((Releasing::of_profile(&it.value, it.modified)?, &it.value)));
-        // All directors count: one that has just become a witness may carry until its lease ends.
+        // All directors count: one that has just become a witness may serve adapters until its lease ends.
         let carriers = state.directors().keys();
         self.releases.sync(releasing.clone().map(|(it, _)| it).collect(), carriers.clone().cloned().collect(), now);
         for (it, profile) in releasing {
@@ -64,14 +64,14 @@ impl ReleaseBook {
         self.releases.is_acknowledged(&release.profile)
     }
 
-    /// The releases that are complete, and when to look again.
+    /// The releases that are complete, and when to check again.
     pub fn complete(&mut self, leases: &Grantor, now: Moment) -> (Vec<Complete>, Option<Moment>) {
         (self.releases.tick(leases, now), self.releases.next_deadline(leases))
     }
 }
 
 impl World {
-    /// The operation that ends a release, with homes at the server to which the profile goes.
+    /// The operation that completes a release, with the homes that the adapters get on the target server.
     pub fn end_release(&self, state: &State, complete: Complete) -> Operation {
         let Complete { profile, from, revision } = complete;
         let target = state.profiles().get(&profile).and_then(|it| release::target(&it.value));

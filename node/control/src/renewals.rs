@@ -1,6 +1,7 @@
 //! This director's own lease: when it is requested, and when a grant takes effect.
 //!
-//! A lease allows a director to carry what its tables say. So a grant waits until the tables are as new as the grant.
+//! A lease allows a director to serve the adapters in its tables. So a grant takes effect only when the tables are at
+//! least as new as the grant's revision.
 
 use std::time::Duration;
 
@@ -10,19 +11,19 @@ use twinrail_proto::domain::{Name, Revision};
 
 use crate::{LeaseGrant, LeaseRequest, Report};
 
-/// A director reports a change of its tables after this pause, so that many changes in a row make one request.
+/// A director reports a change of its tables after this pause, so that a burst of changes causes only one request.
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// One attempt to renew the lease. The driver gives it back with the grant.
+/// One attempt to renew the lease. The driver returns it together with the grant.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Renewal {
     pub leader: Name,
     pub request: LeaseRequest,
     /// The times of failovers that the leader does not have yet.
     pub reports: Vec<Report>,
-    /// The answer may come with the leader's next heartbeat, which saves a round to a quorum.
+    /// Whether the response may wait for the leader's next heartbeat, which saves a round trip to a quorum.
     pub may_wait: bool,
-    /// The attempt is given up after this time.
+    /// The timeout of this attempt.
     pub within: Duration,
     pub sequence: u64,
     pub(crate) asked_at: Moment,
@@ -49,7 +50,7 @@ pub struct Lease {
 pub struct Renewals {
     holder: Holder,
     regular_at: Moment,
-    /// When news must be sent.
+    /// When an extra request is due, to report a change before the next regular renewal.
     news_at: Option<Moment>,
     /// The leader that last confirmed a request, and the enforced revision in that request.
     told: Option<(Name, Revision)>,
@@ -82,7 +83,7 @@ impl Renewals {
         self.news_at.map_or(self.regular_at, |it| it.min(self.regular_at))
     }
 
-    /// If a request is due, whether it has news.
+    /// `None` if no request is due. Otherwise, whether the request has a change to report.
     pub fn due(&mut self, lease: Duration, now: Moment) -> Option<bool> {
         let is_regular = self.regular_at <= now;
         if is_regular {
@@ -108,13 +109,13 @@ impl Renewals {
             return false;
         }
         self.told = Some((renewal.leader.clone(), renewal.request.enforced));
-        // The leader may know of a shorter lease, and will not wait longer than that.
+        // The leader may have a shorter lease duration, and waits no longer than that for this lease to expire.
         let lease = lease.min(grant.lease);
         self.waiting.push(Waiting { sequence: renewal.sequence, commit: grant.commit, lease, came: now });
         true
     }
 
-    /// The grants that take effect with tables of this revision.
+    /// Activates the waiting grants whose revision is now enforced, and returns their leases.
     pub fn take(&mut self, enforced: Revision, now: Moment) -> Vec<Lease> {
         self.waiting.retain(|it| now.since(it.came) < 2 * renew_within(it.lease));
         let due: Vec<Waiting> = self.waiting.extract_if(.., |it| it.commit <= enforced).collect();

@@ -1,14 +1,15 @@
-//! The times of failovers that the leader does not have yet: when this director carried and announced each adapter, and
-//! when it learned that its own decision was committed.
+//! The times of failovers that the leader does not have yet: when this director began to serve and announced each
+//! adapter, and when it learned that its own decision was committed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_proto::domain::{AdapterId, Epoch, FailoverReceipt, Name, PhaseTime, UnixMillis};
 
-/// The most receipts whose times wait for the leader. Beyond that the oldest are forgotten, and stay incomplete.
+/// The most failovers whose times can wait for the leader. Beyond that, the first in name order (normally the oldest)
+/// is dropped, and its receipt stays incomplete.
 const MAX_REPORTS: usize = 64;
 
-/// A vHBA whose fence is over.
+/// A vHBA whose fence has completed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Admitted {
     pub epoch: Epoch,
@@ -17,7 +18,7 @@ pub struct Admitted {
     pub phases: Vec<PhaseTime>,
 }
 
-/// New times of one failover.
+/// The times of one failover that have not been reported yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
     pub failover: Name,
@@ -27,7 +28,7 @@ pub struct Report {
     pub committed: Option<UnixMillis>,
 }
 
-/// This director's part in the trace of a failover.
+/// An adapter that this director has begun to serve, for the failover's trace.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Carrying {
     pub failover: Name,
@@ -42,19 +43,20 @@ pub struct Reports(BTreeMap<Name, Failover>);
 
 #[derive(Debug, Default)]
 struct Failover {
-    /// The adapters that it gave to this director, with their epochs and resource names.
+    /// The adapters that the failover moved to this director, with their epochs and resource names.
     given: BTreeMap<AdapterId, (Epoch, String)>,
     carrying: BTreeMap<AdapterId, UnixMillis>,
     announced: BTreeMap<AdapterId, UnixMillis>,
-    /// The fences of its vHBAs.
+    /// The duration of each phase of the vHBAs' fences.
     phases: BTreeMap<AdapterId, Vec<PhaseTime>>,
     trace_id: Option<String>,
-    /// Only if this director decided it.
+    /// When this director learned of the commit. Set only if this director decided the failover.
     committed: Option<UnixMillis>,
     told: Told,
 }
 
-/// The times that the leader has. Only the rest is sent: thousands of adapters become ready one by one.
+/// The times that the leader already has. They are not sent again, because thousands of adapters may become ready one
+/// by one.
 #[derive(Debug, Default)]
 struct Told {
     carrying: BTreeSet<AdapterId>,
@@ -73,12 +75,12 @@ impl Reports {
         }
     }
 
-    /// This director decided the failover, and knows that it is committed.
+    /// Records that a failover which this director decided has been committed.
     pub fn committed(&mut self, failover: &Name, now: UnixMillis) {
         self.of(failover).committed = Some(now);
     }
 
-    /// The datapath carries these vNICs now.
+    /// Records that the datapath now serves these vNICs.
     pub fn carrying(&mut self, vnics: &BTreeMap<AdapterId, Epoch>, now: UnixMillis) -> Vec<Carrying> {
         let mut traced = Vec::new();
         for (name, failover) in &mut self.0 {
@@ -89,7 +91,7 @@ impl Reports {
         traced
     }
 
-    /// The fence of a vHBA is over. Its login counts as its announcement.
+    /// Records that a vHBA's fence has completed. Its login counts as its announcement.
     pub fn admitted(&mut self, adapter: AdapterId, admitted: &Admitted) -> Vec<Carrying> {
         let given = self.0.iter_mut().filter(|(_, it)| it.gave(adapter, admitted.epoch));
         let traced = given.filter_map(|(name, failover)| {
@@ -100,7 +102,7 @@ impl Reports {
         traced.collect()
     }
 
-    /// The datapath announced a vNIC on its LAN for the first time in this epoch.
+    /// Records that the datapath announced a vNIC on its LAN. Only the first announcement in an epoch counts.
     pub fn announced(&mut self, adapter: AdapterId, epoch: Epoch, now: UnixMillis) {
         for failover in self.0.values_mut().filter(|it| it.gave(adapter, epoch)) {
             failover.announced.entry(adapter).or_insert(now);
@@ -119,7 +121,7 @@ impl Reports {
         .collect()
     }
 
-    /// The leader has taken these reports. A failover that is complete is forgotten.
+    /// Records that the leader has received these reports, and forgets the failovers that are complete.
     pub fn told(&mut self, reports: &[Report]) {
         for report in reports {
             if let Some(Failover { told, .. }) = self.0.get_mut(&report.failover) {
@@ -144,7 +146,7 @@ impl Failover {
         self.given.get(&adapter).is_some_and(|(given, _)| *given == epoch)
     }
 
-    /// Notes the first time at which an adapter is carried.
+    /// Records the first time at which the adapter is served.
     fn carry(&mut self, name: &Name, adapter: AdapterId, at: UnixMillis) -> Option<Carrying> {
         if self.carrying.contains_key(&adapter) {
             return None;

@@ -1,7 +1,7 @@
 //! Lost servers and their replacement by spares.
 //!
-//! [`twinrail_failover::spares`] decides. This module collects its inputs, and turns its decisions into operations. If no
-//! profile asks for a spare, it only keeps track of the quorum.
+//! [`twinrail_failover::spares`] decides. This module collects its inputs, and turns its decisions into operations. If
+//! no profile asks for a spare, it only keeps track of the quorum.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -26,7 +26,7 @@ pub struct Spares {
     protected: BTreeMap<Name, Traffic>,
     /// The protected profiles whose last move record says that they stayed on a lost server.
     stayed: BTreeSet<Name>,
-    /// Those of their records that are about an earlier loss: the server has been reachable since.
+    /// The stay records that refer to an earlier loss, because the server has been reachable since.
     outdated: BTreeMap<Name, ProfileMove>,
     /// The signs of life on paths that are down.
     hellos: BTreeMap<Name, Signs>,
@@ -74,7 +74,7 @@ impl Spares {
         self.look_at = Moment::default();
     }
 
-    /// The first reading of a counter is only the baseline.
+    /// Records a reading of the traffic counters. The first reading of a counter only sets the baseline.
     pub fn on_traffic(&mut self, counters: &BTreeMap<AdapterId, u64>, now: Moment) {
         for traffic in self.protected.values_mut() {
             for (adapter, known) in &mut traffic.counters {
@@ -100,7 +100,7 @@ impl Spares {
         self.failed_directors = failed;
     }
 
-    /// Takes another director's report. Returns whether its verdicts have changed.
+    /// Stores another director's report. Returns whether its verdicts have changed.
     pub fn hear(&mut self, director: &Name, report: Report, now: Moment) -> bool {
         let before = self.reports.remove(director).unwrap_or_default().1;
         let is_news = differ(&before, &report);
@@ -143,8 +143,9 @@ impl Spares {
         &self.own
     }
 
-    /// For the leader. `others` has the other running directors, and whether each one votes. A director without a
-    /// recent report, such as one of release 0.2, has lost no server.
+    /// For the leader: the servers that the directors agree are lost. `others` lists the other running directors, and
+    /// whether each one votes. A director without a recent report, such as one of release 0.2, counts as having lost no
+    /// server.
     pub fn lost(&self, others: &[(&Name, bool)], voters: usize, recent: Duration, now: Moment) -> Option<LostServers> {
         let report = |&(director, votes): &(&Name, bool)| {
             let (came, mut report) = self.reports.get(director).filter(|(came, _)| now.since(*came) <= recent)?.clone();
@@ -234,7 +235,7 @@ impl LostServers {
     }
 }
 
-/// The record that the profile stayed on its present server.
+/// The profile's last move record, if it says that the profile stayed on its present server after a loss.
 fn stay_of(profile: &Profile) -> Option<&ProfileMove> {
     let server = &profile.binding.as_ref()?.server;
     profile.last_move.as_deref().filter(|it| it.state == MoveState::Stayed && it.from == *server)

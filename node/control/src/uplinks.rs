@@ -1,7 +1,7 @@
 //! The state of every director's ports on LANs and SANs.
 //!
-//! Each director watches its own ports, and reports those in trouble with every request for a lease. The leader's grant
-//! carries those of all directors, for `cluster show` and for the next leader.
+//! Each director watches its own ports, and reports those in trouble with every lease request. The leader's grant
+//! includes the reports of all directors, for `cluster show` and for the next leader.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,7 +22,7 @@ pub struct Uplinks {
 }
 
 impl Uplinks {
-    /// Arrays begin as settling: a director that starts while an array is off must not seem to reach it.
+    /// Ports to arrays start as settling: a director that starts while an array is off must not appear to reach it.
     pub fn new(own: Name, state: &State, since: UnixMillis) -> Self {
         let sans = state.sans().values().map(|it| &it.value);
         let arrays = sans.filter(|it| it.array_port(&own).is_some());
@@ -49,7 +49,7 @@ impl Uplinks {
         ports.observe(seen, self.troubles.entry(self.own.clone()).or_default(), now)
     }
 
-    /// Takes another director's report, as the leader. Returns whether it is news.
+    /// On the leader: stores another director's report. Returns whether it has changed.
     pub fn hear(&mut self, director: Name, troubles: Troubles) -> bool {
         let news = self.troubles.remove(&director).unwrap_or_default() != troubles;
         if !troubles.is_empty() {
@@ -58,7 +58,7 @@ impl Uplinks {
         news
     }
 
-    /// Takes the leader's view of the other directors.
+    /// Adopts the leader's view of the other directors' ports.
     pub fn adopt(&mut self, mut troubles: BTreeMap<Name, Troubles>) {
         troubles.extend(self.troubles.remove_entry(&self.own));
         self.troubles = troubles;

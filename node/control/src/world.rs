@@ -19,16 +19,16 @@ pub struct Trouble {
 }
 
 impl Trouble {
-    /// Whether the port does not work though its director lives. One that settles, or may not work, is not lost.
+    /// Whether the port counts as lost. A settling port, which is not yet known to work reliably, does not.
     pub fn is_loss(&self) -> bool {
         self.state != UplinkState::Settling
     }
 }
 
-/// The ports without which a director has to do, by LAN or SAN. One that is not named works, as far as is known.
+/// A director's ports that are in trouble, by LAN or SAN. A port without an entry is assumed to work.
 pub type Troubles = BTreeMap<ResourceKey, Trouble>;
 
-/// What a director knows of the others beside the replicated state.
+/// What a director knows about the other machines in addition to the replicated state.
 #[derive(Debug, PartialEq)]
 pub struct World {
     pub(crate) health: BTreeMap<Name, Health>,
@@ -37,7 +37,7 @@ pub struct World {
 }
 
 impl World {
-    /// The planner's view of it.
+    /// Builds the planner's view of the cluster, and passes it to `decide`.
     pub fn view<T>(&self, state: &State, decide: impl FnOnce(&View<'_>) -> T) -> T {
         let (avoided, sans_off) = (self.avoided_ports(state), self.sans_off(state));
         let mut uplinks: BTreeMap<&Name, BTreeSet<NetworkKey<'_>>> = BTreeMap::new();
@@ -72,21 +72,22 @@ impl World {
         decide(&View { directors, adapters, reach: &self.reach })
     }
 
-    /// Homes for the adapters of a profile that comes to this server.
+    /// Plans homes for the adapters of a profile that is about to be bound to this server.
     pub fn homes_on(&self, state: &State, profile: &Name, server: &Name) -> Vec<HomeMove> {
         let Some(found) = state.profiles().get(profile) else { return Vec::new() };
         let adapters: Vec<AdapterView<'_>> = adapters_of(state, &found.value, TrafficState::Carry(server)).collect();
         self.view(state, |view| placement::keep_or_place(view, &adapters))
     }
 
-    /// Those that this director does not reach, or that it only may not reach.
+    /// The SANs to which the director's port is lost (if `lost`) or settling (otherwise).
     fn sans_in_trouble(&self, director: &Name, lost: bool) -> Vec<&Name> {
         let troubles = self.troubles.get(director).into_iter().flatten();
         let found = troubles.filter(|(it, trouble)| it.kind == ResourceKind::San && trouble.is_loss() == lost);
         found.map(|(it, _)| &it.name).collect()
     }
 
-    /// SANs that no director certainly reaches: the array is off, and no home is better than another.
+    /// The SANs that no running director is known to reach. The array is presumably off, so no home is better than
+    /// another.
     pub(crate) fn sans_off<'s>(&self, state: &'s State) -> BTreeSet<&'s Name> {
         let is_off = |san: &&San| {
             let mut directors = san.directors().filter_map(|it| state.directors().get(it)).map(|it| &it.value);
@@ -104,14 +105,14 @@ impl World {
         self.troubles.get(director)?.get(&ResourceKey { kind, name: name.clone() })
     }
 
-    /// Whether a director may carry anything now.
+    /// Whether the director may be given adapters now.
     fn is_fit(&self, director: &Director) -> bool {
         director.role != DirectorRole::Witness
             && director.admin_state == AdminState::Enabled
             && self.health(director) != Health::Failed
     }
 
-    /// (director, LAN): the ports that nothing is given to.
+    /// The LAN ports on which no adapter is placed, as (director, LAN).
     fn avoided_ports<'s>(&self, state: &'s State) -> BTreeSet<(&'s Name, &'s Name)> {
         let mut ports = Vec::new();
         for lan in state.lans().values().map(|it| &it.value) {
@@ -157,7 +158,7 @@ mod tests {
     use super::*;
     use crate::tests::{apply, drain, founded, name};
 
-    /// What is moved away from it must not go to one that does not reach the array.
+    /// Adapters that leave the drained director must not go to a director that cannot reach the array.
     #[test]
     fn a_drained_director_that_reaches_an_array_shows_that_it_is_on() {
         let (mut state, array) = (founded(2), name("array"));

@@ -1,4 +1,4 @@
-//! Exactly-once retries: the responses to request ids, kept while there is room ([`MAX_ANSWERS`]).
+//! Exactly-once retries: stores the response to each request ID, up to [`MAX_ANSWERS`] of them.
 
 use twinrail_proto::domain::{ResourceKey, Revision};
 
@@ -15,7 +15,7 @@ impl State {
         self.answer_to(request_id).map(|(revision, answer)| self.replay(revision, answer))
     }
 
-    /// What was asked for in a request that was accepted before: see [`Command::intent`].
+    /// The digest of an earlier accepted request with this ID: see [`Command::intent`].
     pub fn answered_intent(&self, request_id: &RequestId) -> Option<u64> {
         self.answer_to(request_id).map(|(_, answer)| answer.intent)
     }
@@ -41,7 +41,7 @@ impl State {
         Applied { revision, replayed: true, events, effects: Vec::new() }
     }
 
-    /// The resource as it is now, with what happened to it then.
+    /// An event with the original kind of change, but the current value of the resource.
     fn event_now(&self, revision: Revision, key: &ResourceKey, change: Change) -> Event {
         let (created, modified) = (revision, revision);
         let mut event =
@@ -50,7 +50,7 @@ impl State {
         event
     }
 
-    /// Changes nothing if the resource is of another kind, or is gone.
+    /// Copies the current resource into the event, unless the resource is not a `T` or no longer exists.
     fn fill_in<T: StoredResource>(&self, event: &mut Event) {
         if event.key.kind == T::KIND
             && let Some(now) = T::table(&self.record).get(&event.key.name)
@@ -76,7 +76,7 @@ impl State {
     }
 }
 
-/// For [`Operation::RepeatAnswer`] of something that is not remembered, or without an id.
+/// The rejection of an [`Operation::RepeatAnswer`] whose request ID is missing or no longer stored.
 pub(super) fn not_remembered(command: &Command) -> Rejection {
     debug_assert_eq!(command.operation, Operation::RepeatAnswer);
     match &command.request_id {

@@ -20,7 +20,7 @@ impl State {
         self.apply_for(Audience::People, revision, command)
     }
 
-    /// The same, with no more words than anybody reads.
+    /// Like [`Self::apply`], but describes the effects only if `audience` needs them.
     pub fn apply_for(&mut self, audience: Audience, revision: Revision, command: &Command) -> Outcome {
         if command.operation == Operation::CorrectTime {
             self.correct_time(command.at);
@@ -32,7 +32,7 @@ impl State {
         Ok(self.commit(command, changes))
     }
 
-    /// What [`Self::apply`] would answer now; changes nothing.
+    /// Returns what [`Self::apply`] would return now, without changing the state.
     pub fn preview(&self, command: &Command) -> Outcome {
         if let Some(applied) = self.answered_before(command)? {
             return Ok(applied);
@@ -91,7 +91,8 @@ impl State {
         Applied { revision, replayed: false, events, effects }
     }
 
-    /// Runs while the table still has the old profiles. All old ones leave the index first, so that no order matters.
+    /// Must run while the table still has the old profiles. All old versions are removed from the index before any new
+    /// one is added, so the order of the profiles does not matter.
     fn index_profiles(&mut self, changes: &Changes) {
         let profiles = &self.record.profiles;
         let changed = Profile::overlay(&changes.overlays).iter().map(|(name, after)| {
@@ -126,7 +127,7 @@ impl State {
         }
     }
 
-    /// Ends those whose time has come, and those of the identities that are taken back.
+    /// Ends the quarantines that have expired, and those of the reclaimed identities `macs_back` and `wwns_back`.
     pub(super) fn end_quarantines(&mut self, now: UnixMillis, macs_back: &[MacAddress], wwns_back: &[Wwn]) {
         let (macs, wwns) = self.quarantines();
         macs.end(now, macs_back);
@@ -139,7 +140,7 @@ impl State {
         wwns.begin(changes.at, &changes.released.wwns);
     }
 
-    /// What rests of a profile is that of its new name, and on the SAN of its new name.
+    /// Updates the previous owners of quarantined identities after a profile or a SAN was renamed.
     fn follow_rename(&mut self, changes: &Changes) {
         if let Some((from, to)) = &changes.extras.renamed_profile {
             let (from, to) = (format!("{}/", Profile::key(from)), format!("{}/", Profile::key(to)));
@@ -170,13 +171,13 @@ impl State {
     }
 }
 
-/// Adds to a ring, which drops its oldest entry.
+/// Appends to a ring buffer, and drops the oldest entries beyond `most`.
 fn push<T>(ring: &mut VecDeque<T>, entry: Option<T>, most: usize) {
     ring.extend(entry);
     ring.drain(..ring.len().saturating_sub(most));
 }
 
-/// The resting identities of one kind, as they are stored and as they are found.
+/// The quarantined identities of one kind: the stored maps, and their index.
 struct Quarantine<'a, I> {
     until: &'a mut BTreeMap<I, UnixMillis>,
     former: &'a mut BTreeMap<I, Former>,
@@ -184,7 +185,7 @@ struct Quarantine<'a, I> {
 }
 
 impl<I: Identity> Quarantine<'_, I> {
-    /// Of those that have rested long enough, and of those that were taken back.
+    /// Ends the quarantines that have expired, and those of the reclaimed identities in `back`.
     fn end(self, now: UnixMillis, back: &[I]) {
         let returned: Vec<I> = self.ledger.returned(now).map(I::from_number).chain(back.iter().copied()).collect();
         for identity in returned {

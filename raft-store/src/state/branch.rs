@@ -1,12 +1,12 @@
 //! Branches: clusters made from the store of one stopped director by `twinrail cluster recover` and `restore`.
 //!
 //! ```text
-//!   ──1──2──3──4──5──6──7──▶      the former cluster, if enough of its directors are left to go on
-//!            └──recover──▶ …      a branch: from the state 3
+//!   ──1──2──3──4──5──6──7──▶      the former cluster, if enough of its directors are left to continue
+//!            └──recover──▶ …      a branch, starting from revision 3
 //! ```
 //!
-//! Two branches are two clusters: their directors never vote for, follow or replicate to each other. A director changes
-//! to another branch by taking its whole state, and only if that loses no change made by people
+//! Two branches are two clusters: their directors never vote for, follow or replicate to each other. A director
+//! switches to another branch by adopting that branch's whole state, and only if no change made by a user is lost
 //! ([`State::would_lose`]).
 
 use std::collections::BTreeSet;
@@ -17,30 +17,33 @@ use super::index::Index;
 use super::limits::MAX_AUDIT_ENTRIES;
 use super::{AuditEntry, Branch, State};
 
-/// No cluster changed so often, or had so many elections, after the last change that is known.
+/// How far a new branch advances revisions, epochs and Raft terms at least. It is more than the number of changes or
+/// elections that the former cluster can have had after the last known change.
 pub const AHEAD: u64 = 1_000_000;
-/// Nobody makes so many adapters that a store which is left, or a backup, does not know of.
+/// How many adapter IDs a new branch skips at least. It is more than the number of adapters that can have been created
+/// since the surviving store or the backup was written.
 pub(super) const UNKNOWN_ADAPTERS: u32 = 100_000;
-/// Nor so many for long: one in so many microseconds.
+/// Over a long time, a cluster creates at most one adapter in this many microseconds. This lets a branch derive its
+/// first adapter ID from the clock.
 const ADAPTER_EVERY: u64 = 250_000;
 
 impl State {
-    /// Every one since the cluster was founded, the oldest first.
+    /// All branches since the cluster was bootstrapped, oldest first.
     pub fn branches(&self) -> &[Branch] {
         &self.record.branches
     }
 
-    /// The newest of them; 0: the cluster that was founded.
+    /// The ID of the current branch, or 0 if the cluster was never recovered or restored.
     pub fn branch(&self) -> u64 {
         self.record.branches.last().map_or(0, |it| it.id)
     }
 
-    /// Their ids are given to nobody again.
+    /// The IDs of removed directors, which are never reused.
     pub fn removed_directors(&self) -> impl Iterator<Item = DirectorId> {
         self.record.retired_directors.iter().copied()
     }
 
-    /// Whether people have changed something here that a cluster with these branches does not have.
+    /// Whether this state has a user's change that a cluster with the branches `theirs` lacks.
     pub fn would_lose(&self, theirs: &[Branch]) -> bool {
         let ours = &self.record.branches;
         let common = ours.iter().zip(theirs).take_while(|(ours, theirs)| ours.id == theirs.id).count();
@@ -48,13 +51,14 @@ impl State {
         [ours.get(common), theirs.get(common)].into_iter().flatten().any(|it| newest > it.from)
     }
 
-    /// The same, with their whole state at hand. In one branch, too, two directors may have gone on apart: one of them alone, from a copy of its
-    /// store of when nobody else voted.
+    /// Like [`Self::would_lose`], but with the other cluster's whole state, so it also detects divergence within one
+    /// branch. That happens when a director runs alone from a copy of its store that dates from when it was the only
+    /// voter.
     pub fn would_lose_to(&self, theirs: &State) -> bool {
         self.would_lose(theirs.branches()) || !theirs.has_newest_of(self)
     }
 
-    /// Whether the newest change that people made there was made here as well.
+    /// Whether this state also has the newest change that a user made in `other`.
     fn has_newest_of(&self, other: &State) -> bool {
         let corrected = |own: &AuditEntry| AuditEntry { at: other.corrected(own), ..own.clone() };
         other.by_people().is_none_or(|it| match self.noted(it.revision) {
@@ -63,19 +67,20 @@ impl State {
         })
     }
 
-    /// Answers are remembered for longer than what is in the audit trail.
+    /// Whether both states have the same request ID at this revision, or this state no longer stores that response.
+    /// Responses are kept for longer than audit entries.
     fn answered_as(&self, other: &State, revision: Revision) -> bool {
         let request = |state: &State| state.record.answers.get(&revision).map(|it| it.request_id.clone());
         let forgotten = self.record.answers.first_key_value().is_none_or(|(oldest, _)| *oldest > revision);
         forgotten || request(self) == request(other)
     }
 
-    /// The newest change, whoever made it.
+    /// The revision and time of the newest audit entry, whether a user or a machine made the change.
     pub fn newest_change(&self) -> Option<(Revision, UnixMillis)> {
         self.record.audit.back().map(|it| (it.revision, it.at))
     }
 
-    /// Whether this change was made here, as far as is known.
+    /// Whether this state has the change with this revision and time, as far as the audit trail can tell.
     pub fn has_change(&self, revision: Revision, at: UnixMillis) -> bool {
         match self.noted(revision) {
             Some(own) => own.at == self.corrected_at(revision, at),
@@ -92,20 +97,21 @@ impl State {
         self.corrected_at(entry.revision, entry.at)
     }
 
-    /// When a change was made, as it is noted here: the audit trail follows when the cluster's time is corrected, and a director that was away
-    /// then has the former time.
+    /// The time that this audit trail would show for a change made at `at`. A time correction also rewrites earlier
+    /// audit entries, but a director that missed the correction still has the original time.
     fn corrected_at(&self, revision: Revision, at: UnixMillis) -> UnixMillis {
         let since = self.record.audit.iter().rev().take_while(|it| it.revision > revision);
         since.filter(|it| it.corrects_time()).map(|it| it.at).fold(at, UnixMillis::min)
     }
 
-    /// Of what the audit trail has forgotten nothing is later than its oldest entry.
+    /// Whether the change may have been dropped from the audit trail: neither its revision nor its time is later than
+    /// the oldest entry.
     fn may_have_forgotten(&self, revision: Revision, at: UnixMillis) -> bool {
         let oldest = self.record.audit.front();
         oldest.is_some_and(|it| it.revision > revision && self.corrected_at(revision, at) <= it.at)
     }
 
-    /// The revision of the newest change that no machine made by itself. Where the audit trail does not reach back to one: of its oldest.
+    /// The revision of the newest change by a user. If the audit trail is full and has none, that of its oldest entry.
     fn newest_of_people(&self) -> Revision {
         let audit = &self.record.audit;
         let oldest = audit.front().filter(|_| audit.len() >= MAX_AUDIT_ENTRIES);
@@ -116,30 +122,33 @@ impl State {
         self.record.audit.iter().rev().find(|it| !self.is_of_a_machine(it))
     }
 
-    /// Directors make changes by themselves, and register the servers that come. Anybody may call himself like one.
+    /// Whether the entry is not a user's change: a director's own change, a server attaching, or a refused call. A user
+    /// can choose any actor name, so the prefix alone does not prove it.
     fn is_of_a_machine(&self, entry: &AuditEntry) -> bool {
         let named = |it: &str| Name::new(it).is_ok_and(|it| self.record.directors.contains_key(&it));
         let by_director = entry.actor.strip_prefix("director ").is_some_and(named);
         by_director || entry.is_refusal() || entry.actor.starts_with("server ") && entry.summary.starts_with("attach ")
     }
 
-    /// Other directors may come back with new stores. And every home is later than any that a lost store could have known: machines refuse
-    /// what is older than what they have seen. `ahead`: more than in any branch before.
+    /// Starts a new branch on the director `own`. The other directors may rejoin with new stores. Every epoch is raised
+    /// above any that a lost store can have had, because machines refuse epochs older than those they have seen.
+    /// `ahead` must be greater than for any earlier branch.
     pub(crate) fn branch_off(&mut self, own: &Name, store_id: &str, id: u64, ahead: u64) {
         let from = self.record.revision;
         self.record.branches.push(Branch { id, from });
-        // A deleted adapter that is made again begins with it as its epoch.
+        // The revision must advance too, because a deleted adapter that is recreated takes it as its first epoch.
         self.record.revision.0 = further(from.0, ahead);
-        // Servers remember adapters by their numbers: those of a later branch are others, whatever it was made of.
+        // Servers remember adapters by ID, so a branch must not reuse an ID of an earlier branch, whichever store or
+        // backup it starts from.
         let unknown = self.record.last_adapter.0.saturating_add(UNKNOWN_ADAPTERS);
         self.record.last_adapter = AdapterId(unknown.max(u32::try_from(ahead / ADAPTER_EVERY).unwrap_or(0)));
         for (name, director) in &mut self.record.directors {
             director.value.store_id = (name == own).then(|| store_id.to_owned());
         }
-        // One that was never carried may have been since.
+        // This includes adapters that were never served: the former cluster may have served them since.
         for profile in self.record.profiles.values_mut() {
             profile.value.homes_mut().for_each(|(_, home)| home.epoch.0 = further(home.epoch.0, ahead));
-            // It may have been cancelled since.
+            // The former cluster may have cancelled a pending move since.
             profile.value.binding.iter_mut().for_each(|binding| binding.pending = None);
             profile.value.last_move.take_if(|it| it.is_unfinished());
         }
@@ -150,13 +159,14 @@ impl State {
         self.record.level = self.record.level.max(Some(super::Vocabulary::RELEASE_0_3.0));
     }
 
-    /// The servers whose reports a restored or recovered cluster awaits. Until there are none, no server gets an assignment:
-    /// a profile may be running on another server than the state says.
+    /// The servers whose reports a restored or recovered cluster awaits. Until all have reported, no server gets an
+    /// assignment: a profile may be running on another server than the state says.
     pub fn awaited_servers(&self) -> &BTreeSet<Name> {
         &self.record.awaited_servers
     }
 
-    /// Whether a binding that began at `since` was lost in the last restore or recovery, and is newer than the one here.
+    /// Whether a binding that began at `since` was lost in the last restore or recovery, and is newer than the one
+    /// here.
     pub fn has_lost_binding(&self, profile: &Profile, since: Revision) -> bool {
         let after_branch = self.record.branches.last().is_some_and(|it| since > it.from);
         let is_newer = profile.binding.as_ref().is_none_or(|it| it.since < Some(since));
@@ -164,7 +174,7 @@ impl State {
         after_branch && is_newer || profile.prepared().is_some_and(|it| it.since == since)
     }
 
-    /// The revision as servers are told it.
+    /// The revision that is sent to servers: the state's revision plus the offset from `Operation::Outrun`.
     pub fn told_revision(&self) -> Revision {
         Revision(self.record.revision.0.saturating_add(self.record.told_ahead))
     }
@@ -175,7 +185,7 @@ impl State {
     }
 }
 
-/// A number that counts changes, in a new branch.
+/// The value at which a counter (revision, epoch, term or log index) continues in a new branch.
 pub fn further(number: u64, ahead: u64) -> u64 {
     number.saturating_add(AHEAD).max(ahead)
 }
@@ -203,7 +213,7 @@ mod tests {
         Command { request_id: None, at, actor: actor.to_owned(), intent: 0, rules: 0, operation }
     }
 
-    /// One in which the last changes were made by these.
+    /// A state with these branches (ID, from) and these changes (revision, actor).
     fn state(branches: &[(u64, u64)], changes: &[(u64, &str)]) -> State {
         let mut state = State::default();
         for name in ["d1", "d2"].map(|it| Name::new(it).unwrap()) {

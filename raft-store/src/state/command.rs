@@ -11,17 +11,17 @@ use twinrail_proto::domain::{
 use super::compatibility::rules;
 use super::{Former, LinkSpeeds, RequestId};
 
-/// One change of the replicated state, as the Raft log carries it.
+/// One change of the replicated state, as it is stored in the Raft log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Command {
     /// Idempotency key: a retry with the same ID gets the same response and is not applied again.
     pub request_id: Option<RequestId>,
-    /// The proposer's wall clock. Time never goes back in the state: an older value counts as the newest one seen.
+    /// The proposer's wall clock. The state's time never goes back: an older value is treated as the newest one seen.
     pub at: UnixMillis,
-    /// Who asked: `cli`, a client's name, or `director d1` for what directors do by themselves. For the audit trail.
+    /// The requester, for the audit trail: `cli`, a client's name, or `director d1` for a director's own changes.
     pub actor: String,
-    /// A digest of what the client asked for, before the leader planned homes for it: a request id that comes back with
-    /// another digest is refused, and one that comes back with the same is answered as before, whatever the plan is now.
+    /// A digest of the client's request, taken before the leader planned homes for it. A retry with the same request ID
+    /// and digest gets the stored response, even if the plan would now differ. With another digest, it is rejected.
     pub intent: u64,
     /// The compatibility level under which the command is applied: one of the constants in [`rules`].
     #[serde(default, skip_serializing_if = "is_first")]
@@ -34,7 +34,7 @@ fn is_first(level: &u8) -> bool {
     *level == rules::RELEASE_0_1
 }
 
-/// A vNIC as a client asks for it. The MAC is drawn when the command is applied.
+/// A vNIC as a client requests it. The MAC is allocated when the command is applied.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VnicSpec {
     #[serde(flatten)]
@@ -54,7 +54,7 @@ impl VnicSpec {
     }
 }
 
-/// A vHBA as a client asks for it.
+/// A vHBA as a client requests it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VhbaSpec {
     pub san: Name,
@@ -63,7 +63,7 @@ pub struct VhbaSpec {
     pub luns: LunChoice,
 }
 
-/// A profile as a client asks for it: what the template gives, and adapters of its own beside.
+/// A profile as a client requests it: an optional template, and adapters in addition to the template's.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProfileSpec {
     pub template: Option<Name>,
@@ -72,13 +72,13 @@ pub struct ProfileSpec {
     /// Omit the template's other adapters. Only for initial templates.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub listed_only: bool,
-    /// Identities of the template's adapters, out of the pools from which it draws.
+    /// Specific MACs for the template's vNICs. They must come from pools.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub template_macs: BTreeMap<Name, MacAddress>,
-    /// WWPN and WWNN.
+    /// Specific WWNs for the template's vHBAs, as (WWPN, WWNN). They must come from pools.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub template_wwns: BTreeMap<Name, (Wwn, Wwn)>,
-    /// Added to the template's.
+    /// Merged into the template's application.
     #[serde(default, skip_serializing_if = "Application::is_empty")]
     pub application: Application,
 }
@@ -105,7 +105,8 @@ pub enum MoveStep {
     Switch(Prepared),
 }
 
-/// `if_match` is the revision of the resource that the client last saw (its etag); None: whatever it is now.
+/// The kinds of change. `if_match` is the revision of the resource that the client last saw (its etag); `None` matches
+/// any revision.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Operation {
@@ -121,7 +122,8 @@ pub enum Operation {
         wwns: Vec<(Wwn, Former)>,
     },
 
-    /// Names the cluster. The first command of every cluster; refused when another name is there already.
+    /// Bootstraps the cluster by setting its name. This is the first command of every cluster. Rejected if the cluster
+    /// already has another name.
     Found {
         cluster: String,
     },
@@ -147,9 +149,9 @@ pub enum Operation {
         wwns: Vec<(Wwn, Former)>,
     },
 
-    /// Sets the timing of all machines. `if_unset`: only if the cluster has no timing yet; a leader records its
-    /// configured timing this way. `before`: only if the cluster still has that timing, from which the new one was
-    /// made.
+    /// Sets the timing of all machines. With `if_unset`, only if the cluster has no timing yet; a leader records its
+    /// configured timing this way. With `before`, only if the cluster still has that timing, from which the new one was
+    /// derived.
     SetTiming {
         timing: Timing,
         if_unset: bool,
@@ -161,7 +163,7 @@ pub enum Operation {
     },
 
     CreateDirector(Director),
-    /// Role, admin state and addresses may change; the id may not. An unset `store_id` keeps the old one.
+    /// The role, admin state and addresses may change; the ID may not. An unset `store_id` keeps the old value.
     UpdateDirector {
         director: Director,
         if_match: Option<Revision>,
@@ -176,7 +178,7 @@ pub enum Operation {
     TransferLeadership {
         to: Name,
     },
-    /// Refused while it is the home of an adapter, and for the last voter that is not a witness.
+    /// Rejected while the director is the home of an adapter, or if it is the last one that is not a witness.
     DeleteDirector {
         name: Name,
         if_match: Option<Revision>,
@@ -192,27 +194,29 @@ pub enum Operation {
         server: Server,
         if_match: Option<Revision>,
     },
-    /// Another machine may attach under this name, and the one that had it may not any more.
+    /// Lets another machine attach under this server's name, and bars the present machine from attaching again.
     ForgetMachine {
         server: Name,
         if_match: Option<Revision>,
     },
-    /// Refused while a profile is bound to it.
+    /// Rejected while a profile is bound to the server or moving to it.
     DeleteServer {
         name: Name,
         if_match: Option<Revision>,
     },
-    /// An agent attached: creates the server if it is not known, claims it if nobody has, and notes its addresses.
-    /// Refused when another machine claimed the name, when this one was forgotten, or when another server has one of the addresses.
+    /// Records that an agent attached: creates the server if it is unknown, claims it for this machine if it is
+    /// unclaimed, and stores its addresses. Rejected if another machine has claimed the name, if this machine was
+    /// forgotten, or if another machine has one of the addresses.
     AttachServer {
         name: Name,
         machine_id: String,
         rails: RailAddresses,
-        /// The key that the agent has proved to hold. It becomes the server's, unless that has another one.
+        /// The key that the agent has proved to hold. It becomes the server's key. Rejected if the server already
+        /// has another key.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         key: Option<KeyId>,
     },
-    /// A machine has redeemed the token with this id: creates the server if it is not known, and gives it the key.
+    /// Records that a machine redeemed the token with this ID: creates the server if it is unknown, and sets its key.
     JoinServer {
         name: Name,
         key: KeyId,
@@ -220,7 +224,7 @@ pub enum Operation {
     },
 
     CreateUser(User),
-    /// The key stays.
+    /// The user's key is unchanged.
     UpdateUser {
         user: User,
         if_match: Option<Revision>,
@@ -229,11 +233,11 @@ pub enum Operation {
         user: Name,
         key: KeyId,
     },
-    /// For the audit trail alone: a token was made for this machine.
+    /// Only adds an audit entry: a token was created for this machine.
     NoteToken {
         machine: ResourceKey,
     },
-    /// For the audit trail alone: the actor called this method, and may not.
+    /// Only adds an audit entry: the actor called this method without permission.
     NoteRefusal {
         method: String,
     },
@@ -249,7 +253,7 @@ pub enum Operation {
         if_match: Option<Revision>,
     },
     CreatePool(Pool),
-    /// Ranges may grow; a range that holds an identity in use may not go.
+    /// Ranges may grow or shrink, but must still contain every identity in use that was allocated from the pool.
     UpdatePool {
         pool: Pool,
         if_match: Option<Revision>,
@@ -265,7 +269,7 @@ pub enum Operation {
     /// Replaces the speeds that machines have read from their devices.
     RecordLinkSpeeds(LinkSpeeds),
     CreateTemplate(Template),
-    /// Of an updating template: every profile made from it changes in the same command, or the command is rejected.
+    /// For an updating template, all its profiles change in the same command, or the command is rejected.
     UpdateTemplate {
         template: Template,
         if_match: Option<Revision>,
@@ -277,7 +281,7 @@ pub enum Operation {
         to: Name,
         if_match: Option<Revision>,
     },
-    /// `if_match`: of the profile.
+    /// `if_match` refers to the profile.
     RenameAdapter {
         profile: Name,
         kind: AdapterKind,
@@ -285,7 +289,8 @@ pub enum Operation {
         to: Name,
         if_match: Option<Revision>,
     },
-    /// LANs, SANs, pools, QoS policies and templates. Refused while something refers to it, and says what does.
+    /// Deletes a LAN, SAN, pool, QoS policy, template or user. Rejected while another resource refers to it; the
+    /// rejection names that resource.
     Delete {
         key: ResourceKey,
         if_match: Option<Revision>,
@@ -300,19 +305,19 @@ pub enum Operation {
         application: Application,
         if_match: Option<Revision>,
     },
-    /// Releases every identity into quarantine. Refused while the profile is bound.
+    /// Quarantines all identities of the profile. Rejected while the profile is bound.
     DeleteProfile {
         name: Name,
         if_match: Option<Revision>,
     },
-    /// Refused for an adapter that an updating template rules.
+    /// Rejected if the profile already has a vNIC of this name, whether its own or from a template.
     CreateVnic {
         profile: Name,
         name: Name,
         spec: VnicSpec,
         if_match: Option<Revision>,
     },
-    /// `mac` may stay or become another fixed one or pool; a MAC that goes is quarantined.
+    /// `mac` may stay, or change to another fixed MAC or pool. A replaced MAC is quarantined.
     UpdateVnic {
         profile: Name,
         name: Name,
@@ -342,29 +347,29 @@ pub enum Operation {
         if_match: Option<Revision>,
     },
 
-    /// Unbound → Active. `homes` is the planner's choice for its adapters; an adapter not named there gets none yet.
-    /// Every adapter's epoch grows by one. Not to a spare server: those get profiles by `ReleaseProfile` only.
+    /// Unbound → Active. `homes` is the planner's choice for the profile's adapters; an adapter that it omits gets no
+    /// home yet. Every adapter's epoch grows by one. Rejected for a spare server, which gets profiles only by a move.
     BindProfile {
         profile: Name,
         server: Name,
         homes: Vec<HomeMove>,
         if_match: Option<Revision>,
     },
-    /// Active → Releasing; `to` None: becomes unbound. Target checked now (known, room, not the same server).
-    /// When already Releasing: changes the target.
+    /// Active → Releasing. With `to: None`, the profile ends up unbound. The target is checked now: it must exist, have
+    /// room, and differ from the present server. If the profile is already Releasing, only the target changes.
     ReleaseProfile {
         profile: Name,
         to: Option<Name>,
         if_match: Option<Revision>,
     },
-    /// Records a release that must wait until it is safe. The binding stays active; the target is checked and reserved now.
-    /// When already Releasing: the same as `ReleaseProfile`.
+    /// Records a release that must wait until it is safe. The binding stays active; the target is checked and reserved
+    /// now. If the profile is already Releasing, this acts like `ReleaseProfile`.
     DeferRelease {
         profile: Name,
         release: PendingRelease,
         if_match: Option<Revision>,
     },
-    /// Removes a pending release.
+    /// Cancels a pending release or a prepared live move.
     CancelRelease {
         profile: Name,
         if_match: Option<Revision>,
@@ -381,21 +386,22 @@ pub enum Operation {
         claims: Claims,
         if_match: Revision,
     },
-    /// After a restore or recovery: a server runs this profile by a binding that the state has lost. Ignored unless the state still
-    /// awaits reports and `since` is newer than the binding that it has.
+    /// After a restore or recovery: records that a server runs this profile under a binding that the state has lost.
+    /// Ignored unless the state still awaits reports and `since` is newer than the state's own binding.
     KeepBinding {
         profile: Name,
         server: Name,
         since: Revision,
         renamed: Renamed,
     },
-    /// After a restore or recovery: the state no longer awaits the report of this server. None: of any server.
+    /// After a restore or recovery: stops waiting for this server's report, or for all reports if `server` is `None`.
     StopAwaiting {
         server: Option<Name>,
     },
-    /// Releasing → Active on the target, or unbound. Every adapter's epoch grows by one. An adapter that `homes` does not
-    /// name keeps its home and successors (with no target: loses them; `homes` may then name none). `from` is the server that let go,
-    /// `revision` the profile's, as the one who proposes it saw it (so that a late acknowledgement does nothing).
+    /// Releasing → Active on the target, or unbound. Every adapter's epoch grows by one. An adapter that `homes` omits
+    /// keeps its home and successors. Without a target, all adapters lose them, and `homes` must not assign any. `from`
+    /// is the server that released the profile. `revision` is the profile's revision as the proposer saw it, so that a
+    /// late acknowledgement has no effect.
     CompleteRelease {
         profile: Name,
         from: Name,
@@ -403,10 +409,9 @@ pub enum Operation {
         revision: Revision,
     },
 
-    /// A plan of the failover crate. All or nothing: one stale epoch rejects the whole plan.
-    /// An adapter's epoch grows by one where `to` differs from its home; where it does not, only its successors change.
-    /// `receipt` lists the same moves, or some of them; `apply` fills in its name, and of each move the resource, `from`,
-    /// `to` and the epoch.
+    /// Applies a plan of the failover crate atomically: one stale epoch rejects the whole plan. An adapter's epoch
+    /// grows by one if `to` differs from its home; otherwise only its successors change. `receipt` lists some or all of
+    /// the same moves; `apply` fills in its name, and each move's resource, `from`, `to` and epoch.
     ChangeHomes {
         cause_note: String,
         moves: Vec<HomeMove>,
@@ -418,7 +423,7 @@ pub enum Operation {
         director: Name,
         carrying: Vec<(AdapterId, UnixMillis)>,
         announced: Vec<(AdapterId, UnixMillis)>,
-        /// Of vHBAs.
+        /// The duration of each phase of the vHBAs' fences.
         phases: Vec<(AdapterId, Vec<PhaseTime>)>,
         committed: Option<UnixMillis>,
     },

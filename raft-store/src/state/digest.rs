@@ -11,8 +11,8 @@ pub(super) fn digest(value: &impl Serialize) -> u64 {
     fnv(&packed::encode(value).expect("the state's types encode"))
 }
 
-/// FNV-1a, 64 bits (draft-eastlake-fnv): stable by definition, unlike the standard library's hashers. It finds
-/// differences that happen by themselves; it does not resist an attacker.
+/// FNV-1a, 64 bits (draft-eastlake-fnv): stable by definition, unlike the standard library's hashers. It detects
+/// accidental differences; it does not resist an attacker.
 fn fnv(octets: &[u8]) -> u64 {
     octets.iter().fold(OFFSET_BASIS, |hash, &octet| (hash ^ u64::from(octet)).wrapping_mul(PRIME))
 }

@@ -1,4 +1,4 @@
-//! The return of a deleted adapter's identities. While they are in quarantine, a new adapter of the same profile and
+//! Reclaiming a deleted adapter's identities. While they are in quarantine, a new adapter with the same profile and
 //! name gets them back, and any adapter of that profile may request them.
 
 use std::collections::BTreeMap;
@@ -12,7 +12,8 @@ use super::identity::{Identity, Ledger};
 use super::{Former, Operation, State};
 
 impl State {
-    /// The operation that a leader proposes for this one.
+    /// Wraps the operation in [`Operation::TakeBack`] if it can reclaim quarantined identities. The leader calls this
+    /// before it proposes the operation.
     pub fn with_former(&self, operation: Operation) -> Operation {
         let (macs, wwns) = (&self.index.macs, &self.index.wwns);
         if macs.former.is_empty() && wwns.former.is_empty() {
@@ -34,7 +35,7 @@ impl State {
         Operation::TakeBack { operation: Box::new(operation), macs, wwns }
     }
 
-    /// The adapters that would get an identity.
+    /// The resource names of the adapters to which the operation would give a new identity.
     fn takers(&self, operation: &Operation) -> Vec<String> {
         let profile = |name: &Name| self.record.profiles.get(name).map(|it| &it.value);
         match operation {
@@ -64,7 +65,7 @@ impl State {
     }
 }
 
-/// Of an adapter that is to have identities of its own choice: its profile, itself, and those.
+/// For an operation that requests fixed identities: the profile, the adapter's resource name, and those identities.
 fn named(operation: &Operation) -> Option<(&Name, String, Vec<MacAddress>, Vec<Wwn>)> {
     match operation {
         Operation::CreateVnic { profile, name, spec, .. } | Operation::UpdateVnic { profile, name, spec, .. } => {
@@ -79,7 +80,8 @@ fn named(operation: &Operation) -> Option<(&Name, String, Vec<MacAddress>, Vec<W
     }
 }
 
-/// The same of the WWNNs of a new profile. One that was shared is remembered for only one of its vHBAs.
+/// Like [`named`], for the WWNNs that a new profile requests. They need this lookup because a shared WWNN records only
+/// one of its vHBAs as the previous owner.
 fn named_wwnns(operation: &Operation) -> Vec<(&Name, String, Wwn)> {
     let Operation::CreateProfile { name, spec } = operation else { return Vec::new() };
     let fixed = spec.vhbas.iter().filter_map(|(vhba, it)| match it.wwn {
@@ -90,7 +92,8 @@ fn named_wwnns(operation: &Operation) -> Vec<(&Name, String, Wwn)> {
     all.map(|(vhba, wwnn)| (name, adapter_path(name, AdapterKind::Vhba, vhba), wwnn)).collect()
 }
 
-/// Those that another adapter of the profile had: they are given to this one.
+/// The identities in `named` that another adapter of the same profile had, with `adapter` substituted as their previous
+/// owner so that it may reclaim them.
 fn of_profile<I: Identity>(
     former: &BTreeMap<I, Former>,
     profile: &Name,
@@ -112,14 +115,14 @@ fn paths<'a>(
     vnics.chain(vhbas.map(move |name| adapter_path(profile, AdapterKind::Vhba, name)))
 }
 
-/// What the template adds to a profile.
+/// The resource names of the template's adapters that the profile does not have yet.
 fn missing<'a>(profile: &'a Profile, template: &'a Template) -> impl Iterator<Item = String> + 'a {
     let vnics = template.vnics.keys().filter(|name| !profile.vnics.contains_key(*name));
     let vhbas = template.vhbas.keys().filter(|name| !profile.vhbas.contains_key(*name));
     paths(&profile.name, vnics, vhbas)
 }
 
-/// What rests and was one of these adapters', in the order in which it was let go.
+/// The quarantined identities that these adapters had, ordered by the end of their quarantine.
 fn former<I: Identity>(
     ledger: &Ledger,
     former: &BTreeMap<I, Former>,

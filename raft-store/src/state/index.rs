@@ -13,7 +13,7 @@ use super::record::Record;
 pub(super) struct Index {
     /// Adapter → its profile.
     pub adapters: BTreeMap<AdapterId, Name>,
-    /// Server → the profiles bound to it and those on their way to it: who takes room there.
+    /// Server → the profiles that take room on it: those bound to it and those moving to it.
     pub occupants: BTreeMap<Name, BTreeSet<Name>>,
     /// QoS policy → the deployed profiles that use it.
     pub policy_users: BTreeMap<Name, BTreeSet<Name>>,
@@ -79,7 +79,7 @@ fn policies_in_use(profile: &Profile) -> impl Iterator<Item = &Name> {
     profile.adapters().filter(|_| profile.binding.is_some()).filter_map(|it| it.qos)
 }
 
-/// Whether the index says the same of both: true for most changes, as those of homes.
+/// Whether both versions have the same index entries. That is true for most changes, such as changes of homes.
 pub(super) fn indexed_alike(before: &Profile, after: &Profile) -> bool {
     let vnics = |profile: &Profile| profile.vnics.values().map(|vnic| (vnic.id, vnic.mac)).collect::<Vec<_>>();
     let vhbas =
@@ -90,7 +90,7 @@ pub(super) fn indexed_alike(before: &Profile, after: &Profile) -> bool {
         && policies_in_use(before).eq(policies_in_use(after))
 }
 
-/// The servers where a profile takes room: its own, and the one that it is on its way to.
+/// The servers on which a profile takes room: its present server, and the target of its move.
 pub(super) fn occupied(profile: &Profile) -> impl Iterator<Item = &Name> {
     profile.binding.iter().flat_map(|binding| [Some(&binding.server), binding.target()]).flatten()
 }

@@ -2,17 +2,17 @@
 //! each part has a bound. By default, a command that would exceed a limit is refused with
 //! [`super::Rejection::LimitReached`]; rings drop their oldest entry.
 
-/// Servers of a cluster: each director pushes assignments to each of them over a stream of its own.
+/// Servers of a cluster: each director keeps a separate stream to each of them, to push assignments.
 pub const MAX_SERVERS: usize = 1_000;
-/// Machines that may not take a server's name again; the one that was forgotten first may.
+/// Forgotten machines that are barred from one server's name. The oldest is dropped, and may then attach again.
 pub const MAX_FORGOTTEN_MACHINES: usize = 16;
-/// LANs, and SANs, of a cluster: each needs a port on the directors, of which there are few.
+/// LANs of a cluster: each needs a port on the directors, which have few ports.
 pub const MAX_LANS: usize = 256;
-/// See [`MAX_LANS`].
+/// SANs of a cluster: see [`MAX_LANS`].
 pub const MAX_SANS: usize = 256;
-/// Pools of a cluster: a new one is compared with all others.
+/// Pools of a cluster: a new pool is checked for overlap with all others.
 pub const MAX_POOLS: usize = 256;
-/// Ranges of one pool: each is looked at when an identity is drawn.
+/// Ranges of one pool: each allocation searches all of them.
 pub const MAX_RANGES_PER_POOL: usize = 64;
 /// QoS policies of a cluster: the datapath keeps a table of them for each adapter.
 pub const MAX_QOS_POLICIES: usize = 256;
@@ -20,26 +20,27 @@ pub const MAX_QOS_POLICIES: usize = 256;
 pub const MAX_TEMPLATES: usize = 1_000;
 /// Profiles of a cluster: an updating template may change all of them in one command.
 pub const MAX_PROFILES: usize = 10_000;
-/// Users of a cluster: a caller who was renamed is searched among all of them.
+/// Users of a cluster: finding a renamed caller by key searches all of them.
 pub const MAX_USERS: usize = 1_000;
-/// Keys of deleted servers and forgotten machines; the oldest is dropped. Its certificate has ended long before.
+/// Revoked keys of deleted servers and forgotten machines. The oldest is dropped; its certificate has long expired.
 pub const MAX_REVOKED_KEYS: usize = 4_096;
-/// Tokens that were used; the oldest is dropped. A token ends after an hour anyway.
+/// Used join tokens. The oldest is dropped; a token expires after an hour anyway.
 pub const MAX_SPENT_TOKENS: usize = 4_096;
-/// Director ids ever given: one is never used again, so those of removed directors are kept.
+/// IDs of removed directors, which are kept because an ID is never reused.
 pub const MAX_DIRECTOR_IDS: usize = 4_096;
 
 /// Failover receipts kept; the oldest is dropped.
 pub const MAX_FAILOVERS: usize = 500;
-/// Phases of one vHBA's fence that its receipt shows; there are seven, further ones are left out.
+/// Steps that a receipt shows for one vHBA's fence (which has seven) or one profile move. Further ones are omitted.
 pub const MAX_PHASES: usize = 16;
 /// Audit entries kept; the oldest is dropped.
 pub const MAX_AUDIT_ENTRIES: usize = 4_096;
-/// Refused calls that are noted there in a day, so that they cannot push the changes out at once. The log has further ones.
+/// Refused calls that the audit trail records in a day, so that they cannot quickly displace the changes. Further
+/// refusals are only logged.
 pub const MAX_AUDITED_REFUSALS: usize = 256;
-/// Answers remembered for exactly-once retries; the oldest is forgotten, and a retry that comes later acts again.
+/// Responses stored for exactly-once retries. The oldest is dropped, and a later retry of its request is applied again.
 pub const MAX_ANSWERS: usize = 20_000;
-/// Resources that one remembered answer names, the one that was asked for first; a replay leaves out the others.
+/// Resources that one stored response lists, in the order of its events. A replay omits the others.
 pub const MAX_TOUCHED_PER_ANSWER: usize = 16;
 
 /// Identities of one kind in quarantine. When it is full, what would release another one is refused: a MAC that came back
@@ -47,18 +48,18 @@ pub const MAX_TOUCHED_PER_ANSWER: usize = 16;
 pub const MAX_QUARANTINED: usize = 200_000;
 /// The longest quarantine that a pool may ask for: one year.
 pub const MAX_QUARANTINE_SECONDS: u64 = 366 * 24 * 3_600;
-/// How long a released identity rests that came from no pool: twice the usual ageing time of a switch's MAC table.
+/// The quarantine of an identity that came from no pool: twice the usual ageing time of a switch's MAC table.
 pub const FIXED_QUARANTINE_SECONDS: u64 = 600;
 
-/// Characters of a vNIC's name: it is a device's name on the server (Linux: IFNAMSIZ less the final zero).
+/// Characters of a vNIC's name, which is a device name on the server (Linux: IFNAMSIZ without the terminating zero).
 pub const MAX_VNIC_NAME: usize = 15;
-/// No vNIC has one of these names: the loopback device, and what settings of all devices have in place of a name.
+/// Names that no vNIC may have: the loopback device, and the names under which sysctl keeps settings for all devices.
 pub const RESERVED_DEVICE_NAMES: [&str; 3] = ["lo", "all", "default"];
 /// Characters of a client's request id.
 pub const MAX_REQUEST_ID: usize = 128;
-/// Characters of an actor or a note in the audit trail; what is longer is cut.
+/// Characters of an actor or a note in the audit trail. Longer text is truncated.
 pub const MAX_AUDIT_TEXT: usize = 128;
-/// Characters of what a machine says of itself: machine ids and store ids.
+/// Characters of the IDs that machines report: machine IDs and store IDs.
 pub const MAX_MACHINE_TEXT: usize = 128;
 /// Characters of an API address (a DNS name has 253).
 pub const MAX_ADDRESS_TEXT: usize = 261;
@@ -73,9 +74,9 @@ pub const MAX_MOUNTS: usize = 16;
 pub const MAX_LABELS: usize = 16;
 /// Characters of a label's key or value.
 pub const MAX_LABEL_TEXT: usize = 63;
-/// Characters of a move's problem, which comes from a server; the rest is cut.
+/// Characters of a move's problem, which comes from a server. Longer text is truncated.
 pub const MAX_PROBLEM_TEXT: usize = 1_000;
-/// The values of `server_lost_after`, in milliseconds. Hellos to a silent server slow down to one a second.
+/// The allowed values of `server_lost_after`, in milliseconds. Hellos to a silent server slow down to one a second.
 pub const SERVER_LOST_AFTER_MS: std::ops::RangeInclusive<u64> = 2_000..=3_600_000;
 
 /// The longest name in a claim on a disk: a SCSI designator of 255 bytes in hexadecimal, and a file system's UUID.

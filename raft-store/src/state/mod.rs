@@ -59,13 +59,13 @@ pub use rejection::{Rejection, RejectionKind, Unfitness};
 use index::Index;
 use record::Record;
 
-/// One hour: a lease lasts a minute at most.
+/// How long the previous timing still counts after a change: one hour, while a lease lasts at most a minute.
 const HEED_FORMER_TIMING: UnixMillis = 3_600_000;
 
 /// Longer than a restart of an agent or the failover of a switch.
 const DEFAULT_SERVER_LOST_AFTER: Duration = Duration::from_secs(10);
 
-/// The replicated state of one cluster. Serialised, it is its record alone.
+/// The replicated state of one cluster. Only the record is serialised; the index is rebuilt on load.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct State {
     record: Record,
@@ -86,7 +86,7 @@ impl State {
         templates: Template, profiles: Profile, failovers: FailoverReceipt, users: User
     );
 
-    /// The cluster's name; None before it was founded.
+    /// The cluster's name, or `None` before it is bootstrapped.
     pub fn cluster(&self) -> Option<&str> {
         self.record.cluster.as_ref().map(Name::as_str)
     }
@@ -106,18 +106,19 @@ impl State {
         self.record.revision
     }
 
-    /// The newest time of an accepted command: what the state takes for now.
+    /// The state's current time: the latest time of any accepted command.
     pub fn last_at(&self) -> UnixMillis {
         self.record.last_at
     }
 
-    /// The vocabulary that the contents of this state prove all directors to have, including unreachable ones.
+    /// The vocabulary that all directors, including unreachable ones, must have, given what this state contains.
     pub fn vocabulary(&self) -> Vocabulary {
         let implied = self.record.timing.map_or(Vocabulary::RELEASE_0_1, |_| Vocabulary::CLUSTER_TIMING);
         self.record.level.map_or(implied, Vocabulary)
     }
 
-    /// The highest vocabulary that the operator has allowed. Those up to 0.2 are used as soon as all directors have them.
+    /// The highest vocabulary that the operator has allowed. Vocabularies up to 0.2 are used as soon as all directors
+    /// have them.
     pub fn level(&self) -> Vocabulary {
         self.record.level.map_or(Vocabulary::RELEASE_0_2, Vocabulary)
     }
@@ -139,12 +140,12 @@ impl State {
         recent?.before
     }
 
-    /// Newest last; the oldest are forgotten.
+    /// The audit trail, newest last. The oldest entries are dropped.
     pub fn audit(&self) -> impl DoubleEndedIterator<Item = &AuditEntry> + ExactSizeIterator {
         self.record.audit.iter()
     }
 
-    /// Released MACs and when each may be used again. Those whose time has come are listed until the next command.
+    /// Released MACs, each with the end of its quarantine. Expired entries stay listed until the next accepted command.
     pub fn quarantined_macs(&self) -> &BTreeMap<MacAddress, UnixMillis> {
         &self.record.quarantined_macs
     }
@@ -154,14 +155,14 @@ impl State {
         &self.record.quarantined_wwns
     }
 
-    /// An adapter and the profile that it is of, by the number that rail messages carry.
+    /// Looks up an adapter and its profile by the ID that rail messages use.
     pub fn adapter(&self, id: AdapterId) -> Option<(&Profile, Adapter<'_>)> {
         let profile = &self.record.profiles.get(self.index.adapters.get(&id)?)?.value;
         let adapter = profile.adapters().find(|adapter| adapter.id == id)?;
         Some((profile, adapter))
     }
 
-    /// The server whose machine has this name in its configuration: its own one, or the one before it was renamed.
+    /// The server whose machine has this name in its configuration file: the current name, or the one before a rename.
     pub fn server_called(&self, name: &Name) -> Option<&Server> {
         let named = self.servers().get(name);
         named
@@ -169,13 +170,13 @@ impl State {
             .map(|it| &it.value)
     }
 
-    /// The user who has this key. `name` is what the certificate says: the user may have been renamed since.
+    /// The user who has this key. `name` comes from the certificate and is only a hint: the user may have been renamed.
     pub fn user_with(&self, key: KeyId, name: &Name) -> Option<&User> {
         let named = self.users().get(name).into_iter();
         named.chain(self.users().values()).map(|it| &it.value).find(|it| it.key == Some(key))
     }
 
-    /// Whether a server had this key, and was deleted or has forgotten its machine.
+    /// Whether this key belonged to a deleted server or a forgotten machine.
     pub fn is_revoked(&self, key: KeyId) -> bool {
         self.record.revoked_keys.contains(&key)
     }

@@ -7,16 +7,16 @@ use super::Rejection;
 
 pub type Outcome = Result<Applied, Rejection>;
 
-/// A command that was accepted.
+/// The result of an accepted command.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Applied {
-    /// Of this command; for a replay, of the command that acted; for a preview, of the state that it was made from.
+    /// The command's revision. For a replay, that of the original command; for a preview, that of the current state.
     pub revision: Revision,
-    /// The request id was answered before: nothing changed now, and `events` show the resources as they are now.
+    /// Whether this is the stored response to a retry. Nothing changed, and `events` show the current resources.
     pub replayed: bool,
-    /// One for each resource that changed, ordered by kind and name; none where everything was so already.
+    /// One event for each changed resource, ordered by kind and name. Empty if no resource changed.
     pub events: Vec<Event>,
-    /// The same for people, one line for each changed field. Empty for a replay.
+    /// The same changes for display, one entry for each changed field. Empty for a replay.
     pub effects: Vec<Effect>,
 }
 
@@ -38,35 +38,35 @@ impl Change {
     }
 }
 
-/// Who learns of a command's outcome.
+/// Whether a command's outcome needs its effects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Audience {
-    /// Somebody waits for the answer: it has the effects in words.
+    /// A client waits for the response, which includes the effects.
     People,
-    /// Nobody does: the effects, which cost more than the change itself, are left out.
+    /// No client waits. The effects are omitted, because formatting them costs more than the change itself.
     Nobody,
 }
 
-/// One resource changed.
+/// A change of one resource.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Event {
     pub key: ResourceKey,
     pub change: Change,
-    /// After the change; None when it is deleted.
+    /// The resource after the change, or `None` if it was deleted.
     pub resource: Option<Resource>,
     pub created: Revision,
-    /// The resource's etag; of a deleted one: the revision that deleted it.
+    /// The resource's etag. For a deleted resource, the revision that deleted it.
     pub modified: Revision,
     pub created_at: UnixMillis,
     pub modified_at: UnixMillis,
 }
 
-/// One field of one resource changed, in words: what `validate_only` shows before it happens.
+/// A change of one field of one resource, as text. `validate_only` shows these in advance.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Effect {
     /// For example `profiles/web-1/vnics/eth0`.
     pub resource: String,
-    /// Of that resource, not of the field.
+    /// What happened to the resource, not to the field.
     pub change: Change,
     /// None for a resource that has no fields of its own.
     pub field: Option<String>,

@@ -11,15 +11,15 @@ use twinrail_proto::domain::{
 use super::Change;
 use super::bandwidth::{Link, LinkSpeeds};
 
-/// The point at which a recovered or restored cluster left the one before.
+/// The point at which a recovered or restored cluster diverged from the former cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Branch {
     pub id: u64,
-    /// The last revision that it has of the cluster before.
+    /// The last revision that the branch shares with the former cluster.
     pub from: Revision,
 }
 
-/// A client's id of one request: 1 to 128 printable ASCII characters (a UUID is what clients should send, AIP-155).
+/// A client's ID for one request: 1 to 128 printable ASCII characters. Clients should send a UUID (AIP-155).
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct RequestId(pub String);
 
@@ -32,7 +32,7 @@ fn is_zero(number: &u64) -> bool {
 pub struct Versioned<T> {
     pub value: T,
     pub created: Revision,
-    /// What its etag is made of.
+    /// The resource's etag is derived from this revision.
     pub modified: Revision,
     pub created_at: UnixMillis,
     pub modified_at: UnixMillis,
@@ -40,18 +40,18 @@ pub struct Versioned<T> {
 
 pub(super) type Table<T> = BTreeMap<Name, Versioned<T>>;
 
-/// Added fields get their default when an older snapshot is read.
+/// The stored state. A field that an older snapshot lacks gets its default.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct Record {
     pub cluster: Option<Name>,
     /// The bootstrap time, if recorded. It distinguishes clusters of the same name.
     pub founded_at: Option<UnixMillis>,
-    /// Of the last command that was accepted.
+    /// The revision of the last accepted command.
     pub revision: Revision,
-    /// The newest time of an accepted command.
+    /// The latest time of any accepted command.
     pub last_at: UnixMillis,
-    /// The highest adapter id ever given.
+    /// The highest adapter ID ever issued.
     pub last_adapter: AdapterId,
     pub directors: Table<Director>,
     pub retired_directors: BTreeSet<DirectorId>,
@@ -65,10 +65,10 @@ pub(super) struct Record {
     pub failovers: Table<FailoverReceipt>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub users: Table<User>,
-    /// Of servers, the oldest first.
+    /// The revoked keys of servers, oldest first.
     #[serde(skip_serializing_if = "VecDeque::is_empty")]
     pub revoked_keys: VecDeque<KeyId>,
-    /// Their ids, the oldest first.
+    /// The IDs of used join tokens, oldest first.
     #[serde(skip_serializing_if = "VecDeque::is_empty")]
     pub spent_tokens: VecDeque<u64>,
     /// Released identities and when each may be used again.
@@ -80,7 +80,7 @@ pub(super) struct Record {
     pub former_macs: BTreeMap<MacAddress, Former>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub former_wwns: BTreeMap<Wwn, Former>,
-    /// None: each machine goes by its configuration.
+    /// If `None`, each machine uses its configuration file.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timing: Option<ClusterTiming>,
     /// None: the default.
@@ -104,7 +104,7 @@ pub(super) struct Record {
     pub audit: VecDeque<AuditEntry>,
 }
 
-/// These are not part of any resource, so they change no etag and cause no event.
+/// The stored QoS data. It is not part of any resource, so it changes no etag and causes no event.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct QosRecord {
@@ -128,24 +128,24 @@ pub(super) struct ClusterTiming {
     pub changed_at: UnixMillis,
 }
 
-/// The adapter that had an identity.
+/// The previous owner of a quarantined identity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Former {
-    /// `profiles/web-1/vnics/eth0`
+    /// The adapter's resource name, such as `profiles/web-1/vnics/eth0`.
     pub adapter: String,
     pub id: AdapterId,
-    /// It was the adapter's WWNN, and not its WWPN.
+    /// Whether the identity was the adapter's WWNN.
     pub node: bool,
     /// The vHBA's SAN: see `rules::QUARANTINE_RECORDS_SAN`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub san: Option<Name>,
 }
 
-/// What is remembered of an accepted command that had a request id.
+/// The stored response to an accepted command that had a request ID.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Answer {
     pub request_id: RequestId,
-    /// The command's digest of what was asked for, so that the same id with another request is noticed.
+    /// The digest of the request, to detect reuse of the ID for a different request.
     pub intent: u64,
     pub touched: Vec<(ResourceKey, Change)>,
 }
@@ -155,11 +155,11 @@ pub(super) struct Answer {
 pub struct AuditEntry {
     pub revision: Revision,
     pub at: UnixMillis,
-    /// Who asked.
+    /// The requester.
     pub actor: String,
     /// For example `bind profiles/web-1 to s1`.
     pub summary: String,
-    /// What was asked for, for example `profiles/web-1`.
+    /// The resource that the request named, for example `profiles/web-1`.
     pub resource: String,
     /// For example `1 created, 3 updated`.
     pub outcome: String,

@@ -10,16 +10,18 @@ use super::identity::{Drawing, Identity, Ledger};
 use super::limits::MAX_QUARANTINED;
 use super::{Former, Operation, State};
 
-/// Of one pool; where fewer than twice as many are free, a half of those.
+/// The most identities of one pool that are quarantined after a restore. Never more than half of its free ones are.
 const MOST: usize = 500;
-/// In a day every server has come back, and let go of what is not in the state any more.
+/// The length of this quarantine. Within a day, every server has reconnected and released the identities that are no
+/// longer in the state.
 const REST: UnixMillis = 24 * 3_600 * 1_000;
 
 impl State {
-    /// A pool gives the lowest identity that is free. So those that it would give next are those that it gave after the backup: they rest.
-    /// Answers how many of each pool.
+    /// Quarantines the identities that each pool would allocate next, and returns their number by pool. A pool
+    /// allocates its lowest free identity, so these are the ones that it may have allocated after the backup.
     pub(crate) fn rest_what_comes_next(&mut self, now: UnixMillis) -> BTreeMap<Name, usize> {
-        // So that it is seen where this machine's clock is far ahead, and corrected with all that rests.
+        // Advance the state's time too. If this machine's clock is far ahead, that can then be detected, and the time
+        // correction also shortens these quarantines.
         self.record.last_at = self.record.last_at.max(now);
         let now = self.record.last_at;
         self.end_quarantines(now, &[], &[]);
@@ -46,11 +48,12 @@ impl State {
         counts
     }
 
-    /// What is to be done before a server that has these lets go what this cluster does not know. None: nothing.
+    /// The operation that quarantines those of a server's identities that this state does not know, if any. It must be
+    /// committed before the server releases them.
     pub fn rest_unknown(&self, macs: &[(MacAddress, Former)], wwns: &[(Wwn, Former)]) -> Option<Operation> {
         let macs = unknown(&self.index.macs, &self.record.former_macs, macs);
         let wwns = unknown(&self.index.wwns, &self.record.former_wwns, wwns);
-        // Others know all that they gave away.
+        // A cluster that was never restored or recovered knows every identity that it allocated.
         let none = self.record.branches.is_empty() || macs.is_empty() && wwns.is_empty();
         (!none).then_some(Operation::Rest { macs, wwns })
     }
@@ -67,13 +70,13 @@ impl Draft<'_> {
     }
 }
 
-/// Those that no adapter has, and of which it is not known whose they were.
+/// The identities in `held` that no adapter has and that have no recorded previous owner.
 fn unknown<I: Identity>(ledger: &Ledger, former: &BTreeMap<I, Former>, held: &[(I, Former)]) -> Vec<(I, Former)> {
     let known = |it: &I| ledger.holders.contains_key(&it.number()) || former.contains_key(it);
     held.iter().filter(|(it, _)| !known(it)).cloned().collect()
 }
 
-/// What rests already does so for as long as before.
+/// Adds the end of its quarantine to each identity. An identity that is already quarantined keeps its present end.
 fn each_until<I: Identity>(
     identities: Vec<(I, Former)>,
     quarantine: &BTreeMap<I, UnixMillis>,
@@ -91,7 +94,7 @@ fn take<I: Identity>(drawing: &mut Drawing<'_, I>, ranges: &[(I, I)], taken: &mu
     next.len()
 }
 
-/// What rests may have been taken back since.
+/// Extends the existing quarantines to `until`, because their identities may have been reclaimed after the backup.
 fn rest_longer<I: Identity>(quarantine: &mut BTreeMap<I, UnixMillis>, ledger: &mut Ledger, until: UnixMillis) {
     for (identity, end) in quarantine.iter_mut().filter(|(_, end)| **end < until) {
         ledger.wake(*identity, *end);

@@ -1,4 +1,4 @@
-//! The trait of the kinds of resource: each has a table in the record and a place in a draft's changes.
+//! The trait that all kinds of resource implement: each kind has a table in the record and an overlay in a draft.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use super::limits::{
 };
 use super::record::{Record, Table};
 
-/// What a draft changed of one kind: name → the new value, or None for a deleted one.
+/// A draft's changes to one kind of resource: name → the new value, or `None` if it was deleted.
 pub(super) type Overlay<T> = BTreeMap<Name, Option<T>>;
 
 #[derive(Debug, Default)]
@@ -48,7 +48,7 @@ impl Resources for Record {
 
 pub(super) trait StoredResource: Described + Clone + 'static {
     const KIND: ResourceKind;
-    /// Most of them.
+    /// The maximum number of resources of this kind.
     const LIMIT: usize;
     fn name(&self) -> &Name;
     fn table(record: &Record) -> &Table<Self>;

@@ -1,5 +1,5 @@
-//! Correction of the state's time. This time normally never goes back, so that quarantines last long enough. After a
-//! leader whose clock was years ahead, only a correction lets them end.
+//! Correction of the state's time. This time normally never goes back, so that quarantines last long enough. If a
+//! leader's clock was years ahead, quarantines would not end for years without a correction.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,8 @@ use super::index::Index;
 use super::stored_resource::{StoredResource, for_each_kind};
 
 impl State {
-    /// Everything that lies in the future comes so much nearer. Changes nothing when time is not ahead.
+    /// Sets the state's time back to `now`. Quarantines keep their remaining duration, and later timestamps become
+    /// `now`. Changes nothing if the state's time is not ahead.
     pub(super) fn correct_time(&mut self, now: UnixMillis) {
         let Some(ahead) = self.record.last_at.checked_sub(now).filter(|&ahead| ahead > 0) else { return };
         self.record.last_at = now;

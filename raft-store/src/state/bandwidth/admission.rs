@@ -70,7 +70,8 @@ impl Draft<'_> {
         load.filter(|it| it.excess() > before).map_or(Ok(()), |load| Err(Rejection::BandwidthExceeded { load }))
     }
 
-    /// An adapter that is added to a deployed profile gets its home from a later command, so a director must have room.
+    /// Checks that some director has room for each new or changed guarantee of an adapter without a home. An adapter
+    /// that is added to a deployed profile gets its home only from a later command.
     fn check_homeless(&self, reservations: &Reservations) -> Result<(), Rejection> {
         let (mut totals, before) = (reservations.totals.clone(), &self.index().reservations.adapters);
         let homeless = self.edited::<Profile>().flat_map(Profile::adapters).filter(|it| it.home.director.is_none());
@@ -106,7 +107,8 @@ impl Draft<'_> {
     }
 
     /// The guarantees that do not fit, each with a full link. Adapters that stay in place come first, then those that
-    /// arrive, then those that were already suspended. Within each group, larger guarantees come first, as in placement.
+    /// arrive, then those that were already suspended. Within each group, larger guarantees come first, as in
+    /// placement.
     fn suspend(&self, reservations: &Reservations) -> BTreeMap<AdapterId, Link> {
         let limits = reservations.totals.0.keys().filter_map(|it| Some((it, reservable(self.speed(it)?))));
         let mut room: BTreeMap<&Link, u64> = limits.filter(|(it, limit)| reservations.totals.on(it) > *limit).collect();

@@ -4,9 +4,9 @@
 //!   server's rail ──▶ home's rail ──▶ home's LAN port (vNICs only)
 //! ```
 //!
-//! A deployed adapter reserves its guarantee on each of these links. An operator's change is rejected if it overcommits a
-//! link. A failover is never rejected: the guarantees that do not fit are suspended until there is room again. A link of
-//! unknown speed admits everything.
+//! A deployed adapter reserves its guarantee on each of these links. An operator's change is rejected if it overcommits
+//! a link. A failover is never rejected: the guarantees that do not fit are suspended until there is room again. A link
+//! of unknown speed admits everything.
 //!
 //! Only enforced policies count. Releases 0.1 and 0.2 have none, so their logs replay with the same result.
 
@@ -72,7 +72,7 @@ impl State {
         })
     }
 
-    /// The operation that brings the recorded speeds up to date, if they are not. A link without a reading keeps its speed.
+    /// The operation that updates the recorded speeds, if any has changed. A link without a reading keeps its speed.
     pub fn speed_update(&self, detect: impl Fn(&Link) -> Option<u32>) -> Option<Operation> {
         let servers = self.servers().keys().cloned().map(Link::ServerRail);
         let directors = self.directors().keys().cloned().map(Link::DirectorRail);

@@ -9,7 +9,7 @@ use crate::state::branch::UNKNOWN_ADAPTERS;
 use crate::state::identity::{Conflict, Drawing, Exhausted, Identity};
 use crate::state::{Former, Rejection, State, rules};
 
-/// `profiles/web-1/vnics/eth0`
+/// An adapter's resource name, such as `profiles/web-1/vnics/eth0`.
 pub(in crate::state) fn adapter_path(profile: &Name, kind: AdapterKind, name: &Name) -> String {
     let collection = match kind {
         AdapterKind::Vnic => "vnics",
@@ -19,7 +19,7 @@ pub(in crate::state) fn adapter_path(profile: &Name, kind: AdapterKind, name: &N
 }
 
 impl State {
-    /// What an adapter is called; its number where nobody knows it.
+    /// The adapter's resource name, or `adapter <ID>` if there is no such adapter.
     pub(in crate::state) fn path_of(&self, id: AdapterId) -> String {
         match self.adapter(id) {
             Some((profile, adapter)) => adapter_path(&profile.name, adapter.kind, adapter.name),
@@ -28,7 +28,7 @@ impl State {
     }
 }
 
-/// Who asks for an identity: what the refusal blames, and what holds it afterwards.
+/// The requester of an identity: the request field that a rejection names, and the adapter that gets the identity.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::state) struct Taker<'a> {
     pub field: &'a str,
@@ -36,20 +36,22 @@ pub(in crate::state) struct Taker<'a> {
 }
 
 impl<'a> Draft<'a> {
-    /// For the operation that runs on this draft.
+    /// Allows this draft's operation to reclaim these quarantined identities: see `Operation::TakeBack`.
     pub fn let_take_back(&mut self, macs: &'a [(MacAddress, Former)], wwns: &'a [(Wwn, Former)]) {
         self.macs.let_take_back(macs);
         self.wwns.let_take_back(wwns);
     }
 
-    /// The number of a new adapter, and that it has no home yet. Who takes back the identity of a deleted adapter goes on as that
-    /// adapter: what still carries it somewhere is an old home, which the next epoch ends like any other. Every epoch is below the
-    /// newest revision, since each takes a command.
+    /// Returns the ID of a new adapter, and an empty home.
+    ///
+    /// An adapter that reclaims a deleted adapter's identity also takes over its ID, `former`. A director that still
+    /// serves the deleted adapter is then an ordinary old home, which the next epoch fences. The epoch starts at the
+    /// newest revision: that is above every earlier epoch, because each increase of an epoch takes a command.
     pub fn start_adapter(&mut self, former: Option<AdapterId>) -> Result<(AdapterId, Home), Rejection> {
         match former.filter(|id| !self.index().adapters.contains_key(id) && self.resumed.insert(*id)) {
             Some(id) => {
                 if id > self.last_adapter {
-                    // It is of another branch, which may have made others after it.
+                    // The ID comes from another branch, which may have issued higher IDs too.
                     self.last_adapter = AdapterId(id.0.saturating_add(UNKNOWN_ADAPTERS));
                 }
                 let newest = if self.rules >= rules::EPOCHS_ACROSS_BRANCHES {
@@ -63,7 +65,8 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// One that is made again gets a new device, by its name of then.
+    /// Drops the previous device names of deleted adapters, so that a recreated adapter gets a new device under its new
+    /// name.
     pub fn forget_devices_of_deleted_adapters(&mut self) {
         for profile in self.overlay_mut::<Profile>().values_mut().flatten() {
             let kept: BTreeSet<AdapterId> = profile.adapters().map(|it| it.id).collect();
@@ -73,19 +76,20 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// The adapter that had this MAC, if this command takes it back.
+    /// The ID of the adapter that had this MAC, if this command reclaims the MAC.
     pub fn former_of_mac(&self, mac: MacAddress) -> Option<AdapterId> {
         self.macs.back.get(&mac).map(|it| it.id)
     }
 
-    /// See [`Self::former_of_mac`]. On another SAN it is another adapter: what its server had begun must not reach disks there.
+    /// Like [`Self::former_of_mac`], but a vHBA on another SAN gets a new ID: I/O that its server began on the former
+    /// SAN must not reach the disks of the new one.
     pub fn former_of_wwn(&self, wwn: Wwn, san: &Name) -> Option<AdapterId> {
         let former = self.wwns.back.get(&wwn)?;
         let same = former.san.as_ref().is_none_or(|it| it == san);
         (same || self.rules < rules::QUARANTINE_RECORDS_SAN).then_some(former.id)
     }
 
-    /// A number that no adapter ever had.
+    /// An ID that no adapter has ever had.
     fn new_adapter_id(&mut self) -> Result<AdapterId, Rejection> {
         let Some(id) = self.last_adapter.0.checked_add(1) else {
             let what = "adapters ever created".to_owned();
@@ -101,7 +105,7 @@ impl<'a> Draft<'a> {
         drawn.map_err(|exhausted| pool_exhausted(pool, taker, exhausted, self.now))
     }
 
-    /// `node`: for the WWNN, and not for the WWPN.
+    /// Allocates a WWNN if `node` is set, and a WWPN otherwise.
     pub fn draw_wwn(&mut self, pool: &Name, taker: Taker<'_>, node: bool) -> Result<Wwn, Rejection> {
         let ranges = self.pool_ranges(pool, taker.field)?.to_vec();
         let drawn = self.wwns.draw(&ranges, taker.adapter, node);
@@ -116,7 +120,7 @@ impl<'a> Draft<'a> {
         claim(self.base, self.now, &mut self.wwns, wwn, taker)
     }
 
-    /// Refuses a pool that holds the other kind of identities.
+    /// The pool's ranges. Rejects a pool of another kind of identity.
     pub fn pool_ranges<I: Identity>(&self, pool: &Name, field: &str) -> Result<&[(I, I)], Rejection> {
         I::ranges(self.refer::<Pool>(pool, || field.to_owned())?).ok_or_else(|| {
             let (field, wanted) = (field.to_owned(), I::PLURAL.to_owned());
@@ -153,7 +157,7 @@ fn pool_exhausted(pool: &Name, taker: Taker<'_>, exhausted: Exhausted, now: Unix
     }
 }
 
-/// Rounded up: waiting so long is enough.
+/// Rounds up, so that a client that waits this long has waited enough.
 pub(super) fn seconds_until(until: UnixMillis, now: UnixMillis) -> u64 {
     until.saturating_sub(now).div_ceil(1_000)
 }

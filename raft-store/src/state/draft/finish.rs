@@ -24,14 +24,14 @@ pub(in crate::state) struct Changes {
     pub events: Vec<Event>,
     pub effects: Vec<Effect>,
     pub released: Released,
-    /// Identities that leave the quarantine before their time.
+    /// Reclaimed identities, which leave quarantine early.
     pub macs_back: Vec<MacAddress>,
     pub wwns_back: Vec<Wwn>,
     pub last_adapter: AdapterId,
     pub extras: Extras,
 }
 
-/// Identities that go into quarantine: until when, and whose they were.
+/// Identities that enter quarantine, each with the end of its quarantine and its previous owner.
 #[derive(Debug, Default)]
 pub(in crate::state) struct Released {
     pub macs: BTreeMap<MacAddress, (UnixMillis, Former)>,
@@ -75,7 +75,7 @@ impl Draft<'_> {
         })
     }
 
-    /// Drops the copies that were not changed after all, and tells of the others.
+    /// Drops the overlay entries that equal the stored resource, and adds events and effects for the others.
     fn report<T: StoredResource>(&mut self, audience: Audience, events: &mut Vec<Event>, effects: &mut Vec<Effect>) {
         let table = T::table(self.record());
         let (revision, now) = (self.revision, self.now);
@@ -96,7 +96,8 @@ impl Draft<'_> {
         });
     }
 
-    /// What adapters had before and have no more. That it is rested follows from nothing but this comparison.
+    /// The identities that adapters had before the command and no longer have. Operations do not release identities
+    /// explicitly: this comparison is what quarantines them.
     fn released(&self) -> Released {
         let mut released = Released::default();
         for (name, after) in Profile::overlay(&self.overlays) {
@@ -129,7 +130,7 @@ impl Draft<'_> {
             };
             for (node, wwn) in [(false, vhba.wwpn), (true, vhba.wwnn)] {
                 let kept = after.is_some_and(|after| after.vhbas.values().any(|it| [it.wwpn, it.wwnn].contains(&wwn)));
-                // A shared WWNN returns to the vHBA that drew it.
+                // The previous owner of a shared WWNN is the vHBA that allocated it from a pool.
                 if !kept && (pool.is_some() || !released.wwns.contains_key(&wwn)) {
                     let adapter = adapter_path(&before.name, AdapterKind::Vhba, &vhba.name);
                     let san = (self.rules >= rules::QUARANTINE_RECORDS_SAN).then(|| vhba.san.clone());
@@ -158,7 +159,7 @@ impl Draft<'_> {
     }
 }
 
-/// One line in place of all that went under the one name and came under the other.
+/// Replaces the effects of deleting the old name and creating the new one with a single change of `name`.
 fn tell_as_renamed(effects: &mut Vec<Effect>, from: String, to: String) {
     let of =
         |root: &str, resource: &str| resource.strip_prefix(root).is_some_and(|it| it.is_empty() || it.starts_with('/'));

@@ -6,8 +6,8 @@
 //!                        └── rejection ◀─────┘
 //! ```
 //!
-//! An operation reads and edits through the draft: what it edits is copied first, one resource at a time. So a rejection, at
-//! whatever point, changes nothing, and a preview is the same code as the real thing.
+//! An operation reads and edits through the draft, which copies each resource before its first edit. So a rejection at
+//! any point changes nothing, and a preview runs the same code as a real change.
 
 mod adapters;
 mod finish;
@@ -42,23 +42,23 @@ pub(super) struct Draft<'a> {
     macs: Drawing<'a, MacAddress>,
     wwns: Drawing<'a, Wwn>,
     last_adapter: AdapterId,
-    /// Adapters that go on after they were deleted.
+    /// The IDs of deleted adapters that this command has given to recreated ones.
     resumed: BTreeSet<AdapterId>,
     pub extras: Extras,
-    /// From and to, as resource names. With it a renaming is not told as a deletion and a creation.
+    /// The old and new resource name of a rename, so that its effects do not show a deletion and a creation.
     pub renamed: Option<(String, String)>,
-    /// What goes into quarantine though no adapter had it.
+    /// Identities to quarantine although no adapter of this state had them.
     pub rested: Released,
 }
 
 /// What a command changes outside the tables.
 #[derive(Debug, Default)]
 pub(super) struct Extras {
-    /// A name that the cluster gets with this command.
+    /// The cluster's name, if this command sets it.
     pub cluster: Option<Name>,
     pub timing: Option<Timing>,
     pub server_lost_after_ms: Option<u64>,
-    /// Its id may not be given again.
+    /// The ID of a deleted director, which must never be reused.
     pub retired_director: Option<DirectorId>,
     pub revoked_key: Option<KeyId>,
     pub spent_token: Option<u64>,
@@ -106,29 +106,29 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// What the request is about.
+    /// Looks up the resource that the request operates on.
     pub fn require<T: StoredResource>(&self, name: &Name) -> Result<&T, Rejection> {
         self.get(name).ok_or_else(|| Rejection::NotFound { key: T::key(name), field: None })
     }
 
-    /// What a field of the request refers to.
+    /// Looks up a resource that the request refers to. A rejection names `field`.
     pub fn refer<T: StoredResource>(&self, name: &Name, field: impl FnOnce() -> String) -> Result<&T, Rejection> {
         self.get(name).ok_or_else(|| Rejection::NotFound { key: T::key(name), field: Some(field()) })
     }
 
-    /// All of a kind, as the draft has them.
+    /// All resources of a kind, including the draft's changes.
     pub fn all<T: StoredResource>(&self) -> impl Iterator<Item = &T> {
         let (table, overlay) = (T::table(self.record()), T::overlay(&self.overlays));
         let kept = table.iter().filter(|(name, _)| !overlay.contains_key(*name)).map(|(_, versioned)| &versioned.value);
         kept.chain(overlay.values().flatten())
     }
 
-    /// Those of a kind that the command has created or edited so far.
+    /// The resources of a kind that the command has created or edited so far.
     pub fn edited<T: StoredResource>(&self) -> impl Iterator<Item = &T> {
         T::overlay(&self.overlays).values().flatten()
     }
 
-    /// The names of those that the command has created, edited or removed so far.
+    /// The names of the resources of a kind that the command has created, edited or removed so far.
     pub fn touched<T: StoredResource>(&self) -> impl Iterator<Item = &Name> {
         T::overlay(&self.overlays).keys()
     }
@@ -161,7 +161,7 @@ impl<'a> Draft<'a> {
         self.overlay_mut::<T>().insert(name.clone(), None);
     }
 
-    /// A copy to change, made when it is first asked for.
+    /// The draft's editable copy of a resource, which is made on first use.
     pub fn edit<T: StoredResource>(&mut self, name: &Name) -> Result<&mut T, Rejection> {
         let not_found = || Rejection::NotFound { key: T::key(name), field: None };
         let before = T::table(self.record()).get(name);
@@ -173,7 +173,7 @@ impl<'a> Draft<'a> {
         overlay.get_mut(name).and_then(Option::as_mut).ok_or_else(not_found)
     }
 
-    /// Checks an etag, and that there is such a resource.
+    /// Checks that the resource existed before the command, and that it matches the etag if one is given.
     pub fn check_etag<T: StoredResource>(&self, name: &Name, if_match: Option<Revision>) -> Result<(), Rejection> {
         let not_found = || Rejection::NotFound { key: T::key(name), field: None };
         let present = T::table(self.record()).get(name).ok_or_else(not_found)?.modified;
@@ -187,12 +187,12 @@ impl<'a> Draft<'a> {
         T::overlay_mut(&mut self.overlays)
     }
 
-    /// Names of the resources for which this is so, to edit them.
+    /// The names of the matching resources. They are cloned, so that the caller can edit the draft while iterating.
     pub fn names_where<T: StoredResource>(&self, wanted: impl Fn(&T) -> bool) -> Vec<Name> {
         self.all::<T>().filter(|it| wanted(it)).map(|it| it.name().clone()).collect()
     }
 
-    /// Refuses to remove what others refer to, and names the first.
+    /// Rejects the deletion of a resource that has `users`, and names the first of them.
     pub fn check_unreferenced(
         &self,
         key: ResourceKey,

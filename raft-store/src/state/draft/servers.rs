@@ -11,7 +11,7 @@ use crate::state::rejection::Rejection;
 use crate::state::stored_resource::StoredResource;
 
 impl Draft<'_> {
-    /// Each server that a changed profile takes room on still has room, and no two devices of one name.
+    /// Checks that each server that a changed profile occupies still has room, and has no two devices of the same name.
     pub(super) fn check_servers(&self) -> Result<(), Rejection> {
         let mut newcomers: BTreeMap<&Name, BTreeSet<&Name>> = BTreeMap::new();
         for profile in Profile::overlay(&self.overlays).values().flatten().filter(|it| self.needs_other_room(it)) {
@@ -22,7 +22,8 @@ impl Draft<'_> {
         newcomers.into_iter().try_for_each(|(server, profiles)| self.check_server(server, profiles))
     }
 
-    /// Homes change often and take no room; such changes are not looked at any further.
+    /// Whether the binding or the adapter names changed. Changes of homes are frequent and take no room, so they skip
+    /// the check.
     fn needs_other_room(&self, profile: &Profile) -> bool {
         let Some(before) = self.record().profiles.get(&profile.name).map(|versioned| &versioned.value) else {
             return true;
@@ -52,9 +53,10 @@ impl Draft<'_> {
     }
 }
 
-/// What was renamed has both names there: the one that its device has, and the one that it gets with the next binding.
+/// A renamed profile or adapter reserves two names on the server: the one in use there, and the one that it gets with
+/// the next binding.
 fn check_device_names(server: &Name, profiles: &[&Profile]) -> Result<(), Rejection> {
-    // Each name with the scope in which it must be the only one.
+    // Maps (scope, name) to the resource that uses the name. A name must be unique within its scope.
     let mut taken: BTreeMap<(String, Name), String> = BTreeMap::new();
     let mut take = |scope: &str, name: &Name, there: &Name, holder: &str| {
         for name in BTreeSet::from([name, there]) {

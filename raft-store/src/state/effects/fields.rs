@@ -1,4 +1,4 @@
-//! The fields of each resource and adapter, as people read them.
+//! The fields of each resource and adapter, formatted for display.
 
 use std::collections::BTreeMap;
 

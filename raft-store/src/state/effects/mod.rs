@@ -9,10 +9,10 @@ use twinrail_proto::domain::Name;
 
 use super::outcome::{Change, Effect};
 
-/// Its name and its value.
+/// A field's name and value.
 pub(super) type Field = (Cow<'static, str>, String);
 
-/// A resource, or an adapter of one, as people read it.
+/// A resource or an adapter whose fields can be displayed.
 pub(super) trait Described: PartialEq {
     /// Fields without a value are left out.
     fn fields(&self) -> Vec<Field>;
@@ -42,7 +42,7 @@ pub(super) fn effects_of<T: Described>(resource: &str, before: Option<&T>, after
     effects
 }
 
-/// Equal adapters are skipped before a word is written about them.
+/// Compares the adapters of one collection. Unchanged adapters are skipped before any text is formatted.
 fn compare_each<T: Described>(
     resource: &str,
     collection: &str,

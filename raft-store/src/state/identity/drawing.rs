@@ -1,4 +1,4 @@
-//! The identities of one kind that one command takes. The state changes only when the command is accepted.
+//! The identities of one kind that one command allocates. The state changes only when the command is accepted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,18 +12,18 @@ pub(in crate::state) struct Drawing<'a, I> {
     ledger: &'a Ledger,
     quarantine: &'a BTreeMap<I, UnixMillis>,
     now: UnixMillis,
-    /// Still listed as resting, but free at this time.
+    /// Identities that are still listed as quarantined, but whose quarantine has expired.
     returned: BTreeSet<u64>,
-    /// Taken by this command, and by what.
+    /// The identities that this command has allocated, each with its adapter's resource name.
     taken: BTreeMap<u64, String>,
     taken_runs: Runs,
-    /// What adapters may take back though it rests, by adapter, the newest last.
+    /// The quarantined identities that each adapter may reclaim, newest last.
     own: BTreeMap<&'a str, Vec<(I, &'a Former)>>,
-    /// What was taken back, and the adapter that had it.
+    /// The identities that this command has reclaimed, each with its previous owner.
     pub back: BTreeMap<I, &'a Former>,
 }
 
-/// Why an identity cannot be given.
+/// Why a requested identity is not available.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::state) enum Conflict {
     Held(AdapterId),
@@ -31,7 +31,7 @@ pub(in crate::state) enum Conflict {
     Resting { until: UnixMillis },
 }
 
-/// What is known of a pool without a free identity.
+/// For a pool without a free identity: how many are quarantined, and when the first of them becomes free.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::state) struct Exhausted {
     pub resting: usize,
@@ -51,7 +51,8 @@ impl<'a, I: Identity> Drawing<'a, I> {
         }
     }
 
-    /// What the taker had last, if it rests in these ranges; otherwise the lowest free identity of them. `node`: it is to be a WWNN.
+    /// Allocates an identity from `ranges`: the newest one that `taker` may reclaim, or else the lowest free one.
+    /// `node` is set for a WWNN.
     pub fn draw(&mut self, ranges: &[(I, I)], taker: &str, node: bool) -> Result<I, Exhausted> {
         let fits = |identity: I, former: &Former| {
             former.node == node && ranges.iter().any(|&(first, last)| (first..=last).contains(&identity))
@@ -67,7 +68,7 @@ impl<'a, I: Identity> Drawing<'a, I> {
         Ok(I::from_number(number))
     }
 
-    /// This very identity.
+    /// Allocates this specific identity.
     pub fn claim(&mut self, identity: I, taker: &str) -> Result<(), Conflict> {
         let number = identity.number();
         if let Some(&holder) = self.ledger.holders.get(&number) {
@@ -108,7 +109,7 @@ impl<'a, I: Identity> Drawing<'a, I> {
         self.taken_runs.insert(number);
     }
 
-    /// Every turn passes a whole run or ends.
+    /// Each iteration skips a whole run of unavailable identities, or returns.
     fn lowest_free(&self, first: u64, last: u64) -> Option<u64> {
         let mut candidate = first;
         while candidate <= last {
@@ -151,7 +152,7 @@ mod tests {
         MacAddress::new([2, 0, 0, 0, 0, last]).unwrap()
     }
 
-    /// 1 and 4 are used, 2 rests until 100, 3 until 200.
+    /// MACs 1 and 4 are in use; 2 is quarantined until time 100, and 3 until 200.
     fn ledger() -> (Ledger, BTreeMap<MacAddress, UnixMillis>) {
         let mut ledger = Ledger::default();
         ledger.learn(mac(1), AdapterId(1));

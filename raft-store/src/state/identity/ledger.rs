@@ -12,9 +12,9 @@ pub(in crate::state) struct Ledger {
     pub holders: BTreeMap<u64, AdapterId>,
     pub used: Runs,
     pub resting: Runs,
-    /// When each resting identity returns, soonest first.
+    /// When each quarantine ends, soonest first.
     pub returns: BTreeSet<(UnixMillis, u64)>,
-    /// What rests, by the adapter that had it.
+    /// The quarantined identities, by the resource name of their previous owner.
     pub former: BTreeSet<(String, u64)>,
 }
 
@@ -47,13 +47,13 @@ impl Ledger {
         self.former.remove(&(former.adapter.clone(), identity.number()));
     }
 
-    /// What rests and was this adapter's.
+    /// The quarantined identities that this adapter had.
     pub fn former_of<I: Identity>(&self, adapter: &str) -> impl Iterator<Item = I> {
         let all = self.former.range((adapter.to_owned(), 0)..=(adapter.to_owned(), u64::MAX));
         all.map(|&(_, number)| I::from_number(number))
     }
 
-    /// What has rested long enough. It stays listed until an accepted command passes by.
+    /// The identities whose quarantine has expired. They stay listed until the next command is accepted.
     pub fn returned(&self, now: UnixMillis) -> impl Iterator<Item = u64> {
         self.returns.range(..=(now, u64::MAX)).map(|&(_, number)| number)
     }

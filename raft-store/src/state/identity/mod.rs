@@ -1,14 +1,13 @@
 //! The allocation of MACs and WWNs: each one is free, in use or in quarantine.
 //!
 //! ```text
-//!            draw / fixed                adapter gone, or gets another
-//!   free ────────────────▶ in use ─────────────────────────────────────▶ resting ──▶ free
-//!                                                                          until a time
+//!          allocated or fixed          adapter deleted, or identity replaced              expiry
+//!   free ────────────────────▶ in use ─────────────────────────────────────▶ quarantined ────────▶ free
 //! ```
 //!
 //! The profiles define which identities are in use; this is not stored twice. [`Ledger`] is the derived index that
-//! finds a free identity in logarithmic time. [`Drawing`] holds what one command takes before it is accepted. Only a
-//! later command can take an identity that a command releases.
+//! finds a free identity in logarithmic time. [`Drawing`] holds a command's allocations until the command is accepted.
+//! An identity that a command releases can be allocated only by a later command.
 
 mod drawing;
 mod ledger;
@@ -22,20 +21,21 @@ pub(super) use drawing::{Conflict, Drawing, Exhausted};
 pub(super) use ledger::Ledger;
 pub(super) use runs::Runs;
 
-/// MACs and WWNs, as numbers that can be counted through.
+/// A MAC or a WWN, treated as a number so that ranges can be enumerated.
 pub(super) trait Identity: Copy + Ord + fmt::Display + fmt::Debug {
-    /// What a pool of them holds, for messages.
+    /// The plural name of this kind, for messages.
     const PLURAL: &'static str;
-    /// Where a pool has its ranges of them in the API.
+    /// The path of the API field that holds a pool's ranges of this kind.
     const RANGES: &'static str;
-    /// Identities are of one family, and all usable if two of them are, when they agree in what is left after this shift.
+    /// Shifting an identity right by this many bits leaves its family. If both ends of a range are valid and of one
+    /// family, every identity between them is valid.
     const FAMILY_SHIFT: u32;
-    /// What that is.
+    /// The name of the part that defines the family, for messages.
     const FAMILY: &'static str;
     fn number(self) -> u64;
-    /// Of a number inside a checked range.
+    /// Panics if the number is not a valid identity; any number within a checked range is.
     fn from_number(number: u64) -> Self;
-    /// None: the pool holds the other kind.
+    /// `None` if the pool holds another kind of identity.
     fn ranges(pool: &Pool) -> Option<&[(Self, Self)]>;
 
     fn is_in(self, pool: &Pool) -> bool {

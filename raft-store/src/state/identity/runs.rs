@@ -1,5 +1,5 @@
-//! A set of numbers kept as runs of neighbours, to find the lowest number that is *not* in it without walking over those
-//! that are: 4,000 addresses drawn one after the other are one run.
+//! A set of numbers stored as runs of consecutive values, to find the lowest number that is *not* in the set without
+//! visiting those that are: 4,000 addresses allocated in sequence are one run.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +39,7 @@ impl Runs {
         (number <= last).then_some((first, last))
     }
 
-    /// The lowest number from `number` on that is not in the set; None past the end of all numbers.
+    /// The lowest number at or above `number` that is not in the set, or `None` if that would exceed `u64::MAX`.
     pub fn skip(&self, number: u64) -> Option<u64> {
         match self.run_of(number) {
             Some((_, last)) => last.checked_add(1),

@@ -1,4 +1,4 @@
-//! Invariant: an adapter without a server has no home. A home and its successors are different directors that can carry
+//! Invariant: an adapter without a server has no home. A home and its successors are distinct directors that can serve
 //! the adapter.
 
 use std::collections::BTreeSet;

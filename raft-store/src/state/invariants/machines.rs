@@ -1,5 +1,5 @@
-//! Invariant: directors share no id, store or address; servers share no address or name (a configured former name
-//! counts too). Ids of removed directors stay unused. The last director that can carry is never removed.
+//! Invariant: directors share no ID, store or address; servers share no address or name (a configured former name
+//! counts too). IDs of removed directors are not reused. The last director that is not a witness is never removed.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

@@ -20,7 +20,7 @@ use super::State;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{invariant}: {detail}")]
 pub struct Violation {
-    /// The invariant's file.
+    /// The name of the invariant's module.
     pub invariant: &'static str,
     pub detail: String,
 }
@@ -44,7 +44,7 @@ const ALL: [(&str, Check); 13] = [
 ];
 
 impl State {
-    /// Checks all invariants; time in proportion to the state.
+    /// Checks all invariants. This takes time proportional to the size of the state.
     pub fn validate(&self) -> Result<(), Vec<Violation>> {
         let violations: Vec<Violation> = ALL
             .into_iter()

@@ -1,4 +1,4 @@
-//! Invariant: revisions and times are in order, and every resource is under its own name.
+//! Invariant: revisions and times are in order, and every resource is stored under its own name.
 
 use crate::state::State;
 use crate::state::stored_resource::{StoredResource, for_each_kind};

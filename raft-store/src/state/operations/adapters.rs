@@ -17,7 +17,7 @@ pub(super) fn check_addable(draft: &Draft<'_>, profile: &Name, if_match: Option<
     check_adapter_count(|| Profile::key(profile).to_string(), present.vnics.len() + present.vhbas.len() + 1)
 }
 
-/// Checks the profile's etag, that the adapter exists, and that no updating template rules it.
+/// Checks the profile's etag, that the adapter exists, and that no updating template manages it.
 pub(super) fn check_changeable(
     draft: &Draft<'_>,
     profile: &Name,
@@ -75,7 +75,7 @@ pub(super) fn vhba_spec(VhbaTemplate { san, qos, wwn_pool, luns }: &VhbaTemplate
     VhbaSpec { san: san.clone(), qos: qos.clone(), wwn, luns: luns.clone() }
 }
 
-/// The field of the template's vNIC or vHBA that an error is about.
+/// The request field of a template's vNIC or vHBA, for error messages.
 pub(super) fn field(kind: AdapterKind, name: &Name) -> String {
     match kind {
         AdapterKind::Vnic => format!("template.vnics[{name}]"),

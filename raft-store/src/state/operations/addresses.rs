@@ -41,7 +41,7 @@ pub(super) fn settle(draft: &mut Draft<'_>) -> Result<(), Rejection> {
     check_unique(draft, &changed)
 }
 
-/// The vNICs with IP settings that are new or differ from before. Homes change far more often, and cost nothing here.
+/// The vNICs whose IP settings are new or changed. Changes of homes are far more frequent, and skip the address checks.
 fn changed_vnics(draft: &Draft<'_>, profile: &Profile) -> Vec<(Name, Name)> {
     let has_ip =
         |it: &Vnic| !(it.addresses.is_empty() && it.settings.ip_pools.is_empty() && it.settings.routes.is_empty());
@@ -180,7 +180,7 @@ pub(super) fn ip_pool<'d>(draft: &'d Draft<'_>, pool: &Name, field: &str) -> Res
     })
 }
 
-/// `None`: it is not an IP pool.
+/// `None` if the pool is not an IP pool.
 pub(in crate::state) fn ranges_of(pool: &Pool) -> Option<&IpRanges> {
     if let PoolRanges::Ip(ranges) = &pool.ranges { Some(ranges) } else { None }
 }

@@ -30,13 +30,14 @@ fn begin(draft: &mut Draft<'_>, profile: &Name, server: Name, homes: &[HomeMove]
     let prepared = draft.require::<Profile>(profile)?.prepared().map(|it| it.since);
     let since = prepared.or((draft.rules >= rules::BINDING_REVISION).then_some(draft.revision));
     let binding = &mut draft.edit::<Profile>(profile)?.binding;
-    // Otherwise a waiting writer could take a disk during the move.
+    // The claims move with the profile. Otherwise a waiting writer could take a disk during the move.
     let claims = binding.take().map(|previous| previous.claims).unwrap_or_default();
     *binding = Some(Binding { claims, ..Binding::active(server, since) });
     arrive(draft, profile, homes)
 }
 
-/// A target takes room from now on, so that the profile can certainly arrive. It may be a spare.
+/// Begins a release. Room on the target is reserved from now on, so that the move can always complete. The target may
+/// be a spare.
 pub(super) fn release(
     draft: &mut Draft<'_>,
     profile: &Name,
@@ -66,7 +67,7 @@ pub(super) fn defer(
     move_records::supersede(draft, profile, "another move was requested")
 }
 
-/// The binding of a profile that may be released to `to`.
+/// Checks that the profile may be released to `to`, and returns its binding.
 pub(super) fn releasable<'d>(
     draft: &'d mut Draft<'_>,
     profile: &Name,
@@ -98,7 +99,8 @@ pub(super) fn cancel(draft: &mut Draft<'_>, profile: &Name, if_match: Option<Rev
     move_records::supersede(draft, profile, "the move was cancelled")
 }
 
-/// The binding keeps the revision and the names that the server knows, so that the server closes no disk and no NIC.
+/// Restores a binding that a server reported after a restore or recovery. It keeps the revision and the names that the
+/// server knows, so that the server closes no disk and no NIC.
 pub(super) fn keep(
     draft: &mut Draft<'_>,
     profile: &Name,
@@ -108,11 +110,11 @@ pub(super) fn keep(
 ) -> Result<(), Rejection> {
     draft.refer::<Server>(server, || "server".to_owned())?;
     let kept = draft.require::<Profile>(profile)?;
-    // Once assignments have gone out, another server may have written to the disks.
+    // Once no report is awaited, servers get assignments, so another server may have written to the disks.
     if draft.base.awaited_servers().is_empty() || !draft.base.has_lost_binding(kept, since) {
         return Ok(());
     }
-    // A profile with one of the same device names must have left this server before this one came.
+    // An older profile with a clashing device name must have left this server before the reported profile arrived.
     let is_older = |it: &Profile| it.binding.as_ref().is_some_and(|it| it.since < Some(since));
     let is_kept = |device: Name| kept.devices().any(|it| it == device);
     let clashes = |it: &Profile| it.name != *profile && it.devices().any(is_kept);
@@ -127,7 +129,7 @@ pub(super) fn keep(
     arrive(draft, profile, &[])
 }
 
-/// The server has let go, or can do nothing any more.
+/// Ends a release, after the old server has released the profile or has been fenced.
 pub(super) fn complete_release(
     draft: &mut Draft<'_>,
     profile: &Name,
@@ -147,7 +149,7 @@ pub(super) fn complete_release(
     move_records::on_released(draft, profile)
 }
 
-/// Where the profile goes, if this is the release that was proposed.
+/// Checks that the profile is still in the release that the proposer saw, and returns the release's target.
 fn check_release(
     draft: &Draft<'_>,
     profile: &Name,
@@ -175,7 +177,7 @@ fn check_release(
     }
 }
 
-/// A plan for a profile that goes nowhere may only say that nobody carries it.
+/// Rejects a plan that assigns a home to an adapter of a profile that is being undeployed.
 fn check_no_homes(draft: &Draft<'_>, profile: &Name, homes: &[HomeMove]) -> Result<(), Rejection> {
     let Some(step) = homes.iter().find(|step| step.to.is_some()) else { return Ok(()) };
     let adapter = draft.require::<Profile>(profile)?.adapters().find(|adapter| adapter.id == step.adapter);

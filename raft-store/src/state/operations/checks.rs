@@ -15,7 +15,7 @@ pub(super) fn invalid(field: &str, problem: impl ToString) -> Rejection {
     Rejection::Invalid { field: field.to_owned(), problem: problem.to_string() }
 }
 
-/// Text without blanks that a machine made: ids, ports, addresses.
+/// Checks an ID, a port name or an address: 1 to `longest` printable ASCII characters, without spaces.
 pub(super) fn check_text(field: &str, text: &str, longest: usize) -> Result<(), Rejection> {
     if text.is_empty() {
         return Err(invalid(field, "must not be empty"));
@@ -36,7 +36,7 @@ pub(super) fn check_machine_text(field: &str, text: &Option<String>) -> Result<(
     text.as_ref().map_or(Ok(()), |text| check_text(field, text, MAX_MACHINE_TEXT))
 }
 
-/// Both addresses can be a machine's, they differ, and none of `others` has one of them.
+/// Checks that both addresses are unicast host addresses, that they differ, and that none of `others` uses either.
 pub(super) fn check_rails(
     field: &str,
     rails: &RailAddresses,
@@ -62,7 +62,8 @@ pub(super) fn check_rails(
     Ok(())
 }
 
-/// Where the other machines are, for one that shall be there: those of the same kind, and, from the rules 2 on, all where it has other addresses now.
+/// The rail addresses that `wanted` must not clash with: those of the other machines of the same kind as `own`. From
+/// [`rules::UNIQUE_RAIL_ADDRESSES`] on, machines of the other kind count too, unless `own` already has `wanted`.
 pub(super) fn other_rails(
     draft: &Draft<'_>,
     own: &ResourceKey,
@@ -81,8 +82,7 @@ fn is_broadcast(address: IpAddr) -> bool {
     matches!(address, IpAddr::V4(address) if address.is_broadcast())
 }
 
-/// Everything of a vNIC but its MAC.
-/// Of a vNIC.
+/// Checks that a name is usable for a vNIC's Linux device.
 pub(super) fn check_device_name(field: &str, name: &Name) -> Result<(), Rejection> {
     let length = name.as_str().len();
     if length > MAX_VNIC_NAME {
@@ -99,7 +99,7 @@ pub(super) fn check_device_name(field: &str, name: &Name) -> Result<(), Rejectio
     Ok(())
 }
 
-/// Everything of a vHBA but its world-wide names.
+/// Checks all settings of a vHBA except its WWNs.
 pub(super) fn check_vhba(draft: &Draft<'_>, field: &str, spec: &VhbaSpec) -> Result<(), Rejection> {
     draft.refer::<San>(&spec.san, || format!("{field}.san"))?;
     spec.luns.check().map_err(|error| invalid(&format!("{field}.boot_lun"), error))?;

@@ -31,7 +31,7 @@ pub(super) fn replace(
     }
 }
 
-/// The claims come from a server, which is not trusted to fill the state.
+/// The claims come from a server, which must not be able to grow the state without bound.
 fn check_size(claims: &Claims) -> Result<(), Rejection> {
     let is_name = |disk: &String| disk.len() <= MAX_DISK_NAME && disk.bytes().all(|byte| byte.is_ascii_graphic());
     let disks_fit = claims.disks.len() <= MAX_MOUNTS && claims.disks.iter().all(is_name);

@@ -45,7 +45,7 @@ pub(super) fn set_admin_state(
     Ok(())
 }
 
-/// What an update may not change: the id, and a store that has claimed it.
+/// An update may not change the director's ID, or its store ID once that is set.
 fn check_kept(before: &Director, after: &Director) -> Result<(), Rejection> {
     let immutable = |field: &str, present: String| {
         Err(Rejection::Immutable { field: field.to_owned(), key: Director::key(&before.name), present })
@@ -74,7 +74,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, name: &Name, if_match: Option<Revisi
     Ok(())
 }
 
-/// Those of this director go, or are another one's.
+/// Moves the director's uplinks to the name `to`, or removes them if `to` is `None`.
 pub(super) fn change_uplinks(draft: &mut Draft<'_>, director: &Name, to: Option<&Name>) -> Result<(), Rejection> {
     for lan in draft.names_where::<Lan>(|lan| lan.uplinks.contains_key(director)) {
         let uplinks = &mut draft.edit::<Lan>(&lan)?.uplinks;
@@ -132,7 +132,7 @@ pub(super) fn check_is_no_home(draft: &Draft<'_>, director: &Name) -> Result<(),
     }
 }
 
-/// Nothing is at home there, and another one is left that can carry.
+/// Checks that the director is no adapter's home, and is not the last director that is not a witness.
 fn check_dispensable(draft: &Draft<'_>, director: &Director) -> Result<(), Rejection> {
     check_is_no_home(draft, &director.name)?;
     let carries = |it: &&Director| it.role != DirectorRole::Witness;

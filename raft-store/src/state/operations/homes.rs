@@ -36,8 +36,8 @@ pub(super) fn change(
     receipt.map_or(Ok(()), |receipt| receipts::create(draft, receipt, &moved))
 }
 
-/// A profile comes to a server: the epoch of every adapter grows by one, and those that the plan names get their homes.
-/// The others keep what they have: the home of an unbound adapter is nobody.
+/// Updates the homes of a profile that is bound to a new server. Every adapter's epoch grows by one. Adapters in
+/// `homes` get the planned home; the others keep theirs, which is none if the profile was unbound.
 pub(super) fn arrive(draft: &mut Draft<'_>, profile: &Name, homes: &[HomeMove]) -> Result<(), Rejection> {
     check_named_once(homes)?;
     for step in homes {
@@ -60,20 +60,20 @@ pub(super) fn arrive(draft: &mut Draft<'_>, profile: &Name, homes: &[HomeMove]) 
     Ok(())
 }
 
-/// A profile leaves its server for nowhere: the epoch of every adapter grows by one, and nobody carries them.
+/// Clears the homes of a profile that becomes unbound. Every adapter's epoch grows by one.
 pub(super) fn leave(profile: &mut Profile) {
     for (_, home) in profile.homes_mut() {
         *home = Home { director: None, epoch: home.epoch.next(), successors: Vec::new() };
     }
 }
 
-/// Nobody carries this adapter until a plan finds it a home.
+/// Clears an adapter's home. No director serves the adapter until a plan assigns a new one.
 pub(super) fn reset(home: &mut Home) {
     let epoch = if home.director.is_some() { home.epoch.next() } else { home.epoch };
     *home = Home { director: None, epoch, successors: Vec::new() };
 }
 
-/// Who has no home has no successors either: nobody could hand over to them.
+/// Applies one move. An adapter without a home gets no successors, because there is no home to take over from.
 fn settle(home: &mut Home, step: &HomeMove) {
     home.director = step.to.clone();
     home.successors = if step.to.is_some() { step.successors.clone() } else { Vec::new() };
@@ -95,7 +95,7 @@ fn check_named_once(moves: &[HomeMove]) -> Result<(), Rejection> {
     }
 }
 
-/// The adapter's path, if this move can be made.
+/// Checks that the move is valid, and returns the adapter's resource name.
 fn check_move(draft: &Draft<'_>, owner: &Name, step: &HomeMove) -> Result<String, Rejection> {
     let profile = draft.require::<Profile>(owner)?;
     let adapter = profile.adapters().find(|adapter| adapter.id == step.adapter);
@@ -124,7 +124,7 @@ fn check_move(draft: &Draft<'_>, owner: &Name, step: &HomeMove) -> Result<String
     Ok(path)
 }
 
-/// `arrives`: the director does not carry it yet, so it must not be drained.
+/// Checks that the director can serve the adapter. If it `arrives` as the new home, it must also not be drained.
 fn check_fit(
     draft: &Draft<'_>,
     adapter: &Adapter<'_>,
@@ -145,7 +145,8 @@ fn check_fit(
     }
 }
 
-/// Servers have seen this epoch: every home gets a later one, also that of an adapter which only the other branch has carried.
+/// Raises every epoch above `seen`, which servers have seen on another branch. From [`rules::EPOCHS_ACROSS_BRANCHES`]
+/// on, this includes adapters that only the other branch has served.
 pub(super) fn outrun(draft: &mut Draft<'_>, seen: Epoch) -> Result<(), Rejection> {
     let all = draft.rules >= rules::EPOCHS_ACROSS_BRANCHES;
     let grows = |epoch: Epoch| all || epoch != Epoch::default();
@@ -157,7 +158,8 @@ pub(super) fn outrun(draft: &mut Draft<'_>, seen: Epoch) -> Result<(), Rejection
     Ok(())
 }
 
-/// Why this director can never be a home or successor of this adapter, with or without an uplink to its network.
+/// Why this director cannot be a home or successor of this adapter, drained or not. `has_uplink` says whether it has an
+/// uplink to the adapter's network.
 pub(in crate::state) fn unfitness(director: &Director, adapter: &Adapter<'_>, has_uplink: bool) -> Option<Unfitness> {
     if director.role == DirectorRole::Witness {
         return Some(Unfitness::Witness);
@@ -168,7 +170,7 @@ pub(in crate::state) fn unfitness(director: &Director, adapter: &Adapter<'_>, ha
     })
 }
 
-/// The adapters of a profile whose home is one of these.
+/// The resource names of the profile's adapters whose home matches `wanted`.
 pub(super) fn paths_of_homes(
     profile: &Profile,
     wanted: impl Fn(&Adapter<'_>, &Name) -> bool,
@@ -177,7 +179,7 @@ pub(super) fn paths_of_homes(
     at_home.map(|adapter| path(profile, &adapter))
 }
 
-/// Takes these directors out of all lists of successors. Homes do not change, so epochs stay.
+/// Removes the matching directors from all lists of successors. Homes do not change, so neither do epochs.
 pub(super) fn drop_successors(
     draft: &mut Draft<'_>,
     unwanted: impl Fn(&Adapter<'_>, &Name) -> bool,

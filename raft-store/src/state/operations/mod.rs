@@ -55,9 +55,9 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
     use Operation::*;
     match operation {
         Found { cluster } => found(draft, cluster),
-        // Done before: a draft cannot go back in time.
+        // `State::apply_for` has already corrected the time, because a draft's time cannot go back.
         CorrectTime => Ok(()),
-        // Done before.
+        // Servers already get a revision this high, so the command is a repetition.
         Outrun { revision, .. } if draft.base.told_revision() >= *revision => Ok(()),
         Outrun { epoch, .. } => homes::outrun(draft, *epoch),
         Rest { macs, wwns } => {
@@ -139,7 +139,7 @@ fn run_on_profiles(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         AdvanceMove { profile, step, if_match } => moves::advance(draft, profile, step, *if_match),
         Claim { profile, claims, if_match } => claims::replace(draft, profile, claims, *if_match),
         KeepBinding { profile, server, since, renamed } => bindings::keep(draft, profile, server, *since, renamed),
-        // `State::commit` does it: the set of awaited servers is not a resource.
+        // `State::commit` applies this operation, because the set of awaited servers is not a resource.
         StopAwaiting { .. } => Ok(()),
         CompleteRelease { profile, from, homes, revision } => {
             bindings::complete_release(draft, profile, from, homes, *revision)
@@ -176,7 +176,8 @@ fn set_server_lost_after(draft: &mut Draft<'_>, ms: u64) -> Result<(), Rejection
     Ok(())
 }
 
-/// The same name again changes nothing: every director of a new cluster may propose it.
+/// Sets the cluster's name. Repeating the same name changes nothing, because every director of a new cluster may
+/// propose it.
 fn found(draft: &mut Draft<'_>, cluster: &str) -> Result<(), Rejection> {
     if let Some(present) = &draft.record().cluster {
         return match present.as_str() == cluster {

@@ -24,7 +24,7 @@ pub(super) fn begin(draft: &mut Draft<'_>, profile: &Name, to: Option<&Name>) ->
     keep(draft, profile, record)
 }
 
-/// Ends the unfinished move, if there is one.
+/// Ends the unfinished move as cancelled, if there is one.
 pub(super) fn supersede(draft: &mut Draft<'_>, profile: &Name, why: &str) -> Result<(), Rejection> {
     let Some(record) = draft.require::<Profile>(profile)?.unfinished_move().cloned() else { return Ok(()) };
     let problem = MoveProblem { reason: "REASON_MOVE_CANCELLED".to_owned(), text: why.to_owned() };
@@ -61,7 +61,8 @@ pub(super) fn with_steps(mut record: ProfileMove, steps: &[PhaseTime]) -> Profil
     record
 }
 
-/// The first problem stays the cause; a second one, on the way back, is appended.
+/// Ends the move and files its receipt. The first problem remains the cause; the text of a second one, from the move
+/// back, is appended.
 pub(super) fn finish(
     draft: &mut Draft<'_>,
     profile: &Name,
@@ -89,7 +90,7 @@ pub(super) fn keep(draft: &mut Draft<'_>, profile: &Name, record: ProfileMove) -
     Ok(())
 }
 
-/// The text comes from a server, and ends up on an operator's terminal.
+/// Truncates the text and replaces control characters: it comes from a server, and ends up on an operator's terminal.
 pub(super) fn cut(MoveProblem { reason, text }: &MoveProblem) -> MoveProblem {
     let text = text.chars().take(MAX_PROBLEM_TEXT).map(|it| if it.is_control() { ' ' } else { it });
     MoveProblem { reason: reason.clone(), text: text.collect() }

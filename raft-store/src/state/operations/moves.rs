@@ -43,7 +43,7 @@ pub(super) fn advance(
         (MoveStep::Return { steps, problem }, Some(record), BindingPhase::Active)
             if !is_stopping && record.state == MoveState::InProgress =>
         {
-            // A service that did not start may not stop either, and that must not keep the profile here.
+            // Force the stop: a service that did not start may not stop either, and that must not block the move back.
             stop(draft, profile, Some(&record.from), true)?;
             let (state, problem) = (MoveState::Returning, Some(cut(problem)));
             keep(draft, profile, ProfileMove { state, problem, ..with_steps(record, steps) })

@@ -1,4 +1,4 @@
-//! LANs and SANs: the networks outside and the ports by which directors reach them.
+//! LANs and SANs: the external networks, and the ports through which directors reach them.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +39,7 @@ fn cannot_become(before: &SanDisk, after: &SanDisk) -> Option<String> {
         .then(|| format!("the disk has {octets} bytes and cannot shrink; create a new disk and delete this one"))
 }
 
-/// A CHAP secret that is not given stays. A disk's file never shrinks under those who use it.
+/// An omitted CHAP secret keeps its value. A disk cannot shrink, because servers may be using it.
 pub(super) fn update_san(draft: &mut Draft<'_>, san: &SanSpec, if_match: Option<Revision>) -> Result<(), Rejection> {
     draft.check_etag::<San>(&san.name, if_match)?;
     let before = SanSpec::from(draft.require::<San>(&san.name)?.clone());
@@ -50,7 +50,7 @@ pub(super) fn update_san(draft: &mut Draft<'_>, san: &SanSpec, if_match: Option<
             return Err(invalid(&format!("san.disks[{name}]"), problem));
         }
     }
-    // Another name is another initiator, whose login does not end the sessions of the former one.
+    // A new prefix gives each vHBA a new initiator name, and a login under that name would not end the old sessions.
     let renames = san.initiator_prefix != before.initiator_prefix;
     let is_home =
         |it: &Adapter<'_>| it.kind == AdapterKind::Vhba && *it.network == san.name && it.home.director.is_some();
@@ -72,7 +72,7 @@ fn check_san(draft: &Draft<'_>, spec: &SanSpec) -> Result<San, Rejection> {
     Ok(san)
 }
 
-/// Its uplinks are names of network devices on the directors.
+/// Checks that each uplink is a valid network device name on an existing director.
 fn check_lan(draft: &Draft<'_>, lan: &Lan) -> Result<(), Rejection> {
     for (director, device) in &lan.uplinks {
         let field = format!("lan.uplinks[{director}]");
@@ -90,7 +90,8 @@ fn check_directors<P>(draft: &Draft<'_>, resource: &str, uplinks: &BTreeMap<Name
     })
 }
 
-/// A director that loses its uplink can be no home and no successor any more: homes must have gone before.
+/// Handles the directors that are not in the new `uplinks`: removes them as successors of the network's adapters, and
+/// rejects the change if one of them is still a home.
 fn give_up_uplinks<P>(
     draft: &mut Draft<'_>,
     kind: AdapterKind,

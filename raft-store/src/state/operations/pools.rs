@@ -1,4 +1,4 @@
-//! Pools: ranges of identities. They never overlap, and keep the identities drawn from them.
+//! Pools: ranges of identities. Pools never overlap, and always contain the identities allocated from them.
 
 use std::mem::discriminant;
 
@@ -125,15 +125,15 @@ fn check_apart<I: Identity>(draft: &Draft<'_>, pool: &Name, ranges: &[(I, I)]) -
     Ok(())
 }
 
-/// The pool of an identity that is given for an adapter of a template: a template that draws from this pool now may have had another one when the
-/// adapter was made.
+/// The pool to record for an identity that is requested for a template's adapter. It is the template's `pool` unless
+/// another pool contains the identity: the template may have used that pool when the adapter was first created.
 pub(super) fn pool_holding(draft: &Draft<'_>, pool: &Name, identity: impl Identity) -> Name {
     let others = draft.all::<Pool>().filter(|it| it.name != *pool && draft.rules >= rules::IDENTITY_FROM_ANY_POOL);
     let own = draft.get::<Pool>(pool);
     own.into_iter().chain(others).find(|it| identity.is_in(it)).map_or(pool, |it| &it.name).clone()
 }
 
-/// That the pool could have given this identity.
+/// Checks that the identity is in one of the pool's ranges.
 pub(super) fn check_of_pool(
     draft: &Draft<'_>,
     pool: &Name,
@@ -146,7 +146,7 @@ pub(super) fn check_of_pool(
     }
 }
 
-/// The pool still holds every identity that this profile has drawn from it.
+/// Checks that the updated pool still contains every identity that this profile has allocated from it.
 fn check_drawn_kept(before: &Pool, pool: &Pool, profile: &Profile) -> Result<(), Rejection> {
     let in_use = |identity: String, kind, name: &Name| {
         let holder = adapter_path(&profile.name, kind, name);

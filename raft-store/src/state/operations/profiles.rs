@@ -1,4 +1,4 @@
-//! Profiles: made with all their adapters at once, deleted with all of them.
+//! Creation and deletion of profiles, each together with all its adapters.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +45,8 @@ pub(super) fn create(draft: &mut Draft<'_>, name: &Name, spec: &ProfileSpec) -> 
     Ok(())
 }
 
-/// What a new profile gets from its template.
+/// The template to apply to a new profile: none with `listed_only`. Also checks that each requested identity belongs to
+/// an adapter of that template.
 fn left_of_template(template: Option<Template>, spec: &ProfileSpec) -> Result<Option<Template>, Rejection> {
     let template = match template {
         Some(template) if spec.listed_only && template.mode == TemplateMode::Updating => {

@@ -1,4 +1,4 @@
-//! Failover receipts: what a plan did, completed by the directors that carried it out.
+//! Failover receipts: the record of what a plan did, to which the directors that executed it add their times.
 
 use std::collections::BTreeMap;
 
@@ -10,14 +10,15 @@ use crate::state::Rejection;
 use crate::state::draft::Draft;
 use crate::state::limits::{MAX_FAILOVERS, MAX_PHASES};
 
-/// A move as it was done, for the receipt.
+/// The result of an applied move, for the receipt.
 pub(super) struct Moved {
     pub resource: String,
     pub from: Option<Name>,
     pub home: Home,
 }
 
-/// Files a receipt under the revision of its plan. What the state knows better than the planner is filled in.
+/// Files a receipt, named after the command's revision. Each move's resource, homes and epoch come from the state, not
+/// from the planner.
 pub(super) fn create(
     draft: &mut Draft<'_>,
     receipt: &FailoverReceipt,
@@ -72,11 +73,12 @@ fn drop_oldest(draft: &mut Draft<'_>) {
     }
 }
 
-/// When each adapter was seen so.
+/// For each adapter, the time at which it reached a stage of the failover.
 type Seen = [(AdapterId, UnixMillis)];
 
-/// Notes when a new home carried and announced its adapters, what the fences of vHBAs took, and when the director that
-/// decided knew of the commit: a command cannot tell when it was committed itself. What was noted first stays.
+/// Records when a new home began to serve and announced its adapters, how long the vHBAs' fences took, and when the
+/// deciding director learned of the commit (a command cannot contain its own commit time). A value that is already
+/// recorded is not overwritten.
 pub(super) fn complete(
     draft: &mut Draft<'_>,
     failover: &Name,

@@ -77,7 +77,7 @@ fn take<T: StoredResource>(draft: &mut Draft<'_>, name: &Name, if_match: Option<
     Ok(value)
 }
 
-/// Its server goes on with the names that it knows.
+/// Renames a profile. If it is deployed, its server keeps using the old name until the binding ends.
 fn profile(draft: &mut Draft<'_>, from: &Name, to: &Name, if_match: Option<Revision>) -> Result<(), Rejection> {
     let mut profile = take::<Profile>(draft, from, if_match)?;
     if let Some(binding) = &mut profile.binding {
@@ -123,7 +123,7 @@ pub(super) fn adapter(
     Ok(())
 }
 
-/// Changes the resources of one kind; those that stay the same are not touched.
+/// Applies `change` to every resource of one kind, and puts only the changed ones into the draft.
 fn change_each<T: StoredResource>(draft: &mut Draft<'_>, change: impl Fn(&mut T)) {
     let changed = |before: &T| {
         let mut after = before.clone();
@@ -134,7 +134,7 @@ fn change_each<T: StoredResource>(draft: &mut Draft<'_>, change: impl Fn(&mut T)
     changed.into_iter().for_each(|it| draft.put(it));
 }
 
-/// Visits each name of another resource. Homes are left out: a director that is a home cannot be renamed.
+/// Visits each reference to another resource. Homes are skipped: a director that is a home cannot be renamed.
 fn visit_profile(profile: &mut Profile, visit: impl Fn(ResourceKind, &mut Name)) {
     profile.template.iter_mut().for_each(|it| visit(ResourceKind::Template, it));
     if let Some(binding) = &mut profile.binding {

@@ -15,14 +15,15 @@ pub(super) fn create(draft: &mut Draft<'_>, server: &Server) -> Result<(), Rejec
     draft.create(server.clone())
 }
 
-/// Its machine goes on under the name that stands in its configuration, until that follows.
+/// The machine keeps attaching under the name in its configuration file, until that file is updated.
 pub(super) fn rename(draft: &mut Draft<'_>, server: Server, to: &Name) -> Result<(), Rejection> {
     take_name(draft, to)?;
     let renamed_from = Some(server.name_there().clone()).filter(|it| it != to);
     draft.create(Server { name: to.clone(), renamed_from, ..server })
 }
 
-/// A name that a machine still has in its configuration belongs to that one. Where no machine has claimed the server, it is given up.
+/// Makes `name` available if it is a renamed server's former name. Rejected if a machine has claimed that server,
+/// because its configuration file still has the name.
 fn take_name(draft: &mut Draft<'_>, name: &Name) -> Result<(), Rejection> {
     let holder = draft.all::<Server>().find(|it| it.renamed_from.as_ref() == Some(name)).cloned();
     match holder {
@@ -37,7 +38,8 @@ fn take_name(draft: &mut Draft<'_>, name: &Name) -> Result<(), Rejection> {
     }
 }
 
-/// What agents told is kept where the new value says nothing. Another machine id hands the claim to a replaced machine.
+/// An unset machine ID or unset rail addresses keep the values that the agent reported. A different machine ID
+/// transfers the claim to a replacement machine.
 pub(super) fn update(draft: &mut Draft<'_>, server: &Server, if_match: Option<Revision>) -> Result<(), Rejection> {
     draft.check_etag::<Server>(&server.name, if_match)?;
     check(draft, server)?;
@@ -47,7 +49,7 @@ pub(super) fn update(draft: &mut Draft<'_>, server: &Server, if_match: Option<Re
         return Err(Rejection::ServerFull { server: server.name.clone(), needed, limit });
     }
     let before = draft.edit::<Server>(&server.name)?;
-    // Who writes back what was read before the machine was forgotten gives it no new claim.
+    // A client may write back a server that it read before the machine was forgotten. That must not restore the claim.
     let named = server.machine_id.clone().filter(|it| !before.forgotten_machines.contains(it));
     let machine_id = named.or(before.machine_id.take());
     let rails = server.rails.or(before.rails);
@@ -57,7 +59,7 @@ pub(super) fn update(draft: &mut Draft<'_>, server: &Server, if_match: Option<Re
     Ok(())
 }
 
-/// Its addresses go too: another server may have them from now on. Its key is revoked.
+/// Also revokes the machine's key and clears its addresses, so that another server may use them.
 pub(super) fn forget_machine(draft: &mut Draft<'_>, name: &Name, if_match: Option<Revision>) -> Result<(), Rejection> {
     draft.check_etag::<Server>(name, if_match)?;
     let server = draft.edit::<Server>(name)?;
@@ -78,7 +80,7 @@ pub(super) fn delete(draft: &mut Draft<'_>, name: &Name, if_match: Option<Revisi
     Ok(())
 }
 
-/// `called`: the name in the machine's configuration. It may be the one that the server had before.
+/// `called` is the name in the machine's configuration file, which may be the server's name before a rename.
 pub(super) fn attach(
     draft: &mut Draft<'_>,
     called: &Name,
@@ -110,7 +112,7 @@ pub(super) fn attach(
     Ok(())
 }
 
-/// The same key again changes nothing: the machine may not have got the first answer.
+/// Repeating a join with the same key changes nothing, because the machine may have missed the first response.
 pub(super) fn join(draft: &mut Draft<'_>, called: &Name, key: KeyId, token: u64) -> Result<(), Rejection> {
     let known = find(draft, called);
     if known.as_ref().is_some_and(|it| it.key == Some(key)) {
@@ -122,7 +124,8 @@ pub(super) fn join(draft: &mut Draft<'_>, called: &Name, key: KeyId, token: u64)
     check_key(draft, known.as_ref().map_or(called, |it| &it.name), key)?;
     draft.extras.spent_token = Some(token);
     match known {
-        // A forgotten machine is kept out by its key from now on, so it may be the one that joins.
+        // From now on the key keeps other machines out, so the list can be cleared. A forgotten machine may be the one
+        // that joins.
         Some(known) => draft.put(Server { key: Some(key), forgotten_machines: Default::default(), ..known }),
         None => draft.create(Server { key: Some(key), ..unknown(called.clone()) })?,
     }
@@ -139,7 +142,7 @@ fn unknown(name: Name) -> Server {
     Server { name, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from, key, labels, rail_mbps }
 }
 
-/// A server has one key, and a key is of one server, once.
+/// Checks that the server has no other key, and that the key is neither another server's nor revoked.
 fn check_key(draft: &Draft<'_>, name: &Name, key: KeyId) -> Result<(), Rejection> {
     let of_another = draft.all::<Server>().any(|it| it.key == Some(key) && it.name != *name);
     match draft.get::<Server>(name).and_then(|it| it.key) {
@@ -165,7 +168,7 @@ fn check(draft: &Draft<'_>, server: &Server) -> Result<(), Rejection> {
     }
 }
 
-/// Of the state before the command: those who take room there.
+/// The profiles that took room on the server before the command.
 fn occupants<'a>(draft: &Draft<'a>, server: &Name) -> impl Iterator<Item = &'a Profile> {
     let (record, names) = (draft.record(), draft.index().occupants.get(server));
     names.into_iter().flatten().filter_map(|name| record.profiles.get(name)).map(|versioned| &versioned.value)

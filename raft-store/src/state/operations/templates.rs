@@ -53,8 +53,8 @@ fn check(draft: &Draft<'_>, template: &Template) -> Result<(), Rejection> {
     Ok(())
 }
 
-/// Brings a profile from one version of its template to the next. What was there before keeps its identity, also when the
-/// template draws from another pool now; a changed LAN or SAN needs a new home.
+/// Updates a profile from one version of its template to the next. Existing adapters keep their identities, even if the
+/// template now uses another pool. An adapter whose LAN or SAN changes loses its home.
 fn conform(draft: &mut Draft<'_>, profile: &Name, before: &Template, after: &Template) -> Result<(), Rejection> {
     let edited = draft.edit::<Profile>(profile)?;
     edited.vnics.retain(|name, _| after.vnics.contains_key(name) || !before.vnics.contains_key(name));

@@ -1,4 +1,4 @@
-//! Users. A key belongs to one of them at most.
+//! Users. A key belongs to at most one user.
 
 use twinrail_proto::domain::{KeyId, Name, Revision, User};
 

@@ -1,5 +1,5 @@
-//! vHBAs of a profile. Both world-wide names come from one source. The vHBAs of a profile may share a WWNN, as the
-//! ports of one card do: they are always on one server.
+//! vHBAs of a profile. The WWPN and the WWNN come from the same source. The vHBAs of a profile may share a WWNN, as the
+//! ports of one physical HBA do, because they are always on the same server.
 
 use twinrail_proto::domain::{
     AdapterId, AdapterKind, Home, Name, Profile, Revision, Vhba, VhbaTemplate, Wwn, WwnSource,
@@ -40,8 +40,9 @@ pub(super) fn update(
     Ok(())
 }
 
-/// Its number, and that it has no home yet. The disks of another SAN are others, though their LUNs have the same numbers: what a server has begun
-/// with the former ones must not reach them, so it is another adapter to it.
+/// The ID and the empty home of a vHBA that changes its SAN. The same LUN numbers are different disks there, and I/O
+/// that the server began on the old disks must not reach them. So the vHBA gets a new ID, and the server treats it as a
+/// new adapter.
 pub(super) fn on_another_san(
     draft: &mut Draft<'_>,
     id: AdapterId,
@@ -64,8 +65,8 @@ pub(super) fn add_from_template(
     add(draft, profile, name, &vhba_spec(template), &field(KIND, name), wwns)
 }
 
-/// A new vHBA with names of its own and no home yet. `field` is where the request describes it; `wanted` are a WWPN and
-/// a WWNN of its pool.
+/// Adds a vHBA with its own WWNs and no home yet. `field` is its path in the request. `wanted` requests a specific WWPN
+/// and WWNN from its pool.
 pub(super) fn add(
     draft: &mut Draft<'_>,
     profile: &Name,
@@ -101,7 +102,7 @@ pub(super) fn add(
     Ok(())
 }
 
-/// Those of the profile's other vHBAs.
+/// The WWNNs of the profile's other vHBAs, which this vHBA may share.
 fn shared_wwnns(draft: &Draft<'_>, profile: &Name, name: &Name) -> Result<Vec<Wwn>, Rejection> {
     let others = draft
         .require::<Profile>(profile)?
@@ -111,7 +112,8 @@ fn shared_wwnns(draft: &Draft<'_>, profile: &Name, name: &Name) -> Result<Vec<Ww
     Ok(others.map(|it| it.wwnn).collect())
 }
 
-/// WWPN and WWNN. Of fixed ones, what the adapter has already (`present`) need not be free, nor a WWNN that is `shared`.
+/// Allocates the WWPN and WWNN. A fixed WWN need not be free if the adapter already has it (`present`), or if it is a
+/// `shared` WWNN.
 fn obtain(
     draft: &mut Draft<'_>,
     source: &WwnSource,

@@ -9,7 +9,8 @@ use crate::state::Rejection;
 use crate::state::draft::Draft;
 use crate::state::stored_resource::StoredResource;
 
-/// Repeating a preparation changes nothing, because QEMU may already use the target's devices. A pending move is replaced.
+/// Repeating a preparation changes nothing, because QEMU may already use the target's devices. A pending move is
+/// replaced.
 pub(super) fn prepare(draft: &mut Draft<'_>, profile: &Name, to: &Name) -> Result<(), Rejection> {
     let (present, since) = (draft.require::<Profile>(profile)?, draft.revision);
     if !present.application.vm {

@@ -1,8 +1,8 @@
 //! The settings of a vNIC: how they are checked, and how they are shown.
 //!
-//! The compiler asks for a new field of [`VnicSettings`] here. Older directors would drop it, so commands that set it
-//! need a new `Vocabulary`. A field that names another resource also belongs in `delete`, `rename` and the invariant
-//! `references`.
+//! A new field of [`VnicSettings`] does not compile until it is handled here. Older directors would drop it, so
+//! commands that set it need a new `Vocabulary`. A field that names another resource must also be handled in `delete`,
+//! `rename` and the invariant `references`.
 
 use twinrail_proto::domain::{Lan, Name, VnicSettings};
 
@@ -13,7 +13,7 @@ use crate::state::effects::{Described, Field, field, list, optional};
 use crate::state::limits::{MAX_IP_ENTRIES, MAX_IP_POOLS};
 use crate::state::{Rejection, VnicSpec};
 
-/// `path` is where the request describes the vNIC.
+/// `path` is the vNIC's path in the request, for error messages.
 pub(super) fn check_vnic(draft: &Draft<'_>, path: &str, name: &Name, spec: &VnicSpec) -> Result<(), Rejection> {
     check_device_name(&format!("{path}.name"), name)?;
     let VnicSettings { lan, vlan, mtu: _, qos, allowed_macs: _, ip_pools, routes } = &spec.settings;

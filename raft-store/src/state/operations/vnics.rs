@@ -64,8 +64,8 @@ pub(super) fn add_from_template(
     add(draft, profile, name, &vnic_spec(template), &field(KIND, name), mac)
 }
 
-/// A new vNIC with an identity of its own and no home yet. `field` is where the request describes it; `wanted` is a MAC
-/// of its pool.
+/// Adds a vNIC with its own MAC and no home yet. `field` is its path in the request. `wanted` requests a specific MAC
+/// from its pool.
 pub(super) fn add(
     draft: &mut Draft<'_>,
     profile: &Name,

@@ -6,16 +6,16 @@ use twinrail_proto::domain::{Name, ResourceKey, ResourceKind};
 
 use super::Rejection;
 
-/// What a caller can do about it; becomes the gRPC status code.
+/// The class of a rejection, which tells the caller what to do. It becomes the gRPC status code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RejectionKind {
     NotFound,
     AlreadyExists,
     InvalidArgument,
-    /// Change something else first.
+    /// The caller must change something else first.
     FailedPrecondition,
-    /// The request was made from an older state: read again and retry.
+    /// The request was based on an older state: read again and retry.
     Aborted,
     ResourceExhausted,
     PermissionDenied,
@@ -26,7 +26,7 @@ impl Rejection {
         self.classified().0
     }
 
-    /// Stable, for programs (`google.rpc.ErrorInfo.reason`).
+    /// A stable code for programs (`google.rpc.ErrorInfo.reason`).
     pub fn reason(&self) -> &'static str {
         self.classified().1
     }
@@ -97,7 +97,7 @@ impl Rejection {
         }
     }
 
-    /// The path of the field of the request that is to blame, where one is: `profile.vnics[eth0].fixed_mac`.
+    /// The path of the request field that caused the rejection, if any: `profile.vnics[eth0].fixed_mac`.
     pub fn field(&self) -> Option<&str> {
         match self {
             Self::Invalid { field, .. }
@@ -126,7 +126,7 @@ impl Rejection {
         }
     }
 
-    /// The name of the resource that stands in the way: `profiles/web-1`, `profiles/web-1/vnics/eth0`.
+    /// The name of the missing or conflicting resource: `profiles/web-1`, `profiles/web-1/vnics/eth0`.
     pub fn resource(&self) -> Option<String> {
         match self {
             Self::NotFound { key, .. }
@@ -149,7 +149,7 @@ impl Rejection {
         }
     }
 
-    /// For those that name a resource of one kind only.
+    /// The resource of the variants that hold only a name, and imply its kind.
     fn owner(&self) -> Option<(ResourceKind, &Name)> {
         match self {
             Self::PoolExhausted { pool, .. } | Self::WrongPoolKind { pool, .. } | Self::RangeInUse { pool, .. } => {

@@ -189,7 +189,7 @@ pub enum Rejection {
     NotDeletable { key: ResourceKey },
 }
 
-/// Why a director may not carry an adapter.
+/// Why a director cannot serve an adapter.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[serde(rename_all = "snake_case")]
 pub enum Unfitness {
