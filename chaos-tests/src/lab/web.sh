@@ -1,7 +1,7 @@
 #!/bin/sh
 # The lab's application `web`: BusyBox httpd serves the profile's mount `data` on its first address.
 # Each start appends the server's name to the page `starts` on that disk. The files `fail-start` and `fail-stop` in the
-# server's directory make that step fail, and `hold-stop` delays the stop until the file is removed.
+# server's directory make that step fail, and `hold-start` and `hold-stop` delay it until they are removed.
 set -eu
 server=${TWINRAIL_MOUNTS%/mnt/*}
 data=$TWINRAIL_MOUNTS/data
@@ -11,6 +11,7 @@ if [ -e "$server/fail-$1" ]; then
     echo "httpd refuses to $1" >&2
     exit 1
 fi
+while [ -e "$server/hold-$1" ]; do sleep 0.05; done
 
 case $1 in
 start)
@@ -21,7 +22,6 @@ start)
     echo $! > "$pid_file"
     ;;
 stop)
-    while [ -e "$server/hold-stop" ]; do sleep 0.05; done
     if [ ! -e "$pid_file" ]; then exit 0; fi
     pid=$(cat "$pid_file")
     rm "$pid_file"

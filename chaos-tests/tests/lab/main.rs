@@ -30,6 +30,7 @@ mod manual;
 mod membership;
 mod monitoring;
 mod mounts;
+mod moves;
 mod nemesis;
 mod network_problems;
 mod npiv_limits;
