@@ -1,10 +1,10 @@
 //! The agents that are attached to this director, and their last reports.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_failover::Moment;
 use twinrail_failover::detector::Detector;
-use twinrail_proto::domain::{Name, Rail, Revision};
+use twinrail_proto::domain::{Name, Prepared, Rail, Revision};
 
 /// A server's path to a director on a rail, and whether the server reports it as up.
 pub type ServerPath = (Name, Rail, bool);
@@ -19,6 +19,8 @@ pub enum AgentEvent {
         profile: Name,
         revision: Revision,
     },
+    /// All live moves to this server whose guests have resumed, by the revision of their preparation.
+    Resumed(BTreeSet<Revision>),
     Detached,
 }
 
@@ -48,6 +50,7 @@ struct Attached {
     session: u64,
     paths: Vec<ServerPath>,
     released: BTreeMap<Name, Revision>,
+    resumed: BTreeSet<Revision>,
 }
 
 impl Agents {
@@ -77,6 +80,10 @@ impl Agents {
                 let before = agent.released.insert(profile, revision);
                 return if before == Some(revision) { News::Nothing } else { News::Released };
             }
+            (AgentEvent::Resumed(resumed), Some(agent)) => {
+                agent.resumed = resumed;
+                return News::Nothing;
+            }
         }
         // The paths of an earlier session may be from before a cut.
         detector.forget_server(server);
@@ -90,6 +97,11 @@ impl Agents {
     /// The revision of a profile as of which the server has released it.
     pub fn released(&self, server: &Name, profile: &Name) -> Option<Revision> {
         self.0.get(server)?.released.get(profile).copied()
+    }
+
+    /// Only the target's own report counts, so a server cannot request the switch of another server's move.
+    pub fn has_resumed(&self, target: &Prepared) -> bool {
+        self.0.get(&target.server).is_some_and(|agent| agent.resumed.contains(&target.since))
     }
 
     pub fn is_cut_off(&self, server: &Name, director: &Name) -> bool {

@@ -16,6 +16,7 @@ use crate::enforcement::Enforcement;
 use crate::grants::Grants;
 use crate::leader::{best_leader, leads_better};
 use crate::liveness::Liveness;
+use crate::moves::{Moves, View};
 use crate::permits::Permits;
 use crate::reconciler::{Reconciler, Stage};
 use crate::releases::{Heard, ReleaseBook};
@@ -48,6 +49,7 @@ pub struct Control {
     permits: Permits,
     releases: ReleaseBook,
     spares: Spares,
+    moves: Moves,
     reconciler: Reconciler,
 }
 
@@ -74,6 +76,7 @@ impl Control {
             permits: Permits::new(now.moment),
             releases: ReleaseBook::default(),
             spares: Spares::default(),
+            moves: Moves::default(),
             reconciler: Reconciler::default(),
             own,
         }
@@ -103,14 +106,20 @@ impl Control {
         self.renew(state, now.moment, &mut effects);
         self.spares.on_failed_directors(self.failed_directors(), state, now.moment);
         effects.extend(self.reconcile(state, now.moment).map(|it| Effect::Job(Box::new(it))));
+        self.advance_moves(state, now.moment, &mut effects);
         effects
     }
 
     /// When [`Event::Tick`] is due, if no other event comes before.
     pub fn next_deadline(&self) -> Moment {
         let turn = self.reconciler.next_deadline().filter(|_| self.leadership.leads);
-        let others =
-            [turn, self.liveness.next_deadline(), self.enforcement.next_deadline(), self.spares.next_deadline()];
+        let others = [
+            turn,
+            self.liveness.next_deadline(),
+            self.enforcement.next_deadline(),
+            self.spares.next_deadline(),
+            self.moves.next_deadline(),
+        ];
         others.into_iter().flatten().fold(self.renewals.next_deadline(), Moment::min)
     }
 
@@ -133,7 +142,10 @@ impl Control {
             Event::Traffic(counters) => self.spares.on_traffic(&counters, now.moment),
             Event::Ports(kind, seen) => self.on_ports(kind, seen, now, effects),
             Event::Agent { server, session, event } => self.on_agent(&server, session, event, now.moment),
-            Event::Applied { revision, changes } => self.enforcement.on_applied(revision, changes, state),
+            Event::Applied { revision, changes } => {
+                self.moves.on_applied(changes.as_deref(), state);
+                self.enforcement.on_applied(revision, changes, state);
+            }
             Event::Republish => self.enforcement.republish(),
             Event::Published(vnics) => {
                 self.enforcement.on_published(vnics, now.wall, effects);
@@ -156,6 +168,7 @@ impl Control {
                 effects.push(Effect::AnswerLease { ticket, answer });
             }
             Event::JobDone(left) => self.reconciler.on_done(left),
+            Event::MoveAnswered(ticket, answer) => self.moves.on_answer(ticket, answer, now.moment),
         }
     }
 
@@ -216,6 +229,15 @@ impl Control {
             self.renewals.soon(now);
             self.reconciler.hurry();
         }
+    }
+
+    fn advance_moves(&mut self, state: &State, now: Moment, effects: &mut Vec<Effect>) {
+        let view = View {
+            leads: self.leadership.leads && self.liveness.detector.hears_majority(),
+            hears: &|server| self.liveness.hears(server),
+            has_resumed: &|target| self.agents.has_resumed(target),
+        };
+        effects.extend(self.moves.advance(state, &view, now).into_iter().map(|task| Effect::Move(Box::new(task))));
     }
 
     fn enforce(&mut self, state: &State, now: Moment, effects: &mut Vec<Effect>) {

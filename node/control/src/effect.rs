@@ -6,6 +6,7 @@ use twinrail_failover::detector;
 use twinrail_failover::release::Complete;
 use twinrail_proto::domain::{Name, Timing};
 
+use crate::moves::Task;
 use crate::{Carrying, Lease, LeaseGrant, Losses, LostServers, PortChange, Refusal, Renewal, World};
 
 #[derive(Debug, PartialEq)]
@@ -38,6 +39,8 @@ pub enum Effect {
 
     /// Do this as the leader, and answer with [`Event::JobDone`](crate::Event::JobDone). There is one job at a time.
     Job(Box<Job>),
+    /// Do this for the move of a profile. The tasks of different profiles run concurrently.
+    Move(Box<Task>),
 }
 
 #[derive(Debug, PartialEq)]

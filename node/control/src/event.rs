@@ -6,6 +6,7 @@ use twinrail_failover::Moment;
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Rail, ResourceKind, Revision};
 use twinrail_raft_store::state;
 
+use crate::moves::Answer;
 use crate::{Admitted, AgentEvent, LeaseGrant, LeaseRequest, Losses, Renewal, Seen};
 
 #[derive(Debug)]
@@ -60,6 +61,8 @@ pub enum Event<'a> {
 
     /// The end of a [`Job`](crate::Job). A placement that was committed gives back the losses that are left.
     JobDone(Option<Losses>),
+    /// The answer to the [`Task`](crate::moves::Task) with this ticket.
+    MoveAnswered(u64, Answer),
 }
 
 /// The state of this director in Raft.

@@ -18,6 +18,8 @@
 //!                                                ▲
 //!   Applied, Published, Adopted, ─▶ enforcement ─┴──────────▶ Publish, NotifyAgents, Carrying, Timing
 //!   Admitted, Announced, Committed
+//!
+//!   Applied, Agent, MoveAnswered ─▶ moves ──────────────────▶ Move: ask a server, commit a step
 //! ```
 //!
 //! A plan looks at every adapter, so it can take long. The driver therefore plans outside the core, as a [`Job`] with a
@@ -32,6 +34,7 @@ mod event;
 mod grants;
 mod leader;
 mod liveness;
+pub mod moves;
 mod now;
 mod permits;
 mod ports;

@@ -54,7 +54,7 @@ use super::raft::peers::Peers;
 use super::raft::peers_task::ask_for_stores;
 use super::raft::{self, Network, RaftEndpoint, RaftSettings, watch_leader};
 use super::restart;
-use super::safety::{InspectionEndpoint, follow_moves, release_when_safe};
+use super::safety::InspectionEndpoint;
 use super::servers::agents::AgentEndpoint;
 use super::servers::claims::ClaimBook;
 use super::servers::hub::AgentHub;
@@ -170,8 +170,6 @@ impl Director {
         director.spawn("SANs", watch_portals(core.clone()));
         director.spawn("timing", store_timing(core.clone()));
         director.spawn("link speeds", record_link_speeds(core.clone()));
-        director.spawn("pending releases", release_when_safe(director.cluster()));
-        director.spawn("moves", follow_moves(director.cluster()));
         director.spawn("membership", membership::follow_directors(core.clone()));
         director.spawn("election", async move {
             look_around(&core).await;

@@ -11,6 +11,7 @@ use super::context::{Context, Event};
 use super::message::{Answer, Call, Intent, Message};
 use super::network::Node;
 use super::observation::{CallEnd, CallKind, Observation};
+use super::params::Params;
 use super::queue::{MILLI, Nanos};
 use super::rng::{Rng, Stream};
 
@@ -19,6 +20,8 @@ const TICK: Nanos = 20 * MILLI;
 /// No answer for so long: the call is tried again elsewhere.
 const RETRY: Nanos = 400 * MILLI;
 const TRIES: u32 = 5;
+/// Per thousand moves, the number that are forced.
+const FORCED: u64 = 150;
 
 pub fn register_name(register: usize) -> Name {
     Name::new(format!("r{register}")).expect("a letter and digits are a name")
@@ -169,7 +172,12 @@ impl Client {
         }
         let chosen = self.rng.below(1000);
         // Frequent moves would take the profiles off a lost server before a spare is needed.
-        let changes_from = if ctx.params.spare_servers > 0 { 950 } else { 700 };
+        // They would also replace most moves of services before these end.
+        let changes_from = match ctx.params {
+            Params { spare_servers: 1.., .. } => 950,
+            Params { services: true, .. } => 850,
+            _ => 700,
+        };
         match chosen {
             0..350 => {
                 let value = (self.numbers as u32) << 4 | u32::from(self.me);
@@ -202,9 +210,11 @@ impl Client {
         let server = self.rng.pick(&ctx.names.servers[..usize::from(ctx.params.ordinary_servers())]).clone();
         let director = self.rng.pick(&ctx.names.directors).clone();
         let if_match = None;
+        let force = ctx.params.services && self.rng.permille(FORCED);
         match self.rng.below(100) {
-            0..40 => Intent::Apply(Operation::ReleaseProfile { profile, to: Some(server), if_match }),
-            40..46 => Intent::Apply(Operation::ReleaseProfile { profile, to: None, if_match }),
+            0..4 if ctx.params.services => Intent::Apply(Operation::CancelRelease { profile, if_match }),
+            0..40 => Intent::Move { profile, to: Some(server), force },
+            40..46 => Intent::Move { profile, to: None, force },
             46..60 => Intent::Apply(Operation::BindProfile { profile, server, homes: Vec::new(), if_match }),
             60..68 => {
                 let spec = ProfileSpec { vnics: [(vnic_name(number), vnic_spec())].into(), ..ProfileSpec::default() };

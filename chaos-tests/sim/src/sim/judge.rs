@@ -2,6 +2,7 @@
 //! events so that two runs of a seed can be compared.
 
 use twinrail_chaos_tests::harness::Finding;
+use twinrail_raft_store::state::{Command, Operation};
 
 use super::invariants::{self, Invariant};
 use super::observation::Observation;
@@ -39,6 +40,11 @@ impl Judge {
             )
         {
             let said = match observation {
+                Observation::Committed {
+                    index, command: Some(Command { operation, .. }), applied: Some(_), ..
+                } if matches!(operation, Operation::AdvanceMove { .. }) => {
+                    format!("committed {index}: {operation:?}")
+                }
                 Observation::Committed { index, applied, .. } => {
                     let keys = applied.iter().flat_map(|it| &it.events).map(|it| it.key.to_string());
                     format!("committed {index}: {}", keys.collect::<Vec<_>>().join(", "))
@@ -52,6 +58,10 @@ impl Judge {
 
     pub fn tolerated(&self) -> u64 {
         self.invariants.iter().map(|(_, it)| it.tolerated()).sum()
+    }
+
+    pub fn moves(&self) -> usize {
+        self.invariants.iter().map(|(_, it)| it.moves()).sum()
     }
 
     pub fn live_moves(&self) -> usize {

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use twinrail_control::moves::Application;
 use twinrail_control::{AgentEvent, LeaseGrant, PermitGrant, Renewal};
 use twinrail_failover::{Moment, agent};
-use twinrail_proto::domain::{AdapterId, Epoch, Name, Prepared, Revision};
+use twinrail_proto::domain::{AdapterId, Epoch, Name, Revision};
 use twinrail_raft_store::state::Operation;
 
 use super::consensus;
@@ -45,15 +46,18 @@ pub enum Message {
         asked_at: Moment,
         grant: PermitGrant,
     },
-    /// An agent reports that the guest of this preparation has resumed.
-    Resumed {
-        since: Revision,
+    /// A director asks an agent about the service of this revision of a profile.
+    Inspect {
+        ticket: u64,
+        profile: Name,
+        revision: Revision,
+    },
+    Inspected {
+        ticket: u64,
+        application: Application,
     },
     /// A director asks the leader to switch a live move.
-    Switch {
-        profile: Name,
-        target: Prepared,
-    },
+    Switch(Box<Operation>),
     Frame(Frame),
     /// The server follows this epoch.
     Ready {
@@ -89,6 +93,12 @@ pub struct Call {
 #[expect(clippy::large_enum_variant, reason = "most intents are operations")]
 pub enum Intent {
     Apply(Operation),
+    /// Without a target, this undeploys the profile.
+    Move {
+        profile: Name,
+        to: Option<Name>,
+        force: bool,
+    },
     Rebalance,
     MoveHome {
         profile: Name,
@@ -134,8 +144,18 @@ pub struct Assigned {
     pub devices: Vec<(AdapterId, Device)>,
     /// The adapters of each preparation on this server.
     pub prepared: BTreeMap<Revision, Vec<AdapterId>>,
-    /// The active profiles that need a permit, each with the revision at which its binding began.
-    pub services: BTreeMap<Name, Revision>,
+    /// The active profiles that have a service.
+    pub services: BTreeMap<Name, ServicePlan>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct ServicePlan {
+    /// The revision of the profile.
+    pub revision: Revision,
+    pub bound_since: Revision,
+    /// The revision at which a move asked for the stop.
+    pub stopping_since: Option<Revision>,
+    pub needs_permit: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -104,9 +104,15 @@ pub enum Observation<'a> {
         server: u8,
         since: Revision,
     },
-    /// A service that needs a permit is running, for the binding that began at `since`.
+    /// A service is running, for the binding that began at `since`.
     ServiceRuns {
         server: u8,
+        profile: &'a Name,
+        since: Revision,
+        needs_permit: bool,
+    },
+    /// During a move, the leader considered the server of this binding off.
+    ConsideredOff {
         profile: &'a Name,
         since: Revision,
     },

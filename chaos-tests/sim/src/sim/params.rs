@@ -33,7 +33,7 @@ pub struct Params {
     pub profiles: u8,
     /// The first of the `profiles`: virtual machines, which also move live.
     pub vms: u8,
-    /// The profiles that ask for a spare have a service, which needs a permit.
+    /// All profiles but the second have a service. It needs a permit if its profile asks for a spare.
     pub services: bool,
     /// Of a thousand writes of the array, how many are slow; a fault makes it more.
     pub slow_writes: u64,
@@ -79,10 +79,15 @@ impl Params {
         Self { kernels, user_space_switches: seed % 8 == 2, ..self }
     }
 
-    /// Every fifth world has two spare servers, and profiles that ask for them. In every tenth, those have services.
+    /// Every fifth world has two spare servers, and profiles that ask for them.
     pub fn with_spare_servers(self, seed: u64) -> Self {
         let spare_servers = if seed % 5 == 2 { 2 } else { 0 };
-        Self { servers: self.servers + spare_servers, spare_servers, services: seed % 10 == 2, ..self }
+        Self { servers: self.servers + spare_servers, spare_servers, ..self }
+    }
+
+    /// These seeds include every mix of datapaths, and worlds with spare servers.
+    pub fn with_services(self, seed: u64) -> Self {
+        Self { services: matches!(seed % 10, 2 | 6 | 9), ..self }
     }
 
     /// These seeds include every mix of datapaths, and worlds with spare servers.

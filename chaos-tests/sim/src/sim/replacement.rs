@@ -3,7 +3,6 @@
 use twinrail_failover::permit;
 use twinrail_failover::spares::is_protected;
 use twinrail_proto::domain::{Name, Profile};
-use twinrail_raft_store::state::Operation;
 
 use super::invariants::REPLACEMENT_BOUND;
 use super::message::Intent;
@@ -23,9 +22,8 @@ const LOOK_EVERY: Nanos = 20 * MILLI;
 pub fn free_spares(world: &mut World) {
     let (state, to) = (&world.newest().state, world.ctx.names.servers.first());
     let spares = state.servers().values().filter(|it| it.value.spare);
-    let release =
-        |it: &Profile| Operation::ReleaseProfile { profile: it.name.clone(), to: to.cloned(), if_match: None };
-    let orders = spares.flat_map(|it| state.profiles_on(&it.value.name)).map(release).map(Intent::Apply).collect();
+    let release = |it: &Profile| Intent::Move { profile: it.name.clone(), to: to.cloned(), force: false };
+    let orders = spares.flat_map(|it| state.profiles_on(&it.value.name)).map(release).collect();
     world.clients[0].orders = orders;
 }
 

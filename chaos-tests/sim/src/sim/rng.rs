@@ -17,6 +17,7 @@ pub enum Stream {
     Elections = 7,
     Servers = 8,
     Kernels = 9,
+    Moves = 10,
 }
 
 const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15;

@@ -46,6 +46,8 @@ pub struct Figures {
     pub events: u64,
     /// How often an invariant saw what it tolerates.
     pub tolerated: u64,
+    /// The number of pending or recorded moves that ended.
+    pub moves: usize,
     /// The number of live moves after which I/O of the target passed.
     pub live_moves: usize,
     /// After the faults, when everything served.
@@ -73,11 +75,12 @@ impl Simulator for Sim {
     fn summary(all: &[Figures]) -> String {
         format!(
             "{} events per seed; recovery time: {}; vNIC failover time: {}; server replacement time: {}; \
-             {} live moves completed; {} late announcements tolerated",
+             {} moves ended; {} live moves completed; {} late announcements tolerated",
             all.iter().map(|it| it.events).sum::<u64>() / all.len().max(1) as u64,
             spread(all.iter().filter_map(|it| it.healed)),
             spread(all.iter().filter_map(|it| it.failover)),
             spread(all.iter().filter_map(|it| it.replacement)),
+            all.iter().map(|it| it.moves).sum::<usize>(),
             all.iter().map(|it| it.live_moves).sum::<usize>(),
             all.iter().map(|it| it.tolerated).sum::<u64>(),
         )
@@ -112,6 +115,7 @@ fn run(options: &Options, judge: Judge) -> Outcome {
         figures: Figures {
             events: world.events,
             tolerated: world.ctx.judge.tolerated(),
+            moves: world.ctx.judge.moves(),
             live_moves: world.ctx.judge.live_moves(),
             healed,
             failover,

@@ -3,7 +3,7 @@
 //! ```text
 //!   Raft: leadership, members ──┐                ┌──▶ publish ──▶ datapath, vHBAs ──┐
 //!   state machine: applied ─────┤                ├──▶ lease ────▶ the leader ───────┤
-//!   datapath: paths ────────────┼──▶ Control ────┼──▶ jobs ─────▶ Raft ─────────────┤
+//!   datapath: paths ────────────┼──▶ Control ────┼──▶ jobs, moves ──▶ Raft ─────────┤
 //!   vHBAs: adopted, admitted ───┤                ├──▶ agents: assignments           │
 //!   inbox ──────────────────────┘                └──▶ datapath, vHBAs: lease, timing│
 //!     ▲  agents, ports, other directors' requests for leases                        │
@@ -27,10 +27,12 @@ use twinrail_raft_store::store::{Notice, RevisionEvents};
 use super::convert;
 use super::shared::{INBOX, Input, LeaseAnswer};
 use crate::clock;
+use crate::director::calls::cluster::Cluster;
 use crate::director::carrying::{lease, publish};
 use crate::director::core::{Core, SharedCore};
 use crate::director::placement::{jobs, ports};
 use crate::director::raft::peers::Vote;
+use crate::director::safety::run_move_task;
 use crate::director::servers::spares;
 use crate::link::PathTable;
 use crate::systemd::Watchdog;
@@ -134,6 +136,7 @@ impl Driver {
             Effect::ExtendLease(lease) => core.extend_lease(lease),
             Effect::AnswerLease { ticket, answer } => _ = self.answers.remove(&ticket).map(|it| it.send(answer)),
             Effect::Job(job) => _ = self.tasks.spawn(jobs::run(core.clone(), *job)),
+            Effect::Move(task) => _ = self.tasks.spawn(run_move_task(Cluster::new(core.clone()), *task)),
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The path of every API change: check it if it can disrupt anything, then commit, defer or refuse it.
 
 use tokio::time::Instant;
+use twinrail_control::moves;
 use twinrail_proto::domain::{PendingRelease, TemplateMode};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
 use twinrail_raft_store::state::{Applied, MoveStep, Operation};
@@ -54,35 +55,38 @@ impl Cluster {
         deadline: Instant,
     ) -> Result<Checked, GuardError> {
         let preview = self.call(LeaderRequest { validate_only: true, ..request.clone() }, deadline).await?;
-        let (disruptions, stops_first) = match preview.replayed {
-            true => (Vec::new(), false),
+        let disruptions = match preview.replayed {
+            true => Vec::new(),
             false => self.disruptions(&preview, !request.validate_only, force, deadline).await,
         };
         let blocking: Vec<Disruption> = disruptions.iter().filter(|it| it.blocking).cloned().collect();
-        let deferred = deferred(&request, force).filter(|_| !blocking.is_empty());
-        let pending = deferred.is_some();
-        let applied = match deferred {
-            Some(deferred) => match self.call(deferred, deadline).await {
+        let is_blocked = !blocking.is_empty();
+        let applied = match self.first_step(&request, force, is_blocked).filter(|_| !preview.replayed) {
+            _ if request.validate_only && !is_blocked => preview,
+            Some(step) => match self.call(step, deadline).await {
                 // Some director cannot read a pending release.
-                Err(CallError::InvalidTarget(_)) => return Err(blocking.into()),
+                Err(CallError::InvalidTarget(_)) if is_blocked => return Err(blocking.into()),
                 answer => answer?,
             },
-            None if request.validate_only => preview,
-            None if blocking.is_empty() && stops_first => self.call(stopping(request, force), deadline).await?,
-            None if blocking.is_empty() => self.call(request, deadline).await?,
-            None => return Err(blocking.into()),
+            None if is_blocked => return Err(blocking.into()),
+            None => self.call(request, deadline).await?,
         };
-        Ok(Checked { applied, disruptions, pending })
+        Ok(Checked { applied, disruptions, pending: is_blocked })
     }
 
-    /// Waits for flushes, and leaves a quarter of the call's time for the commit. Also returns [`Impact::stops_first`].
-    async fn disruptions(
-        &self,
-        preview: &Applied,
-        flush: bool,
-        force: bool,
-        deadline: Instant,
-    ) -> (Vec<Disruption>, bool) {
+    /// For a release: the request with which its move begins. It has the digest of the original request, so that a
+    /// retry is recognised.
+    fn first_step(&self, request: &LeaderRequest, force: bool, is_blocked: bool) -> Option<LeaderRequest> {
+        let Intent::Apply(Operation::ReleaseProfile { profile, to, if_match }) = &request.intent else { return None };
+        let release = PendingRelease { to: to.clone(), force, stopping_since: None };
+        let state = self.core().state.read();
+        let operation = moves::begin(&state.profiles().get(profile)?.value, release, is_blocked, *if_match);
+        let asked = Some(digest_of_intent(&request.intent));
+        Some(LeaderRequest { intent: Intent::Apply(operation), asked, ..request.clone() })
+    }
+
+    /// Waits for flushes, and leaves a quarter of the call's time for the commit.
+    async fn disruptions(&self, preview: &Applied, flush: bool, force: bool, deadline: Instant) -> Vec<Disruption> {
         let mode = Mode { flush, force, deadline: deadline - deadline.saturating_duration_since(Instant::now()) / 4 };
         _ = tokio::time::timeout_at(mode.deadline, self.core().applied(preview.revision)).await;
         let impact = Impact::of(&self.core().state.read(), &preview.events);
@@ -95,7 +99,7 @@ impl Cluster {
             }
             disruptions = next;
         }
-        (disruptions, impact.stops_first())
+        disruptions
     }
 }
 
@@ -110,24 +114,4 @@ fn can_disrupt(operation: &Operation) -> bool {
         AdvanceMove { step: MoveStep::Prepare { .. }, .. } | CancelRelease { .. } => true,
         _ => false,
     }
-}
-
-/// The request that stops the application before the release.
-fn stopping(request: LeaderRequest, force: bool) -> LeaderRequest {
-    let Intent::Apply(Operation::ReleaseProfile { profile, to, if_match }) = request.intent.clone() else {
-        return request;
-    };
-    let operation = Operation::AdvanceMove { profile, step: MoveStep::Stop { to, force }, if_match };
-    LeaderRequest { intent: Intent::Apply(operation), asked: Some(digest_of_intent(&request.intent)), ..request }
-}
-
-/// The request that records a release as pending. It has the digest of the original, so that a retry is recognised.
-fn deferred(request: &LeaderRequest, force: bool) -> Option<LeaderRequest> {
-    let Intent::Apply(Operation::ReleaseProfile { profile, to, if_match }) = request.intent.clone() else {
-        return None;
-    };
-    let operation =
-        Operation::DeferRelease { profile, release: PendingRelease { to, force, stopping_since: None }, if_match };
-    let asked = Some(digest_of_intent(&request.intent));
-    Some(LeaderRequest { intent: Intent::Apply(operation), asked, ..request.clone() })
 }

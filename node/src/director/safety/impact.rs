@@ -86,11 +86,6 @@ impl Impact {
         impact
     }
 
-    /// Whether a server must stop an application before this release can begin.
-    pub fn stops_first(&self) -> bool {
-        self.servers.values().any(|it| it.stops_first.is_some())
-    }
-
     /// The same release, once the application has stopped.
     pub fn after_stop(mut self) -> Self {
         self.servers.values_mut().for_each(|it| it.stops_first = None);

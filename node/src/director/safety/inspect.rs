@@ -5,6 +5,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
+use twinrail_control::moves::HEARS_ALL_WITHIN;
 use twinrail_datapath::Cause;
 use twinrail_proto::domain::{AdapterId, Name, UplinkState};
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
@@ -22,8 +23,8 @@ use crate::director::core::{Core, SharedCore};
 
 /// A server that has been silent for this long is considered off. An agent restarts in a fraction of it.
 const OFF_AFTER: Duration = Duration::from_secs(3);
-/// After its start, a director may take this long to hear from every running server.
-pub(super) const HEARS_ALL_WITHIN: Duration = LONGEST_RETRY.saturating_mul(2);
+// An agent must get two attempts to attach before its server is considered off.
+const _: () = assert!(HEARS_ALL_WITHIN.as_millis() >= 2 * LONGEST_RETRY.as_millis());
 /// Longer than an agent takes for the slowest inspection.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(4);
 /// For a busy director to answer from what it has in memory. A call to a dead one ends with its paths.

@@ -1,4 +1,4 @@
-//! The check of a change against the running servers (rule 12: look before acting).
+//! The check of a change against the running servers (safety rule "Look before acting").
 //!
 //! ```text
 //!   change ──preview──▶ impact ──inspect servers and ports──▶ disruptions ──▶ none blocks: commit
@@ -16,9 +16,7 @@ mod guard;
 mod impact;
 mod inspect;
 mod moves;
-mod pending;
 
 pub use guard::{Checked, GuardError};
 pub use inspect::InspectionEndpoint;
-pub(crate) use moves::follow_moves;
-pub(crate) use pending::release_when_safe;
+pub(crate) use moves::run_move_task;

@@ -1,185 +1,132 @@
-//! Moves of profiles with applications. The leader asks the profile's server how far it is, and commits the next step.
-//!
-//! | the server is | and reports | the next step |
-//! |---|---|---|
-//! | stopping the application | stopped | check and flush the disks; then `Release`, or `Finish` with what blocks it |
-//! | | failed | `Finish`: the server starts the application again. A forced move goes on as if stopped |
-//! | | nothing | `Release` once the server is off, or the move is forced |
-//! | starting it | running | `Finish` |
-//! | | failed | `Return` if the move was planned and the old server can take it; otherwise `Finish` |
-//!
-//! All state is replicated, so a new leader continues where the previous one stopped.
+//! Performs the tasks of [`twinrail_control::moves`], which decides every step of a move.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-use tokio::task::JoinSet;
-use tokio::time::{Instant, sleep, timeout};
-use twinrail_proto::domain::{BindingPhase, MoveProblem, MoveState, Name, PhaseTime, Profile, Resource};
+use tokio::time::Instant;
+use twinrail_control::Event;
+use twinrail_control::moves::{Action, Answer, Application, Check, Task};
+use twinrail_proto::domain::{MoveProblem, Name, PhaseTime, Profile, ResourceKind};
+use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::internal::v1::Inspection;
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
-use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStatus, ApplicationStep, Reason, StepState};
-use twinrail_raft_store::state::{MoveStep, Operation, RejectionKind, Versioned};
-use twinrail_raft_store::store::Notice;
+use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStatus, ApplicationStep, Disruption, Reason, StepState};
+use twinrail_raft_store::state::{Operation, Versioned};
 
-use super::impact::Move;
-use super::inspect::HEARS_ALL_WITHIN;
-use super::pending::{CHECK_TIMEOUT, Pending};
-use crate::clock;
+use super::assess::Mode;
+use super::impact::{Impact, Move};
 use crate::director::calls::cluster::Cluster;
-use crate::director::calls::message::CallError;
+use crate::director::calls::message::{Answer as CallAnswer, CallError};
 
-/// A new leader finds the moves of its predecessor within this time.
-const SCAN_EVERY: Duration = Duration::from_secs(1);
-/// The pause between two questions to a server is a twentieth of the time waited so far, within these bounds.
-const PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
+/// For one check, through every director if necessary.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
+/// For a request to the leader. The control core repeats the request afterwards.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
-pub(crate) async fn follow_moves(cluster: Cluster) {
-    let (core, mut leads_since) = (cluster.core(), Instant::now());
-    let (mut notices, mut scan) = (core.state.subscribe(), clock::every(SCAN_EVERY));
-    let (mut followed, mut followers) = (BTreeSet::new(), JoinSet::new());
-    let moving = |it: &Profile| it.unfinished_move().map(|_| it.name.clone());
-    loop {
-        let found: Vec<Name> = tokio::select! {
-            Ok(Notice::Changed(changed)) = notices.recv() => {
-                let resources = changed.events.iter().filter_map(|it| it.resource.as_ref());
-                resources.filter_map(|it| if let Resource::Profile(it) = it { moving(it) } else { None }).collect()
-            }
-            Some(ended) = followers.join_next() => {
-                // Its next move may have begun while the follower was ending.
-                let profile: Name = ended.expect("following a move does not panic");
-                followed.remove(&profile);
-                core.state.read().profiles().get(&profile).and_then(|it| moving(&it.value)).into_iter().collect()
-            }
-            _ = scan.tick() => {
-                if !core.leads() || !core.reaches_majority() {
-                    leads_since = Instant::now();
-                    continue;
-                }
-                core.state.read().profiles().values().filter_map(|it| moving(&it.value)).collect()
-            }
-        };
-        for profile in found.into_iter().filter(|it| core.leads() && followed.insert(it.clone())) {
-            followers.spawn(follow(cluster.clone(), profile, leads_since));
+pub(crate) async fn run_move_task(cluster: Cluster, Task { ticket, profile, action }: Task) {
+    let deadline = Instant::now() + CHECK_TIMEOUT;
+    let answer = match action {
+        Action::AskApplication => Answer::Application(application(&cluster, &profile).await),
+        Action::CheckRelease { stopped } => {
+            Answer::Check(verdict(release_blockers(&cluster, &profile.value, stopped, deadline).await))
         }
-    }
-}
-
-/// Returns the profile's name when its move has ended, or this director no longer leads.
-async fn follow(cluster: Cluster, name: Name, leads_since: Instant) -> Name {
-    let (core, mut applied) = (cluster.core(), cluster.core().state.applied());
-    let (mut revision, mut since) = (None, Instant::now());
-    while core.leads() {
-        applied.mark_unchanged();
-        let found = core.state.read().profiles().get(&name).filter(|it| it.value.unfinished_move().is_some()).cloned();
-        let Some(profile) = found else { break };
-        if revision.replace(profile.modified) != Some(profile.modified) {
-            since = Instant::now();
+        Action::CheckReturn(server) => {
+            Answer::Check(verdict(cluster.assess_target(&Move::of(&profile.value, &server), deadline).await))
         }
-        let Some(binding) = profile.value.binding.as_ref().filter(|it| it.phase == BindingPhase::Active) else {
-            _ = timeout(SCAN_EVERY, applied.changed()).await;
-            continue;
-        };
-        // After an outage of the rails, a silent server may only be slower to come back than the directors.
-        if (core.hears(&binding.server) || leads_since.elapsed() >= HEARS_ALL_WITHIN && core.reaches_majority())
-            && let Some(step) = cluster.next_step(&profile, &binding.server).await
-            && cluster.commit_step(&profile, step).await
-        {
-            continue;
+        Action::Commit(operation) => commit(&cluster, &profile.value, *operation).await,
+        Action::Request(operation, server) => {
+            let outcome = cluster.apply(*operation, format!("server {server}"), Instant::now() + REQUEST_TIMEOUT).await;
+            answer_of(&cluster, outcome).await
         }
-        sleep((since.elapsed() / 20).clamp(PAUSES.0, PAUSES.1)).await;
-    }
-    name
+    };
+    cluster.core().control.send(Event::MoveAnswered(ticket, answer)).await;
 }
 
 impl Cluster {
-    async fn next_step(&self, profile: &Versioned<Profile>, server: &Name) -> Option<MoveStep> {
-        let answer = self.inspect(server, Inspection::default()).await;
-        let (contact, name) = (answer.contact(), profile.value.name_there().as_str());
-        let report = answer.applications.into_iter().find(|it| it.profile == name && it.revision == profile.modified.0);
-        let status = report.and_then(|it| it.status);
-        match Pending::of(profile) {
-            Some(pending) => self.after_stop(pending, contact, status, server).await,
-            None => self.after_start(&profile.value, contact, status, server).await,
+    /// What the profile's pending release is waiting for.
+    pub(crate) async fn blockers_of(&self, profile: &Name, deadline: Instant) -> Vec<Disruption> {
+        let found = self.core().state.read().profiles().get(profile).map(|profile| profile.value.clone());
+        let Some(profile) = found else { return Vec::new() };
+        let Some(binding) = &profile.binding else { return Vec::new() };
+        let Some(release) = &binding.pending else { return Vec::new() };
+        if !release.force {
+            let impact = Impact::of_release(&profile, release.to.as_ref());
+            return blocking(self.assess(&impact, Mode { flush: false, force: false, deadline }).await);
+        }
+        // A forced release waits for nothing else, and a read must not start a flush.
+        let text = format!("server {} is flushing its file systems", binding.server);
+        let resource = resource_name(ResourceKind::Server, &binding.server);
+        vec![Disruption { resource, reason: Reason::DiskFlushing.into(), text, blocking: true }]
+    }
+}
+
+async fn application(cluster: &Cluster, profile: &Versioned<Profile>) -> Application {
+    let server = &profile.value.binding.as_ref().expect("a moving profile is bound").server;
+    let answer = cluster.inspect(server, Inspection::default()).await;
+    match answer.contact() {
+        Contact::Off => return Application::ServerOff,
+        Contact::OldAgent => return Application::Unsupported,
+        Contact::Recent | Contact::NoAnswer => return Application::Unreachable,
+        Contact::Inspected => {}
+    }
+    let name = profile.value.name_there().as_str();
+    let mut reports = answer.applications.into_iter();
+    let report = reports.find(|report| report.profile == name && report.revision == profile.modified.0);
+    let Some(status) = report.and_then(|report| report.status) else { return Application::Busy };
+    let steps = durations(&status);
+    match (status.state(), failure(&status, server)) {
+        _ if has_arrived(&status) => Application::Running(steps),
+        (ApplicationState::Stopped, _) => Application::Stopped(steps),
+        (ApplicationState::Failed, Some(problem)) => Application::Failed(steps, problem),
+        _ => Application::Busy,
+    }
+}
+
+async fn release_blockers(cluster: &Cluster, profile: &Profile, stopped: bool, deadline: Instant) -> Vec<Disruption> {
+    let release = profile.binding.as_ref().and_then(|binding| binding.pending.as_ref()).expect("a release is checked");
+    // The target is asked first: inspecting an idle disk opens it exclusively, which could make a `mount` fail.
+    if let Some(target) = release.to.as_ref().filter(|_| !release.force) {
+        let blockers = cluster.assess_target(&Move::of(profile, target), deadline).await;
+        if !blockers.is_empty() {
+            return blockers;
         }
     }
+    let impact = Impact::of_release(profile, release.to.as_ref());
+    let impact = if stopped { impact.after_stop() } else { impact };
+    blocking(cluster.assess(&impact, Mode { flush: true, force: release.force, deadline }).await)
+}
 
-    async fn after_stop(
-        &self,
-        mut pending: Pending,
-        contact: Contact,
-        status: Option<ApplicationStatus>,
-        server: &Name,
-    ) -> Option<MoveStep> {
-        let steps = status.as_ref().map(durations).unwrap_or_default();
-        match (contact, status.as_ref().map(ApplicationStatus::state)) {
-            (Contact::Inspected, Some(ApplicationState::Failed)) if !pending.release.force => {
-                return Some(MoveStep::Finish { steps, problem: status.and_then(|it| failure(&it, server)) });
-            }
-            (Contact::Inspected, Some(ApplicationState::Stopped | ApplicationState::Failed)) => {
-                pending.impact = pending.impact.after_stop();
-            }
-            (Contact::Inspected, _) => return None,
-            // The check below blocks while the server may be running, and passes if it is off or the move is forced.
-            _ => {}
-        }
-        let blockers = self.blockers(&pending, true, Instant::now() + CHECK_TIMEOUT).await;
-        let is_passing =
-            |it: Reason| matches!(it, Reason::DiskFlushing | Reason::DiskUseUnknown | Reason::AgentNotAttached);
-        match blockers.iter().find(|it| !is_passing(it.reason())) {
-            Some(it) => Some(MoveStep::Finish { steps, problem: Some(problem(it.reason(), it.text.clone())) }),
-            None => blockers.is_empty().then_some(MoveStep::Release { steps }),
-        }
-    }
+fn blocking(mut disruptions: Vec<Disruption>) -> Vec<Disruption> {
+    disruptions.retain(|disruption| disruption.blocking);
+    disruptions
+}
 
-    async fn after_start(
-        &self,
-        profile: &Profile,
-        contact: Contact,
-        status: Option<ApplicationStatus>,
-        server: &Name,
-    ) -> Option<MoveStep> {
-        let (record, steps) = (profile.unfinished_move()?, status.as_ref().map(durations).unwrap_or_default());
-        let cannot =
-            |reason, cause| Some(problem(reason, format!("the application cannot start: server {server} {cause}")));
-        let problem = match (contact, status) {
-            _ if !profile.has_application() => None,
-            (Contact::Off, _) => cannot(Reason::ServerOffline, "is offline"),
-            (Contact::OldAgent, _) => cannot(Reason::ApplicationUnknown, "runs a version before 0.3"),
-            (_, Some(status)) if has_arrived(&status) => None,
-            (_, Some(status)) if status.state() == ApplicationState::Failed => {
-                let problem = failure(&status, server)?;
-                let (back, deadline) = (Move::of(profile, &record.from), Instant::now() + CHECK_TIMEOUT);
-                let may_return = record.state == MoveState::InProgress && !record.server_lost;
-                if may_return && self.assess_target(&back, deadline).await.is_empty() {
-                    return Some(MoveStep::Return { steps, problem });
-                }
-                Some(problem)
-            }
-            _ => return None,
-        };
-        Some(MoveStep::Finish { steps, problem })
+fn verdict(blockers: Vec<Disruption>) -> Check {
+    let is_temporary =
+        |reason: Reason| matches!(reason, Reason::DiskFlushing | Reason::DiskUseUnknown | Reason::AgentNotAttached);
+    match blockers.iter().find(|blocker| !is_temporary(blocker.reason())) {
+        Some(blocker) => Check::Blocked(problem(blocker.reason(), blocker.text.clone())),
+        None if blockers.is_empty() => Check::Passed,
+        None => Check::Undecided,
     }
+}
 
-    /// Returns whether a step was committed. If the old server has no room any more, the move ends where it is.
-    async fn commit_step(&self, profile: &Versioned<Profile>, step: MoveStep) -> bool {
-        let (core, name) = (self.core(), &profile.value.name);
-        let commit = async |step: MoveStep| {
-            let operation = Operation::AdvanceMove { profile: name.clone(), step, if_match: Some(profile.modified) };
-            core.propose(core.own_command(operation)).await
-        };
-        let answer = match (commit(step.clone()).await, step) {
-            (Ok(Err(CallError::Rejected(it))), MoveStep::Return { steps, problem })
-                if it.kind() != RejectionKind::Aborted =>
-            {
-                commit(MoveStep::Finish { steps, problem: Some(problem) }).await
-            }
-            (answer, _) => answer,
-        };
-        let Ok(Ok(applied)) = answer else { return false };
-        core.applied(applied.revision).await;
-        true
+async fn commit(cluster: &Cluster, profile: &Profile, operation: Operation) -> Answer {
+    let core = cluster.core();
+    let Ok(outcome) = core.propose(core.own_command(operation)).await else { return Answer::Ended };
+    let release = profile.binding.as_ref().and_then(|binding| binding.pending.as_ref());
+    if outcome.is_ok() && release.is_some_and(|release| release.stopping_since.is_none()) {
+        tracing::info!(profile = %profile.name, "starting a pending release that is no longer blocked");
     }
+    answer_of(cluster, outcome).await
+}
+
+async fn answer_of(cluster: &Cluster, outcome: CallAnswer) -> Answer {
+    match outcome {
+        Ok(applied) => cluster.core().applied(applied.revision).await,
+        Err(CallError::Rejected(_)) => return Answer::Rejected,
+        Err(_) => {}
+    }
+    Answer::Ended
 }
 
 /// An address that another host has is refused on every server, so a return would only restart the service again.

@@ -1,6 +1,7 @@
 //! The agents' service. Each agent has a stream to every director: it receives its assignment, and reports its paths,
 //! its devices and the profiles that it has released.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::future::OptionFuture;
@@ -20,6 +21,7 @@ use twinrail_raft_store::state::{Operation, Rejection, State};
 use super::claims::{ClaimError, known_elsewhere};
 use super::disk_claims::follow_claims;
 use super::held::{REGISTER_TIMEOUT, lay_to_rest};
+use super::live_moves::notify_targets;
 use super::renewal::Renewal;
 use super::reported::settle_bindings;
 use crate::clock;
@@ -183,16 +185,15 @@ impl AgentService for AgentEndpoint {
         // In a task, because a call can be dropped at any await, and a session must end.
         tokio::spawn(async move {
             core.control.send(Event::Agent { server: server.clone(), session, event: AgentEvent::Attached }).await;
-            let (cluster, reported) = (Cluster::new(core.clone()), Notify::new());
+            let cluster = Cluster::new(core.clone());
             let claims_changed = Notify::new();
             let replies = sender.clone();
-            let pushing = push(core.clone(), (&machine, renewal), (server.clone(), session), (wake, &reported), sender);
+            let pushing = push(core.clone(), (&machine, renewal), (server.clone(), session), wake, sender);
             // Stop listening as soon as the machine is no longer registered as the server.
             tokio::select! {
                 () = pushing => {}
-                () = listen(&core, &machine, &server, session, (incoming, replies), [&reported, &claims_changed]) => {}
+                () = listen(&core, &machine, &server, session, (incoming, replies), &claims_changed) => {}
                 never = follow_claims(&cluster, &server, &claims_changed) => match never {},
-                never = cluster.follow_live_moves(&server, &reported) => match never {},
             }
             detach(&core, &server, session).await;
             tracing::info!(%server, session, "an agent detached");
@@ -206,7 +207,7 @@ async fn push(
     core: SharedCore,
     (machine, mut renewal): (&Attaching, Option<Renewal>),
     (server, session): (Name, u64),
-    (wake, reported): (Arc<Notify>, &Notify),
+    wake: Arc<Notify>,
     sender: mpsc::Sender<Result<DirectorMessage, Status>>,
 ) {
     let mut last: Option<DirectorMessage> = None;
@@ -236,10 +237,6 @@ async fn push(
         if !(same && message.certificate.is_empty()) && sender.send(Ok(message.clone())).await.is_err() {
             return;
         }
-        // A director that was behind may have received the report on a live move before its preparation.
-        if !same {
-            reported.notify_one();
-        }
         last = Some(message);
     }
 }
@@ -251,9 +248,10 @@ async fn listen(
     server: &Name,
     session: u64,
     (mut incoming, replies): (Streaming<AgentMessage>, mpsc::Sender<Result<DirectorMessage, Status>>),
-    reported: [&Notify; 2],
+    claims_changed: &Notify,
 ) {
     let send = |event| core.control.send(Event::Agent { server: server.clone(), session, event });
+    let mut known_resumed = BTreeSet::new();
     while let Some(Ok(AgentMessage { message: Some(message) })) = incoming.next().await {
         match message {
             // `push` cannot end the session while the agent reads nothing.
@@ -267,8 +265,15 @@ async fn listen(
                 send(AgentEvent::Released { profile, revision: Revision(revision) }).await;
             }
             Message::Devices(report) => {
+                let guests = report.prepared.iter().filter(|guest| guest.resumed);
+                let resumed: BTreeSet<Revision> = guests.map(|guest| Revision(guest.bound_since)).collect();
                 core.agents.on_devices(server, session, report);
-                reported.into_iter().for_each(Notify::notify_one);
+                claims_changed.notify_one();
+                notify_targets(core, server);
+                if resumed != known_resumed {
+                    known_resumed.clone_from(&resumed);
+                    send(AgentEvent::Resumed(resumed)).await;
+                }
             }
             Message::Permit(request) => {
                 if let Some(permit) = grant_permits(core, server, request.asked_at) {

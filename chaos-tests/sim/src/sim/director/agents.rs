@@ -6,13 +6,13 @@ use std::rc::Rc;
 use twinrail_control::{AgentEvent, Event, PermitGrant, needs_permit};
 use twinrail_failover::agent::{AssignedAdapter, AssignedProfile, Assignment, Phase, Route};
 use twinrail_failover::{Moment, permit, spares};
-use twinrail_proto::domain::{Adapter, BindingPhase, Name, Profile, Revision};
+use twinrail_proto::domain::{Adapter, AdapterId, BindingPhase, Name, Profile, Revision};
 
 use super::Director;
 use super::frames::seen_epoch;
 use crate::sim::bugs::Bug;
 use crate::sim::context::Context;
-use crate::sim::message::{Assigned, Device, Message};
+use crate::sim::message::{Assigned, Device, Message, ServicePlan};
 use crate::sim::network::Node;
 use crate::sim::params::SERVICE;
 
@@ -71,7 +71,10 @@ impl Director {
     pub(super) fn on_ask_permits(&mut self, server: u8, asked_at: Moment, ctx: &mut Context) {
         let name = &ctx.names.servers[usize::from(server)];
         let grant = match ctx.has(Bug::PermitUnrecorded) {
-            true => Some(PermitGrant { duration: permit::SHORTEST, profiles: self.services(name) }),
+            true => {
+                let profiles = self.services(name).into_iter().map(|(profile, plan)| (profile, plan.bound_since));
+                Some(PermitGrant { duration: permit::SHORTEST, profiles: profiles.collect() })
+            }
             false => self.driver.core.grant_permits(name, &self.state, self.now(ctx)),
         };
         if let Some(grant) = grant {
@@ -79,12 +82,31 @@ impl Director {
         }
     }
 
-    fn services(&self, server: &Name) -> BTreeMap<Name, Revision> {
+    fn services(&self, server: &Name) -> BTreeMap<Name, ServicePlan> {
         let active = |profile: &Profile| {
             let binding = profile.binding.as_ref().filter(|binding| binding.phase == BindingPhase::Active)?;
-            Some((profile.name.clone(), binding.since?))
+            let plan = ServicePlan {
+                revision: self.state.profiles()[&profile.name].modified,
+                bound_since: binding.since?,
+                stopping_since: binding.stopping_since(),
+                needs_permit: needs_permit(&self.state, profile),
+            };
+            Some((profile.name.clone(), plan))
         };
-        self.state.profiles_on(server).filter(|profile| needs_permit(&self.state, profile)).filter_map(active).collect()
+        self.state
+            .profiles_on(server)
+            .filter(|profile| profile.application.service.is_some())
+            .filter_map(active)
+            .collect()
+    }
+
+    pub(super) fn is_attached(&self, server: u8) -> bool {
+        self.agents.attached.contains_key(&server)
+    }
+
+    pub(super) fn is_prepared_on(&self, server: u8, adapter: AdapterId, ctx: &Context) -> bool {
+        let mut profiles = self.state.profiles_prepared_on(&ctx.names.servers[usize::from(server)]);
+        profiles.any(|it| it.adapters().any(|it| it.id == adapter))
     }
 
     pub(super) fn notify_agents(&mut self, servers: Option<&BTreeSet<Name>>, ctx: &mut Context) {

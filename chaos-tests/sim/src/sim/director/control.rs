@@ -79,6 +79,7 @@ impl Director {
             Effect::ExtendLease(lease) => self.extend_lease(lease, ctx),
             Effect::AnswerLease { ticket, answer } => self.answer_lease(ticket, answer.ok(), ctx),
             Effect::Job(job) => self.begin_job(*job, ctx),
+            Effect::Move(task) => self.begin_move_task(*task, ctx),
             Effect::Timing { .. } | Effect::Verdicts(_) | Effect::Port(_) | Effect::Settled | Effect::Carrying(_) => {}
         }
     }

@@ -140,6 +140,7 @@ impl Director {
         };
         let term = self.raft.log().term_at(index);
         self.calls.applied(self.me, index, term, &outcome, ctx);
+        self.moves.on_applied(index, outcome.is_ok());
         outcome.inspect_err(|_| self.driver.on_refused(index)).ok()
     }
 

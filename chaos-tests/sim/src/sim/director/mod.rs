@@ -6,7 +6,7 @@
 //! | `log`, `election` | applies what is committed, takes snapshots, stands for election |
 //! | `lease`, `agents` | carry the core's messages to other directors and to servers |
 //! | `calls`, `planning` | the API |
-//! | `live_moves` | requests the switch to a prepared server |
+//! | `moves` | asks servers about services, and commits the steps of moves |
 //! | `frames`, `candidate`, `announce`, `vhbas` | the datapath |
 
 mod agents;
@@ -17,8 +17,8 @@ mod control;
 mod election;
 mod frames;
 mod lease;
-mod live_moves;
 mod log;
+mod moves;
 mod planning;
 mod vhbas;
 
@@ -43,6 +43,7 @@ use control::Driver;
 use election::Elections;
 use frames::Frames;
 use lease::Leases;
+use moves::MoveTasks;
 use vhbas::Vhbas;
 
 /// How often a director looks at its clock.
@@ -69,6 +70,7 @@ pub struct Director {
     frames: Frames,
     agents: Agents,
     calls: Calls,
+    moves: MoveTasks,
     vhbas: Vhbas,
 }
 
@@ -96,6 +98,7 @@ impl Director {
             frames: Frames::default(),
             agents: Agents::default(),
             calls: Calls::new(0),
+            moves: MoveTasks::new(me, 0, ctx),
             vhbas: Vhbas::default(),
             name,
         }
@@ -118,6 +121,7 @@ impl Director {
         (self.state, self.applied) = (State::default(), 0);
         (self.elections, self.lease, self.frames, self.agents, self.vhbas) = Default::default();
         self.calls = Calls::new(self.life);
+        self.moves = MoveTasks::new(self.me, self.life, ctx);
         ctx.network.set_running(self.node(), true, ctx.now);
         ctx.observe(&Observation::Started { director: self.me });
         self.restore_own_snapshot(ctx);
@@ -160,6 +164,7 @@ impl Director {
         ctx.queue.push(ctx.now + TICK, Event::Tick { node: self.node(), life: self.life });
         let now = self.now(ctx);
         self.tick_control(ctx);
+        self.end_move_tasks(ctx);
         self.raft.tick(now);
         self.run_consensus(ctx);
         self.stand_if_due(ctx);
@@ -197,8 +202,10 @@ impl Director {
             (Node::Director(_), Message::GrantLease { .. }) => {}
             (Node::Director(from), Message::AskIndex { question }) => self.on_ask_index(from, question, ctx),
             (Node::Director(_), Message::Index { question, index }) => self.on_index(question, index, ctx),
-            (Node::Director(_), Message::Switch { profile, target }) => self.on_switch(profile, target, ctx),
-            (Node::Server(server), Message::Resumed { since }) => self.on_resumed(server, since, ctx),
+            (Node::Director(_), Message::Switch(operation)) => self.on_switch(*operation, ctx),
+            (Node::Server(_), Message::Inspected { ticket, application }) => {
+                self.on_inspected(ticket, application, ctx)
+            }
             (Node::Server(server), Message::AskPermits { asked_at }) => self.on_ask_permits(server, asked_at, ctx),
             (_, Message::Call(call)) => self.on_call(call, ctx),
             (Node::Server(server), Message::Agent(event)) => self.on_agent(server, event, ctx),

@@ -2,7 +2,7 @@
 
 use twinrail_control::planned_change;
 use twinrail_failover::placement::{self, View};
-use twinrail_proto::domain::{AdminState, Director as Member, FailoverCause, HomeMove};
+use twinrail_proto::domain::{AdminState, Director as Member, FailoverCause, HomeMove, PendingRelease};
 use twinrail_raft_store::state::{Command, Operation, State};
 
 use super::Director;
@@ -24,6 +24,10 @@ impl Director {
                 if_match: *if_match,
             }),
             Intent::Apply(operation) => Some(self.state.with_former(operation.clone())),
+            Intent::Move { profile, to, force } => {
+                let release = PendingRelease { to: to.clone(), force: *force, stopping_since: None };
+                Some(self.begin_move(profile, release, ctx))
+            }
             Intent::Rebalance => Some(self.with_view(ctx, |state, view| {
                 self.change(state, placement::rebalance(view).moves, FailoverCause::Rebalance, ctx)
             })),

@@ -13,6 +13,7 @@ mod lan_order;
 mod lease;
 mod linearizable;
 mod live_move;
+mod moves_end;
 mod needless_replacement;
 mod one_home;
 mod one_server;
@@ -46,6 +47,11 @@ pub trait Invariant {
         0
     }
 
+    /// The number of pending or recorded moves that it saw end.
+    fn moves(&self) -> usize {
+        0
+    }
+
     /// The number of live moves after which it saw I/O of the target.
     fn live_moves(&self) -> usize {
         0
@@ -54,7 +60,7 @@ pub trait Invariant {
 
 type Make = fn() -> Box<dyn Invariant>;
 
-pub const ALL: [(&str, Make); 22] = [
+pub const ALL: [(&str, Make); 23] = [
     ("unique-identity", boxed::<unique_identity::UniqueIdentity>),
     ("live-move", boxed::<live_move::LiveMove>),
     ("one-home", boxed::<one_home::OneHome>),
@@ -76,6 +82,7 @@ pub const ALL: [(&str, Make); 22] = [
     ("watch", boxed::<watch::Watch>),
     ("one-server", boxed::<one_server::OneServer>),
     ("one-service", boxed::<one_service::OneService>),
+    ("moves-end", boxed::<moves_end::MovesEnd>),
     ("needless-replacement", boxed::<needless_replacement::NeedlessReplacement>),
 ];
 

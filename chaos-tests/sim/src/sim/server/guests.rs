@@ -1,6 +1,9 @@
 //! The guests that migrate to this server. As in `node/src/agent/vms.rs`, the fact that a guest has resumed outlives the
 //! agent, but not a power loss. The guest on the source never stops.
 
+use std::collections::BTreeSet;
+
+use twinrail_control::AgentEvent;
 use twinrail_proto::domain::{AdapterId, Revision};
 
 use super::Server;
@@ -14,15 +17,12 @@ use crate::sim::queue::{MILLI, Nanos};
 const LONGEST_MIGRATION: Nanos = 600 * MILLI;
 /// Per thousand migrations, the number whose guest never resumes.
 const FAILURES: u64 = 200;
-/// Repeated reports stand in for the directors' retries.
-const REPORT_EVERY: Nanos = 100 * MILLI;
 
 #[derive(Debug)]
 pub(super) struct Guest {
     adapters: Vec<AdapterId>,
     resumed: bool,
-    /// The time at which the guest resumes, and then that of the next report.
-    due: Nanos,
+    resumes_at: Nanos,
 }
 
 impl Server {
@@ -39,24 +39,28 @@ impl Server {
         for (&since, adapters) in &assigned.prepared {
             self.guests.entry(since).or_insert_with(|| {
                 let fails = self.rng.permille(FAILURES);
-                let due = if fails { Nanos::MAX } else { now + self.rng.below(LONGEST_MIGRATION) };
-                Guest { adapters: adapters.clone(), resumed: false, due }
+                let resumes_at = if fails { Nanos::MAX } else { now + self.rng.below(LONGEST_MIGRATION) };
+                Guest { adapters: adapters.clone(), resumed: false, resumes_at }
             });
         }
     }
 
     /// No guest resumes after the faults have ended, so that the world can settle.
     pub(super) fn run_guests(&mut self, ctx: &mut Context) {
-        let (server, now) = (self.me, ctx.now);
-        let is_due = |it: &Guest| now >= it.due && (it.resumed || now < WARM_UP + SAFETY);
-        for (&since, guest) in self.guests.iter_mut().filter(|it| is_due(it.1)) {
-            guest.due = now + REPORT_EVERY;
-            if !std::mem::replace(&mut guest.resumed, true) {
-                ctx.observe(&Observation::Resumed { server, since });
-            }
-            for (director, _) in (0..).zip(self.attached).filter(|it| self.runs && it.1.is_some()) {
-                ctx.stream(Node::Server(server), Node::Director(director), Message::Resumed { since });
-            }
+        let now = ctx.now;
+        let is_due = |guest: &Guest| !guest.resumed && (guest.resumes_at..WARM_UP + SAFETY).contains(&now);
+        let Some((&since, guest)) = self.guests.iter_mut().find(|(_, guest)| is_due(guest)) else { return };
+        guest.resumed = true;
+        ctx.observe(&Observation::Resumed { server: self.me, since });
+        for director in self.attached_directors().into_iter().filter(|_| self.runs) {
+            self.report_guests(director, ctx);
+        }
+    }
+
+    pub(super) fn report_guests(&self, director: u8, ctx: &mut Context) {
+        let resumed: BTreeSet<Revision> = self.guests.keys().copied().filter(|it| self.has_resumed(*it)).collect();
+        if !resumed.is_empty() {
+            ctx.stream(self.node(), Node::Director(director), Message::Agent(AgentEvent::Resumed(resumed)));
         }
     }
 }

@@ -162,6 +162,10 @@ impl Server {
         match message {
             Message::Assigned(assigned) => self.on_assigned(&assigned, ctx),
             Message::GrantPermits { asked_at, grant } => self.services.on_grant(asked_at, grant),
+            Message::Inspect { ticket, profile, revision } => {
+                let application = self.services.report(&profile, revision);
+                ctx.stream(self.node(), Node::Director(from), Message::Inspected { ticket, application });
+            }
             Message::Frame(frame) => self.on_frame(from, frame, ctx),
             Message::Disk(message) => self.on_disk_message(from, message, ctx),
             message => unreachable!("director {from} says {message:?} to a server"),
@@ -189,7 +193,7 @@ impl Server {
         if assignment.revision >= self.agent.memory().revision {
             self.devices = assigned.devices.iter().copied().collect();
             self.follow_preparations(assigned, ctx.now);
-            self.services.assign(&assigned.services);
+            self.services.assign(&assigned.services, assignment.revision);
             if std::mem::take(&mut self.inherited) {
                 self.vnics.clear();
             }
@@ -245,6 +249,7 @@ impl Server {
                     self.attached[usize::from(director)] = Some(ctx.network.open(node, peer));
                     ctx.stream(node, peer, Message::Agent(AgentEvent::Attached));
                     self.report_paths(director, ctx);
+                    self.report_guests(director, ctx);
                     for (profile, &revision) in &self.released {
                         let said = AgentEvent::Released { profile: profile.clone(), revision };
                         ctx.stream(node, peer, Message::Agent(said));

@@ -60,6 +60,7 @@ impl World {
         let params = Params::draw(&mut rng, bug != Some(Bug::MacReusedAtOnce))
             .with_kernels(seed)
             .with_spare_servers(seed)
+            .with_services(seed)
             .with_vms(seed);
         let name = |letter: char, number: u8| format!("{letter}{}", number + 1).parse().expect("a name");
         let names = Names {

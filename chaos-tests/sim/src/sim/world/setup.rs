@@ -130,7 +130,7 @@ fn profile_spec(number: u8, params: &Params) -> ProfileSpec {
         VhbaSpec { san: name("array"), qos: None, wwn: WwnSource::Pool(name("wwns")), luns: LunChoice::default() };
     let vhbas = if number < 2 { BTreeMap::from([(name(&format!("h{number}")), vhba)]) } else { BTreeMap::new() };
     let on_server_loss = if params.spare_servers > 0 && number != 2 { OnServerLoss::Spare } else { OnServerLoss::Stay };
-    let service = (params.services && on_server_loss == OnServerLoss::Spare).then(|| name(SERVICE));
+    let service = (params.services && number != 1).then(|| name(SERVICE));
     let application = Application { on_server_loss, service, vm: number < params.vms, ..Application::default() };
     ProfileSpec {
         vnics: BTreeMap::from([(vnic_name(number.into()), vnic_spec())]),
