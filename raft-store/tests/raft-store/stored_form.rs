@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 use twinrail_proto::domain::{
-    AllowedMacs, ChapSecret, MacSource, Name, Pool, PoolRanges, Revision, SanSpec, VnicSettings, Wwn,
+    AllowedMacs, ChapSecret, KeyId, MacSource, Name, Pool, PoolRanges, Revision, SanSpec, Server, VnicSettings, Wwn,
 };
 use twinrail_raft_store::packed::{decode, encode};
 use twinrail_raft_store::proposal::Proposal;
@@ -84,4 +84,18 @@ fn mutual_chap_and_chap_of_a_vhba_wait_for_the_upgrade_of_all_directors_and_are_
         assert_eq!(create.vocabulary(), needed);
         assert_eq!(decode::<Operation>(&encode(&create).unwrap()).unwrap(), create);
     }
+}
+
+#[test]
+fn an_operation_needs_the_highest_level_of_its_parts() {
+    let cluster = Cluster::new(CLUSTER);
+    let Operation::CreateServer(plain) = cluster.command("server s9").operation else { panic!("not a server") };
+    let with_key = Server { key: Some(KeyId([7; 16])), ..plain.clone() };
+    let with_speed = Server { rail_mbps: Some(10_000), ..with_key.clone() };
+    let needed = |server: &Server| Operation::CreateServer(server.clone()).vocabulary();
+    assert_eq!(needed(&plain), Vocabulary::RELEASE_0_1);
+    assert_eq!(needed(&with_key), Vocabulary::ACCESS);
+    assert_eq!(needed(&with_speed), Vocabulary::RELEASE_0_3);
+    let update = Operation::UpdateServer { server: with_key, if_match: None };
+    assert_eq!(update.vocabulary(), Vocabulary::RELEASE_0_1, "an update ignores the key");
 }

@@ -50,8 +50,14 @@ pub(super) fn update(
 /// Addresses and the device name belong to the profile, even if an updating template defines the vNIC. A command
 /// that involves neither is rejected as in 0.2, whose logs must replay with the same result.
 fn sets_only_its_own(before: &Vnic, spec: &VnicSpec) -> bool {
-    let is_involved = spec.has_host_settings() || !before.addresses.is_empty() || before.device_name.is_some();
+    let is_involved = has_host_settings(spec) || !before.addresses.is_empty() || before.device_name.is_some();
     is_involved && spec.settings == before.settings && spec.mac == before.mac_source
+}
+
+/// Whether the vNIC has one of the settings that 0.3 introduced.
+fn has_host_settings(spec: &VnicSpec) -> bool {
+    let has_ip_settings = !spec.settings.ip_pools.is_empty() || !spec.settings.routes.is_empty();
+    has_ip_settings || !spec.addresses.is_empty() || spec.device_name.is_some()
 }
 
 pub(super) fn add_from_template(

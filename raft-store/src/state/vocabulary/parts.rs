@@ -1,0 +1,207 @@
+//! The level of each type that an operation contains.
+
+use twinrail_proto::domain::*;
+
+use super::level::{Level, highest};
+use crate::state::compatibility::Vocabulary;
+use crate::state::{Former, ProfileSpec, VhbaSpec, VnicSpec};
+
+/// Implements [`Level`] with one `match` on the value.
+macro_rules! levels {
+    ($($Type:ty { $($pattern:pat => $level:expr),+ $(,)? })+) => {$(
+        impl Level for $Type {
+            fn level(&self) -> Vocabulary {
+                match self {
+                    $($pattern => $level),+
+                }
+            }
+        }
+    )+};
+}
+
+const RELEASE_0_1: Vocabulary = Vocabulary::RELEASE_0_1;
+const RELEASE_0_3: Vocabulary = Vocabulary::RELEASE_0_3;
+
+// Names and identities. The first four are stored as a single text or number, and have no fields.
+levels! {
+    Name { _ => RELEASE_0_1 }
+    MacAddress { _ => RELEASE_0_1 }
+    LunNumber { _ => RELEASE_0_1 }
+    Wwn { wwn => Vocabulary::SAN_ADDRESSING.when(!wwn.is_of_first_release()) }
+    ResourceKey { Self { kind, name: _ } => kind.level() }
+    ResourceKind {
+        Self::Director | Self::Server | Self::Lan | Self::San | Self::Pool | Self::QosPolicy => RELEASE_0_1,
+        Self::Template | Self::Profile | Self::Failover => RELEASE_0_1,
+        Self::User => Vocabulary::ACCESS,
+    }
+    // `san` is set only from `rules::QUARANTINE_RECORDS_SAN` on.
+    Former { Self { adapter: _, id: _, node: _, san: _ } => Vocabulary::TAKES_BACK }
+}
+
+// The cluster, its machines and its users.
+levels! {
+    Timing {
+        Self { hello_interval_ms: _, missed_hellos: _, director_lost_after_ms: _, lease_ms: _ } => {
+            Vocabulary::CLUSTER_TIMING
+        }
+    }
+    Director {
+        Self { name: _, id: _, role, admin_state, rails, api_address: _, store_id: _, rail_mbps } => {
+            highest([role.level(), admin_state.level(), rails.level(), RELEASE_0_3.when(rail_mbps.is_some())])
+        }
+    }
+    DirectorRole { Self::Active | Self::Spare | Self::Witness => RELEASE_0_1 }
+    AdminState { Self::Enabled | Self::Drained => RELEASE_0_1 }
+    RailAddresses { Self { a: _, b: _ } => RELEASE_0_1 }
+    Server {
+        Self {
+            name: _, machine_id: _, rails, spare: _, max_adapters: _, forgotten_machines, renamed_from, key, labels,
+            rail_mbps,
+        } => highest([
+            rails.level(),
+            Vocabulary::TAKES_BACK.when(!forgotten_machines.is_empty()),
+            Vocabulary::CLUSTER_TIMING.when(renamed_from.is_some()),
+            Vocabulary::ACCESS.when(key.is_some()),
+            RELEASE_0_3.when(!labels.is_empty() || rail_mbps.is_some()),
+        ])
+    }
+    User { Self { name: _, roles, key: _ } => Vocabulary::ACCESS.max(highest(roles.iter().map(Role::level))) }
+    Role {
+        Self::Viewer | Self::ServerAdmin | Self::NetworkAdmin | Self::StorageAdmin | Self::ClusterAdmin => {
+            Vocabulary::ACCESS
+        }
+    }
+}
+
+// Networks, pools and policies.
+levels! {
+    Lan { Self { name: _, uplinks: _, port_mbps } => RELEASE_0_3.when(port_mbps.is_some()) }
+    SanSpec {
+        Self { name: _, uplinks, fence, initiator_prefix, chap, target_chap, vhba_chap, digests, disks, masks } => {
+            highest([
+                uplinks.level(),
+                fence.level(),
+                Vocabulary::SAN_ADDRESSING.when(initiator_prefix.is_some()),
+                chap.level(),
+                target_chap.level(),
+                vhba_chap.level(),
+                Vocabulary::EXTENDED_CHAP.when(target_chap.is_some() || !vhba_chap.is_empty()),
+                digests.level(),
+                disks.level(),
+                masks.level(),
+            ])
+        }
+    }
+    SanPort {
+        Self::Iscsi(IscsiPort { portals, target: _ }) => Vocabulary::SAN_ADDRESSING.when(portals.len() > 1),
+        Self::Fc(FcPort { hba, targets: _, max_ports: _, second_login_wins: _ }) => hba.level(),
+        Self::File { folder: _ } => RELEASE_0_1,
+    }
+    FcHba { Self::Host(_) | Self::Wwpn(_) => RELEASE_0_3 }
+    SanFence { Self::LunReset | Self::Login => RELEASE_0_1 }
+    ChapSecret { Self { user: _, secret: _ } => RELEASE_0_1 }
+    SanDigests { Self { header: _, data: _ } => RELEASE_0_1 }
+    SanDisk { Self { octets: _, block_length: _ } => RELEASE_0_1 }
+    Pool { Self { name: _, ranges, quarantine_seconds: _ } => ranges.level() }
+    PoolRanges {
+        Self::Mac(ranges) => ranges.level(),
+        Self::Wwn(ranges) => ranges.level(),
+        Self::Ip(_) => RELEASE_0_3,
+    }
+    QosPolicy {
+        Self { name: _, min_mbps: _, max_mbps: _, burst_kib: _, priority: _, enforced } => RELEASE_0_3.when(*enforced)
+    }
+}
+
+// Templates, profiles and adapters.
+levels! {
+    Template {
+        Self { name: _, mode, vnics, vhbas, application } => {
+            highest([mode.level(), vnics.level(), vhbas.level(), application.level()])
+        }
+    }
+    TemplateMode { Self::Initial | Self::Updating => RELEASE_0_1 }
+    ProfileSpec {
+        Self { template: _, vnics, vhbas, listed_only, template_macs, template_wwns, application } => highest([
+            vnics.level(),
+            vhbas.level(),
+            Vocabulary::TAKES_BACK.when(*listed_only || !template_macs.is_empty() || !template_wwns.is_empty()),
+            template_wwns.level(),
+            application.level(),
+        ])
+    }
+    AdapterKind { Self::Vnic | Self::Vhba => RELEASE_0_1 }
+    VnicTemplate {
+        Self { settings, mac_pool: _, device_name } => settings.level().max(RELEASE_0_3.when(device_name.is_some()))
+    }
+    VnicSpec {
+        Self { settings, mac, addresses, device_name } => {
+            highest([settings.level(), mac.level(), RELEASE_0_3.when(!addresses.is_empty() || device_name.is_some())])
+        }
+    }
+    VnicSettings {
+        Self { lan: _, vlan, mtu: _, qos: _, allowed_macs, ip_pools, routes } => highest([
+            vlan.level(),
+            Vocabulary::ALLOWED_MACS.when(!allowed_macs.is_empty()),
+            RELEASE_0_3.when(!ip_pools.is_empty() || !routes.is_empty()),
+        ])
+    }
+    VlanMode { Self::Native | Self::Access(_) | Self::Trunk(_) => RELEASE_0_1 }
+    MacSource { Self::Pool(_) | Self::Fixed(_) => RELEASE_0_1 }
+    VhbaTemplate { Self { san: _, qos: _, wwn_pool: _, luns } => luns.level() }
+    VhbaSpec { Self { san: _, qos: _, wwn, luns } => wwn.level().max(luns.level()) }
+    WwnSource {
+        Self::Pool(_) => RELEASE_0_1,
+        Self::Fixed { wwpn, wwnn } => wwpn.level().max(wwnn.level()),
+    }
+    LunChoice { Self { mask: _, boot: _ } => RELEASE_0_1 }
+}
+
+// Applications and their moves.
+levels! {
+    Application {
+        Self { mounts, service, on_server_loss, spare_labels, vm } => highest([
+            mounts.level(),
+            on_server_loss.level(),
+            RELEASE_0_3.when(service.is_some() || !spare_labels.is_empty() || *vm),
+        ])
+    }
+    Mount { Self { vhba: _, lun: _, partition: _, read_only: _ } => RELEASE_0_3 }
+    OnServerLoss {
+        Self::Stay => RELEASE_0_1,
+        Self::Spare => RELEASE_0_3,
+    }
+    PendingRelease { Self { to: _, force: _, stopping_since: _ } => RELEASE_0_3 }
+    Prepared { Self { server: _, since: _ } => RELEASE_0_3 }
+    Renamed { Self { profile: _, adapters: _ } => RELEASE_0_3 }
+    Claims { Self { disks: _, addresses: _ } => Vocabulary::RELEASE_0_4 }
+    ProfileMove {
+        Self { from: _, to: _, state, server_lost: _, live: _, began: _, steps, problem } => {
+            highest([state.level(), steps.level(), problem.level()])
+        }
+    }
+    MoveState { Self::InProgress | Self::Returning | Self::Done | Self::Failed | Self::Stayed => RELEASE_0_3 }
+    MoveProblem { Self { reason: _, text: _ } => RELEASE_0_3 }
+}
+
+// Failovers.
+levels! {
+    HomeMove { Self { adapter: _, expected: _, to: _, successors: _ } => RELEASE_0_1 }
+    FailoverReceipt {
+        Self {
+            name: _, cause, decided_by, last_seen: _, detected: _, decided: _, committed: _, moves, trace_id: _,
+        } => {
+            highest([cause.level(), RELEASE_0_3.when(decided_by.is_none()), moves.level()])
+        }
+    }
+    FailoverCause {
+        Self::DirectorLost(_) | Self::Drain(_) | Self::Rebalance | Self::Operator | Self::Homeless => RELEASE_0_1,
+        Self::PathsLost { server: _, director: _ } | Self::UplinkLost { director: _, lan: _ } => RELEASE_0_1,
+        Self::SanLost { director: _, san: _ } => Vocabulary::SAN_FAILOVER,
+        Self::ProfileMove { profile: _, record } => record.level(),
+    }
+    ReceiptMove {
+        Self { adapter: _, resource: _, from: _, to: _, epoch: _, carrying: _, announced: _, phases } => phases.level()
+    }
+    PhaseTime { Self { phase: _, ms: _ } => RELEASE_0_1 }
+}
