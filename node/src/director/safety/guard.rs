@@ -111,7 +111,30 @@ fn can_disrupt(operation: &Operation) -> bool {
         ReleaseProfile { .. } | ForgetMachine { .. } | UpdateServer { .. } | UpdateDirector { .. } => true,
         UpdateLan { .. } | UpdateSan { .. } | UpdateProfile { .. } => true,
         UpdateVnic { .. } | DeleteVnic { .. } | UpdateVhba { .. } | DeleteVhba { .. } => true,
-        AdvanceMove { step: MoveStep::Prepare { .. }, .. } | CancelRelease { .. } => true,
-        _ => false,
+        CancelRelease { .. } => true,
+        AdvanceMove { step, .. } => match step {
+            MoveStep::Prepare { .. } => true,
+            // Directors take these steps themselves.
+            MoveStep::Stop { .. } | MoveStep::Release { .. } | MoveStep::Switch(_) => false,
+            MoveStep::Return { .. } | MoveStep::Finish { .. } => false,
+            MoveStep::Replace { .. } | MoveStep::Stay { .. } => false,
+        },
+        // These only add something.
+        CreateDirector(_) | CreateServer(_) | CreateUser(_) | CreateLan(_) | CreateSan(_) | CreatePool(_) => false,
+        CreateQosPolicy(_) | CreateTemplate(_) | CreateProfile { .. } | CreateVnic { .. } | CreateVhba { .. } => false,
+        BindProfile { .. } => false,
+        // The state rejects these while the resource is in use.
+        DeleteDirector { .. } | DeleteServer { .. } | DeleteProfile { .. } | Delete { .. } => false,
+        // A drain has its own check, `check_drain`.
+        SetAdminState { .. } => false,
+        // These leave devices, disks and services in place.
+        Finalize { .. } | SetTiming { .. } | TransferLeadership { .. } | Rename { .. } | RenameAdapter { .. } => false,
+        UpdatePool { .. } | UpdateQosPolicy { .. } | EnforceQosPolicies => false,
+        UpdateUser { .. } | SetUserKey { .. } | JoinServer { .. } | NoteToken { .. } | NoteRefusal { .. } => false,
+        // Directors propose these themselves, or derive them from an operation that was checked.
+        RepeatAnswer | TakeBack { .. } | Found { .. } | CorrectTime | Outrun { .. } | Rest { .. } => false,
+        ClaimDirector { .. } | AttachServer { .. } | RecordLinkSpeeds(_) | Claim { .. } => false,
+        DeferRelease { .. } | CompleteRelease { .. } | KeepBinding { .. } | StopAwaiting { .. } => false,
+        ChangeHomes { .. } | CompleteReceipt { .. } => false,
     }
 }
