@@ -45,18 +45,40 @@ pub fn vnic_like(template: v1::VnicTemplate, mac_source: Option<v1::vnic::MacSou
         ip_pools,
         routes,
         device_name,
-        ..Default::default()
+        name: String::new(),
+        adapter_id: 0,
+        mac: String::new(),
+        addresses: Vec::new(),
+        home: None,
+        etag: String::new(),
+        device: None,
     }
 }
 
 /// A vHBA with the settings of a template's one.
 pub fn vhba_like(template: v1::VhbaTemplate, wwn_source: Option<v1::vhba::WwnSource>) -> v1::Vhba {
     let v1::VhbaTemplate { san, qos_policy, lun_mask, boot_lun, wwn_pool: _ } = template;
-    v1::Vhba { wwn_source, san, qos_policy, lun_mask, boot_lun, ..Default::default() }
+    v1::Vhba {
+        wwn_source,
+        san,
+        qos_policy,
+        lun_mask,
+        boot_lun,
+        name: String::new(),
+        adapter_id: 0,
+        wwpn: String::new(),
+        wwnn: String::new(),
+        home: None,
+        etag: String::new(),
+        device: None,
+        session: None,
+        luns: Vec::new(),
+        path: None,
+    }
 }
 
 /// The settings of a vNIC, as a template has them. The MAC pool and the addresses are left out.
-pub fn settings_of(vnic: v1::Vnic) -> v1::VnicTemplate {
+fn settings_of(vnic: v1::Vnic) -> v1::VnicTemplate {
     let v1::Vnic {
         name: _,
         adapter_id: _,

@@ -29,8 +29,8 @@ mod timing;
 mod user;
 
 pub use adapter::{
-    read_each, read_mtu, read_vlan, read_vnic, read_vnic_template, read_wwn_source, settings_of, vhba_like, vnic_like,
-    write_vhba, write_vnic, write_vnic_template,
+    read_each, read_mtu, read_vlan, read_vnic, read_vnic_template, read_wwn_source, vhba_like, vnic_like, write_vhba,
+    write_vnic, write_vnic_template,
 };
 pub use application::{ApplicationFields, read_application, write_application, write_profile_move};
 pub use claims::{read_address_claims, write_address_claims, write_disk_claims};

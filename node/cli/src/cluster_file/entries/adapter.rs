@@ -5,7 +5,7 @@ use std::fmt::Display;
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{AllowedMacs, HostAddress, LunNumber, MacAddress, Mtu, Name, ResourceKind, VlanId, Wwn};
-use twinrail_proto::grpc::convert::{reference, settings_of, vhba_like, vnic_like};
+use twinrail_proto::grpc::convert::{reference, vhba_like, vnic_like};
 use twinrail_proto::grpc::v1;
 
 use super::{Pool, each, is_default, own, own_or_none, read, strange};
@@ -53,18 +53,32 @@ fn not_empty<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option
 
 impl Vnic {
     fn settings(&self) -> Result<v1::VnicTemplate, String> {
-        let trunk = Some(&self.trunk).filter(|it| !it.is_empty());
+        let Self {
+            mac: _,
+            mac_pool,
+            lan,
+            vlan: access,
+            trunk,
+            mtu,
+            qos,
+            allow_macs,
+            address: _,
+            ip_pool,
+            route,
+            device_name,
+        } = self;
+        let trunk = Some(trunk).filter(|it| !it.is_empty());
         let number = |vlan: &VlanId| u32::from(vlan.get());
         Ok(v1::VnicTemplate {
-            lan: reference(ResourceKind::Lan, self.lan.as_ref()),
-            vlan: vlan(self.vlan.as_ref().map(number), trunk.map(|it| it.iter().map(number).collect()))?,
-            mtu: Some(self.mtu.get().into()),
-            qos_policy: reference(ResourceKind::QosPolicy, self.qos.as_ref()),
-            allowed_macs: self.allow_macs.words(),
-            ip_pools: self.ip_pool.iter().map(|it| reference(ResourceKind::Pool, Some(it))).collect(),
-            routes: self.route.iter().map(ToString::to_string).collect(),
-            device_name: self.device_name.clone().unwrap_or_default(),
-            mac_pool: reference(ResourceKind::Pool, self.mac_pool.as_ref()),
+            lan: reference(ResourceKind::Lan, lan.as_ref()),
+            vlan: vlan(access.as_ref().map(number), trunk.map(|it| it.iter().map(number).collect()))?,
+            mtu: Some(mtu.get().into()),
+            qos_policy: reference(ResourceKind::QosPolicy, qos.as_ref()),
+            allowed_macs: allow_macs.words(),
+            ip_pools: ip_pool.iter().map(|it| reference(ResourceKind::Pool, Some(it))).collect(),
+            routes: route.iter().map(ToString::to_string).collect(),
+            device_name: device_name.clone().unwrap_or_default(),
+            mac_pool: reference(ResourceKind::Pool, mac_pool.as_ref()),
         })
     }
 
@@ -81,46 +95,64 @@ impl Vnic {
     pub fn message(&self) -> Result<v1::Vnic, String> {
         let source = mac_source(text(self.mac).as_deref(), self.mac_pool.as_ref().map(Name::as_str));
         let source = source.map_err(in_words_of_the_file)?;
-        let addresses = self.address.iter().flatten().map(ToString::to_string).collect();
-        Ok(v1::Vnic { addresses, ..vnic_like(self.settings()?, source) })
+        let mut vnic = vnic_like(self.settings()?, source);
+        vnic.addresses = self.address.iter().flatten().map(ToString::to_string).collect();
+        Ok(vnic)
     }
 
     pub fn describe_template(template: &v1::VnicTemplate) -> Result<Self, Failure> {
         let v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, ip_pools, routes, device_name, mac_pool } =
             template;
-        let mac_pool = own_or_none(mac_pool)?;
         let id = |vlan: &u32| VlanId::try_from(*vlan).map_err(strange);
-        let (vlan, trunk) = match vlan.as_ref().and_then(|it| it.mode.as_ref()) {
-            None | Some(v1::vlan::Mode::Native(_)) => (None, BTreeSet::new()),
+        let (vlan, trunk) = match vlan.as_ref().and_then(|v1::Vlan { mode }| mode.as_ref()) {
+            None | Some(v1::vlan::Mode::Native(v1::vlan::Native {})) => (None, BTreeSet::new()),
             Some(v1::vlan::Mode::Access(vlan)) => (Some(id(vlan)?), BTreeSet::new()),
-            Some(v1::vlan::Mode::Trunk(trunk)) => (None, each(&trunk.vlans, id)?),
+            Some(v1::vlan::Mode::Trunk(v1::vlan::Trunk { vlans })) => (None, each(vlans, id)?),
         };
-        let (lan, qos) = (own_or_none(lan)?, own_or_none(qos_policy)?);
-        let mtu = mtu.map_or(Ok(Mtu::DEFAULT), Mtu::try_from).map_err(strange)?;
-        let allow_macs = AllowedMacs::parse(allowed_macs).map_err(strange)?;
-        let (ip_pool, route) = (each(ip_pools, |it| own(it))?, each(routes, |it| read(it))?);
-        let device_name = Some(device_name.clone()).filter(|it| !it.is_empty());
         Ok(Self {
             mac: None,
-            mac_pool,
-            lan,
+            mac_pool: own_or_none(mac_pool)?,
+            lan: own_or_none(lan)?,
             vlan,
             trunk,
-            mtu,
-            qos,
-            allow_macs,
+            mtu: mtu.map_or(Ok(Mtu::DEFAULT), Mtu::try_from).map_err(strange)?,
+            qos: own_or_none(qos_policy)?,
+            allow_macs: AllowedMacs::parse(allowed_macs).map_err(strange)?,
             address: None,
-            ip_pool,
-            route,
-            device_name,
+            ip_pool: each(ip_pools, |it| own(it))?,
+            route: each(routes, |it| read(it))?,
+            device_name: Some(device_name.clone()).filter(|it| !it.is_empty()),
         })
     }
 
     pub fn describe(vnic: &v1::Vnic, pools: &BTreeMap<Name, Pool>) -> Result<Self, Failure> {
-        let mac: MacAddress = read(&vnic.mac)?;
-        let mac_pool = pool_of(mac, pools, |pool| &pool.mac_range);
-        let address = (!vnic.addresses.is_empty()).then(|| each(&vnic.addresses, |it| read(it))).transpose()?;
-        Ok(Self { mac: Some(mac), mac_pool, address, ..Self::describe_template(&settings_of(vnic.clone()))? })
+        // The file has the MAC and the pool that contains it, whichever the source was.
+        let v1::Vnic {
+            name: _,
+            adapter_id: _,
+            mac,
+            mac_source: _,
+            lan,
+            vlan,
+            mtu,
+            qos_policy,
+            allowed_macs,
+            addresses,
+            ip_pools,
+            routes,
+            device_name,
+            home: _,
+            etag: _,
+            device: _,
+        } = vnic.clone();
+        let mac: MacAddress = read(&mac)?;
+        let mac_pool = reference(ResourceKind::Pool, pool_of(mac, pools, |pool| &pool.mac_range).as_ref());
+        let settings =
+            v1::VnicTemplate { lan, vlan, mtu, qos_policy, allowed_macs, ip_pools, routes, device_name, mac_pool };
+        let mut entry = Self::describe_template(&settings)?;
+        entry.mac = Some(mac);
+        entry.address = (!addresses.is_empty()).then(|| each(&addresses, |it| read(it))).transpose()?;
+        Ok(entry)
     }
 }
 
@@ -146,12 +178,13 @@ pub struct Vhba {
 
 impl Vhba {
     fn settings(&self) -> v1::VhbaTemplate {
+        let Self { wwpn: _, wwnn: _, wwn_pool, san, luns, boot_lun, qos } = self;
         v1::VhbaTemplate {
-            san: reference(ResourceKind::San, self.san.as_ref()),
-            qos_policy: reference(ResourceKind::QosPolicy, self.qos.as_ref()),
-            wwn_pool: reference(ResourceKind::Pool, self.wwn_pool.as_ref()),
-            lun_mask: self.luns.iter().map(|it| it.get().into()).collect(),
-            boot_lun: self.boot_lun.map(|it| it.get().into()),
+            san: reference(ResourceKind::San, san.as_ref()),
+            qos_policy: reference(ResourceKind::QosPolicy, qos.as_ref()),
+            wwn_pool: reference(ResourceKind::Pool, wwn_pool.as_ref()),
+            lun_mask: luns.iter().map(|it| it.get().into()).collect(),
+            boot_lun: boot_lun.map(|it| it.get().into()),
         }
     }
 
@@ -177,11 +210,29 @@ impl Vhba {
     }
 
     pub fn describe(vhba: &v1::Vhba, pools: &BTreeMap<Name, Pool>) -> Result<Self, Failure> {
-        let (wwpn, wwnn): (Wwn, Wwn) = (read(&vhba.wwpn)?, read(&vhba.wwnn)?);
-        let wwn_pool = pool_of(wwpn, pools, |pool| &pool.wwn_range);
-        let v1::Vhba { san, qos_policy, lun_mask, boot_lun, .. } = vhba.clone();
-        let settings = v1::VhbaTemplate { san, qos_policy, lun_mask, boot_lun, wwn_pool: String::new() };
-        Ok(Self { wwpn: Some(wwpn), wwnn: Some(wwnn), wwn_pool, ..Self::describe_template(&settings)? })
+        let v1::Vhba {
+            name: _,
+            adapter_id: _,
+            wwpn,
+            wwnn,
+            wwn_source: _,
+            san,
+            qos_policy,
+            lun_mask,
+            boot_lun,
+            home: _,
+            etag: _,
+            device: _,
+            session: _,
+            luns: _,
+            path: _,
+        } = vhba.clone();
+        let wwpn: Wwn = read(&wwpn)?;
+        let wwn_pool = reference(ResourceKind::Pool, pool_of(wwpn, pools, |pool| &pool.wwn_range).as_ref());
+        let mut entry = Self::describe_template(&v1::VhbaTemplate { san, qos_policy, lun_mask, boot_lun, wwn_pool })?;
+        entry.wwpn = Some(wwpn);
+        entry.wwnn = Some(read(&wwnn)?);
+        Ok(entry)
     }
 }
 

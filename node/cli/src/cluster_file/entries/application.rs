@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{self, Application, LunNumber, Name};
-use twinrail_proto::grpc::convert::{Path, Problems, read_application};
+use twinrail_proto::grpc::convert::{ApplicationFields, Path, Problems, read_application};
 
 use super::{is_default, strange};
 use crate::failure::Failure;
-use crate::noun::HasApplication;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -42,9 +41,9 @@ pub fn write_mounts(mounts: BTreeMap<Name, domain::Mount>) -> BTreeMap<Name, Mou
     mounts.into_iter().map(|(name, it)| (name, mount(it))).collect()
 }
 
-pub fn describe(message: &impl HasApplication) -> Result<Application, Failure> {
+pub fn describe(fields: ApplicationFields) -> Result<Application, Failure> {
     let mut problems = Problems::default();
-    let application = read_application(message.application_fields(), &Path::Root("response"), &mut problems);
+    let application = read_application(fields, &Path::Root("response"), &mut problems);
     problems
         .finish(application)
         .map_err(|errors| strange(Vec::from_iter(errors.iter().map(ToString::to_string)).join("; ")))

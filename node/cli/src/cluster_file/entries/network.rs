@@ -28,22 +28,28 @@ pub struct Lan {
 
 impl Lan {
     pub fn message(&self) -> v1::Lan {
-        let uplink = |(director, port): (&Name, &String)| v1::LanUplink {
+        let Self { port: _, uplink, port_speed } = self;
+        let uplinks = uplink.iter().map(|(director, port)| v1::LanUplink {
             director: resource_name(ResourceKind::Director, director),
             port: port.clone(),
-        };
+        });
         v1::Lan {
-            port_mbps: self.port_speed.0,
-            uplinks: self.uplink.iter().map(uplink).collect(),
-            ..Default::default()
+            name: String::new(),
+            uplinks: uplinks.collect(),
+            port_mbps: port_speed.0,
+            etag: String::new(),
+            create_time: None,
+            update_time: None,
+            bandwidth: BTreeMap::new(),
         }
     }
 
     pub fn describe(lan: &v1::Lan) -> Result<Self, Failure> {
+        let v1::Lan { name: _, uplinks, port_mbps, etag: _, create_time: _, update_time: _, bandwidth: _ } = lan;
         Ok(Self {
             port: None,
-            port_speed: Speed(lan.port_mbps),
-            uplink: each(&lan.uplinks, |it| Ok((own(&it.director)?, it.port.clone())))?,
+            port_speed: Speed(*port_mbps),
+            uplink: each(uplinks, |v1::LanUplink { director, port }| Ok((own(director)?, port.clone())))?,
         })
     }
 }
@@ -127,60 +133,105 @@ fn uplinks<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<Name, SanPort>
 
 impl San {
     pub fn message(&self, secrets: Secrets) -> v1::San {
-        let Self { port: _, uplink, fence, initiator_prefix, chap_user, chap_secret_file: _, .. } = self;
-        let Self { target_chap, vhba_chap, header_digest, data_digest, disk, mask, .. } = self;
-        let vhba_chap = vhba_chap.iter().map(|(wwpn, it)| {
-            let secret = secrets.vhbas.get(wwpn).cloned().unwrap_or_default();
-            (wwpn.to_string(), v1::Chap { user: it.user.clone(), secret })
-        });
+        let Self {
+            port: _,
+            uplink,
+            fence,
+            initiator_prefix,
+            chap_user,
+            chap_secret_file: _,
+            target_chap,
+            vhba_chap,
+            header_digest,
+            data_digest,
+            disk,
+            mask,
+        } = self;
+        let Secrets { common, target, vhbas } = secrets;
+        let chap = |Chap { user, secret_file: _ }: &Chap, secret| v1::Chap { user: user.clone(), secret };
+        let vhba_chap = vhba_chap
+            .iter()
+            .map(|(wwpn, it)| (wwpn.to_string(), chap(it, vhbas.get(wwpn).cloned().unwrap_or_default())));
         let uplinks = uplink.iter().map(|(director, port)| v1::SanUplink {
             director: resource_name(ResourceKind::Director, director),
             port: port.to_string(),
         });
-        let disks = disk
-            .iter()
-            .map(|(name, disk)| (name.to_string(), v1::SanDisk { octets: disk.size.0, block_length: disk.block.0 }));
-        let masks = mask.iter().map(|it| v1::LunMask {
-            wwpn: it.wwpn.to_string(),
-            lun: it.lun.get().into(),
-            disk: it.disk.to_string(),
+        let disks = disk.iter().map(|(name, Disk { size, block })| {
+            (name.to_string(), v1::SanDisk { octets: size.0, block_length: block.0 })
+        });
+        let masks = mask.iter().map(|Mask { wwpn, lun, disk }| v1::LunMask {
+            wwpn: wwpn.to_string(),
+            lun: lun.get().into(),
+            disk: disk.to_string(),
         });
         let fence = match fence {
             SanFence::LunReset => v1::SanFence::LunReset,
             SanFence::Login => v1::SanFence::Login,
         };
         v1::San {
+            name: String::new(),
             uplinks: uplinks.collect(),
             fence: fence.into(),
             initiator_prefix: initiator_prefix.clone(),
-            chap: chap_user.clone().map(|user| v1::Chap { user, secret: secrets.common }),
-            target_chap: target_chap.as_ref().map(|it| v1::Chap { user: it.user.clone(), secret: secrets.target }),
+            chap: chap_user.clone().map(|user| v1::Chap { user, secret: common }),
+            target_chap: target_chap.as_ref().map(|it| chap(it, target)),
             vhba_chap: vhba_chap.collect(),
             header_digest: *header_digest,
             data_digest: *data_digest,
             disks: disks.collect(),
             masks: masks.collect(),
-            ..Default::default()
+            etag: String::new(),
+            create_time: None,
+            update_time: None,
         }
     }
 
     pub fn describe(san: &v1::San) -> Result<Self, Failure> {
-        let disk = |it: &v1::SanDisk| Disk { size: Size(it.octets), block: Block(it.block_length) };
-        let chap = |it: &v1::Chap| Chap { user: it.user.clone(), secret_file: None };
-        let lun = |number| LunNumber::new(number).map_err(strange);
+        let v1::San {
+            name: _,
+            uplinks,
+            fence: _,
+            initiator_prefix,
+            chap,
+            target_chap,
+            vhba_chap,
+            header_digest,
+            data_digest,
+            disks,
+            masks,
+            etag: _,
+            create_time: _,
+            update_time: _,
+        } = san;
+        let fence = match san.fence() {
+            v1::SanFence::Unspecified | v1::SanFence::LunReset => SanFence::LunReset,
+            v1::SanFence::Login => SanFence::Login,
+        };
         Ok(Self {
             port: None,
-            uplink: each(&san.uplinks, |it| Ok((own(&it.director)?, read(&it.port)?)))?,
-            fence: if san.fence() == v1::SanFence::Login { SanFence::Login } else { SanFence::LunReset },
-            initiator_prefix: san.initiator_prefix.clone(),
-            chap_user: san.chap.as_ref().map(|it| it.user.clone()),
+            uplink: each(uplinks, |v1::SanUplink { director, port }| Ok((own(director)?, read(port)?)))?,
+            fence,
+            initiator_prefix: initiator_prefix.clone(),
+            chap_user: chap.as_ref().map(|it| describe_chap(it).user),
             chap_secret_file: None,
-            target_chap: san.target_chap.as_ref().map(chap),
-            vhba_chap: each(&san.vhba_chap, |(wwpn, it)| Ok((read(wwpn)?, chap(it))))?,
-            header_digest: san.header_digest,
-            data_digest: san.data_digest,
-            disk: each(&san.disks, |(name, it)| Ok((read(name)?, disk(it))))?,
-            mask: each(&san.masks, |it| Ok(Mask { wwpn: read(&it.wwpn)?, lun: lun(it.lun)?, disk: read(&it.disk)? }))?,
+            target_chap: target_chap.as_ref().map(describe_chap),
+            vhba_chap: each(vhba_chap, |(wwpn, it)| Ok((read(wwpn)?, describe_chap(it))))?,
+            header_digest: *header_digest,
+            data_digest: *data_digest,
+            disk: each(disks, |(name, it)| Ok((read(name)?, describe_disk(it))))?,
+            mask: each(masks, describe_mask)?,
         })
     }
+}
+
+fn describe_chap(v1::Chap { user, secret: _ }: &v1::Chap) -> Chap {
+    Chap { user: user.clone(), secret_file: None }
+}
+
+fn describe_disk(v1::SanDisk { octets, block_length }: &v1::SanDisk) -> Disk {
+    Disk { size: Size(*octets), block: Block(*block_length) }
+}
+
+fn describe_mask(v1::LunMask { wwpn, lun, disk }: &v1::LunMask) -> Result<Mask, Failure> {
+    Ok(Mask { wwpn: read(wwpn)?, lun: LunNumber::new(*lun).map_err(strange)?, disk: read(disk)? })
 }

@@ -48,25 +48,36 @@ impl Pool {
             _ => return Err("specify only one of mac_range, wwn_range and ip_range".to_owned()),
         };
         let quarantine = quarantine.try_into().map_err(|_| "quarantine is too long".to_owned())?;
-        Ok(v1::Pool { ranges: Some(ranges), quarantine: Some(quarantine), ..Default::default() })
+        Ok(v1::Pool {
+            name: String::new(),
+            ranges: Some(ranges),
+            quarantine: Some(quarantine),
+            etag: String::new(),
+            create_time: None,
+            update_time: None,
+        })
     }
 
     pub fn describe(pool: &v1::Pool) -> Result<Self, Failure> {
-        let (macs, wwns) = match &pool.ranges {
-            Some(Ranges::Mac(it)) => (&it.ranges[..], &[][..]),
-            Some(Ranges::Wwn(it)) => (&[][..], &it.ranges[..]),
-            Some(Ranges::Ip(v1::IpRanges { ranges, prefix_length })) => {
-                let ip_range = each(ranges, |it| read(&format!("{}-{}/{prefix_length}", it.first, it.last)))?;
-                return Ok(Self { ip_range, ..Default::default() });
+        let v1::Pool { name: _, ranges, quarantine, etag: _, create_time: _, update_time: _ } = pool;
+        let quarantine = span(quarantine.as_ref()).map(Quarantine).unwrap_or_default();
+        let mut entry = Self { mac_range: Vec::new(), wwn_range: Vec::new(), ip_range: Vec::new(), quarantine };
+        match ranges {
+            Some(Ranges::Mac(v1::MacRanges { ranges })) => {
+                entry.mac_range = each(ranges, |v1::MacRange { first, last }| Ok(Range(read(first)?, read(last)?)))?;
             }
-            None => Default::default(),
-        };
-        Ok(Self {
-            ip_range: Vec::new(),
-            mac_range: each(macs, |it| Ok(Range(read(&it.first)?, read(&it.last)?)))?,
-            wwn_range: each(wwns, |it| Ok(Range(read(&it.first)?, read(&it.last)?)))?,
-            quarantine: span(pool.quarantine.as_ref()).map(Quarantine).unwrap_or_default(),
-        })
+            Some(Ranges::Wwn(v1::WwnRanges { ranges })) => {
+                entry.wwn_range = each(ranges, |v1::WwnRange { first, last }| Ok(Range(read(first)?, read(last)?)))?;
+            }
+            Some(Ranges::Ip(v1::IpRanges { ranges, prefix_length })) => {
+                entry.ip_range =
+                    each(ranges, |v1::IpRange { first, last }| read(&format!("{first}-{last}/{prefix_length}")))?;
+                // IP pools have no quarantine, so the file omits the key.
+                entry.quarantine = Quarantine::default();
+            }
+            None => {}
+        }
+        Ok(entry)
     }
 }
 
@@ -86,11 +97,31 @@ pub struct Qos {
 impl Qos {
     pub fn message(&self) -> v1::QosPolicy {
         let Self { min_mbps, max_mbps, burst_kib, priority } = *self;
-        v1::QosPolicy { min_mbps, max_mbps, burst_kib, priority, ..Default::default() }
+        v1::QosPolicy {
+            name: String::new(),
+            min_mbps,
+            max_mbps,
+            burst_kib,
+            priority,
+            enforced: false,
+            etag: String::new(),
+            create_time: None,
+            update_time: None,
+        }
     }
 
     pub fn describe(policy: &v1::QosPolicy) -> Self {
-        let v1::QosPolicy { min_mbps, max_mbps, burst_kib, priority, .. } = *policy;
+        let v1::QosPolicy {
+            name: _,
+            min_mbps,
+            max_mbps,
+            burst_kib,
+            priority,
+            enforced: _,
+            etag: _,
+            create_time: _,
+            update_time: _,
+        } = *policy;
         Self { min_mbps, max_mbps, burst_kib, priority }
     }
 }

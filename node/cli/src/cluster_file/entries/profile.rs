@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{Application, Labels, Name, OnServerLoss, ResourceKind, TemplateMode};
-use twinrail_proto::grpc::convert::{reference, write_application};
+use twinrail_proto::grpc::convert::{ApplicationFields, reference, write_application};
 use twinrail_proto::grpc::v1;
 
 use super::application::{self, Mount, read_mounts, write_mounts};
 use super::{Pool, Vhba, Vnic, each, is_default, own_or_none, read};
 use crate::failure::Failure;
-use crate::noun::HasApplication;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -46,13 +45,13 @@ impl Default for Template {
 
 impl Template {
     pub fn application(&self) -> Application {
-        let (service, spare_labels) = (self.service.clone(), self.spare_label.clone());
+        let Self { mode: _, vnic: _, vhba: _, mount, service, on_server_loss, spare_label, vm } = self;
         Application {
-            mounts: read_mounts(&self.mount),
-            service,
-            on_server_loss: self.on_server_loss,
-            spare_labels,
-            vm: self.vm,
+            mounts: read_mounts(mount),
+            service: service.clone(),
+            on_server_loss: *on_server_loss,
+            spare_labels: spare_label.clone(),
+            vm: *vm,
         }
     }
 
@@ -61,19 +60,49 @@ impl Template {
             TemplateMode::Initial => v1::TemplateMode::Initial,
             TemplateMode::Updating => v1::TemplateMode::Updating,
         };
-        let vnics = messages("vnic", &self.vnic, Vnic::template)?;
-        let vhbas = messages("vhba", &self.vhba, Vhba::template)?;
-        let template = v1::Template { mode: mode.into(), vnics, vhbas, ..Default::default() };
-        Ok(template.with_application(write_application(&self.application())))
+        let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm } =
+            write_application(&self.application());
+        Ok(v1::Template {
+            name: String::new(),
+            mode: mode.into(),
+            vnics: messages("vnic", &self.vnic, Vnic::template)?,
+            vhbas: messages("vhba", &self.vhba, Vhba::template)?,
+            mounts,
+            service,
+            on_server_loss,
+            spare_labels,
+            vm,
+            etag: String::new(),
+            create_time: None,
+            update_time: None,
+        })
     }
 
     pub fn describe(template: &v1::Template) -> Result<Self, Failure> {
-        let updating = template.mode() == v1::TemplateMode::Updating;
-        let Application { mounts, service, on_server_loss, spare_labels, vm } = application::describe(template)?;
+        let v1::Template {
+            name: _,
+            mode: _,
+            vnics,
+            vhbas,
+            mounts,
+            service,
+            on_server_loss,
+            spare_labels,
+            vm,
+            etag: _,
+            create_time: _,
+            update_time: _,
+        } = template.clone();
+        let mode = match template.mode() {
+            v1::TemplateMode::Unspecified | v1::TemplateMode::Initial => TemplateMode::Initial,
+            v1::TemplateMode::Updating => TemplateMode::Updating,
+        };
+        let fields = ApplicationFields { mounts, service, on_server_loss, spare_labels, vm };
+        let Application { mounts, service, on_server_loss, spare_labels, vm } = application::describe(fields)?;
         Ok(Self {
-            mode: if updating { TemplateMode::Updating } else { TemplateMode::Initial },
-            vnic: each(&template.vnics, |(name, it)| Ok((read(name)?, Vnic::describe_template(it)?)))?,
-            vhba: each(&template.vhbas, |(name, it)| Ok((read(name)?, Vhba::describe_template(it)?)))?,
+            mode,
+            vnic: each(&vnics, |(name, it)| Ok((read(name)?, Vnic::describe_template(it)?)))?,
+            vhba: each(&vhbas, |(name, it)| Ok((read(name)?, Vhba::describe_template(it)?)))?,
             mount: write_mounts(mounts),
             service,
             on_server_loss,
@@ -107,33 +136,76 @@ pub struct Profile {
 
 impl Profile {
     pub fn application(&self) -> Application {
-        let (service, spare_labels) = (self.service.clone(), self.spare_label.clone());
-        let on_server_loss = self.on_server_loss.unwrap_or_default();
-        Application { mounts: read_mounts(&self.mount), service, on_server_loss, spare_labels, vm: self.vm }
+        let Self { template: _, vnic: _, vhba: _, mount, service, on_server_loss, spare_label, vm } = self;
+        Application {
+            mounts: read_mounts(mount),
+            service: service.clone(),
+            on_server_loss: on_server_loss.unwrap_or_default(),
+            spare_labels: spare_label.clone(),
+            vm: *vm,
+        }
     }
 
     pub fn with_application(self, application: Application) -> Self {
         let Application { mounts, service, on_server_loss, spare_labels, vm } = application;
-        let on_server_loss = Some(on_server_loss).filter(|it| !is_default(it));
-        Self { mount: write_mounts(mounts), service, on_server_loss, spare_label: spare_labels, vm, ..self }
+        Self {
+            template: self.template,
+            vnic: self.vnic,
+            vhba: self.vhba,
+            mount: write_mounts(mounts),
+            service,
+            on_server_loss: Some(on_server_loss).filter(|it| !is_default(it)),
+            spare_label: spare_labels,
+            vm,
+        }
     }
 
     pub fn message(&self) -> Result<v1::Profile, String> {
-        let template = reference(ResourceKind::Template, self.template.as_ref());
-        let vnics = messages("vnic", self.vnic.iter().flatten(), Vnic::message)?;
-        let vhbas = messages("vhba", self.vhba.iter().flatten(), Vhba::message)?;
-        let profile = v1::Profile { template, vnics, vhbas, ..Default::default() };
-        Ok(profile.with_application(write_application(&self.application())))
+        let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm } =
+            write_application(&self.application());
+        Ok(v1::Profile {
+            name: String::new(),
+            template: reference(ResourceKind::Template, self.template.as_ref()),
+            vnics: messages("vnic", self.vnic.iter().flatten(), Vnic::message)?,
+            vhbas: messages("vhba", self.vhba.iter().flatten(), Vhba::message)?,
+            mounts,
+            service,
+            on_server_loss,
+            spare_labels,
+            vm,
+            binding: None,
+            application: None,
+            last_move: None,
+            etag: String::new(),
+            create_time: None,
+            update_time: None,
+        })
     }
 
     pub fn describe(profile: &v1::Profile, pools: &BTreeMap<Name, Pool>) -> Result<Self, Failure> {
-        let entry = Self {
-            template: own_or_none(&profile.template)?,
-            vnic: Some(each(&profile.vnics, |(name, it)| Ok((read(name)?, Vnic::describe(it, pools)?)))?),
-            vhba: Some(each(&profile.vhbas, |(name, it)| Ok((read(name)?, Vhba::describe(it, pools)?)))?),
-            ..Default::default()
-        };
-        Ok(entry.with_application(application::describe(profile)?))
+        let v1::Profile {
+            name: _,
+            template,
+            vnics,
+            vhbas,
+            mounts,
+            service,
+            on_server_loss,
+            spare_labels,
+            vm,
+            binding: _,
+            application: _,
+            last_move: _,
+            etag: _,
+            create_time: _,
+            update_time: _,
+        } = profile.clone();
+        let fields = ApplicationFields { mounts, service, on_server_loss, spare_labels, vm };
+        let mut entry = Self::default().with_application(application::describe(fields)?);
+        entry.template = own_or_none(&template)?;
+        entry.vnic = Some(each(&vnics, |(name, it)| Ok((read(name)?, Vnic::describe(it, pools)?)))?);
+        entry.vhba = Some(each(&vhbas, |(name, it)| Ok((read(name)?, Vhba::describe(it, pools)?)))?);
+        Ok(entry)
     }
 }
 
