@@ -4,12 +4,9 @@
 use std::error::Error;
 use std::path::{Path, PathBuf};
 
-use prost::Message;
-use protox::prost_reflect::prost_types::FileDescriptorSet;
-
 const ROOT: &str = "proto";
-/// What directors and agents say to each other: compiled, but shown to no client.
-const PRIVATE_PACKAGE: &str = "twinrail.internal";
+/// The package that clients see. The protocol between directors and agents is compiled, but not published.
+const PUBLIC: &str = "proto/twinrail/v1";
 
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=build.rs");
@@ -18,12 +15,10 @@ fn main() -> Result<(), Box<dyn Error>> {
         return Ok(());
     }
     let out = PathBuf::from(std::env::var("OUT_DIR")?);
-    let mut compiler = protox::Compiler::new([ROOT])?;
-    compiler.include_imports(true).include_source_info(true);
-    compiler.open_files(proto_files(Path::new(ROOT))?)?;
-    let all = compiler.file_descriptor_set();
+    // Encoded by protox, because the types of `prost_types` drop custom options such as `google.api.field_behavior`.
+    std::fs::write(out.join("twinrail_descriptor.bin"), compile(PUBLIC)?.encode_file_descriptor_set())?;
 
-    std::fs::write(out.join("twinrail_descriptor.bin"), public(&all).encode_to_vec())?;
+    let all = compile(ROOT)?.file_descriptor_set();
     let mut prost = tonic_prost_build::Config::new();
     prost.enable_type_names();
     // It is large and usually absent.
@@ -35,6 +30,14 @@ fn main() -> Result<(), Box<dyn Error>> {
     );
     tonic_prost_build::configure().btree_map(".").include_file("twinrail.rs").compile_fds_with_config(all, prost)?;
     Ok(())
+}
+
+/// Compiles the files below `folder`, with their imports and comments.
+fn compile(folder: &str) -> Result<protox::Compiler, Box<dyn Error>> {
+    let mut compiler = protox::Compiler::new([ROOT])?;
+    compiler.include_imports(true).include_source_info(true);
+    compiler.open_files(proto_files(Path::new(folder))?)?;
+    Ok(compiler)
 }
 
 /// All `.proto` files below `folder`, in a fixed order.
@@ -50,9 +53,4 @@ fn proto_files(folder: &Path) -> std::io::Result<Vec<PathBuf>> {
     }
     files.sort();
     Ok(files)
-}
-
-fn public(all: &FileDescriptorSet) -> FileDescriptorSet {
-    let file = all.file.iter().filter(|file| !file.package().starts_with(PRIVATE_PACKAGE)).cloned().collect();
-    FileDescriptorSet { file }
 }

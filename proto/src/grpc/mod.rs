@@ -13,9 +13,10 @@ mod generated {
 
 pub use generated::twinrail::*;
 
-/// The public package as `FileDescriptorSet` bytes, with the comments of the .proto files.
+/// The public package as `FileDescriptorSet` bytes, with its imports, comments and options.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/twinrail_descriptor.bin"));
 
+pub mod behavior;
 pub mod convert;
 pub mod json;
 pub mod update;

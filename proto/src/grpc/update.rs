@@ -8,8 +8,8 @@
 //!
 //! Clients may be older than directors. A client that does not know a field omits it, but does not mean to clear it. So
 //! a field added after the first release (`FIRST_RELEASE`) keeps its value unless it is sent or named by the mask; a
-//! new field needs no code for this. The .proto files mark the fields that no client may change: their comments begin
-//! with "Output" or "Immutable".
+//! new field needs no code for this. The .proto files mark the fields that no client may change with
+//! `google.api.field_behavior`: `OUTPUT_ONLY` or `IMMUTABLE`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
@@ -18,6 +18,7 @@ use prost::{Message, Name};
 use prost_reflect::{DescriptorPool, DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, ReflectMessage, Value};
 use prost_types::FieldMask;
 
+use super::behavior::{FieldBehavior, behaviors};
 use super::convert::{Path, Problems};
 use super::json::{POOL, dynamic};
 
@@ -276,21 +277,13 @@ fn another_way(sent: &DynamicMessage, field: &FieldDescriptor) -> bool {
 }
 
 fn why_fixed(field: &FieldDescriptor) -> Option<&'static str> {
-    let comment = comment(field);
-    let says = |word: &str| comment.trim_start().starts_with(word);
+    let behaviors = behaviors(field);
     match field.name() {
         "name" if field.parent_message().get_field_by_name("etag").is_some() => Some("it identifies the resource"),
-        _ if says("Output") => Some("it is output only"),
-        _ if says("Immutable") => Some("it is immutable"),
+        _ if behaviors.contains(&FieldBehavior::OutputOnly) => Some("it is output only"),
+        _ if behaviors.contains(&FieldBehavior::Immutable) => Some("it is immutable"),
         _ => None,
     }
-}
-
-fn comment(field: &FieldDescriptor) -> String {
-    let file = field.parent_file();
-    let locations = file.file_descriptor_proto().source_code_info.iter().flat_map(|info| &info.location);
-    let mut own = locations.filter(|location| location.path == field.path());
-    own.next().map(|location| location.leading_comments().to_owned()).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use prost::Message;
 use prost_types::field_descriptor_proto::Label;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto, FileDescriptorSet};
 use twinrail_proto::grpc::FILE_DESCRIPTOR_SET;
+use twinrail_proto::grpc::behavior::{FieldBehavior, behaviors_by_name};
 
 use super::page;
 
@@ -69,19 +70,30 @@ impl Location<'_> {
 }
 
 fn describe_message(at: &Location<'_>, prefix: &str, message: &DescriptorProto) -> String {
+    let name = format!("{prefix}{}", message.name());
     let oneofs: Vec<_> = at.children(ONEOFS, &message.oneof_decl).collect();
     let rows = at.children(MEMBERS, &message.field).map(|(at, field)| {
         let oneof = field.oneof_index.filter(|_| !field.proto3_optional()).map(|index| &oneofs[index as usize]);
         let oneof = oneof.map(|(at, it)| format!("Part of oneof `{}`. {} ", it.name(), at.comment()));
-        [format!("`{}`", field.name()), field_type(message, field), oneof.unwrap_or_default() + &at.comment()]
+        let description = describe_behaviors(&name, field) + &oneof.unwrap_or_default() + &at.comment();
+        [format!("`{}`", field.name()), field_type(message, field), description]
     });
-    let name = format!("{prefix}{}", message.name());
     let mut text = at.heading(&name) + &page::table(["field", "type", "description"], rows);
     let prefix = name + ".";
     let nested = at.children(NESTED_MESSAGES, &message.nested_type).filter(|(_, it)| !is_map_entry(it));
     text.extend(nested.map(|(at, it)| describe_message(&at, &prefix, it)));
     text.extend(at.children(NESTED_ENUMS, &message.enum_type).map(|(at, it)| describe_enum(&at, &prefix, it)));
     text
+}
+
+fn describe_behaviors(message: &str, field: &FieldDescriptorProto) -> String {
+    let describe = |behavior| match behavior {
+        FieldBehavior::OutputOnly => "Output only. ",
+        FieldBehavior::InputOnly => "Input only. ",
+        FieldBehavior::Immutable => "Immutable. ",
+        other => panic!("{message}.{}: the reference has no text for {other:?}", field.name()),
+    };
+    behaviors_by_name(&format!("twinrail.v1.{message}.{}", field.name())).into_iter().map(describe).collect()
 }
 
 fn describe_enum(at: &Location<'_>, prefix: &str, item: &EnumDescriptorProto) -> String {
