@@ -3,7 +3,7 @@
 //! shows: leadership transfers, time corrections, tokens, refused calls, and the quarantine of unknown identities.
 //!
 //! Every director generates these texts itself, and they are part of the state hash. Changing one, or the `Display` of
-//! a value in one, needs a new [rules level](super::rules).
+//! a value in one, needs a new [rules level](super::rules). The API rewords the obscure texts in its responses.
 
 use twinrail_proto::domain::{AdapterKind, AdminState, Name, ResourceKey, ResourceKind, UnixMillis};
 

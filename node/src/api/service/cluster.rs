@@ -10,12 +10,12 @@ use twinrail_proto::grpc::convert::{
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{AuditEntry, Operation, State, Vocabulary};
 
-use crate::api::Api;
 use crate::api::call::{Head, Reply};
 use crate::api::overview::{write_cluster, write_path};
 use crate::api::page::{Newest, Page, Pager};
 use crate::api::resource::checked;
 use crate::api::update::Update;
+use crate::api::{Api, audit_text};
 use crate::director::{Intent, PathStatus};
 
 #[tonic::async_trait]
@@ -150,7 +150,7 @@ fn write_entry(entry: &AuditEntry) -> v1::AuditEntry {
         revision: *revision,
         time: Some(timestamp(*at)),
         actor: actor.clone(),
-        summary: summary.clone(),
+        summary: audit_text::reword(summary).to_owned(),
         resource: resource.clone(),
         outcome: outcome.clone(),
     }
