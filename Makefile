@@ -12,7 +12,7 @@ help:
 	@echo 'make demo STAY=1     keep the lab running after the demo, until Ctrl-C'
 	@echo 'make test            run the linters and the regular tests; TEST="lab power_cuts::" selects tests'
 	@echo 'make test-long       run the slow tests: more faults, RDMA rails, the test tools and cargo doc'
-	@echo 'make release         build optimised binaries in target/release'
+	@echo 'make release         build optimised test binaries in target/release'
 	@echo 'make deb             build the Debian packages in target/debian; VERSION=0.4.0 overrides their version'
 	@echo 'make test-guest      run the lab on RDMA rails (Soft-RoCE) under QEMU; TRIAL=rdma_cluster selects tests'
 	@echo 'make sim             simulate clusters with random faults on a virtual clock; SEEDS=1000, or SEED=7 for one run'
@@ -72,6 +72,7 @@ release: | packages
 deb-packages:
 	@chaos-tests/scripts/deps deb
 
+# Only the product is selected, so that no test package enables the feature `testing`.
 deb: deb-packages
 	@cargo build --release --locked -p twinrail
 	@node/debian/build target/release/twinrail target/debian $(VERSION)

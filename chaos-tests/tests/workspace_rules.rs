@@ -166,6 +166,20 @@ fn proto_speaks_grpc_only_when_asked() -> Result<()> {
     Ok(())
 }
 
+/// `make deb` builds this selection.
+#[test]
+fn the_product_alone_is_built_without_test_doubles() -> Result<()> {
+    let arguments = ["tree", "--frozen", "--package=twinrail", "--edges=normal", "--prefix=none", "--format={p} {f}"];
+    let output = Command::new(env!("CARGO")).args(arguments).output()?;
+    ensure!(output.status.success(), "`cargo tree` failed: {}", String::from_utf8_lossy(&output.stderr));
+    let tree = String::from_utf8(output.stdout)?;
+    ensure!(tree.contains("twinrail-storage"), "the tree lacks the workspace's crates:\n{tree}");
+    for line in tree.lines().filter(|it| it.starts_with("twinrail")) {
+        ensure!(!line.split([' ', ',']).any(|it| it == "testing"), "the product enables `testing`: {line}");
+    }
+    Ok(())
+}
+
 #[test]
 fn failover_has_no_runtime_no_randomness_and_no_sockets() -> Result<()> {
     let metadata = metadata()?;

@@ -1,5 +1,5 @@
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+#[cfg(feature = "testing")]
+use std::sync::{Arc, atomic::AtomicU64, atomic::Ordering};
 
 use crate::rail::Nanos;
 
@@ -7,6 +7,7 @@ use crate::rail::Nanos;
 #[derive(Clone, Debug)]
 pub enum Clock {
     Monotonic,
+    #[cfg(feature = "testing")]
     Virtual(Arc<AtomicU64>),
 }
 
@@ -14,6 +15,7 @@ impl Clock {
     pub fn now(&self) -> Nanos {
         match self {
             Self::Monotonic => twinrail_datapath_sys::monotonic_ns(),
+            #[cfg(feature = "testing")]
             Self::Virtual(time) => time.load(Ordering::Relaxed),
         }
     }

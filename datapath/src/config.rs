@@ -5,6 +5,7 @@ use twinrail_proto::domain::RailAddresses;
 use twinrail_proto::rail::UDP_RAIL_PORT;
 
 use crate::rail::RailKind;
+#[cfg(feature = "testing")]
 use crate::rail::chaos::Faults;
 use crate::seal::Keyring;
 use crate::segments::kernel_accepts_udp_super_frames;
@@ -51,6 +52,7 @@ pub struct RailsConfig {
     /// new port. It also limits a handover to the next epoch.
     pub overlap: Duration,
     /// Faults to inject, for tests of a real process.
+    #[cfg(feature = "testing")]
     pub faults: Option<Faults>,
 }
 
@@ -67,6 +69,7 @@ impl RailsConfig {
             accepts_udp_super_frames: kernel_accepts_udp_super_frames(),
             stands_by: true,
             overlap: Duration::from_millis(100),
+            #[cfg(feature = "testing")]
             faults: None,
         }
     }

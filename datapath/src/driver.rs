@@ -15,7 +15,6 @@ use std::time::Duration;
 use twinrail_datapath_sys::{Epoll, Events, Readiness, TimerFd, monotonic_ns};
 use twinrail_proto::domain::Rail;
 
-use crate::clock::Clock;
 use crate::error::StartError;
 use crate::exchange::Exchange;
 use crate::priority::Priority;
@@ -119,41 +118,6 @@ fn drive<T>(engine: &mut impl Engine, epoll: &Epoll, timer: &TimerFd, exchange: 
         engine.finish(now, events.iter().count() < READY_AT_ONCE);
     }
     engine.farewell(monotonic_ns());
-}
-
-/// Drives the engines of a machine without threads, on the clock of a simulation.
-pub(crate) struct Stepper {
-    clock: Clock,
-    next_tick: Nanos,
-    interval: Nanos,
-}
-
-impl Stepper {
-    pub fn new(clock: Clock, tempo: Tempo) -> Self {
-        Self { clock, next_tick: 0, interval: tempo.hello_interval.as_nanos() as Nanos }
-    }
-
-    /// One turn of both engines. The rails, and the edges with these tokens, count as ready.
-    pub fn turn(&mut self, from_rails: &mut impl Engine, from_edges: &mut impl Engine, edges: &[u64]) {
-        let now = self.clock.now();
-        let tick = now >= self.next_tick;
-        if tick {
-            self.next_tick = now + self.interval;
-        }
-        step(from_rails, &RAILS.map(|(_, token)| token), tick, now);
-        step(from_edges, edges, tick, now);
-    }
-}
-
-fn step(engine: &mut impl Engine, tokens: &[u64], tick: bool, now: Nanos) {
-    engine.begin(now);
-    for &token in tokens {
-        engine.ready(Readiness { token, error: false }, now);
-    }
-    if tick {
-        engine.tick(now);
-    }
-    engine.finish(now, true);
 }
 
 /// Adds a descriptor to a thread's wait, if there is one.

@@ -7,8 +7,8 @@
 //!   device ◀─ from rails ◀════════════ rail A/B ═══ outbox ◀─ from uplinks ◀─ LAN port
 //! ```
 //!
-//! * [`DirectorDatapath`] and [`ServerDatapath`] run on threads; [`SteppedDirector`] and [`SteppedServer`] are the same engines
-//!   for a simulation.
+//! * [`DirectorDatapath`] and [`ServerDatapath`] run on threads. With the feature `testing`, `SteppedDirector` and
+//!   `SteppedServer` are the same engines for a simulation.
 //! * Where it can, the kernel carries in their place, by their tables: see `kernel`.
 //! * Decisions are separate from I/O: [`liveness`], `lease`, `director::switch`, `director::hold` and [`Pace`] use no
 //!   socket and no clock.
@@ -57,6 +57,8 @@ mod recorder;
 pub mod seal;
 mod segments;
 mod server;
+#[cfg(feature = "testing")]
+mod stepper;
 mod tempo;
 mod waiter;
 mod way;
@@ -65,9 +67,10 @@ pub use cause::Cause;
 pub use clock::Clock;
 pub use config::{CarrierChoice, Choose, DirectorConfig, RailsConfig, Role, ServerConfig};
 pub use counters::{AdapterCounters, Counters, Traffic};
+#[cfg(feature = "testing")]
+pub use director::SteppedDirector;
 pub use director::{
     Carry, DirectorAdapter, DirectorDatapath, DirectorTable, LONGEST_HOLD, LanPort, Pace, PortCondition,
-    SteppedDirector,
 };
 pub use edge::kernel::{mac_of, port_state};
 pub use error::{EdgeError, KernelError, Problem, PublishReport, StartError};
@@ -85,7 +88,9 @@ pub use qos::{
 };
 pub use rail::Nanos;
 pub use recorder::{FlightRecord, RECORDS, Recorded, keep_flight_records, read_flight_records};
-pub use server::{Carried, ServerAdapter, ServerDatapath, ServerTable, SteppedServer};
+#[cfg(feature = "testing")]
+pub use server::SteppedServer;
+pub use server::{Carried, ServerAdapter, ServerDatapath, ServerTable};
 pub use tempo::Tempo;
 pub use twinrail_datapath_sys::{
     InterfaceAddress, LinkTraffic, WatchdogDevice, device_of_address, interface_addresses, interface_index, link_speed,

@@ -67,6 +67,7 @@ impl Parts {
         Ok(Self::new(role, rails, shared))
     }
 
+    #[cfg(feature = "testing")]
     pub fn simulated(role: Role, config: &RailsConfig, rails: [RailEnds; 2], clock: Clock, events: Events) -> Self {
         Self::new(role, Rails::of(rails), Shared::new(config, clock, events))
     }

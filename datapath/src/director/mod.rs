@@ -36,6 +36,7 @@ mod publisher;
 mod queries;
 mod readers;
 mod stations;
+#[cfg(feature = "testing")]
 mod stepped;
 mod switch;
 mod table;
@@ -51,6 +52,7 @@ use twinrail_proto::domain::AdapterId;
 pub use hold::LONGEST_HOLD;
 pub use pace::Pace;
 pub use port_watch::PortCondition;
+#[cfg(feature = "testing")]
 pub use stepped::SteppedDirector;
 pub use table::{Carry, DirectorAdapter, DirectorTable, LanPort};
 

@@ -16,6 +16,7 @@ use crate::error::EdgeError;
 use crate::head::Head;
 
 pub mod kernel;
+#[cfg(feature = "testing")]
 pub mod memory;
 pub mod monitor;
 pub(crate) mod pair;

@@ -9,8 +9,8 @@
 //! Sends are posted and receives are polled in batches. Delivery is best effort: a message arrives whole or not at all,
 //! perhaps twice, perhaps out of order.
 //!
-//! Twins: [`udp`] (kernel sockets), [`verbs`] (RDMA), [`sim`] (in memory, seeded, on the caller's time), and [`chaos`]
-//! (injects faults into another rail).
+//! Implementations: [`udp`] (kernel sockets) and [`verbs`] (RDMA). The feature `testing` adds `sim` (in memory, seeded,
+//! on the caller's time) and `chaos` (injects faults into another rail).
 
 use std::net::IpAddr;
 use std::os::fd::BorrowedFd;
@@ -25,8 +25,10 @@ use crate::error::StartError;
 use crate::head::Head;
 use verbs::VerbsConfig;
 
+#[cfg(feature = "testing")]
 pub mod chaos;
 mod reassembly;
+#[cfg(feature = "testing")]
 pub mod sim;
 pub mod udp;
 pub mod verbs;
@@ -160,16 +162,18 @@ impl Rails {
                     verbs::open(address, port, (header, config.keyring.clone()), verbs, &mut memory)?
                 }
             };
-            Ok(match &config.faults {
-                Some(faults) => faults.wrap(rail, ends),
-                None => ends,
-            })
+            #[cfg(feature = "testing")]
+            if let Some(faults) = &config.faults {
+                return Ok(faults.wrap(rail, ends));
+            }
+            Ok(ends)
         };
         let ends = [open(Rail::A)?, open(Rail::B)?];
         Ok(Self { ends, arenas: [(); 2].map(|()| Arena::of(&mut memory, THREAD_SLOTS)) })
     }
 
     /// These, and buffers that no hardware knows.
+    #[cfg(feature = "testing")]
     pub fn of(ends: [RailEnds; 2]) -> Self {
         Self { ends, arenas: [(); 2].map(|()| Arena::new(THREAD_SLOTS)) }
     }

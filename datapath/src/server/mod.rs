@@ -28,6 +28,7 @@ mod publisher;
 mod ready;
 mod reaper;
 mod steering;
+#[cfg(feature = "testing")]
 mod stepped;
 mod table;
 mod way;
@@ -39,6 +40,7 @@ use twinrail_datapath_sys::{Epoll, monotonic_ns};
 use twinrail_proto::domain::AdapterId;
 
 pub use carried::Carried;
+#[cfg(feature = "testing")]
 pub use stepped::SteppedServer;
 pub use table::{ServerAdapter, ServerTable};
 

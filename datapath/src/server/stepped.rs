@@ -4,13 +4,13 @@ use super::{Assembly, assemble};
 use crate::clock::Clock;
 use crate::config::{Choose, RailsConfig, Role};
 use crate::counters::Counters;
-use crate::driver::Stepper;
 use crate::edge::memory::MemoryEdges;
 use crate::error::{PublishReport, StartError};
 use crate::event::Events;
 use crate::parts::Parts;
 use crate::peer::PathState;
 use crate::rail::RailEnds;
+use crate::stepper::Stepper;
 
 /// The same engines without threads and without a kernel: on rails and devices in memory, run turn by turn by a
 /// simulation, on its clock.

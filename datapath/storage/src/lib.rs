@@ -24,6 +24,9 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use deadlines::Deadlines;
 
+/// Whether this build has the feature `testing`. Packages are built without it.
+pub const IS_TEST_BUILD: bool = cfg!(feature = "testing");
+
 /// Locks a mutex, also one whose former holder has panicked.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)

@@ -190,14 +190,28 @@ fn problem_if(is_wrong: bool, field: impl Into<String>, problem: impl Into<Strin
     is_wrong.then(|| Problem::new(field, problem))
 }
 
-/// Faults on this machine's rails, and a record of what passed: for trying a cluster, not for running one.
+/// Settings for the tests of Twinrail itself.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Trial {
     /// First and last frame of each adapter and epoch are recorded in this file, which survives a killed process.
     pub flight_recorder: Option<PathBuf>,
     /// A director that takes a vHBA over does not reset its LUNs: for proving that the tests notice. It loses data.
-    pub skip_fence: bool,
+    skip_fence: bool,
+}
+
+impl Trial {
+    /// Whether a director skips the fence. Only a test build does; other builds log that they ignore the setting.
+    pub fn skips_fence(&self) -> bool {
+        if self.skip_fence && !twinrail_storage::IS_TEST_BUILD {
+            tracing::warn!(
+                "ignoring trial.skip_fence: only test builds support it, so LUNs are reset when a vHBA is taken over; \
+                 remove the setting"
+            );
+            return false;
+        }
+        self.skip_fence
+    }
 }
 
 /// The datapath's rail configuration, for a director or a server.

@@ -142,7 +142,7 @@ fn vhba_setting(config: &DirectorConfig, keyring: &Keyring) -> Result<Setting, S
         longest_pause: config.timing.values().longest_pause(),
         threads: config.threads(),
         poll: config.vhba.poll,
-        skip_fence: config.trial.skip_fence,
+        skip_fence: config.trial.skips_fence(),
     })
 }
 

@@ -20,6 +20,7 @@ mod engine;
 mod errno;
 mod export;
 pub mod limits;
+#[cfg(feature = "testing")]
 mod memory;
 mod request;
 mod server;
@@ -29,6 +30,7 @@ pub use device::{BlockDevice, Replies, Ticket};
 pub use engine::{End, Engine, Output, Tag};
 pub use errno::Errno;
 pub use export::{Export, ExportError, Exports};
+#[cfg(feature = "testing")]
 pub use memory::MemoryDevice;
 pub use request::{Request, Zeroing};
 pub use server::{Loan, Offer, Owner, Server, ServerConfig, ServerError, SocketError};

@@ -25,6 +25,7 @@
 //! **Unit attentions** are not swallowed: the command that met one is `Completed` with it. A unit attention for changed
 //! LUNs is also reported as [`Report::LunsChanged`].
 
+#[cfg(feature = "testing")]
 pub mod chaos;
 pub mod fc;
 pub mod file;

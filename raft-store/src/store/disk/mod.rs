@@ -15,6 +15,7 @@
 //!   be cut between two of them.
 //! * Anything less is reported as [`StoreError::Damaged`] when the disk is opened, as far as the disk can know.
 
+#[cfg(feature = "testing")]
 mod chaos;
 pub(super) mod durable;
 mod error_watch;
@@ -23,6 +24,7 @@ mod sled_disk;
 
 use std::path::Path;
 
+#[cfg(feature = "testing")]
 pub use chaos::ChaosDisk;
 pub use sled_disk::{SledDisk, damage_behind_panic};
 
