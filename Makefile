@@ -1,6 +1,8 @@
 # Twinrail. Start with `make demo` and `make test`. Both require Debian 12, Rust and root.
 
-.PHONY: help demo test test-long test-guest scale deps packages grpcurl bench-deps release sim sim-bugs sim-full sim-full-bugs model model-rules vhba-check chaos bench bench-api bench-lan bench-failover bench-vhba bench-qos bench-cpu bench-web deb deb-packages web web-packages
+.PHONY: help demo test test-long test-share list-share test-guest scale deps packages grpcurl bench-deps release sim
+.PHONY: sim-bugs sim-full sim-full-bugs model model-rules vhba-check chaos bench bench-api bench-lan bench-failover
+.PHONY: bench-vhba bench-qos bench-cpu bench-web deb deb-packages web web-packages
 
 # Incremental compilation costs time and gigabytes, so use it only if cargo has already created its cache.
 ifeq ($(wildcard target/debug/incremental/*),)
@@ -12,6 +14,8 @@ help:
 	@echo 'make demo STAY=1     keep the lab running after the demo, until Ctrl-C'
 	@echo 'make test            run the linters and the regular tests; TEST="lab power_cuts::" selects tests'
 	@echo 'make test-long       run the slow tests: more faults, RDMA rails, the test tools and cargo doc'
+	@echo 'make test-share      run the share of the ignored tests that CI runs for this commit; SHARE=3 selects another'
+	@echo 'make list-share      print the tests of that share without running them; COMMIT=main, SHARE=3 or SHARE=all'
 	@echo 'make release         build optimised test binaries in target/release'
 	@echo 'make deb             build the Debian packages in target/debian; VERSION=0.4.0 overrides their version'
 	@echo 'make test-guest      run the lab on RDMA rails (Soft-RoCE) under QEMU; TRIAL=rdma_cluster selects tests'
@@ -44,6 +48,12 @@ test: deps
 test-long: deps deb-packages
 	@chaos-tests/scripts/deps containers
 	@chaos-tests/scripts/test-long
+
+test-share: deps
+	@SHARE='$(SHARE)' COMMIT='$(COMMIT)' chaos-tests/scripts/test-share
+
+list-share: | packages
+	@SHARE='$(SHARE)' COMMIT='$(COMMIT)' chaos-tests/scripts/test-share --list
 
 test-guest: deps
 	@chaos-tests/scripts/test-guest $(TRIAL)

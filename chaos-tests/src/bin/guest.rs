@@ -32,12 +32,18 @@ enum Command {
     },
     /// Boot, and run the lab tests on RDMA rails.
     Test(trials::TrialOptions),
+    /// Print the name prefix of each trial's tests.
+    Trials,
 }
 
 fn main() -> ExitCode {
     let status = match Options::parse().command {
         Command::Run { timeout, command } => run(Duration::from_secs(timeout), &command),
         Command::Test(options) => trials::run(&options).map(|passed| i32::from(!passed)),
+        Command::Trials => {
+            trials::prefixes().for_each(|prefix| println!("{prefix}"));
+            Ok(0)
+        }
     };
     match status {
         Ok(status) => ExitCode::from(u8::try_from(status).unwrap_or(TOOK_TOO_LONG)),

@@ -79,6 +79,11 @@ impl TrialOptions {
     }
 }
 
+/// The prefixes of the names of all tests that run in the guest.
+pub fn prefixes() -> impl Iterator<Item = &'static str> {
+    TRIALS.iter().chain(&ON_REQUEST).map(|trial| trial.tests)
+}
+
 /// Runs them one after the other; whether all passed.
 pub fn run(options: &TrialOptions) -> Result<bool> {
     let all = TRIALS.iter().chain(ON_REQUEST.iter().filter(|_| !options.only.is_empty()));
