@@ -19,6 +19,8 @@ pub const APPEARS_WITHIN: Duration = Duration::from_secs(10);
 pub struct Vnic {
     /// `profiles/{profile}/vnics/{vnic}`
     pub name: String,
+    #[serde(default)]
+    pub adapter_id: u32,
     pub mac: String,
     #[serde(default)]
     pub home: Home,

@@ -123,7 +123,7 @@ fn render(layout: &Layout, id: &LabId, name: &str, kind: MachineKind) -> Result<
         verbs: verbs(layout, id, name),
         directors: directors(layout, is_director)?,
         trial: layout.flight_recorder.then(|| Trial { flight_recorder: flight_file(&run_dir, name) }),
-        extra: with_timing(extra),
+        extra: if layout.default_timing { extra } else { with_timing(extra) },
     };
     toml::to_string(&file).with_context(|| format!("could not write the configuration of {name} as TOML"))
 }

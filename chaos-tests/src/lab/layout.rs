@@ -155,6 +155,8 @@ pub struct Layout {
     pub seals_frames: bool,
     /// `cipher` in `[rails]` of every machine.
     pub cipher: Option<&'static str>,
+    /// Machines use the product's timeouts, even where [`super::setting::timing`] would lengthen them.
+    pub default_timing: bool,
     /// Sections and keys added to every director's configuration file.
     pub director_extra: toml::Table,
     /// The same for the servers.
@@ -193,6 +195,7 @@ impl Layout {
             small_disk: None,
             flight_recorder: true,
             secure: std::env::var_os(OPEN_VARIABLE).is_none(),
+            default_timing: false,
             director_extra: toml::Table::new(),
             server_extra: toml::Table::new(),
             seals_frames: false,

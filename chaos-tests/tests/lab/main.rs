@@ -15,6 +15,7 @@ mod cut_off_director;
 mod damaged_store;
 mod diagnosis;
 mod esp;
+mod failover_gap;
 mod fibre_channel;
 mod further_macs;
 mod grpcurl;
