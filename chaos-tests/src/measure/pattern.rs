@@ -28,7 +28,22 @@ pub struct Checker {
 }
 
 impl Checker {
-    pub fn check(&mut self, bytes: &[u8]) -> Result<()> {
+    /// Compares whole words where it can: in an unoptimised build, a loop over all bytes takes much CPU time.
+    pub fn check(&mut self, mut bytes: &[u8]) -> Result<()> {
+        while !bytes.is_empty() {
+            let offset = self.position as usize % WORD;
+            let (piece, rest) = bytes.split_at(bytes.len().min(WORD - offset));
+            if piece == (self.position / WORD as u64).to_be_bytes() {
+                self.position += WORD as u64;
+            } else {
+                self.check_bytes(piece)?;
+            }
+            bytes = rest;
+        }
+        Ok(())
+    }
+
+    fn check_bytes(&mut self, bytes: &[u8]) -> Result<()> {
         for byte in bytes {
             let (number, offset) = (self.position / WORD as u64, (self.position % WORD as u64) as usize);
             let expected = number.to_be_bytes()[offset];
