@@ -21,7 +21,7 @@ use twinrail_chaos_tests::lab::scenario::eventually;
 use twinrail_chaos_tests::lab::security::socket;
 use twinrail_chaos_tests::lab::{Lab, Layout, Namespace};
 
-use crate::harness::with_cards;
+use crate::harness::{in_lab, with_cards};
 
 /// What is read may follow what was changed (a server lets go, a home moves) a little later.
 const SETTLES_WITHIN: std::time::Duration = std::time::Duration::from_secs(5);
@@ -38,14 +38,18 @@ struct Grpcurl {
 #[test]
 fn grpcurl_lists_and_describes_everything_on_any_director() -> Result<()> {
     let program = program()?;
-    with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
+    in_lab(Layout::with_servers(0), |lab| {
+        lab.start_directors()?;
         for director in lab.layout.director_names() {
             let grpcurl = Grpcurl::on(lab, &director, program.clone())?;
             let services = grpcurl.run(&[], &["list"])?;
             ensure!(services.contains("grpc.health.v1.Health"), "health is not listed on {director}: {services}");
             ensure!(!services.contains("internal"), "what is internal is listed on {director}: {services}");
+            let descriptions = grpcurl.run(&[], &["describe"])?;
             for service in services.lines().filter(|it| it.starts_with("twinrail.v1.")) {
-                let described = grpcurl.run(&[], &["describe", service])?;
+                let heading = format!("{service} is a service:");
+                let described = descriptions.split("\n}\n").find(|text| text.starts_with(&heading));
+                let described = described.with_context(|| format!("{service} is not described on {director}"))?;
                 for method in grpcurl.run(&[], &["list", service])?.lines() {
                     let rpc = format!("rpc {} (", method.rsplit('.').next().unwrap_or_default());
                     ensure!(described.contains(&rpc), "{method} is not described on {director}: {described}");
