@@ -179,6 +179,12 @@ impl Layout {
         layout
     }
 
+    /// Director d1 and this number of servers. For tests that depend neither on failover, nor on several homes, nor on
+    /// calls between directors: three directors need several times as much CPU time, even when they are idle.
+    pub fn one_director(servers: u8) -> Self {
+        Self::of(&[("d1", DirectorRole::Active)], servers)
+    }
+
     /// A lab of these directors and of servers s1, s2, … .
     pub fn of(directors: &[(&str, DirectorRole)], servers: u8) -> Self {
         Self {

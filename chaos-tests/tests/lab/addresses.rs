@@ -5,16 +5,16 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use twinrail_chaos_tests::lab::layout::{LAN_HOST, LAN_HOST_NAME, LAN_HOST_V6};
 use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Cli, Lab};
+use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
 
-use super::harness::for_sites;
+use super::harness::for_sites_in;
 
 const WITHIN: Duration = Duration::from_secs(15);
 const ADDRESS: &str = "10.70.0.10";
 
 #[test]
 fn addresses_leave_the_lan_and_the_server_alone() -> Result<()> {
-    for_sites(2, |lab, cli, _| {
+    for_sites_in(Layout::one_director(2), |lab, cli, _| {
         add_management_port(lab, "s1", "10.70.0.41/24")?;
         add_management_port(lab, "s2", "10.70.0.42/23")?;
         the_address_of_a_live_host_is_refused(lab, cli)?;

@@ -15,7 +15,7 @@ const DONE_WITHIN: Duration = Duration::from_secs(5);
 
 #[test]
 fn a_restarted_agent_makes_the_same_devices_again() -> Result<()> {
-    with_cards(Layout::with_servers(1), &["s1"], |lab, cards| {
+    with_cards(Layout::one_director(1), &["s1"], |lab, cards| {
         for power in [false, true] {
             if power {
                 lab.power_cut("s1")?;
@@ -49,7 +49,7 @@ fn an_agent_whose_disk_fails_goes_on() -> Result<()> {
 
 #[test]
 fn devices_follow_the_profile() -> Result<()> {
-    with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
+    with_cards(Layout::one_director(1), &["s1"], |lab, _| {
         let cli = lab.any_cli()?;
         cli.run("vnic create web-1/eth2 --lan prod --mac-pool macs --mtu 1400")?;
         lab.wait_for_device("s1", "eth2")?;

@@ -45,7 +45,7 @@ const REFUSED: [(&str, &[&str]); 21] = [
 
 #[test]
 fn bad_calls_are_refused_and_change_nothing() -> Result<()> {
-    with_cards(Layout::default(), &["s1"], |lab, cards| {
+    with_cards(Layout::one_director(3), &["s1"], |lab, cards| {
         let cli = lab.any_cli()?;
         cli.run("server update s3 --max-adapters 1")?;
         let before = (cli.last_change_of_people()?, cli.run("export")?);
@@ -65,7 +65,7 @@ fn bad_calls_are_refused_and_change_nothing() -> Result<()> {
 
 #[test]
 fn garbage_on_every_port_is_survived() -> Result<()> {
-    with_traffic(Layout::default(), &["s1"], |scenario| {
+    with_traffic(Layout::with_servers(2), &["s1"], |scenario| {
         let cli = scenario.cli()?;
         let before = (cli.last_change_of_people()?, cli.run("export")?);
         for director in scenario.lab.layout.director_names() {

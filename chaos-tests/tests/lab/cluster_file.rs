@@ -32,7 +32,7 @@ const LIFE: &[&str] = &[
 #[test]
 fn a_cluster_founded_anew_gets_all_that_was_exported() -> Result<()> {
     let _place = remnants::place()?;
-    let (exported, profiles) = Lab::with(Layout::with_servers(0), |lab| {
+    let (exported, profiles) = Lab::with(Layout::one_director(0), |lab| {
         let cli = lab.start_cluster()?;
         cli.run_all(LIFE)?;
         let (exported, profiles) = (cli.run("export")?, identities(&cli)?);
@@ -41,7 +41,7 @@ fn a_cluster_founded_anew_gets_all_that_was_exported() -> Result<()> {
         Ok((exported, profiles))
     })?;
     println!("{exported}");
-    Lab::with(Layout::with_servers(0), |lab| {
+    Lab::with(Layout::one_director(0), |lab| {
         let cli = lab.start_cluster()?;
         let planned = apply(lab, &cli, &exported, "--dry-run")?;
         ensure!(planned.contains("created    profile web-1") && planned.contains("dry run"), "{planned}");
@@ -56,7 +56,7 @@ fn a_cluster_founded_anew_gets_all_that_was_exported() -> Result<()> {
 
 #[test]
 fn a_portal_may_be_a_host_name() -> Result<()> {
-    in_lab(Layout::with_servers(0), |lab| {
+    in_lab(Layout::one_director(0), |lab| {
         let (cli, port) = (lab.start_cluster()?, "iscsi://localhost/iqn.2026-11.net.example:array");
         cli.run(&format!("san create array --port {port}"))?;
         ensure!(cli.run("san show array")?.contains("iscsi://127.0.0.1:3260"), "the address is not kept");
@@ -70,7 +70,7 @@ fn a_portal_may_be_a_host_name() -> Result<()> {
 /// Two files that are wrong: of one that can be known before, of the other only when its pool is there.
 #[test]
 fn a_file_that_is_wrong_changes_nothing_or_goes_on_when_it_is_right() -> Result<()> {
-    in_lab(Layout::with_servers(0), |lab| {
+    in_lab(Layout::one_director(0), |lab| {
         let cli = lab.start_cluster()?;
         let file = |vnic: &str| {
             format!(

@@ -18,7 +18,7 @@ const NETWORK: &str = r#"{"cniVersion": "1.0.0", "name": "prod", "type": "twinra
 
 #[test]
 fn a_container_borrows_a_vnic() -> Result<()> {
-    with_vnic(Layout::with_servers(1), |lab| {
+    with_vnic(Layout::one_director(1), |lab| {
         bad_requests_change_nothing(lab)?;
         add_check_and_delete(lab)?;
         del_finds_a_namespace_without_a_path(lab)
@@ -27,7 +27,7 @@ fn a_container_borrows_a_vnic() -> Result<()> {
 
 #[test]
 fn the_network_configuration_is_applied_or_refused() -> Result<()> {
-    with_vnic(Layout::with_servers(1), |lab| {
+    with_vnic(Layout::one_director(1), |lab| {
         let container = container(lab, "options")?;
         for (code, key, value) in [
             (2, "runtimeConfig", json!({ "ips": ["10.70.0.20/24", "10.70.0.21/24"] })),

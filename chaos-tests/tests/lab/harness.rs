@@ -36,7 +36,12 @@ pub fn with_disk(layout: Layout, test: impl FnOnce(&mut Storage) -> Result<()>) 
 /// A cluster with this number of servers and an array, ready for [`web::Site::create`].
 pub fn for_sites(servers: u8, test: impl FnOnce(&mut Lab, &Cli, &mut Array) -> Result<()>) -> Result<()> {
     let servers = Layout::of(&[], servers).servers;
-    in_lab(Layout { san: true, applications: true, servers, ..Layout::default() }, |lab| {
+    for_sites_in(Layout { servers, ..Layout::default() }, test)
+}
+
+/// The same with the directors and servers of a layout.
+pub fn for_sites_in(layout: Layout, test: impl FnOnce(&mut Lab, &Cli, &mut Array) -> Result<()>) -> Result<()> {
+    in_lab(Layout { san: true, applications: true, ..layout }, |lab| {
         let cli = lab.start_cluster()?;
         cli.run_all(network_lines())?;
         cli.run_all([storage::POOL_LINE, web::POOL_LINE])?;

@@ -111,7 +111,7 @@ fn a_drain_names_the_vnics_of_a_dead_agent_and_goes_on_carrying_them() -> Result
 
 #[test]
 fn leave_removes_what_a_stopped_agent_has_left() -> Result<()> {
-    with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
+    with_cards(Layout::one_director(1), &["s1"], |lab, _| {
         let cli = lab.cli("s1")?;
         cli.must_fail("server leave", "an agent is running on this machine; stop it first")?;
         lab.stop("s1")?;

@@ -10,9 +10,9 @@ use rustix::process::{Pid, Signal, kill_process};
 use twinrail_chaos_tests::lab::array::Array;
 use twinrail_chaos_tests::lab::scenario::wait_until;
 use twinrail_chaos_tests::lab::web::Site;
-use twinrail_chaos_tests::lab::{Cli, shell};
+use twinrail_chaos_tests::lab::{Cli, Layout, shell};
 
-use super::harness::for_sites;
+use super::harness::{for_sites, for_sites_in};
 
 const WITHIN: Duration = Duration::from_secs(20);
 /// The smallest size that mkfs.xfs accepts.
@@ -53,7 +53,7 @@ fn a_disk_has_one_writer() -> Result<()> {
 
 #[test]
 fn a_read_only_mount_writes_nothing_and_failures_name_their_cause() -> Result<()> {
-    for_sites(2, |lab, cli, array| {
+    for_sites_in(Layout::one_director(2), |lab, cli, array| {
         let sizes = [(1, 16 << 20), (2, XFS_BYTES), (3, XFS_BYTES), (4, 16 << 20)];
         add_san(cli, array, "disks", &sizes)?;
         let [ext4, xfs, clone, broken] = sizes.map(|(lun, _)| array.medium("disks", lun));

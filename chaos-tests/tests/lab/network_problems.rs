@@ -21,7 +21,7 @@ fn reports(cli: &Cli, line: &str, reason: &str, words: &str) -> Result<()> {
 
 #[test]
 fn a_disk_avoids_a_switch_without_jumbo_frames() -> Result<()> {
-    with_disk(Layout::with_servers(1), |storage| {
+    with_disk(Layout::one_director(1), |storage| {
         let (cli, lab) = (storage.cli()?, &storage.lab);
         let disk = nbd(&lab.export(&cli, 1)?);
         lab.fabric.script("ip link set s1-railA mtu 1500")?;

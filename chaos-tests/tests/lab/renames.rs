@@ -46,7 +46,7 @@ fn a_renamed_profile_goes_on_and_its_devices_follow_with_the_next_deploy() -> Re
 
 #[test]
 fn the_disk_of_a_renamed_vhba_stays_where_programs_have_it() -> Result<()> {
-    with_disk(Layout::with_servers(1), |storage| {
+    with_disk(Layout::one_director(1), |storage| {
         let (lab, cli) = (&storage.lab, storage.cli()?);
         let server = lab.namespace("s1")?;
         let socket = lab.export(&cli, 1)?;
@@ -124,7 +124,7 @@ fn a_renamed_lan_keeps_its_ports() -> Result<()> {
 
 #[test]
 fn a_disk_goes_on_under_other_names_of_its_server_and_its_san() -> Result<()> {
-    with_disk(Layout::with_servers(1).calm(), |storage| {
+    with_disk(Layout::one_director(1).calm(), |storage| {
         let cli = storage.cli()?;
         let lab = &mut storage.lab;
         let socket = lab.export(&cli, 1)?;

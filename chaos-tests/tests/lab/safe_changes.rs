@@ -125,7 +125,8 @@ fn a_move_waits_for_the_unmount_and_a_forced_move_flushes() -> Result<()> {
 
 #[test]
 fn no_other_change_takes_a_disk_that_is_in_use() -> Result<()> {
-    with_disk(with_device_nodes()?, |storage| {
+    let layout = Layout { server_extra: with_device_nodes()?.server_extra, ..Layout::one_director(1) };
+    with_disk(layout, |storage| {
         let (cli, lab) = (storage.cli()?, &storage.lab);
         let mount = Mount::new(lab, "s1", true)?;
         mount.write("file")?;

@@ -68,7 +68,7 @@ fn a_nic_that_is_down_or_sends_with_a_wrong_mac_is_reported() -> Result<()> {
 
 #[test]
 fn a_server_reports_what_is_ready_without_a_director() -> Result<()> {
-    let layout = Layout { server_extra: "[vhba]\ndevice_nodes = true".parse()?, ..Layout::with_servers(1) };
+    let layout = Layout { server_extra: "[vhba]\ndevice_nodes = true".parse()?, ..Layout::one_director(1) };
     with_disk(layout, |storage| {
         let (cli, lab) = (storage.cli()?, &mut storage.lab);
         let local = lab.cli("s1")?;

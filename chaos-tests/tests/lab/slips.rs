@@ -15,7 +15,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 
 #[test]
 fn a_deployed_vnic_is_asked_about_and_comes_back_as_it_was() -> Result<()> {
-    with_cards(Layout::with_servers(1), &["s1"], |lab, _| {
+    with_cards(Layout::one_director(1), &["s1"], |lab, _| {
         let (cli, namespace) = (lab.any_cli()?, lab.namespace("d1")?);
         let before = cli.json("vnic show web-1/eth1")?;
         let made_again = |how: &str| {
@@ -48,7 +48,7 @@ fn a_deployed_vnic_is_asked_about_and_comes_back_as_it_was() -> Result<()> {
 /// The array admits one WWPN: who reads the disk has it.
 #[test]
 fn a_vhba_that_is_made_again_has_its_disk() -> Result<()> {
-    with_disk(Layout::with_servers(1), |storage| {
+    with_disk(Layout::one_director(1), |storage| {
         let (lab, cli) = (&storage.lab, storage.cli()?);
         let server = lab.namespace("s1")?;
         qemu_io(server, &nbd(&lab.export(&cli, 1)?), &["write -P 0x5a 0 1M", "flush"])?;

@@ -16,7 +16,7 @@ use crate::harness::with_traffic;
 use crate::steps::says_in_one_line;
 
 /// The machine on which the stranger runs: known to the directors as a server.
-const KNOWN: &str = "s4";
+const KNOWN: &str = "s3";
 /// An address of which they never heard.
 const UNKNOWN: u8 = 199;
 /// The director whose place the stranger takes in its own configuration.
@@ -48,7 +48,7 @@ fn a_director_of_another_cluster_is_refused() -> Result<()> {
 /// Starts a stranger, waits until both ends say the first of these words and a director the others, and checks that no more
 /// than that has happened.
 fn refused(address: Option<u8>, edit: impl FnOnce(&mut toml::Table), words: &[&str]) -> Result<()> {
-    with_traffic(Layout::default().calm(), &["s1", "s2"], |scenario| {
+    with_traffic(Layout::with_servers(3).calm(), &["s1", "s2"], |scenario| {
         let cli = scenario.lab.cli("d1")?;
         let before = overview(&cli)?;
         scenario.lab.kill(KNOWN)?;

@@ -8,7 +8,7 @@ use crate::harness::with_cards;
 
 #[test]
 fn dhcp_ping_and_iperf3_go_through_vnics() -> Result<()> {
-    with_cards(Layout::with_servers(1), &["s1"], |lab, cards| {
+    with_cards(Layout::one_director(1), &["s1"], |lab, cards| {
         for card in cards {
             ping(lab, card)?;
             iperf(lab, card, &[])?;

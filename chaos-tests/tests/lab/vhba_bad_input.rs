@@ -28,7 +28,7 @@ const SEED: u64 = 3;
 
 #[test]
 fn what_stands_in_the_way_is_said() -> Result<()> {
-    with_disk(Layout::default(), |storage| {
+    with_disk(Layout::one_director(2), |storage| {
         let cli = storage.cli()?;
         cli.must_fail("profile create x --vhba hba0,san=nowhere,wwn-pool=wwns", "nowhere")?;
 
@@ -72,7 +72,7 @@ fn what_stands_in_the_way_is_said() -> Result<()> {
 /// tgt takes the offer of SHA-256 for one of SHA-1, so this is a test of the second try with MD5 too.
 #[test]
 fn a_vhba_logs_in_as_its_own_chap_user_and_the_array_must_prove_itself() -> Result<()> {
-    with_disk(Layout::with_servers(1).calm(), |storage| {
+    with_disk(Layout::one_director(1).calm(), |storage| {
         let (cli, folder) = (storage.cli()?, storage.lab.run_dir().to_owned());
         let file = |user: &str| {
             let path = folder.join(format!("{user}.secret"));

@@ -92,7 +92,7 @@ fn cards(lab: &Lab) -> Result<String> {
 
 #[test]
 fn tap_devices_go_with_their_profile_at_leave_and_when_the_kernel_carries() -> Result<()> {
-    with_cards(Layout::with_servers(1).in_user_space(), &["s1"], |lab, _| {
+    with_cards(Layout::one_director(1).in_user_space(), &["s1"], |lab, _| {
         let cli = lab.any_cli()?;
         let stop = |lab: &mut Lab| {
             wait_until(DONE_WITHIN, "a holder of both", || Ok(taps_of_holder(lab) == 2))?;
@@ -123,7 +123,7 @@ fn taps_of_holder(lab: &Lab) -> usize {
 
 #[test]
 fn a_holder_that_hangs_is_named() -> Result<()> {
-    with_disk(Layout::with_servers(1), |storage| {
+    with_disk(Layout::one_director(1), |storage| {
         let (cli, holder) = (storage.cli()?, storage.lab.holder("s1")?.context("no holder runs")?);
         for (signal, hangs) in [(Signal::STOP, true), (Signal::CONT, false)] {
             kill_process(holder, signal)?;
@@ -173,7 +173,7 @@ fn a_write_that_waited_while_the_profile_was_elsewhere_fails() -> Result<()> {
 
 #[test]
 fn a_holder_ends_with_its_state_folder() -> Result<()> {
-    with_disk(Layout::with_servers(1), |storage| {
+    with_disk(Layout::one_director(1), |storage| {
         let (lab, folder) = (&mut storage.lab, |lab: &Lab| lab.run_dir().join("s1"));
         lab.kill("s1")?;
         std::fs::rename(folder(lab), folder(lab).with_extension("old"))?;
@@ -184,7 +184,7 @@ fn a_holder_ends_with_its_state_folder() -> Result<()> {
 
 #[test]
 fn a_holder_ends_at_leave_and_at_other_settings_and_one_that_dies_is_replaced() -> Result<()> {
-    with_disk(Layout::with_servers(1), |storage| {
+    with_disk(Layout::one_director(1), |storage| {
         let (cli, lab) = (storage.cli()?, &mut storage.lab);
         let socket = lab.export(&cli, 1)?;
         let io = |lab: &Lab, command| qemu_io(lab.namespace("s1")?, &nbd(&socket), &[command]);

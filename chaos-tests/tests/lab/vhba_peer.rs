@@ -12,7 +12,7 @@ const PEER: &str = "50:01:43:80:00:0f:00:01";
 
 #[test]
 fn server_and_san_see_the_same() -> Result<()> {
-    with_disk(Layout::with_servers(1), |storage| {
+    with_disk(Layout::one_director(1), |storage| {
         storage.array.admit(TARGET, PEER)?;
         let socket = storage.lab.export(&storage.cli()?, 1)?;
         let (peer, server) =

@@ -87,7 +87,7 @@ fn the_command_goes_on_with_another_director_when_its_own_loses_power() -> Resul
 
 #[test]
 fn a_director_forgets_a_client_without_power() -> Result<()> {
-    in_lab(Layout::with_servers(2), |lab| {
+    in_lab(Layout::one_director(2), |lab| {
         lab.start_cluster()?;
         let endpoint = lab.endpoint("d1")?;
         let _watch =
@@ -115,11 +115,11 @@ fn told(log: &str) -> Result<Vec<String>> {
 
 #[test]
 fn a_watch_that_was_left_for_too_long_is_told_so() -> Result<()> {
-    on_a_follower(async |channel, _| {
+    on_one_director(async |channel| {
         let old = list_lans(&channel).await?.revision;
         create(&channel, "before").await?;
         change_much(&channel).await?;
-        // A linearizable read: the follower has applied all of it, and what it remembers moves no more.
+        // After a linearizable read, the director has applied every change, and its oldest revision stays the same.
         list_lans(&channel).await?;
 
         let Err(status) = Watch::open(&channel, old).await else { bail!("events after {old} should be forgotten") };
@@ -144,6 +144,13 @@ fn a_watch_that_was_left_for_too_long_is_told_so() -> Result<()> {
 
 async fn list_lans(channel: &Channel) -> Result<v1::ListLansResponse> {
     Ok(LanServiceClient::new(channel.clone()).list_lans(v1::ListLansRequest::default()).await?.into_inner())
+}
+
+fn on_one_director(calls: impl AsyncFnOnce(Channel) -> Result<()> + Send) -> Result<()> {
+    in_lab(Layout::one_director(0), |lab| {
+        lab.start_cluster()?;
+        lab.api("d1")?.run(calls)
+    })
 }
 
 /// Runs calls on channels to a director that does not lead, and to the leader.

@@ -6,7 +6,7 @@ use std::os::unix::net::UnixStream;
 use anyhow::{Result, ensure};
 use twinrail_chaos_tests::lab::layout::{LAN_HOST, LAN_HOST_NAME};
 use twinrail_chaos_tests::lab::scenario::wait_until;
-use twinrail_chaos_tests::lab::{Lab, Process};
+use twinrail_chaos_tests::lab::{Lab, Layout, Process};
 
 use super::guest::Guest;
 use super::{WITHIN, block, boot_disk, is_on, layout, shell, start};
@@ -14,7 +14,7 @@ use crate::harness::in_lab;
 
 #[test]
 fn a_guest_boots_from_its_vhba_and_migrates_to_the_other_datapath() -> Result<()> {
-    let mut layout = layout(2);
+    let mut layout = Layout { directors: Layout::one_director(0).directors, ..layout(2) };
     layout.server_extra.insert("vm_user".into(), "nobody".into());
     in_lab(layout, |lab| {
         let (_array, cli) = (start(lab)?, lab.any_cli()?);
