@@ -1,7 +1,7 @@
 //! The frame that tells a LAN's switches where an address is.
 
 use twinrail_proto::domain::AdapterId;
-use twinrail_proto::rail::{Header, MacOctets, OffloadHeader, VlanTag};
+use twinrail_proto::rail::{Header, MacBytes, OffloadHeader, VlanTag};
 
 use crate::head::Head;
 
@@ -13,13 +13,13 @@ const SHORTEST_FRAME: usize = 60;
 const MARK: &[u8; 8] = b"twinrail";
 /// Stands there before an adapter's number, so that a server knows its own announcement. `bpf/server.c` has it too.
 const VNIC_MARK: &[u8; 4] = b"vnic";
-/// Octets of a RARP request from its type on.
+/// Bytes of a RARP request from its type on.
 const REQUEST_LENGTH: usize = 30;
 
 /// Stands behind the mark, and tells the process that announces from others.
 pub(crate) type Signature = [u8; 4];
 
-pub(crate) const BROADCAST: MacOctets = [0xff; 6];
+pub(crate) const BROADCAST: MacBytes = [0xff; 6];
 
 /// Of this process. Signatures with a clear top bit are left to port probes.
 pub(crate) fn signature(header: Header) -> Signature {
@@ -27,12 +27,12 @@ pub(crate) fn signature(header: Header) -> Signature {
 }
 
 /// A probe of a LAN port. It has the form of an announcement, so no director forwards it to vNICs.
-pub(crate) fn port_probe(to: MacOctets, from: MacOctets, vlan: u16, kind: Signature) -> Head {
+pub(crate) fn port_probe(to: MacBytes, from: MacBytes, vlan: u16, kind: Signature) -> Head {
     request(to, from, vlan, &[MARK, &kind])
 }
 
 /// A director's announcement. Without a signature it passes as any other frame of that address.
-pub(crate) fn announcement(mac: MacOctets, vlan: u16, by: Option<Signature>) -> Head {
+pub(crate) fn announcement(mac: MacBytes, vlan: u16, by: Option<Signature>) -> Head {
     match by {
         Some(by) => request(BROADCAST, mac, vlan, &[MARK, &by]),
         None => request(BROADCAST, mac, vlan, &[]),
@@ -40,12 +40,12 @@ pub(crate) fn announcement(mac: MacOctets, vlan: u16, by: Option<Signature>) -> 
 }
 
 /// A server's announcement of an address behind this vNIC.
-pub(crate) fn announcement_behind(adapter: AdapterId, mac: MacOctets, vlan: u16) -> Head {
+pub(crate) fn announcement_behind(adapter: AdapterId, mac: MacBytes, vlan: u16) -> Head {
     request(BROADCAST, mac, vlan, &[VNIC_MARK, &adapter.0.to_be_bytes()])
 }
 
 /// A RARP request for its own address, with a plain offload header before it.
-fn request(to: MacOctets, mac: MacOctets, vlan: u16, marks: &[&[u8]]) -> Head {
+fn request(to: MacBytes, mac: MacBytes, vlan: u16, marks: &[&[u8]]) -> Head {
     let head = Head::EMPTY.with(&OffloadHeader::PLAIN.encode()).with(&to).with(&mac);
     let head = if vlan == 0 { head } else { head.with(&VlanTag(vlan).encode()) };
     // Type RARP; Ethernet, IPv4, lengths 6 and 4, operation 3 "request reverse".

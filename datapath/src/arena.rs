@@ -89,11 +89,11 @@ impl Arena {
         Some(slot)
     }
 
-    /// Takes a slot and copies these octets to it. None: all are in use.
-    pub fn store(&mut self, octets: &[u8]) -> Option<Piece> {
+    /// Takes a slot and copies these bytes to it. None: all are in use.
+    pub fn store(&mut self, bytes: &[u8]) -> Option<Piece> {
         let slot = self.take()?;
-        self.bytes_mut(slot)[..octets.len()].copy_from_slice(octets);
-        Some(Piece::new(slot, 0..octets.len()))
+        self.bytes_mut(slot)[..bytes.len()].copy_from_slice(bytes);
+        Some(Piece::new(slot, 0..bytes.len()))
     }
 
     pub fn free_slots(&self) -> usize {

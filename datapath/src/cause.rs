@@ -40,9 +40,9 @@ causes! {
     OtherCluster => "other_cluster",
     /// No known peer has this address on this rail.
     UnknownPeer => "unknown_peer",
-    /// It has no seal, and this machine demands one.
-    Unsealed => "unsealed",
-    /// Its seal is wrong: it was altered, or made with another key.
+    /// It has no authentication tag, and this machine demands one.
+    Unauthenticated => "unsealed",
+    /// Its authentication tag is wrong: it was altered, or made with another key.
     Forged => "forged",
     /// It came before, or is too old to tell.
     Replayed => "replayed",

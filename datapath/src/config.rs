@@ -4,10 +4,10 @@ use std::time::Duration;
 use twinrail_proto::domain::RailAddresses;
 use twinrail_proto::rail::UDP_RAIL_PORT;
 
+use crate::auth::Keyring;
 use crate::rail::RailKind;
 #[cfg(feature = "testing")]
 use crate::rail::chaos::Faults;
-use crate::seal::Keyring;
 use crate::segments::kernel_accepts_udp_super_frames;
 use crate::tempo::Tempo;
 
@@ -19,7 +19,7 @@ pub enum Role {
 
 /// What is to carry this machine's frames.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum CarrierChoice {
+pub enum DatapathChoice {
     /// The kernel where it can, and otherwise the engine in user space.
     Auto,
     /// The datapath does not start where the kernel cannot.
@@ -41,7 +41,7 @@ pub struct RailsConfig {
     pub port: u16,
     /// What carries rail A and rail B.
     pub kinds: [RailKind; 2],
-    pub carrier: CarrierChoice,
+    pub datapath: DatapathChoice,
     pub tempo: Tempo,
     pub keyring: Keyring,
     /// If not, peers segment UDP super-frames before they send them here.
@@ -63,7 +63,7 @@ impl RailsConfig {
             addresses,
             port: UDP_RAIL_PORT,
             kinds: Default::default(),
-            carrier: CarrierChoice::User,
+            datapath: DatapathChoice::User,
             tempo: Tempo::default(),
             keyring: Keyring::default(),
             accepts_udp_super_frames: kernel_accepts_udp_super_frames(),

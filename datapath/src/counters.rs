@@ -33,7 +33,7 @@ pub struct AdapterCounters {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Traffic {
     pub frames: u64,
-    pub octets: u64,
+    pub bytes: u64,
 }
 
 impl Counters {
@@ -44,7 +44,7 @@ impl Counters {
             let adapter = self.adapters.entry(id).or_default();
             for (sum, more) in [(&mut adapter.from_server, more.from_server), (&mut adapter.to_server, more.to_server)]
             {
-                (sum.frames, sum.octets) = (sum.frames + more.frames, sum.octets + more.octets);
+                (sum.frames, sum.bytes) = (sum.frames + more.frames, sum.bytes + more.bytes);
             }
             add_drops(&mut adapter.drops, more.drops);
         }
@@ -62,7 +62,7 @@ pub(crate) struct Tally(AtomicU64);
 #[derive(Debug, Default)]
 pub(crate) struct TrafficTally {
     frames: Tally,
-    octets: Tally,
+    bytes: Tally,
 }
 
 #[derive(Debug)]
@@ -95,13 +95,13 @@ impl Tally {
 }
 
 impl TrafficTally {
-    pub fn add(&self, octets: usize) {
+    pub fn add(&self, bytes: usize) {
         self.frames.add(1);
-        self.octets.add(octets as u64);
+        self.bytes.add(bytes as u64);
     }
 
     fn get(&self) -> Traffic {
-        Traffic { frames: self.frames.get(), octets: self.octets.get() }
+        Traffic { frames: self.frames.get(), bytes: self.bytes.get() }
     }
 }
 
@@ -130,7 +130,7 @@ impl AdapterTally {
     pub fn add_all(&self, counters: AdapterCounters) {
         for (sum, more) in [(&self.from_server, counters.from_server), (&self.to_server, counters.to_server)] {
             sum.frames.add(more.frames);
-            sum.octets.add(more.octets);
+            sum.bytes.add(more.bytes);
         }
         counters.drops.into_iter().for_each(|(cause, count)| self.drops.add(cause, count));
     }

@@ -67,7 +67,7 @@ impl<T: Send + Sync + 'static> Threads<T> {
         epoll.add(self.exchange.wake_fd(lane), WAKE).map_err(StartError::wait)?;
         let exchange = Arc::clone(&self.exchange);
         let run = move || {
-            Priority::Carrying.take();
+            Priority::Serving.take();
             drive(&mut engine, &epoll, &timer, &exchange, lane);
         };
         let handle = std::thread::Builder::new().name(name.into()).spawn(run);

@@ -26,7 +26,7 @@ pub enum Event {
     /// This machine goes on from a snapshot of its memory: others have heard of it what it has not said yet.
     SetBack,
     /// A director carries this adapter with this epoch from now on: it is in the table, and there is a lease.
-    Carrying {
+    Serving {
         adapter: AdapterId,
         epoch: Epoch,
     },
@@ -65,7 +65,7 @@ pub enum Event {
         /// It says so; one of an older release does not.
         director: bool,
     },
-    /// A vNIC of this server has another director or another carrier now.
+    /// A vNIC of this server has another director or another datapath now.
     Steered,
     /// Somebody removed the adapter's device: publish the table again to have it made anew.
     DeviceFailed {

@@ -9,10 +9,10 @@ pub type FastMap<K, V> = HashMap<K, V, BuildHasherDefault<FastHasher>>;
 #[derive(Clone, Copy, Default)]
 pub struct FastHasher(u64);
 
-/// Mixes octets into a hash, eight at a time.
-pub fn mix(hash: u64, octets: &[u8]) -> u64 {
-    let number = |chunk: &[u8]| chunk.iter().fold(0, |number: u64, &octet| number << 8 | u64::from(octet));
-    octets.chunks(8).map(number).fold(hash, mix_number)
+/// Mixes bytes into a hash, eight at a time.
+pub fn mix(hash: u64, bytes: &[u8]) -> u64 {
+    let number = |chunk: &[u8]| chunk.iter().fold(0, |number: u64, &byte| number << 8 | u64::from(byte));
+    bytes.chunks(8).map(number).fold(hash, mix_number)
 }
 
 fn mix_number(hash: u64, number: u64) -> u64 {

@@ -11,7 +11,7 @@ const UDP: u8 = 17;
 /// A number for the flow of an Ethernet frame: from addresses and ports where it has them, else from its MACs. Fragments
 /// of IPv4 packets count without ports, so that they stay together.
 pub fn flow_hash(frame: &[u8]) -> u32 {
-    let mut hash = mix(0, octets(frame, 0, 12));
+    let mut hash = mix(0, slice_at(frame, 0, 12));
     let mut at = 12;
     let mut kind = word(frame, at);
     if kind == Some(VLAN) {
@@ -28,24 +28,24 @@ pub fn flow_hash(frame: &[u8]) -> u32 {
 }
 
 fn mix_ipv4(hash: u64, packet: &[u8]) -> u64 {
-    let hash = mix(hash, octets(packet, 12, 8));
+    let hash = mix(hash, slice_at(packet, 12, 8));
     let header = packet.first().map_or(0, |it| usize::from(it & 15) * 4);
     let fragment = word(packet, 6).is_none_or(|it| it & 0x3fff != 0);
     match packet.get(9) {
-        Some(&(TCP | UDP)) if !fragment => mix(hash, octets(packet, header, 4)),
+        Some(&(TCP | UDP)) if !fragment => mix(hash, slice_at(packet, header, 4)),
         _ => hash,
     }
 }
 
 fn mix_ipv6(hash: u64, packet: &[u8]) -> u64 {
-    let hash = mix(hash, octets(packet, 8, 32));
+    let hash = mix(hash, slice_at(packet, 8, 32));
     match packet.get(6) {
-        Some(&(TCP | UDP)) => mix(hash, octets(packet, 40, 4)),
+        Some(&(TCP | UDP)) => mix(hash, slice_at(packet, 40, 4)),
         _ => hash,
     }
 }
 
-fn octets(bytes: &[u8], at: usize, length: usize) -> &[u8] {
+fn slice_at(bytes: &[u8], at: usize, length: usize) -> &[u8] {
     bytes.get(at..at + length).unwrap_or_default()
 }
 

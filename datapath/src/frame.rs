@@ -1,5 +1,5 @@
-//! A view of a frame's parts, wherever its octets are stored. The VLAN tag is kept beside the frame, so each
-//! destination gets the tag that it needs and no octets move in memory.
+//! A view of a frame's parts, wherever its bytes are stored. The VLAN tag is kept beside the frame, so each
+//! destination gets the tag that it needs and no bytes move in memory.
 
 use twinrail_proto::rail::{
     ETHERNET_HEADER_LENGTH, EthernetHeader, OFFLOAD_LENGTH, OffloadHeader, ParseError, Segmentation, VlanTag,

@@ -1,7 +1,8 @@
-/// Enough for a rail header, a record header, an offload header, addresses and a tag, for a whole announcement, and for a sealed hello.
+/// Enough for a rail header, a record header, an offload header, addresses and a tag, for a whole announcement, and for
+/// an authenticated hello.
 const ROOM: usize = 126;
 
-/// The first octets of a message or frame, put together anew, while the rest stays where it was received.
+/// The first bytes of a message or frame, put together anew, while the rest stays where it was received.
 #[derive(Clone, Copy, Debug)]
 pub struct Head {
     bytes: [u8; ROOM],
@@ -11,12 +12,12 @@ pub struct Head {
 impl Head {
     pub const EMPTY: Self = Self { bytes: [0; ROOM], length: 0 };
 
-    /// The same with these octets after it. Panics beyond its room: what goes into a head has a fixed size.
+    /// The same with these bytes after it. Panics beyond its room: what goes into a head has a fixed size.
     #[inline(always)]
-    pub fn with(mut self, octets: &[u8]) -> Self {
+    pub fn with(mut self, bytes: &[u8]) -> Self {
         let at = usize::from(self.length);
-        self.bytes[at..at + octets.len()].copy_from_slice(octets);
-        self.length += octets.len() as u8;
+        self.bytes[at..at + bytes.len()].copy_from_slice(bytes);
+        self.length += bytes.len() as u8;
         self
     }
 

@@ -1,14 +1,14 @@
 //! The source addresses that vNICs with further MACs have used: a bridge's filtering database.
 //!
 //! A director looks up there which vNIC gets a frame. A server notes there what it must announce at another director.
-//! Where the kernel carries, it is the programs' map `learned`, so both carriers know the same. Frames of other vNICs and
-//! of other LANs never take its lock.
+//! Where the kernel carries, it is the programs' map `learned`, so both datapaths know the same. Frames of other vNICs
+//! and of other LANs never take its lock.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use aya::maps::{HashMap, MapData};
-use twinrail_proto::rail::MacOctets;
+use twinrail_proto::rail::MacBytes;
 
 use crate::kernel::lock;
 
@@ -20,7 +20,7 @@ const MOST: usize = 16_384;
 pub(crate) struct Station {
     pub place: u32,
     pub vlan: u16,
-    pub mac: MacOctets,
+    pub mac: MacBytes,
 }
 
 #[derive(Default)]

@@ -12,7 +12,7 @@
 //! * Where it can, the kernel carries in their place, by their tables: see `kernel`.
 //! * Decisions are separate from I/O: [`liveness`], `lease`, `director::switch`, `director::hold` and [`Pace`] use no
 //!   socket and no clock.
-//! * In a secure cluster messages have [`seal`]s.
+//! * In a secure cluster messages are authenticated: see [`auth`].
 //! * `qos` enforces bandwidth guarantees and limits.
 //! * Every drop has a [`Cause`], and is counted.
 //!
@@ -23,6 +23,7 @@ compile_error!("only little-endian targets are supported: offload headers are se
 
 mod announcement;
 pub mod arena;
+pub mod auth;
 mod cause;
 mod checksum;
 mod clock;
@@ -54,7 +55,6 @@ mod qos;
 pub mod rail;
 mod rail_side;
 mod recorder;
-pub mod seal;
 mod segments;
 mod server;
 #[cfg(feature = "testing")]
@@ -65,7 +65,7 @@ mod way;
 
 pub use cause::Cause;
 pub use clock::Clock;
-pub use config::{CarrierChoice, Choose, DirectorConfig, RailsConfig, Role, ServerConfig};
+pub use config::{Choose, DatapathChoice, DirectorConfig, RailsConfig, Role, ServerConfig};
 pub use counters::{AdapterCounters, Counters, Traffic};
 #[cfg(feature = "testing")]
 pub use director::SteppedDirector;
@@ -75,7 +75,7 @@ pub use director::{
 pub use edge::kernel::{mac_of, port_state};
 pub use error::{EdgeError, KernelError, Problem, PublishReport, StartError};
 pub use event::{Event, Events};
-pub use kernel::{Carrier, remove_remnants};
+pub use kernel::{DatapathKind, remove_remnants};
 pub use lease::{Grant, Lease, Pause, StallGuard};
 pub use liveness::DownCause;
 pub use neighbours::{announce_addresses, probe_address};

@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::{Duration, Instant};
 
 use twinrail_datapath_sys::{Interest, PacketSocket, interface_index, link_facts, wait_ready};
-use twinrail_proto::rail::{MacOctets, OffloadHeader};
+use twinrail_proto::rail::{MacBytes, OffloadHeader};
 
 use crate::announcement::BROADCAST;
 use crate::checksum::{checksum, put_word};
@@ -37,7 +37,7 @@ pub fn announce_addresses(device: &str, addresses: impl IntoIterator<Item = IpAd
 
 /// Returns the MAC of another host on the device's LAN that has the address. Blocks for up to a second, and changes
 /// no host's cache.
-pub fn probe_address(device: &str, address: IpAddr) -> io::Result<Option<MacOctets>> {
+pub fn probe_address(device: &str, address: IpAddr) -> io::Result<Option<MacBytes>> {
     let index = interface_index(device)?;
     let mac = link_facts(index)?.mac;
     let (probe, ether_type) = match address {
@@ -62,7 +62,7 @@ pub fn probe_address(device: &str, address: IpAddr) -> io::Result<Option<MacOcte
 }
 
 /// The frame's source, if it is an ARP packet from the address or a neighbour advertisement for it.
-fn owner_in(frame: &[u8], address: IpAddr) -> Option<MacOctets> {
+fn owner_in(frame: &[u8], address: IpAddr) -> Option<MacBytes> {
     let (header, packet) = frame.split_at_checked(14)?;
     let is_owner = match address {
         IpAddr::V4(address) => header[12..] == ARP.to_be_bytes() && *packet.get(14..18)? == address.octets(),
@@ -74,13 +74,13 @@ fn owner_in(frame: &[u8], address: IpAddr) -> Option<MacOctets> {
 }
 
 /// RFC 5227: a probe has no sender address (2.1.1), and an announcement asks for the sender's own (2.3).
-fn arp_request(mac: MacOctets, sender: Ipv4Addr, target: Ipv4Addr) -> Head {
+fn arp_request(mac: MacBytes, sender: Ipv4Addr, target: Ipv4Addr) -> Head {
     let arp = ethernet(BROADCAST, mac, ARP).with(&[0, 1, 8, 0, 6, 4, 0, 1]);
     arp.with(&mac).with(&sender.octets()).with(&[0; 6]).with(&target.octets())
 }
 
 /// RFC 4862, 5.4.2: a neighbour solicitation from the unspecified address to the solicited-node group.
-fn solicitation(mac: MacOctets, address: Ipv6Addr) -> Head {
+fn solicitation(mac: MacBytes, address: Ipv6Addr) -> Head {
     let [.., a, b, c] = address.octets();
     let group = Ipv6Addr::from([0xff, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, a, b, c]);
     let icmp = [&[SOLICITATION, 0, 0, 0, 0, 0, 0, 0], &address.octets()[..]].concat();
@@ -88,12 +88,12 @@ fn solicitation(mac: MacOctets, address: Ipv6Addr) -> Head {
 }
 
 /// RFC 4861, 7.2.6: an unsolicited neighbour advertisement with the Override flag and the link-layer address.
-fn advertisement(mac: MacOctets, address: Ipv6Addr) -> Head {
+fn advertisement(mac: MacBytes, address: Ipv6Addr) -> Head {
     let icmp = [&[ADVERTISEMENT, 0, 0, 0, 0x20, 0, 0, 0], &address.octets()[..], &[2, 1], &mac].concat();
     multicast_icmp(mac, address, ALL_NODES, icmp)
 }
 
-fn multicast_icmp(mac: MacOctets, source: Ipv6Addr, group: Ipv6Addr, mut icmp: Vec<u8>) -> Head {
+fn multicast_icmp(mac: MacBytes, source: Ipv6Addr, group: Ipv6Addr, mut icmp: Vec<u8>) -> Head {
     let length = icmp.len() as u8;
     let sum = checksum(&[&source.octets(), &group.octets(), &[0, length, 0, ICMPV6], &icmp]);
     put_word(&mut icmp, 2, sum);
@@ -102,6 +102,6 @@ fn multicast_icmp(mac: MacOctets, source: Ipv6Addr, group: Ipv6Addr, mut icmp: V
     ip.with(&source.octets()).with(&group.octets()).with(&icmp)
 }
 
-fn ethernet(to: MacOctets, from: MacOctets, ether_type: u16) -> Head {
+fn ethernet(to: MacBytes, from: MacBytes, ether_type: u16) -> Head {
     Head::EMPTY.with(&OffloadHeader::PLAIN.encode()).with(&to).with(&from).with(&ether_type.to_be_bytes())
 }

@@ -11,17 +11,17 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 use twinrail_proto::domain::Rail;
-use twinrail_proto::rail::{HEADER_LENGTH, Header, Kind, MAX_MESSAGE, RECORD_HEADER_LENGTH, SEAL_LENGTH, next_record};
+use twinrail_proto::rail::{AUTH_LENGTH, HEADER_LENGTH, Header, Kind, MAX_MESSAGE, RECORD_HEADER_LENGTH, next_record};
 
 use crate::Cause;
 use crate::arena::{Arena, Piece, Slot};
+use crate::auth::Keyring;
 use crate::counters::MachineTally;
 use crate::head::Head;
 use crate::parts::Shared;
 use crate::peer::PeerTable;
 use crate::qos::{Class, Classes, Delayed, DelayedRecord};
 use crate::rail::{Nanos, Outgoing, RailSender, SendReport};
-use crate::seal::Keyring;
 use crate::segments::{is_udp_super_frame, split_udp};
 
 /// Records up to this size are copied into a common message: copying costs less than a datagram of their own.
@@ -33,7 +33,7 @@ const PACKED_MESSAGE: usize = 16 << 10;
 
 pub(crate) struct Outbox {
     header: [u8; HEADER_LENGTH],
-    sealed_header: [u8; HEADER_LENGTH],
+    authenticated_header: [u8; HEADER_LENGTH],
     keyring: Keyring,
     senders: [Box<dyn RailSender>; 2],
     /// By peer and rail.
@@ -66,11 +66,11 @@ struct OpenMessage {
 
 impl Outbox {
     pub fn new(senders: [Box<dyn RailSender>; 2], shared: &Shared) -> Self {
-        let [header, sealed_header] =
-            [Kind::Frames, Kind::Sealed].map(|kind| Header { kind, ..shared.header }.encode());
+        let [header, authenticated_header] =
+            [Kind::Frames, Kind::Authenticated].map(|kind| Header { kind, ..shared.header }.encode());
         Self {
             header,
-            sealed_header,
+            authenticated_header,
             keyring: shared.keyring.clone(),
             senders,
             open: Vec::new(),
@@ -197,19 +197,19 @@ impl Outbox {
         let entry = peers.entry(peer);
         let (to, limit) = (entry.addresses.on(rail), entry.paths[rail.index()].limit());
         let length = record.len() + rest.map_or(0, Piece::len);
-        if HEADER_LENGTH + SEAL_LENGTH + length > MAX_MESSAGE {
+        if HEADER_LENGTH + AUTH_LENGTH + length > MAX_MESSAGE {
             return Err(Cause::TooLarge);
         }
         if length > PACK_LIMIT {
             self.close(arena, path, rail);
-            let sealed = self.sealed(to, false, [record.bytes(), rest.map_or(&[], |it| arena.piece(it))]);
-            let head = sealed.unwrap_or_else(|| Head::EMPTY.with(&self.header)).with(record.bytes());
+            let authenticated = self.authenticated(to, false, [record.bytes(), rest.map_or(&[], |it| arena.piece(it))]);
+            let head = authenticated.unwrap_or_else(|| Head::EMPTY.with(&self.header)).with(record.bytes());
             self.senders[rail.index()].post(arena, Outgoing { to, limit, class, head, body: rest });
             return Ok(());
         }
         let (control, room) = (length == RECORD_HEADER_LENGTH, PACKED_MESSAGE.min(limit as usize));
         if self.open[path]
-            .is_some_and(|it| (it.control, it.class) != (control, class) || it.length + SEAL_LENGTH + length > room)
+            .is_some_and(|it| (it.control, it.class) != (control, class) || it.length + AUTH_LENGTH + length > room)
         {
             self.close(arena, path, rail);
         }
@@ -258,7 +258,7 @@ impl Outbox {
     fn close(&mut self, arena: &mut Arena, path: usize, rail: Rail) {
         let Some(OpenMessage { slot, length, to, limit, class, control }) = self.open[path].take() else { return };
         let records = Piece::new(slot, HEADER_LENGTH..length);
-        let (head, body) = match self.sealed(to, control, [arena.piece(records), &[]]) {
+        let (head, body) = match self.authenticated(to, control, [arena.piece(records), &[]]) {
             Some(head) => (head, records),
             None => (Head::EMPTY, Piece::new(slot, 0..length)),
         };
@@ -271,9 +271,9 @@ impl Outbox {
         arena.release(slot);
     }
 
-    /// The header and the seal, where these records need one.
-    fn sealed(&self, to: IpAddr, control: bool, records: [&[u8]; 2]) -> Option<Head> {
-        let seal = self.keyring.seal_records(to, control, &self.sealed_header, records)?;
-        Some(Head::EMPTY.with(&self.sealed_header).with(&seal))
+    /// The header and the authentication tag, where these records need one.
+    fn authenticated(&self, to: IpAddr, control: bool, records: [&[u8]; 2]) -> Option<Head> {
+        let auth = self.keyring.sign_records(to, control, &self.authenticated_header, records)?;
+        Some(Head::EMPTY.with(&self.authenticated_header).with(&auth))
     }
 }

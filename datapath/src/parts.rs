@@ -6,19 +6,19 @@ use std::sync::Arc;
 use twinrail_proto::rail::{ClusterTag, Header, Incarnation, Kind};
 
 use crate::arena::Arena;
+use crate::auth::{Demands, Keyring};
 use crate::clock::Clock;
-use crate::config::{CarrierChoice, RailsConfig, Role};
+use crate::config::{DatapathChoice, RailsConfig, Role};
 use crate::counters::MachineTally;
 use crate::error::StartError;
 use crate::event::Events;
-use crate::kernel::{Carrier, Cells, KernelCarrier};
+use crate::kernel::{Cells, DatapathKind, KernelDatapath};
 use crate::learned::Learned;
 use crate::outbox::Outbox;
 use crate::qos::OwnGrants;
 use crate::rail::{RailEnds, RailKind, Rails};
 use crate::rail_side::RailSide;
 use crate::recorder::{Pen, Recorded, Recorder};
-use crate::seal::{Demands, Keyring};
 use crate::tempo::SharedTempo;
 
 pub(crate) struct Parts {
@@ -37,7 +37,7 @@ pub(crate) struct Shared {
     pub clock: Clock,
     pub recorder: Option<Arc<Recorder>>,
     /// Err: why the kernel does not carry.
-    pub kernel: Result<Arc<KernelCarrier>, String>,
+    pub kernel: Result<Arc<KernelDatapath>, String>,
     pub cells: Arc<Cells>,
     pub stands_by: bool,
     pub learned: Arc<Learned>,
@@ -52,7 +52,7 @@ pub(crate) struct Shared {
 }
 
 impl Parts {
-    /// Opens the rails and the flight recorder, and starts the kernel carrier.
+    /// Opens the rails and the flight recorder, and starts the kernel datapath.
     pub fn open(role: Role, config: &RailsConfig, recorder: Option<&Path>, events: Events) -> Result<Self, StartError> {
         let mut shared = Shared::new(config, Clock::Monotonic, events);
         let rails = Rails::open(config, shared.header)?;
@@ -84,17 +84,17 @@ fn start_kernel(
     role: Role,
     config: &RailsConfig,
     recorder: Option<&Recorder>,
-) -> Result<Result<Arc<KernelCarrier>, String>, StartError> {
-    if let Some(recorder) = recorder.filter(|_| role == Role::Director || config.carrier == CarrierChoice::User) {
+) -> Result<Result<Arc<KernelDatapath>, String>, StartError> {
+    if let Some(recorder) = recorder.filter(|_| role == Role::Director || config.datapath == DatapathChoice::User) {
         recorder.keep_kernel_flights(None);
     }
-    match KernelCarrier::start(role, config, recorder.is_some()) {
-        Ok(carrier) => {
-            recorder.zip(carrier.flights).inspect(|(recorder, map)| recorder.watch_kernel_flights(*map));
+    match KernelDatapath::start(role, config, recorder.is_some()) {
+        Ok(datapath) => {
+            recorder.zip(datapath.flights).inspect(|(recorder, map)| recorder.watch_kernel_flights(*map));
             tracing::info!("using the kernel (eBPF) datapath");
-            Ok(Ok(Arc::new(carrier)))
+            Ok(Ok(Arc::new(datapath)))
         }
-        Err(error) if config.carrier == CarrierChoice::Kernel => Err(error.into()),
+        Err(error) if config.datapath == DatapathChoice::Kernel => Err(error.into()),
         Err(reason) => {
             tracing::info!(%reason, "using the user-space datapath");
             Ok(Err(reason.to_string()))
@@ -112,8 +112,8 @@ impl Shared {
         self.kernel.is_ok() && self.keyring.demands() == Demands::Frames
     }
 
-    pub fn carrier(&self) -> Carrier {
-        self.kernel.as_ref().map_or_else(|reason| Carrier::UserSpace(reason.clone()), |it| it.carrier())
+    pub fn datapath_kind(&self) -> DatapathKind {
+        self.kernel.as_ref().map_or_else(|reason| DatapathKind::UserSpace(reason.clone()), |it| it.datapath_kind())
     }
 
     fn new(config: &RailsConfig, clock: Clock, events: Events) -> Self {

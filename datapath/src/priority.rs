@@ -9,7 +9,7 @@ pub enum Priority {
     /// It does little, and must do that on time.
     Beacons,
     /// Frames and commands pass through it.
-    Carrying,
+    Serving,
     /// It decides what is carried, and tells others.
     Deciding,
 }
@@ -18,7 +18,7 @@ impl Priority {
     fn niceness(self) -> i32 {
         match self {
             Self::Beacons => -20,
-            Self::Carrying => -10,
+            Self::Serving => -10,
             Self::Deciding => -5,
         }
     }

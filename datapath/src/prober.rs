@@ -9,10 +9,11 @@ use twinrail_proto::domain::Rail;
 use twinrail_proto::rail::{HEADER_LENGTH, Header, Hello, Incarnation, Kind, Tunnel};
 
 use crate::arena::{Arena, Piece};
+use crate::auth::Keyring;
 use crate::config::Role;
 use crate::event::{Event, Events};
 use crate::head::Head;
-use crate::kernel::{Cell, KernelCarrier, LATELY};
+use crate::kernel::{Cell, KernelDatapath, LATELY};
 use crate::liveness::{Change, Liveness};
 use crate::outbox::Outbox;
 use crate::parts::Shared;
@@ -20,7 +21,6 @@ use crate::path_mtu::{PathMtu, SMALLEST_DATAGRAM};
 use crate::peer::{PathCell, PeerEntry, PeerTable, TUNNEL_HEADER, TunnelState};
 use crate::qos::OwnGrants;
 use crate::rail::{Nanos, Outgoing, udp};
-use crate::seal::Keyring;
 use crate::tempo::SharedTempo;
 
 /// Each hello to a machine that is off makes the kernel broadcast for its address, so hellos back off after this
@@ -36,7 +36,8 @@ const LONGEST_FRAME: u32 = 9018;
 /// How often the MTUs of the rails' devices are read, since an operator may correct them at any time.
 const MTU_EVERY: Nanos = 1_000_000_000;
 
-/// Frames without a seal show that a path lives for so long after its last sealed message: hellos get lost under load.
+/// Frames without an authentication tag show that a path lives for so long after its last authenticated message: hellos
+/// get lost under load.
 const FRAMES_COUNT_FOR: Nanos = 1_000_000_000;
 
 pub(crate) struct Prober {
@@ -53,7 +54,7 @@ pub(crate) struct Prober {
     entries: Vec<Arc<PeerEntry>>,
     events: Arc<Events>,
     /// With the machine's cell; None: the kernel does not carry.
-    kernel: Option<(Arc<KernelCarrier>, Cell)>,
+    kernel: Option<(Arc<KernelDatapath>, Cell)>,
     /// When the rails' MTUs are looked at next, and what they were.
     mtus: (Nanos, [Option<u32>; 2]),
 }
@@ -331,7 +332,7 @@ impl Prober {
         };
         let head = Head::EMPTY.with(&self.header.encode()).with(&hello.encode());
         let to = self.entries[peer as usize].addresses.on(rail);
-        if let Some(head) = self.keyring.seal_greeting(to, head) {
+        if let Some(head) = self.keyring.sign_greeting(to, head) {
             outbox
                 .sender(rail)
                 .post_control(arena, Outgoing { to, limit: SMALLEST_DATAGRAM, class: 0, head, body: None });

@@ -14,6 +14,7 @@ use twinrail_proto::rail::{
 
 use crate::Cause;
 use crate::arena::{Arena, Piece};
+use crate::auth::{Keyring, Proof};
 use crate::config::Role;
 use crate::counters::MachineTally;
 use crate::driver::{RAILS, watch};
@@ -23,7 +24,6 @@ use crate::parts::Shared;
 use crate::peer::PeerTable;
 use crate::prober::Prober;
 use crate::rail::{Incoming, Nanos, RailReceiver};
-use crate::seal::{Keyring, Proof};
 
 /// Machines of another cluster say hello a hundred times a second: it is told once in so long.
 const OTHER_CLUSTER_EVERY: Nanos = 10_000_000_000;
@@ -141,7 +141,7 @@ impl RailSide {
                 Some(Ok(record)) => {
                     *at = record.body.end;
                     if record.header.ready && *proof == Proof::FramesOnly {
-                        self.tally.drops.add(Cause::Unsealed, 1);
+                        self.tally.drops.add(Cause::Unauthenticated, 1);
                         continue;
                     }
                     let start = records.start as usize;
@@ -236,11 +236,11 @@ impl RailSide {
         now: Nanos,
     ) -> Result<Option<RecordsFrom>, (Cause, bool)> {
         let refused = |cause| (cause, false);
-        let octets = self.arena.piece(message);
-        let (header, parsed) = parse(octets).map_err(|error| refused(error.into()))?;
+        let bytes = self.arena.piece(message);
+        let (header, parsed) = parse(bytes).map_err(|error| refused(error.into()))?;
         let (hello, records) = match parsed {
             Message::Hello(hello) => (Some(hello), 0),
-            Message::Frames(records) | Message::Sealed(records) => (None, records.len()),
+            Message::Frames(records) | Message::Authenticated(records) => (None, records.len()),
             Message::Probe => (None, 0),
             // The rail puts fragments together; one that comes here was inside of another.
             Message::Fragment(_) => return Err(refused(Cause::BadFragment)),
@@ -258,8 +258,8 @@ impl RailSide {
             return Ok(None);
         }
         let proof = match hello {
-            Some(_) => self.keyring.open_greeting(from, octets, HEADER_LENGTH + HELLO_LENGTH),
-            None => self.keyring.open_records(from, octets, matches!(parsed, Message::Sealed(_))),
+            Some(_) => self.keyring.open_greeting(from, bytes, HEADER_LENGTH + HELLO_LENGTH),
+            None => self.keyring.open_records(from, bytes, matches!(parsed, Message::Authenticated(_))),
         };
         let proof = proof.map_err(refused)?;
         match proof {

@@ -5,10 +5,10 @@
 
 pub mod agent;
 pub mod api;
-mod carrier;
 pub mod clock;
 pub mod cni;
 pub mod config;
+mod datapath_kind;
 pub mod diagnose;
 pub mod director;
 pub mod join;

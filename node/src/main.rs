@@ -176,7 +176,7 @@ fn main() -> ExitCode {
             ask_agent(agent::wait_until_ready(&options, wait))
         }
         Command::Server(ServerArguments { command: Some(ServerVerb::HoldDisks), .. }) => {
-            exit_code(run_server(Path::new("/dev/stdin"), agent::run_holder))
+            exit_code(run_server(Path::new("/dev/stdin"), agent::run_device_daemon))
         }
         Command::Server(ServerArguments { command: Some(ServerVerb::Client(command)), .. }) => {
             run_client(options, cli::Request::Server(command))
@@ -357,7 +357,7 @@ fn leave(options: &cli::Options, config: Option<PathBuf>) -> anyhow::Result<()> 
         Some(Err(error)) => return Err(error.into()),
         None => Vec::new(),
     };
-    let held = runtime.block_on(agent::stop_holders())?;
+    let held = runtime.block_on(agent::stop_device_daemons())?;
     let vhbas = held.vhbas;
     let for_people = options.format() == cli::Format::Table;
     match vhbas {

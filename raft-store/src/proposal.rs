@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::packed;
 use crate::state::Command;
 
-/// Encoded once, by the leader that proposes it; the log, the wire and the disk of every director carry these octets as
+/// Encoded once, by the leader that proposes it; the log, the wire and the disk of every director carry these bytes as
 /// they are; decoded once, where it is applied. Copies share both.
 #[derive(Clone, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
@@ -21,7 +21,7 @@ pub struct Proposal {
     command: Option<Arc<Command>>,
 }
 
-/// The octets alone decide.
+/// The bytes alone decide.
 impl PartialEq for Proposal {
     fn eq(&self, other: &Self) -> bool {
         self.encoded == other.encoded
@@ -42,7 +42,7 @@ impl Proposal {
         }
     }
 
-    /// In octets.
+    /// In bytes.
     pub fn encoded_len(&self) -> usize {
         self.encoded.len()
     }
@@ -72,7 +72,7 @@ mod tests {
         let command = Command { request_id: None, intent: 7, at: 8, actor: "somebody".to_owned(), rules: 0, operation };
         let proposal = Proposal::new(command.clone()).unwrap();
         let wire = packed::encode(&proposal).unwrap();
-        // A MessagePack binary with one octet of length: nothing is encoded twice.
+        // A MessagePack binary with one byte of length: nothing is encoded twice.
         assert_eq!(wire.len(), proposal.encoded_len() + 2);
         let received: Proposal = packed::decode(&wire).unwrap();
         assert!(received.command.is_none());

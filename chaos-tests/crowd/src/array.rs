@@ -16,7 +16,7 @@ use twinrail_storage::san::{Character, Identity, San, Session, SessionEnd};
 use twinrail_chaos_tests::measure::usage::raise_descriptor_limit;
 
 pub const TARGET: &str = "iqn.2026-11.example.twinrail:crowd";
-const OCTETS: u64 = 1 << 20;
+const BYTES: u64 = 1 << 20;
 const BLOCK_LENGTH: u32 = 512;
 
 #[derive(Debug, Args)]
@@ -49,12 +49,8 @@ impl Disks {
             return Ok(known.clone());
         }
         let name = format!("{:016x}", wwpn.to_u64());
-        let disk = DiskConfig {
-            path: self.folder.join(&name),
-            name: name.clone(),
-            octets: OCTETS,
-            block_length: BLOCK_LENGTH,
-        };
+        let disk =
+            DiskConfig { path: self.folder.join(&name), name: name.clone(), bytes: BYTES, block_length: BLOCK_LENGTH };
         let config = FileSanConfig { disks: vec![disk], masks: [(wwpn, [(0, name)].into())].into() };
         let made = FileSan::open(&config).map_err(|error| SessionEnd::Unavailable(error.to_string()))?;
         open.insert(wwpn, made.clone());

@@ -22,7 +22,7 @@ pub const VNICS: usize = 14;
 pub const VHBAS: usize = 2;
 const TEMPLATE: &str = "full";
 /// The agents' state: on a disk of theirs, since a thousand real machines have a disk each.
-const STATE_OCTETS: u64 = 1 << 30;
+const STATE_BYTES: u64 = 1 << 30;
 const LOOK_AGAIN: Duration = Duration::from_millis(500);
 
 /// How large, and how fast.
@@ -93,7 +93,7 @@ fn layout(size: Size) -> Layout {
     Layout {
         san: true,
         flight_recorder: false,
-        small_disk: Some((MACHINE.to_owned(), STATE_OCTETS)),
+        small_disk: Some((MACHINE.to_owned(), STATE_BYTES)),
         director_extra: extra.clone(),
         server_extra: extra,
         ..Layout::with_servers(2)

@@ -12,7 +12,7 @@ use turmoil::net::UdpSocket;
 use twinrail::director::FramePath;
 use twinrail_datapath::liveness::{Change, Liveness};
 use twinrail_datapath::{
-    Carrier, Carry, Counters, DirectorTable, Event, Grant, Machine, PathState, PublishReport, Tempo,
+    Carry, Counters, DatapathKind, DirectorTable, Event, Grant, Machine, PathState, PublishReport, Tempo,
 };
 use twinrail_proto::domain::{Name, Rail, UplinkState};
 use twinrail_proto::rail::{Hello, Incarnation};
@@ -231,15 +231,15 @@ impl FramePath for Frames {
     /// These say hello at their own pace, whatever the cluster's is.
     fn set_tempo(&self, _: Tempo) {}
 
-    fn carrier(&self) -> Carrier {
-        Carrier::UserSpace("it is simulated".into())
+    fn datapath_kind(&self) -> DatapathKind {
+        DatapathKind::UserSpace("it is simulated".into())
     }
 
     fn stands_by(&self) -> bool {
         false
     }
 
-    fn carrying(&self) -> bool {
+    fn is_serving(&self) -> bool {
         now() < self.inner.lock().lease_until
     }
 

@@ -54,7 +54,7 @@ pub fn digest(text: &str) -> u64 {
 }
 
 fn fold(hash: u64, text: &str) -> u64 {
-    text.bytes().fold(hash, |hash, octet| (hash ^ u64::from(octet)).wrapping_mul(PRIME))
+    text.bytes().fold(hash, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(PRIME))
 }
 
 impl Record {

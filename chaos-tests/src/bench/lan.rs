@@ -1,4 +1,5 @@
-//! `make bench-lan`: traffic from a server to the LAN, by each carrier, beside kernel VXLAN + bridge and one veth pair.
+//! `make bench-lan`: traffic from a server to the LAN, by each datapath, beside kernel VXLAN + bridge and one veth
+//! pair.
 
 use std::net::{SocketAddr, UdpSocket};
 use std::time::{Duration, Instant};
@@ -50,13 +51,13 @@ fn compare(sides: Sides, layout: &Layout) -> Result<()> {
     if sides.others {
         ways.extend([(&kernel, vxlan::pair(&kernel)?), (&kernel, vxlan::tunnel(&kernel)?)]);
     }
-    let sealed = || one_director().in_user_space().with_sealed_frames();
+    let authenticated = || one_director().in_user_space().with_authenticated_frames();
     let carriers = [
         ("twinrail", one_director()),
         ("twinrail, user space", one_director().in_user_space()),
         ("twinrail, security off", Layout { secure: false, ..one_director() }),
-        ("twinrail, authenticated frames", sealed()),
-        ("the same with AES-GCM", Layout { cipher: Some("aes-gcm"), ..sealed() }),
+        ("twinrail, authenticated frames", authenticated()),
+        ("the same with AES-GCM", Layout { cipher: Some("aes-gcm"), ..authenticated() }),
     ];
     // The cost of security is measured on one layout. Another build may not know the settings.
     let count = if layout.plain { 2 } else { carriers.len() };

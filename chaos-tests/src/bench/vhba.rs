@@ -39,7 +39,7 @@ const POWER_CUTS: usize = 10;
 struct Job {
     name: &'static str,
     arguments: [&'static str; 3],
-    /// Octets a second count, not commands.
+    /// Bytes a second count, not commands.
     bulk: bool,
 }
 

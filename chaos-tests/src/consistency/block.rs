@@ -2,10 +2,10 @@
 //! is detected wherever it was torn.
 //!
 //! ```text
-//!   each sector of 512 octets:  magic 8 | sequence 8 | block 8 | epoch 8 | sector 8 | filler by the sequence … | sequence 8
+//!   each sector of 512 bytes:  magic 8 | sequence 8 | block 8 | epoch 8 | sector 8 | filler by the sequence … | sequence 8
 //! ```
 
-/// Octets of a block: 4 KiB, what file systems use.
+/// Bytes of a block: 4 KiB, what file systems use.
 pub const BLOCK: usize = 4_096;
 const SECTOR: usize = 512;
 const MAGIC: u64 = u64::from_be_bytes(*b"twrblock");
@@ -40,10 +40,10 @@ pub enum Found {
 impl Stamp {
     pub fn image(&self) -> Vec<u8> {
         let mut image = vec![self.sequence.wrapping_mul(FILLERS) as u8; BLOCK];
-        for (sector, octets) in (0..).zip(image.chunks_exact_mut(SECTOR)) {
+        for (sector, bytes) in (0..).zip(image.chunks_exact_mut(SECTOR)) {
             let head = [MAGIC, self.sequence, self.block, self.epoch, sector].map(u64::to_be_bytes);
-            octets[..HEAD].copy_from_slice(head.as_flattened());
-            octets[SECTOR - WORD..].copy_from_slice(&self.sequence.to_be_bytes());
+            bytes[..HEAD].copy_from_slice(head.as_flattened());
+            bytes[SECTOR - WORD..].copy_from_slice(&self.sequence.to_be_bytes());
         }
         image
     }
@@ -56,9 +56,9 @@ impl Stamp {
     }
 }
 
-/// Looks at every octet.
+/// Looks at every byte.
 pub fn examine(image: &[u8]) -> Found {
-    if image.len() == BLOCK && image.iter().all(|octet| *octet == 0) {
+    if image.len() == BLOCK && image.iter().all(|byte| *byte == 0) {
         return Found::Nothing;
     }
     match Stamp::read(image) {

@@ -37,7 +37,7 @@ enum Fault {
 
 /// Answers in no order; some commands wait for several turns.
 struct Memory {
-    octets: Vec<u8>,
+    bytes: Vec<u8>,
     fault: Fault,
     random: SmallRng,
     replies: Vec<Reply>,
@@ -49,7 +49,7 @@ struct Memory {
 impl Memory {
     fn new(fault: Fault, seed: u64) -> Self {
         Self {
-            octets: vec![0; BLOCKS * BLOCK],
+            bytes: vec![0; BLOCKS * BLOCK],
             fault,
             random: SmallRng::seed_from_u64(seed),
             replies: Vec::new(),
@@ -59,7 +59,7 @@ impl Memory {
     }
 
     fn put(&mut self, at: usize, data: &[u8]) {
-        self.octets[at..at + data.len()].copy_from_slice(data);
+        self.bytes[at..at + data.len()].copy_from_slice(data);
     }
 
     fn write(&mut self, at: usize, data: Vec<u8>) -> Result<Vec<u8>, u32> {
@@ -67,7 +67,7 @@ impl Memory {
         match fault {
             Fault::Dropped => {}
             Fault::Half => self.put(at, &data[..BLOCK / 2]),
-            Fault::Elsewhere => self.put((at + BLOCK) % self.octets.len(), &data),
+            Fault::Elsewhere => self.put((at + BLOCK) % self.bytes.len(), &data),
             Fault::Error => {
                 if self.random.random_bool(0.5) {
                     self.put(at, &data);
@@ -88,7 +88,7 @@ impl Disk for Memory {
     fn submit(&mut self, cookie: Cookie, request: Request) -> Result<()> {
         let result = match request {
             Request::Read { offset, length } => {
-                Ok(self.octets[offset as usize..offset as usize + length as usize].to_vec())
+                Ok(self.bytes[offset as usize..offset as usize + length as usize].to_vec())
             }
             Request::Write { offset, data } => self.write(offset as usize, data),
             Request::Flush => Ok(Vec::new()),

@@ -30,7 +30,7 @@ const FLUSH: u16 = 3;
 const REPLY_HEAD: usize = 16;
 /// A server that is there says hello within this.
 const HELLO_WITHIN: Duration = Duration::from_secs(10);
-/// Octets taken from the socket at once.
+/// Bytes taken from the socket at once.
 const CHUNK: usize = 256 * 1024;
 /// An option's answer longer than this is nonsense.
 const LONGEST_ANSWER: u32 = 64 * 1024;
@@ -56,7 +56,7 @@ impl NbdDisk {
         Ok(Self { stream, size, outgoing: Vec::new(), incoming: Vec::new(), awaited: BTreeMap::new() })
     }
 
-    /// Octets.
+    /// Bytes.
     pub fn size(&self) -> u64 {
         self.size
     }
@@ -167,7 +167,7 @@ fn negotiate(stream: &mut UnixStream) -> Result<u64> {
     let mut words = HANDSHAKE.to_be_bytes().to_vec();
     words.extend_from_slice(&HAVE_OPTION.to_be_bytes());
     words.extend_from_slice(&GO.to_be_bytes());
-    // An empty name (its length of 4 octets), and no wishes (their number of 2).
+    // An empty name (its length of 4 bytes), and no wishes (their number of 2).
     words.extend_from_slice(&[0, 0, 0, 6, 0, 0, 0, 0, 0, 0]);
     stream.write_all(&words).context("could not request the export")?;
     let mut size = None;
@@ -190,17 +190,17 @@ fn negotiate(stream: &mut UnixStream) -> Result<u64> {
 }
 
 fn take<const N: usize>(stream: &mut UnixStream) -> Result<[u8; N]> {
-    let mut octets = [0; N];
-    stream.read_exact(&mut octets).context("the server's reply is incomplete")?;
-    Ok(octets)
+    let mut bytes = [0; N];
+    stream.read_exact(&mut bytes).context("the server's reply is incomplete")?;
+    Ok(bytes)
 }
 
-fn number32(octets: &[u8]) -> u32 {
-    u32::from_be_bytes(std::array::from_fn(|index| octets[index]))
+fn number32(bytes: &[u8]) -> u32 {
+    u32::from_be_bytes(std::array::from_fn(|index| bytes[index]))
 }
 
-fn number64(octets: &[u8]) -> u64 {
-    u64::from_be_bytes(std::array::from_fn(|index| octets[index]))
+fn number64(bytes: &[u8]) -> u64 {
+    u64::from_be_bytes(std::array::from_fn(|index| bytes[index]))
 }
 
 #[cfg(test)]

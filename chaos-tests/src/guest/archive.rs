@@ -7,7 +7,7 @@ const END: &str = "TRAILER!!!";
 
 #[derive(Default)]
 pub struct Archive {
-    octets: Vec<u8>,
+    bytes: Vec<u8>,
     entries: u32,
 }
 
@@ -24,10 +24,10 @@ impl Archive {
 
     pub fn finish(mut self) -> Vec<u8> {
         self.entry(END, 0, &[]);
-        self.octets
+        self.bytes
     }
 
-    /// The header's thirteen numbers, then the name with its zero, then the content; each part padded to four octets.
+    /// The header's thirteen numbers, then the name with its zero, then the content; each part padded to four bytes.
     fn entry(&mut self, path: &str, mode: u32, content: &[u8]) {
         self.entries += 1;
         let (links, length, name_length) = (1, content.len(), path.len() + 1);
@@ -35,19 +35,19 @@ impl Archive {
         let numbers = [inode, mode, nothing, nothing, links, nothing, length as u32];
         let devices = [nothing; 4];
         let ends = [name_length as u32, nothing];
-        self.octets.extend_from_slice(b"070701");
+        self.bytes.extend_from_slice(b"070701");
         for number in numbers.iter().chain(&devices).chain(&ends) {
-            self.octets.extend_from_slice(format!("{number:08X}").as_bytes());
+            self.bytes.extend_from_slice(format!("{number:08X}").as_bytes());
         }
-        self.octets.extend_from_slice(path.as_bytes());
-        self.octets.push(0);
+        self.bytes.extend_from_slice(path.as_bytes());
+        self.bytes.push(0);
         self.pad();
-        self.octets.extend_from_slice(content);
+        self.bytes.extend_from_slice(content);
         self.pad();
     }
 
     fn pad(&mut self) {
-        self.octets.resize(self.octets.len().next_multiple_of(4), 0);
+        self.bytes.resize(self.bytes.len().next_multiple_of(4), 0);
     }
 }
 
@@ -60,8 +60,8 @@ mod tests {
         let mut archive = Archive::default();
         archive.folder("bin");
         archive.file("bin/x", b"12345");
-        let octets = archive.finish();
-        let text = String::from_utf8(octets).unwrap().replace('\0', ".");
+        let bytes = archive.finish();
+        let text = String::from_utf8(bytes).unwrap().replace('\0', ".");
         let expected = [
             "07070100000001000041ED000000000000000000000001000000000000000000000000000000000000000000000000000000040000",
             "0000bin...",

@@ -28,7 +28,7 @@ impl Accelerator {
         }
     }
 
-    /// Emulated, a string instruction of whatever length goes octet by octet: without ERMS the kernel copies words.
+    /// Emulated, a string instruction of whatever length goes byte by byte: without ERMS the kernel copies words.
     fn processor(self) -> &'static str {
         match self {
             Self::Kvm => "max",

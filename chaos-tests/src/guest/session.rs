@@ -1,6 +1,6 @@
 //! Commands to the guest and their output back, over QEMU's standard input and output.
 //!
-//! The guest's `serve.sh` runs one line at a time. Its own messages are lines that begin with the octet 1e: `ready`
+//! The guest's `serve.sh` runs one line at a time. Its own messages are lines that begin with the byte 1e: `ready`
 //! once, and `exit <status>` after each command. All other lines are output.
 
 use std::io::{Read, Write};
@@ -93,14 +93,14 @@ fn read(mut output: ChildStdout, sender: &SyncSender<Vec<u8>>) {
 
 /// Gives output to the sink up to the first word of the guest's own, and takes that word when it is whole.
 fn take_word(rest: &mut Vec<u8>, sink: &mut dyn FnMut(&[u8])) -> Option<String> {
-    let start = rest.iter().position(|octet| *octet == MARK).unwrap_or(rest.len());
+    let start = rest.iter().position(|byte| *byte == MARK).unwrap_or(rest.len());
     if start > 0 {
         sink(&rest[..start]);
         rest.drain(..start);
     }
-    let end = rest.iter().position(|octet| *octet == b'\n');
+    let end = rest.iter().position(|byte| *byte == b'\n');
     if end.is_none() && rest.len() > LONGEST_WORD {
-        // A program printed the octet.
+        // A program printed the byte.
         sink(rest);
         rest.clear();
     }

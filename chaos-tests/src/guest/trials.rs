@@ -31,10 +31,10 @@ const fn trial(program: &'static str, tests: &'static str, verbs: &'static str, 
     Trial { program, tests, verbs, patience: Duration::from_secs(seconds) }
 }
 
-/// The kernel carrier on Debian's own kernel, also in ESP. The RDMA rail itself between two devices; a whole cluster on such rails, and on one of them beside one of UDP; a disk under load through
-/// takeovers; vHBAs at LIO.
+/// The kernel datapath on Debian's own kernel, also in ESP. The RDMA rail itself between two devices; a whole cluster
+/// on such rails, and on one of them beside one of UDP; a disk under load through takeovers; vHBAs at LIO.
 const TRIALS: [Trial; 18] = [
-    trial("datapath", "forwarding::both_carriers::", "", 600),
+    trial("datapath", "forwarding::both_datapaths::", "", 600),
     trial("datapath", "forwarding::kernel::", "", 1500),
     trial("datapath", "forwarding::mtu::", "", 900),
     trial("datapath", "forwarding::networks::", "", 900),
@@ -44,7 +44,7 @@ const TRIALS: [Trial; 18] = [
     trial("storage", "rdma::", "", 300),
     trial("lab", "rdma_cluster::", "AB", 900),
     trial("lab", "rdma_cluster::", "A", 900),
-    trial("lab", "kernel_carrier::user_space_switches", "AB", 900),
+    trial("lab", "kernel_datapath::user_space_switches", "AB", 900),
     trial("lab", "qos::rdma_clusters", "AB", 900),
     trial("lab", "vhba_check::nothing_acknowledged", "AB", 900),
     trial("twinrail", "agent::vhba::tests::last_process::", "", 300),
@@ -132,10 +132,10 @@ impl Trial {
 }
 
 /// Prints the output of a command in the guest as it comes.
-pub fn print(octets: &[u8]) {
+pub fn print(bytes: &[u8]) {
     let mut output = std::io::stdout();
     // A reader that has gone must not end the command.
-    output.write_all(octets).and_then(|()| output.flush()).ok();
+    output.write_all(bytes).and_then(|()| output.flush()).ok();
 }
 
 /// The test programs by the names of their files, as cargo says. It builds what is not there: all tests and not just these, since

@@ -73,10 +73,10 @@ fn create_machines(id: &LabId, layout: &Layout) -> Result<BTreeMap<String, Machi
 
 /// The data folder of the machine that has a small disk. It goes with the lab ([`remnants::remove`]).
 fn mount_small_disk(layout: &Layout, run_dir: &Path) -> Result<()> {
-    let Some((machine, octets)) = &layout.small_disk else { return Ok(()) };
+    let Some((machine, bytes)) = &layout.small_disk else { return Ok(()) };
     let folder = run_dir.join(machine);
     std::fs::create_dir_all(&folder).with_context(|| format!("could not create {}", folder.display()))?;
-    let size = format!("size={octets}");
+    let size = format!("size={bytes}");
     shell::run(Command::new("mount").args(["-t", "tmpfs", "-o", &size, "twinrail-lab"]).arg(&folder)).map(drop)
 }
 

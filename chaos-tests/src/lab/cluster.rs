@@ -153,7 +153,7 @@ impl Lab {
     }
 
     /// How many clusters were founded in this lab.
-    pub fn foundings(&self) -> Result<usize> {
+    pub fn bootstraps(&self) -> Result<usize> {
         let logs = self.layout.director_names().into_iter().map(|name| self.log(&name)).collect::<Result<Vec<_>>>()?;
         Ok(logs.iter().map(|log| log.matches("bootstrapping a new cluster").count()).sum())
     }

@@ -116,7 +116,7 @@ fn render(layout: &Layout, id: &LabId, name: &str, kind: MachineKind) -> Result<
         state_dir: (!is_director).then_some(data),
         rails: Rails {
             addresses: rails(layout, kind)?,
-            protect: layout.seals_frames.then_some("frames"),
+            protect: layout.authenticates_frames.then_some("frames"),
             cipher: layout.cipher,
         },
         rail: carriers(layout),

@@ -28,7 +28,7 @@ impl Lab {
         let at = self.cut_off(name)?;
         self.kill(name)?;
         if self.machine(name)?.init.is_none() {
-            self.kill_holder(name)?;
+            self.kill_device_daemon(name)?;
         } else {
             remnants::kill_all(self.namespace(name)?.name())?;
             self.machine_mut(name)?.init = None;
@@ -46,16 +46,16 @@ impl Lab {
     }
 
     /// The process that has a server's disks, if there is one.
-    pub fn holder(&self, name: &str) -> Result<Option<Pid>> {
-        Ok(remnants::processes(self.namespace(name)?.name())?.into_iter().find(remnants::is_holder))
+    pub fn device_daemon(&self, name: &str) -> Result<Option<Pid>> {
+        Ok(remnants::processes(self.namespace(name)?.name())?.into_iter().find(remnants::is_device_daemon))
     }
 
     /// SIGKILL, and waits until it is gone.
-    pub fn kill_holder(&self, name: &str) -> Result<()> {
-        let Some(pid) = self.holder(name)? else { return Ok(()) };
+    pub fn kill_device_daemon(&self, name: &str) -> Result<()> {
+        let Some(pid) = self.device_daemon(name)? else { return Ok(()) };
         // One that ended by itself since it was listed is as good as killed.
         kill_process(pid, Signal::KILL).ok();
-        wait_until(STOPS_WITHIN, "the device daemon to exit", || Ok(self.holder(name)? != Some(pid)))
+        wait_until(STOPS_WITHIN, "the device daemon to exit", || Ok(self.device_daemon(name)? != Some(pid)))
     }
 
     /// Power comes back: links up, and the process starts with the data that it had on disk.

@@ -146,13 +146,13 @@ pub struct Layout {
     pub san: bool,
     /// Servers have the application `web` ([`super::web`]), and keep their mounts while the agent restarts.
     pub applications: bool,
-    /// The machine whose data folder is a disk of its own of so many octets (a tmpfs): it can be full.
+    /// The machine whose data folder is a disk of its own of so many bytes (a tmpfs): it can be full.
     pub small_disk: Option<(String, u64)>,
     /// Every machine records which frames of which epoch went where (see [`super::flight`]).
     pub flight_recorder: bool,
     /// Every machine has `[security]`, with the keys of [`super::security`].
     pub secure: bool,
-    pub seals_frames: bool,
+    pub authenticates_frames: bool,
     /// `cipher` in `[rails]` of every machine.
     pub cipher: Option<&'static str>,
     /// Machines use the product's timeouts, even where [`super::setting::timing`] would lengthen them.
@@ -204,7 +204,7 @@ impl Layout {
             default_timing: false,
             director_extra: toml::Table::new(),
             server_extra: toml::Table::new(),
-            seals_frames: false,
+            authenticates_frames: false,
             cipher: None,
         }
     }
@@ -235,8 +235,8 @@ impl Layout {
     }
 
     /// `protect = "frames"` on every machine.
-    pub fn with_sealed_frames(self) -> Self {
-        Self { secure: true, seals_frames: true, ..self }
+    pub fn with_authenticated_frames(self) -> Self {
+        Self { secure: true, authenticates_frames: true, ..self }
     }
 
     /// For tests in which nobody may be missed by mistake, however slow the machine is.

@@ -36,7 +36,7 @@ impl SanPeer {
         qemu_io(&self.namespace, &self.disk, commands)
     }
 
-    /// Whether the disk's octets are those of an NBD export.
+    /// Whether the disk's bytes are those of an NBD export.
     pub fn equals(&self, socket: &Path) -> Result<()> {
         let export = nbd(socket);
         self.namespace.output("qemu-img", &["compare", &self.disk, &export]).map(drop)

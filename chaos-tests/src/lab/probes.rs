@@ -20,7 +20,7 @@ const POLL: Duration = Duration::from_millis(20);
 /// A prober that runs.
 pub struct RunningProber {
     process: Process,
-    /// So many octets of its log were read, and what they say besides ticks.
+    /// So many bytes of its log were read, and what they say besides ticks.
     read: u64,
     events: Vec<ProbeEvent>,
     /// What the last tick said: when the last answer came, and until when all is settled.

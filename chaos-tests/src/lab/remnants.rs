@@ -230,7 +230,7 @@ pub(super) fn processes(namespace: &str) -> Result<Vec<Pid>> {
 }
 
 /// Whether it is the process that serves a server's disks.
-pub(super) fn is_holder(pid: &Pid) -> bool {
+pub(super) fn is_device_daemon(pid: &Pid) -> bool {
     fs::read(format!("/proc/{pid}/comm")).is_ok_and(|it| it == b"twinrail-disks\n")
 }
 
@@ -257,7 +257,7 @@ pub(super) fn kill_all(namespace: &str) -> Result<()> {
         if Instant::now() > end {
             bail!("processes in namespace {namespace} survived SIGKILL: {pids:?}");
         }
-        pids.iter().copied().filter(is_holder).for_each(kill_with_threads);
+        pids.iter().copied().filter(is_device_daemon).for_each(kill_with_threads);
         for pid in &pids {
             // One that ended by itself since it was listed is as good as killed.
             kill_process(*pid, Signal::KILL).ok();

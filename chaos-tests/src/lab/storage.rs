@@ -209,7 +209,7 @@ pub fn port(addresses: &[Ipv4Addr]) -> String {
 /// vHBA: LUN 1 of 16 MiB.
 pub fn plan_disk(cli: &Cli, ports: &str, slowness: Option<Slowness>) -> Result<Disk> {
     cli.run_all(storage_lines_for(ports))?;
-    Ok(Disk { target: TARGET, lun: 1, octets: 16 * MEBIBYTE, wwpns: vec![cli.vhba(VHBA)?.wwpn], slowness })
+    Ok(Disk { target: TARGET, lun: 1, bytes: 16 * MEBIBYTE, wwpns: vec![cli.vhba(VHBA)?.wwpn], slowness })
 }
 
 impl Lab {

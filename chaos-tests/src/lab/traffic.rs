@@ -7,7 +7,7 @@ use super::card::Card;
 use super::layout::LAN_HOST;
 use crate::measure::echo::FULL_SIZE;
 
-/// What iperf3 must get through in two seconds, in octets.
+/// What iperf3 must get through in two seconds, in bytes.
 const SOME: u64 = 100_000;
 
 /// Five pings from a vNIC, of which one at least must be answered.
@@ -22,10 +22,10 @@ pub fn iperf(lab: &Lab, card: &Card, more: &[&str]) -> Result<()> {
     let arguments = [&["-c", &host, "-B", &source, "-t", "2", "-J"], more].concat();
     let text = lab.namespace(&card.server)?.output("iperf3", &arguments)?;
     let report: serde_json::Value = serde_json::from_str(&text)?;
-    let octets = report["end"]["sum_received"]["bytes"].as_u64();
-    let octets = octets.with_context(|| format!("iperf3 gave no result: {}", report["error"]))?;
-    println!("{} {more:?}: {octets} bytes in 2 s", card.short_name());
-    ensure!(octets > SOME, "only {octets} bytes arrived through {}", card.short_name());
+    let bytes = report["end"]["sum_received"]["bytes"].as_u64();
+    let bytes = bytes.with_context(|| format!("iperf3 gave no result: {}", report["error"]))?;
+    println!("{} {more:?}: {bytes} bytes in 2 s", card.short_name());
+    ensure!(bytes > SOME, "only {bytes} bytes arrived through {}", card.short_name());
     Ok(())
 }
 

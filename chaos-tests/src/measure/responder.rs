@@ -59,7 +59,7 @@ pub fn stop_flag() -> Result<StopFlag> {
     Ok(flag)
 }
 
-/// Octets of the kernel's memory: a second of probes from ten cards.
+/// Bytes of the kernel's memory: a second of probes from ten cards.
 const WAITING_PROBES: usize = 8 << 20;
 
 pub fn run(options: &ResponderOptions) -> Result<()> {

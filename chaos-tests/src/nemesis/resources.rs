@@ -29,7 +29,7 @@ pub fn sample(lab: &Lab, into: &mut Resources) {
 }
 
 fn measure(lab: &Lab, machine: &str) -> Result<[f64; 4]> {
-    let daemon = lab.holder(machine)?.map(|it| it.as_raw_nonzero().get().unsigned_abs());
+    let daemon = lab.device_daemon(machine)?.map(|it| it.as_raw_nonzero().get().unsigned_abs());
     let pids = [Some(lab.pid(machine)?), daemon];
     let usages = pids.into_iter().flatten().map(Usage::of).collect::<Result<Vec<_>>>()?;
     let sum = |read: fn(&Usage) -> f64| usages.iter().map(read).sum();

@@ -45,7 +45,7 @@ pub struct Stage {
     observers: Observers,
     spoofer: Spoofer,
     /// Clusters that had been founded when the clients began.
-    foundings: usize,
+    bootstraps: usize,
 }
 
 impl Stage {
@@ -92,12 +92,12 @@ impl Stage {
             Length::Rounds(rounds) => STEP * u32::try_from(rounds).context("too many rounds")?,
         };
         let api = ApiClients::start(lab, plan.seed, run)?;
-        Ok(Parts { sick, array, watched, blocks, api, observers, spoofer, foundings: lab.foundings()? })
+        Ok(Parts { sick, array, watched, blocks, api, observers, spoofer, bootstraps: lab.bootstraps()? })
     }
 
     /// Ends everybody, and looks once more.
     pub fn clear(self, evidence: &mut Evidence) -> Result<World> {
-        let Self { mut world, watched, blocks, api, observers, spoofer, foundings } = self;
+        let Self { mut world, watched, blocks, api, observers, spoofer, bootstraps } = self;
         evidence.to = clock::now();
         evidence.spoofed = spoofer.finish()?;
         evidence.directors = world.directors();
@@ -106,7 +106,7 @@ impl Stage {
         let reader = evidence.directors.iter().find(runs).context("no director is running")?;
         let history = api.finish(&world.lab.api(reader)?, reader);
         let states = last_states(&world);
-        evidence.founded_again = world.lab.foundings()? - foundings;
+        evidence.founded_again = world.lab.bootstraps()? - bootstraps;
         let blocks = blocks.finish();
         let cards = watched.into_iter().map(finish).collect::<Result<Vec<_>>>();
         evidence.observed = observers.finish()?;
@@ -127,17 +127,17 @@ struct Parts {
     api: ApiClients,
     observers: Observers,
     spoofer: Spoofer,
-    foundings: usize,
+    bootstraps: usize,
 }
 
 impl Parts {
     fn with(self, lab: Lab, plan: &Plan) -> Stage {
-        let Self { sick, array, watched, blocks, api, observers, spoofer, foundings } = self;
+        let Self { sick, array, watched, blocks, api, observers, spoofer, bootstraps } = self;
         let vnics = watched.iter().map(|it| it.card.short_name()).collect();
         let mut world = World::new(lab, array, sick, vnics);
         world.old_program = plan.old_program.clone();
         world.changes = api.changes();
-        Stage { world, watched, blocks, api, observers, spoofer, foundings }
+        Stage { world, watched, blocks, api, observers, spoofer, bootstraps }
     }
 }
 

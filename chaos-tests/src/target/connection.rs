@@ -118,10 +118,10 @@ impl Wire {
     }
 
     fn receive(&mut self) -> Result<()> {
-        let mut octets = [0; 64 << 10];
-        let count = self.socket.read(&mut octets).context("cannot read")?;
+        let mut bytes = [0; 64 << 10];
+        let count = self.socket.read(&mut bytes).context("cannot read")?;
         ensure!(count > 0, "the initiator closed the connection");
-        self.received.extend_from_slice(&octets[..count]);
+        self.received.extend_from_slice(&bytes[..count]);
         Ok(())
     }
 
@@ -155,11 +155,11 @@ impl Wire {
 
     pub fn send(&mut self, pdu: FromTarget, data: &[u8]) -> Result<()> {
         let length = u32::try_from(data.len())?;
-        let mut octets = Vec::with_capacity(HEADER_LENGTH + data.len() + 3);
-        octets.extend_from_slice(&pdu.header().with_data_length(length).0);
-        octets.extend_from_slice(data);
-        octets.resize(octets.len() + padding(data.len()), 0);
-        self.socket.write_all(&octets).context("cannot write")
+        let mut bytes = Vec::with_capacity(HEADER_LENGTH + data.len() + 3);
+        bytes.extend_from_slice(&pdu.header().with_data_length(length).0);
+        bytes.extend_from_slice(data);
+        bytes.resize(bytes.len() + padding(data.len()), 0);
+        self.socket.write_all(&bytes).context("cannot write")
     }
 
     /// Takes the CmdSN. What is not the next one is ignored (RFC 7143, 4.2.2.1): one connection has no gaps to wait for.

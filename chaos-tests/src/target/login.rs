@@ -12,7 +12,7 @@ use super::Target;
 use super::connection::{LONGEST_SEGMENT, Wire};
 use crate::measure::clock;
 
-/// What the target takes unasked (FirstBurstLength) and in one sequence (MaxBurstLength), in octets.
+/// What the target takes unasked (FirstBurstLength) and in one sequence (MaxBurstLength), in bytes.
 const FIRST_BURST: u32 = 64 << 10;
 const MAX_BURST: u32 = 256 << 10;
 /// Of the initiator that says nothing of it (RFC 7143, 13.12).
@@ -35,7 +35,7 @@ pub enum Admitted {
     Normal { session: Box<dyn Session>, agreement: Agreement },
 }
 
-/// What of the negotiation matters afterwards, in octets.
+/// What of the negotiation matters afterwards, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub struct Agreement {
     pub initiator_segment: usize,
@@ -66,12 +66,12 @@ pub fn admit(target: &Target, wire: &mut Wire) -> Result<Option<Admitted>> {
             answer.add("TargetPortalGroupTag", "1");
         }
         if !(request.transit && request.next_stage == Stage::FullFeature) {
-            respond(wire, &request, request.transit, request.session, SUCCESS, &answer.to_octets())?;
+            respond(wire, &request, request.transit, request.session, SUCCESS, &answer.to_bytes())?;
             continue;
         }
         return match let_in(target, &request, &asked) {
             Ok(admitted) => {
-                respond(wire, &request, true, target.next_session(), SUCCESS, &answer.to_octets())?;
+                respond(wire, &request, true, target.next_session(), SUCCESS, &answer.to_bytes())?;
                 Ok(Some(admitted))
             }
             Err(status) => respond(wire, &request, false, 0, status, b"").map(|()| None),

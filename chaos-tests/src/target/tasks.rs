@@ -19,7 +19,7 @@ use super::connection::Wire;
 use super::login::Agreement;
 use crate::measure::clock;
 
-/// The largest transfer that one command may have, in octets: as much as is kept of it here.
+/// The largest transfer that one command may have, in bytes: as much as is kept of it here.
 const LARGEST_TRANSFER: u32 = 64 << 20;
 
 pub struct Tasks {
@@ -114,7 +114,7 @@ impl Tasks {
             return respond(&command, &Response::check_condition(sense), self.agreement, wire);
         };
         let order = Command {
-            lun: Lun::from_octets(command.lun),
+            lun: Lun::from_bytes(command.lun),
             cdb,
             attribute: attribute(command.attribute),
             data_out: Bytes::from(data),
@@ -133,7 +133,7 @@ impl Tasks {
     }
 
     pub fn manage(&mut self, request: &TaskManagementRequest, wire: &mut Wire) -> Result<()> {
-        let lun = Lun::from_octets(request.lun);
+        let lun = Lun::from_bytes(request.lun);
         let own = |task: &ScsiCommand| task.lun == request.lun;
         let function = match request.function {
             1 if self.gathering.remove(&request.referenced_tag).is_some() => {

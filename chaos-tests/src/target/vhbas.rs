@@ -5,7 +5,7 @@ use std::os::fd::BorrowedFd;
 
 use anyhow::{Context, Result};
 use twinrail_datapath::Nanos;
-use twinrail_datapath::seal::{Keyring, RailKey};
+use twinrail_datapath::auth::{Keyring, RailKey};
 use twinrail_proto::domain::{AdapterId, DirectorId, Epoch, Name, Rail, RailAddresses, Wwn};
 use twinrail_proto::rail::command::COMMAND_PORT;
 use twinrail_proto::rail::{ClusterTag, Incarnation};

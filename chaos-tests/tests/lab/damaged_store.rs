@@ -17,7 +17,7 @@ const VICTIM: &str = "d2";
 const NEW_ID: u8 = 4;
 const SMALL_DISK: u64 = 128 << 20;
 const DONE_WITHIN: Duration = Duration::from_secs(10);
-/// One octet in so many is damaged: every record of the store has some.
+/// One byte in so many is damaged: every record of the store has some.
 const STRIDE: usize = 61;
 
 /// What the error must say, in the order in which it is done.
@@ -96,7 +96,7 @@ fn last_error(lab: &mut Lab) -> Result<String> {
     Ok(lab.log(VICTIM)?.rsplit_once("twinrail: ").context("it gave no error at its end")?.1.to_owned())
 }
 
-/// Flips a bit in one octet of every stretch.
+/// Flips a bit in one byte of every stretch.
 fn damage(file: &Path) -> Result<()> {
     let mut bytes = std::fs::read(file).with_context(|| format!("no database at {}", file.display()))?;
     bytes.iter_mut().step_by(STRIDE).for_each(|byte| *byte ^= 0x10);

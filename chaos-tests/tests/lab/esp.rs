@@ -24,7 +24,8 @@ const REPLAY_WINDOW: u64 = 4_096;
 #[test]
 #[ignore = "needs ESP: `make test-guest` runs it"]
 fn the_tunnel_takes_only_its_peers_packets_and_outlives_agents_and_flushes() -> Result<()> {
-    let layout = Layout { rail_mtu: 1500, ..Layout::of(&[("d1", DirectorRole::Active)], 2).with_sealed_frames() };
+    let layout =
+        Layout { rail_mtu: 1500, ..Layout::of(&[("d1", DirectorRole::Active)], 2).with_authenticated_frames() };
     with_traffic(layout, &["s1"], |scenario| {
         scenario.lab.wait_for_kernel("web-1")?;
         wait_until(DONE_WITHIN, "s2 has its keys", || Ok(associations(&scenario.lab, "s2")?.len() == ASSOCIATIONS))?;
@@ -47,7 +48,7 @@ fn the_tunnel_takes_only_its_peers_packets_and_outlives_agents_and_flushes() -> 
 #[ignore = "needs ESP: `make test-guest` runs it"]
 fn on_ipv6_rails_it_carries_through_a_failover_and_user_space_does_for_a_server_without_it() -> Result<()> {
     let directors = [("d1", DirectorRole::Active), ("d2", DirectorRole::Active), ("d3", DirectorRole::Witness)];
-    let layout = Layout { rail_family: RailFamily::V6, ..Layout::of(&directors, 1).with_sealed_frames() };
+    let layout = Layout { rail_family: RailFamily::V6, ..Layout::of(&directors, 1).with_authenticated_frames() };
     with_cards(layout, &[], |lab, _| {
         // In user space it sends no beacons. Those of three directors, encrypted, leave an emulated machine no time for Raft.
         lab.stop("d3")?;
@@ -75,7 +76,7 @@ fn on_ipv6_rails_it_carries_through_a_failover_and_user_space_does_for_a_server_
 #[ignore = "needs ESP: `make test-guest` runs it"]
 fn a_backlogged_vnic_stays_within_the_replay_window() -> Result<()> {
     const SMALL: u16 = 200;
-    with_cards(Layout::of(&[("d1", DirectorRole::Active)], 1).with_sealed_frames(), &["s1"], |lab, cards| {
+    with_cards(Layout::of(&[("d1", DirectorRole::Active)], 1).with_authenticated_frames(), &["s1"], |lab, cards| {
         lab.wait_for_kernel("web-1")?;
         // With one rail, both vNICs share one path.
         lab.cut_rail(Rail::B)?;

@@ -27,8 +27,8 @@ const SUITE_SECONDS: &str = "240";
 const EMULATED_SUITE_SECONDS: &str = "2400";
 const ALL: &str = "ALL";
 
-/// What istgt lives through. It never answers a transfer of no octets (`ZeroBlocks`, `Alloclen`), the suite crashes at its control page
-/// (`Control-SWP`), and failed tests of reservations leave the disk reserved for all later ones.
+/// What istgt lives through. It never answers a transfer of no bytes (`ZeroBlocks`, `Alloclen`), the suite crashes at
+/// its control page (`Control-SWP`), and failed tests of reservations leave the disk reserved for all later ones.
 const FOR_ISTGT: &str = "ALL.[CEGINOSTUV]*,ALL.Mandatory,ALL.ModeSense6.*[!P],ALL.Pr[ei]*,ALL.Re[cp]*,ALL.Read[6DO]*,\
                          ALL.ReadCapacity*.[!A]*,ALL.Read1?.[!Z]*,ALL.Write1?.[!Z]*,ALL.WriteVerify*.[!Z]*,ALL.Write[AS]*";
 
@@ -63,7 +63,7 @@ fn libiscsis_suite_agrees_with_the_san_of_files() -> Result<()> {
     let disk = |name: &str| DiskConfig {
         name: name.to_owned(),
         path: folder.path().join(name),
-        octets: 64 << 20,
+        bytes: 64 << 20,
         block_length: 512,
     };
     let mask = BTreeMap::from([(1, "a".to_owned())]);
@@ -113,7 +113,7 @@ pub fn compare_at(make: Make, tests: &str) -> Result<()> {
         cli.run(&format!("vhba create {PROFILE}/hba1 --san {SAN} --wwn-pool wwns"))?;
         let vhbas = || Ok::<_, anyhow::Error>([cli.vhba(VHBA)?, cli.vhba(&format!("{PROFILE}/hba1"))?]);
         let wwpns = vhbas()?.map(|it| it.wwpn);
-        let disk = Disk { octets: 64 << 20, wwpns: wwpns.to_vec(), ..disk };
+        let disk = Disk { bytes: 64 << 20, wwpns: wwpns.to_vec(), ..disk };
         let names = wwpns.map(|it| initiator(&it));
         let on = |lab: &Lab, machine| timeout_on(lab, machine, make);
         let array = make.start(lab, &disk)?;

@@ -60,9 +60,9 @@ fn without(program: &str, checks: &[&str], folder: &Path) -> Result<PathBuf> {
 
     let copy = folder.join("twinrail");
     std::fs::copy(Programs::find()?.twinrail()?, &copy)?;
-    let mut octets = std::fs::read(&copy)?;
-    let at = octets.windows(real.len()).position(|it| it == real).context("the program is not in `twinrail`")?;
-    octets[at..at + changed.len()].copy_from_slice(&changed);
-    std::fs::write(&copy, octets)?;
+    let mut bytes = std::fs::read(&copy)?;
+    let at = bytes.windows(real.len()).position(|it| it == real).context("the program is not in `twinrail`")?;
+    bytes[at..at + changed.len()].copy_from_slice(&changed);
+    std::fs::write(&copy, bytes)?;
     Ok(copy)
 }

@@ -58,7 +58,7 @@ fn two_servers_share_a_lun_with_reservations_and_a_profile_mounts_it() -> Result
             &disks[0],
             "sg_turs $0 || true; sg_persist -no --register-ignore -S a $0; sg_persist -no --reserve -K a -T 3 $0",
         )?;
-        lab.kill_holder("s2")?;
+        lab.kill_device_daemon("s2")?;
         wait_until(WITHIN, "a new disk", || Ok(lab.log("s2")?.matches("device node created").count() == 2))?;
         let preempt = "sg_persist -no --register-ignore -S b $0; sg_persist -no --preempt -K b -S a -T 3 $0";
         let read = "echo 1 > /sys/block/${0#/dev/}/device/rescan; [ $(head -c 512 $0 | wc -c) = 512 ]";

@@ -112,8 +112,8 @@ pub fn same_vnics_in_later_epochs(before: &[Vnic], after: &[Vnic]) -> Result<()>
 pub fn write_pools(cli: &Cli, when: &str) -> Result<Vec<String>> {
     let base = if when == "before" { 0x10 } else { 0x20 };
     let create = |number: u8| {
-        let (name, octet) = (format!("{when}-{number}"), base + number);
-        let range = format!("02:54:58:{octet:02x}:00:00-02:54:58:{octet:02x}:00:ff");
+        let (name, byte) = (format!("{when}-{number}"), base + number);
+        let range = format!("02:54:58:{byte:02x}:00:00-02:54:58:{byte:02x}:00:ff");
         cli.run(&format!("pool create {name} --mac-range {range}"))?;
         Ok(format!("pools/{name}"))
     };

@@ -212,7 +212,7 @@ fn a_director_without_descriptors_takes_vhbas_again_when_it_has_some() -> Result
         cli.run("lan create extra --port lan0")?;
         limit_files(&storage.lab, "20:4096")?;
         storage.lab.kill("s1")?;
-        storage.lab.kill_holder("s1")?;
+        storage.lab.kill_device_daemon("s1")?;
         storage.lab.start("s1")?;
         wait_until(SAID_WITHIN, "the home says that it cannot take a connection", || {
             Ok(storage.lab.log(home)?.contains("cannot accept a vHBA connection"))

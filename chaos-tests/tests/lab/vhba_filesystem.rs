@@ -33,7 +33,7 @@ fn ext4_lives_through_ten_takeovers() -> Result<()> {
     lives_through(MANY_TAKEOVERS)
 }
 
-/// A holder whose memory waited for a write to its own disk would wait for ever.
+/// A daemon whose memory waited for a write to its own disk would wait for ever.
 fn needs_no_disk(pid: Pid) -> Result<()> {
     for thread in std::fs::read_dir(format!("/proc/{pid}/task"))? {
         let stat = std::fs::read_to_string(thread?.path().join("stat"))?;
@@ -61,7 +61,7 @@ fn lives_through(takeovers: usize) -> Result<()> {
     Storage::deployed(layout, Some(Slowness::usual(SEED)), &[(1, 128)])?.check(|storage| {
         let device = storage.cli()?.wait_for_device_node(1, DEVICE_WITHIN)?;
         if !storage.lab.log("s1")?.contains(REFUSED) {
-            needs_no_disk(storage.lab.holder("s1")?.context("no process holds the disks")?)?;
+            needs_no_disk(storage.lab.device_daemon("s1")?.context("no process holds the disks")?)?;
         }
         has_a_link_by_id(&device)?;
         let mut writer = FileWriter::start(&storage.lab, "s1", &device)?;

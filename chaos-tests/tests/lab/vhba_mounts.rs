@@ -63,8 +63,8 @@ fn leave_and_sigterm_flush_mounted_disks() -> Result<()> {
         wait_for_link(link)?;
         let _mount = mount_and_write(&storage.lab, link, "before-sigterm")?;
         storage.lab.stop("s1")?;
-        kill_process(storage.lab.holder("s1")?.context("no device daemon runs")?, Signal::TERM)?;
-        wait_until(DONE_WITHIN, "the exit of the device daemon", || Ok(storage.lab.holder("s1")?.is_none()))?;
+        kill_process(storage.lab.device_daemon("s1")?.context("no device daemon runs")?, Signal::TERM)?;
+        wait_until(DONE_WITHIN, "the exit of the device daemon", || Ok(storage.lab.device_daemon("s1")?.is_none()))?;
         ensure!(array_has(storage, "before-sigterm"), "SIGTERM lost the file");
         ensure!(!storage.lab.log("s1")?.contains("getxattr"), "the log warns of getxattr");
         Ok(())
@@ -87,11 +87,11 @@ fn leave_without_a_director_closes_the_disks_and_reports_the_loss() -> Result<()
 #[test]
 fn the_device_daemon_is_exempt_from_the_oom_killer_and_leaves_no_link_if_killed() -> Result<()> {
     with_device_node(|Storage { lab, .. }, link| {
-        let daemon = lab.holder("s1")?.context("no device daemon runs")?;
+        let daemon = lab.device_daemon("s1")?.context("no device daemon runs")?;
         let is_exempt = std::fs::read_to_string(format!("/proc/{daemon}/oom_score_adj"))?.trim() == "-1000";
         let lacks_capability = lab.log("s1")?.contains("from the OOM killer");
         lab.kill("s1")?;
-        lab.kill_holder("s1")?;
+        lab.kill_device_daemon("s1")?;
         wait_until(DONE_WITHIN, "the removal of the link", || Ok(!link.is_symlink()))?;
         ensure!(is_exempt != lacks_capability, "exempt: {is_exempt}; refusal logged: {lacks_capability}");
         Ok(())

@@ -62,7 +62,7 @@ fn a_majority_of_new_machines_founds_no_second_cluster_and_joins_the_recovered_o
             lab.kill(name)?;
         }
         anew.iter().try_for_each(|name| std::fs::remove_dir_all(lab.run_dir().join(name)))?;
-        let foundings = lab.foundings()?;
+        let bootstraps = lab.bootstraps()?;
         anew.iter().try_for_each(|name| lab.start(name))?;
         says(lab, "d1", "director d3 does not answer")?;
         std::thread::sleep(LONG_ENOUGH_TO_FOUND);
@@ -71,7 +71,7 @@ fn a_majority_of_new_machines_founds_no_second_cluster_and_joins_the_recovered_o
         lab.start(left)?;
         says(lab, "d1", "director d3 refuses this director")?;
         std::thread::sleep(LONG_ENOUGH_TO_FOUND);
-        ensure!(lab.foundings()? == foundings, "a second cluster was founded");
+        ensure!(lab.bootstraps()? == bootstraps, "a second cluster was founded");
         ensure!(leases(lab)? == before_it_came, "{left} carries, though the others do not know its cluster");
 
         lab.stop(left)?;
@@ -114,7 +114,7 @@ fn a_new_store_with_a_short_list_founds_nothing_beside_others() -> Result<()> {
             directors.for_each(|it| it.retain(|it| it["name"].as_str() == Some("d1")));
         })?;
         says(lab, "d1", "belongs to a cluster but is not in [[directors]] here")?;
-        ensure!(lab.foundings()? == 1, "another cluster was founded");
+        ensure!(lab.bootstraps()? == 1, "another cluster was founded");
         Ok(())
     })
 }
@@ -131,13 +131,13 @@ fn what_a_server_remembers_hinders_a_founding_or_the_server() -> Result<()> {
         for name in &names {
             std::fs::remove_dir_all(lab.run_dir().join(name))?;
         }
-        let foundings = lab.foundings()?;
+        let bootstraps = lab.bootstraps()?;
         for name in &names {
             lab.start(name)?;
         }
         says(lab, "d1", "server s1 remembers a cluster that no director has")?;
         std::thread::sleep(LONG_ENOUGH_TO_FOUND);
-        ensure!(lab.foundings()? == foundings, "a second cluster was founded");
+        ensure!(lab.bootstraps()? == bootstraps, "a second cluster was founded");
 
         lab.stop("s1")?;
         let cli = lab.cli("d1")?;

@@ -24,7 +24,7 @@ use std::time::Duration;
 
 use twinrail_datapath::edge::tap::{OpenTaps, TapDevices};
 use twinrail_datapath::{
-    AdapterQos, Carried, CarrierChoice, Carry, Counters, DirectorAdapter, DirectorConfig, DirectorDatapath,
+    AdapterQos, Carried, Carry, Counters, DatapathChoice, DirectorAdapter, DirectorConfig, DirectorDatapath,
     DirectorTable, Event, Grant, LanPort, PathState, Peer, QosTable, RailsConfig, ServerAdapter, ServerConfig,
     ServerDatapath, ServerTable, monotonic_ns,
 };
@@ -77,8 +77,8 @@ fn main() -> Result<(), Failure> {
                 (rails.tempo.missed_hellos, rails.tempo.longest_pause, lease_time) = (6_000, PATIENCE, PATIENCE);
             }
             ["--udp-super-frames", "no"] => rails.accepts_udp_super_frames = false,
-            ["--carrier", "kernel"] => rails.carrier = CarrierChoice::Kernel,
-            ["--carrier", "user"] => rails.carrier = CarrierChoice::User,
+            ["--carrier", "kernel"] => rails.datapath = DatapathChoice::Kernel,
+            ["--carrier", "user"] => rails.datapath = DatapathChoice::User,
             _ => return Err(USAGE.into()),
         }
     }
@@ -236,7 +236,7 @@ fn carried(machine: &Machine) -> Result<String, Failure> {
     let Machine::Server(datapath) = machine else { return Err("this command is only available on a server".into()) };
     let show = |(id, it): (AdapterId, Carried)| {
         let by = it.successor.map(|it| format!(" by {it}")).unwrap_or_default();
-        format!("{id}: {:?}{by}", it.carrier)
+        format!("{id}: {:?}{by}", it.datapath)
     };
     Ok(datapath.carried().into_iter().map(show).collect::<Vec<_>>().join("; "))
 }
@@ -250,7 +250,7 @@ fn counters(machine: &Machine) -> String {
     words.extend(drops.iter().filter(|it| *it.1 > 0).map(|(cause, count)| format!("{}={count}", cause.name())));
     for (id, it) in adapters {
         words.push(format!("{id}:from={} {id}:to={}", it.from_server.frames, it.to_server.frames));
-        words.push(format!("{id}:from-octets={} {id}:to-octets={}", it.from_server.octets, it.to_server.octets));
+        words.push(format!("{id}:from-octets={} {id}:to-octets={}", it.from_server.bytes, it.to_server.bytes));
         words.extend(it.drops.iter().map(|(cause, count)| format!("{id}:{}={count}", cause.name())));
     }
     words.join(" ")

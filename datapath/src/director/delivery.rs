@@ -123,9 +123,9 @@ impl Delivery<'_> {
         self.outbox.push(self.arena, &self.table.peers, (peer, rail, class), head, rest)
     }
 
-    fn count(&self, adapter: &Adapter, sent: Result<(), Cause>, octets: usize) {
+    fn count(&self, adapter: &Adapter, sent: Result<(), Cause>, bytes: usize) {
         match sent {
-            Ok(()) => adapter.tally.to_server.add(octets),
+            Ok(()) => adapter.tally.to_server.add(bytes),
             Err(cause) => self.tally.dropped(Some(&adapter.tally), cause),
         }
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 
 use twinrail_proto::domain::{AdapterId, AllowedMacs, Epoch, MacAddress, Name, VlanId, VlanMode};
-use twinrail_proto::rail::{MacOctets, VlanTag};
+use twinrail_proto::rail::{MacBytes, VlanTag};
 
 use super::following::Following;
 use super::hold::Hold;
@@ -157,7 +157,7 @@ impl Adapter {
         !self.allowed_macs.is_empty()
     }
 
-    pub fn may_use(&self, source: MacOctets) -> bool {
+    pub fn may_use(&self, source: MacBytes) -> bool {
         source == self.mac.octets() || MacAddress::new(source).is_ok_and(|it| self.allowed_macs.contains(it))
     }
 
@@ -228,7 +228,7 @@ impl Port {
     }
 
     /// The adapter whose own address this is, on this VLAN.
-    pub fn station(&self, vlan: u16, mac: &MacOctets) -> Option<u32> {
+    pub fn station(&self, vlan: u16, mac: &MacBytes) -> Option<u32> {
         self.stations.get(&station(vlan, mac)).copied()
     }
 
@@ -239,8 +239,8 @@ impl Port {
 }
 
 /// VLAN and address as one number.
-fn station(vlan: u16, mac: &MacOctets) -> u64 {
-    mac.iter().fold(u64::from(vlan), |number, &octet| number << 8 | u64::from(octet))
+fn station(vlan: u16, mac: &MacBytes) -> u64 {
+    mac.iter().fold(u64::from(vlan), |number, &byte| number << 8 | u64::from(byte))
 }
 
 impl Membership {

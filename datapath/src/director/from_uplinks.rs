@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use twinrail_datapath_sys::Readiness;
-use twinrail_proto::rail::MacOctets;
+use twinrail_proto::rail::MacBytes;
 
 use super::announce::{Announcer, Due, announcements};
 use super::delivery::{Delivery, Switched};
@@ -41,7 +41,7 @@ pub(crate) struct FromUplinks {
     signature: Signature,
     due: Vec<Due>,
     gate: LeaseGate,
-    carrying: bool,
+    serving: bool,
     /// A receive of this turn may have left something behind.
     more: bool,
     tally: Arc<MachineTally>,
@@ -61,9 +61,9 @@ impl Engine for FromUplinks {
         }
         let table = self.adopted.table();
         self.outbox.begin(&mut self.arena, &table.peers, &table.classes, self.gate.closed(), now);
-        let carrying = self.gate.closed().is_none();
-        if carrying != std::mem::replace(&mut self.carrying, carrying) {
-            (self.events)(if carrying { Event::Started } else { Event::Stopped });
+        let serving = self.gate.closed().is_none();
+        if serving != std::mem::replace(&mut self.serving, serving) {
+            (self.events)(if serving { Event::Started } else { Event::Stopped });
         }
     }
 
@@ -84,7 +84,7 @@ impl Engine for FromUplinks {
     }
 
     fn next_deadline(&self) -> Option<Nanos> {
-        self.announcer.next_deadline().filter(|_| self.carrying).into_iter().chain(self.outbox.next_deadline()).min()
+        self.announcer.next_deadline().filter(|_| self.serving).into_iter().chain(self.outbox.next_deadline()).min()
     }
 }
 
@@ -107,7 +107,7 @@ impl FromUplinks {
             signature: signature(shared.header),
             due: Vec::new(),
             gate: LeaseGate::new(lease, shared),
-            carrying: false,
+            serving: false,
             more: false,
             tally: Arc::clone(&shared.tally),
             events: Arc::clone(&shared.events),
@@ -179,7 +179,7 @@ impl FromUplinks {
     }
 
     /// Another director has announced this address.
-    fn hear_announcement(&mut self, table: &Forwarding, port: u32, vlan: u16, mac: MacOctets) {
+    fn hear_announcement(&mut self, table: &Forwarding, port: u32, vlan: u16, mac: MacBytes) {
         if let Some(cell) = table.port(port).station(vlan, &mac).and_then(|it| table.adapter(it).cell.as_ref()) {
             Following::unchoose(cell);
         }
@@ -199,7 +199,7 @@ impl FromUplinks {
         for Due { adapter: index, first, query } in &due {
             let adapter = table.adapter(*index);
             if *first {
-                (self.events)(Event::Carrying { adapter: adapter.id, epoch: adapter.epoch });
+                (self.events)(Event::Serving { adapter: adapter.id, epoch: adapter.epoch });
             }
             let Some(port) = adapter.port else { continue };
             table.learn_from_announcement(table.port(port), adapter);

@@ -20,17 +20,17 @@ use crate::rail::Nanos;
 
 /// Most frames that wait for one adapter: a device's queue is of this order. The oldest is dropped for the next.
 const FRAMES: usize = 512;
-/// Most octets that wait for one adapter: a full TCP window of a fast connection. The oldest frames are dropped.
-const OCTETS: usize = 4 << 20;
-/// Most octets that wait for all adapters of a director; when reached, new frames are dropped.
-const ALL_OCTETS: u64 = 256 << 20;
+/// Most bytes that wait for one adapter: a full TCP window of a fast connection. The oldest frames are dropped.
+const BYTES: usize = 4 << 20;
+/// Most bytes that wait for all adapters of a director; when reached, new frames are dropped.
+const ALL_BYTES: u64 = 256 << 20;
 /// Frames that waited longer are not worth sending: whoever sent them has sent them again.
 pub const LONGEST_HOLD: Nanos = 2_000_000_000;
 
 /// What all holds of a director have in memory together.
 #[derive(Debug, Default)]
 pub(crate) struct HoldBudget {
-    octets: AtomicU64,
+    bytes: AtomicU64,
 }
 
 #[derive(Debug)]
@@ -46,7 +46,7 @@ pub(crate) struct Hold {
 #[derive(Debug, Default)]
 struct Waiting {
     frames: VecDeque<(Nanos, Box<[u8]>)>,
-    octets: usize,
+    bytes: usize,
 }
 
 /// What became of a frame.
@@ -96,22 +96,22 @@ impl Hold {
         if passing && self.is_open(epoch) {
             return HoldOutcome::Open;
         }
-        let octets = head.len() + rest.len();
+        let bytes = head.len() + rest.len();
         let (mut dropped, mut expired) = (0, 0);
         // Servers that stay away must not use up the room of all.
         while waiting.frames.front().is_some_and(|(since, _)| now.saturating_sub(*since) > LONGEST_HOLD) {
             self.take_oldest(&mut waiting);
             expired += 1;
         }
-        while waiting.frames.len() >= FRAMES || waiting.octets + octets > OCTETS {
+        while waiting.frames.len() >= FRAMES || waiting.bytes + bytes > BYTES {
             self.take_oldest(&mut waiting);
             dropped += 1;
         }
-        if self.budget.octets.load(Ordering::Relaxed) + octets as u64 > ALL_OCTETS {
+        if self.budget.bytes.load(Ordering::Relaxed) + bytes as u64 > ALL_BYTES {
             return HoldOutcome::NoRoom;
         }
-        self.budget.octets.fetch_add(octets as u64, Ordering::Relaxed);
-        waiting.octets += octets;
+        self.budget.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+        waiting.bytes += bytes;
         waiting.frames.push_back((now, [head, rest].concat().into()));
         HoldOutcome::Waits { dropped, expired }
     }
@@ -132,8 +132,8 @@ impl Hold {
 
     fn take_oldest(&self, waiting: &mut Waiting) -> Option<(Nanos, Box<[u8]>)> {
         let (since, frame) = waiting.frames.pop_front()?;
-        waiting.octets -= frame.len();
-        self.budget.octets.fetch_sub(frame.len() as u64, Ordering::Relaxed);
+        waiting.bytes -= frame.len();
+        self.budget.bytes.fetch_sub(frame.len() as u64, Ordering::Relaxed);
         Some((since, frame))
     }
 
@@ -144,8 +144,8 @@ impl Hold {
 
 impl Drop for Hold {
     fn drop(&mut self) {
-        let octets = self.lock().octets;
-        self.budget.octets.fetch_sub(octets as u64, Ordering::Relaxed);
+        let bytes = self.lock().bytes;
+        self.budget.bytes.fetch_sub(bytes as u64, Ordering::Relaxed);
     }
 }
 
@@ -212,11 +212,11 @@ mod tests {
     #[test]
     fn all_holds_share_one_budget_and_give_it_back() {
         let budget = Arc::<HoldBudget>::default();
-        let large = vec![0; OCTETS];
+        let large = vec![0; BYTES];
         let holds: Vec<Hold> = (0..65).map(|_| Hold::new(Arc::clone(&budget))).collect();
         let kept: Vec<HoldOutcome> = holds.iter().map(|it| it.keep(EPOCH, true, (&large, &[]), 0)).collect();
         assert_eq!(kept.iter().filter(|&&it| it == HoldOutcome::NoRoom).count(), 1);
         drop(holds);
-        assert_eq!(budget.octets.load(Ordering::Relaxed), 0);
+        assert_eq!(budget.bytes.load(Ordering::Relaxed), 0);
     }
 }

@@ -8,7 +8,7 @@ use twinrail_proto::domain::MacAddress;
 use super::beacons::Peers;
 use super::forwarding::{Adapter, Forwarding, Membership};
 use crate::error::KernelError;
-use crate::kernel::{Cell, KernelCarrier, Table, label};
+use crate::kernel::{Cell, KernelDatapath, Table, label};
 use crate::learned::Station;
 
 /// The flags of `struct vnic`.
@@ -19,7 +19,7 @@ const LEARNS: u32 = 8;
 const ANY_MAC: u32 = 16;
 
 pub(super) struct KernelTables {
-    pub carrier: Arc<KernelCarrier>,
+    pub datapath: Arc<KernelDatapath>,
     pub peers: Peers,
     vnics: Table<1, 10>,
     labels: Table<2, 1>,
@@ -31,15 +31,15 @@ pub(super) struct KernelTables {
 }
 
 impl KernelTables {
-    pub fn new(carrier: Arc<KernelCarrier>) -> Result<Self, KernelError> {
-        carrier.attach_to_tunnel().map_err(KernelError::refused)?;
+    pub fn new(datapath: Arc<KernelDatapath>) -> Result<Self, KernelError> {
+        datapath.attach_to_tunnel().map_err(KernelError::refused)?;
         Ok(Self {
-            vnics: carrier.table("vnics")?,
-            labels: carrier.table("labels")?,
-            stations: carrier.table("stations")?,
-            members: carrier.table("members")?,
-            permits: carrier.table("permits")?,
-            carrier,
+            vnics: datapath.table("vnics")?,
+            labels: datapath.table("labels")?,
+            stations: datapath.table("stations")?,
+            members: datapath.table("members")?,
+            permits: datapath.table("permits")?,
+            datapath,
             peers: Peers::default(),
             ports: BTreeSet::new(),
         })
@@ -49,12 +49,12 @@ impl KernelTables {
     pub fn write(&mut self, table: &Forwarding) {
         table.classes.write(&table.peers, table.adapters().iter().map(|it| (it.id, &it.cell)));
         let ports: BTreeSet<u32> = table.ports().iter().filter_map(|it| it.index()).collect();
-        self.ports.difference(&ports).for_each(|&port| self.carrier.detach_from_edge(port as i32));
+        self.ports.difference(&ports).for_each(|&port| self.datapath.detach_from_edge(port as i32));
         self.ports = ports;
         self.peers.store(Arc::new(table.peers.entries().to_vec()));
-        let written = self.write_adapters(table).and(self.carrier.write_peers(table.peers.cells()));
+        let written = self.write_adapters(table).and(self.datapath.write_peers(table.peers.cells()));
         let lacks_a_cell = table.adapters().iter().any(|it| it.cell.is_none()) || !table.peers.have_cells();
-        self.carrier.note_written(if lacks_a_cell { Err(KernelError::Full("cells")) } else { written });
+        self.datapath.note_written(if lacks_a_cell { Err(KernelError::Full("cells")) } else { written });
     }
 
     fn write_adapters(&mut self, table: &Forwarding) -> Result<(), KernelError> {

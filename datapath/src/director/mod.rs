@@ -64,7 +64,7 @@ use crate::edge::kernel::KernelPorts;
 use crate::error::{EdgeError, Problem, PublishReport, StartError};
 use crate::event::Events;
 use crate::exchange::{Adopted, Exchange};
-use crate::kernel::{BeaconSockets, Carrier, Cell};
+use crate::kernel::{BeaconSockets, Cell, DatapathKind};
 use crate::lease::{Grant, Lease};
 use crate::parts::Parts;
 use crate::peer::PathState;
@@ -110,20 +110,20 @@ impl DirectorDatapath {
     pub fn start(config: DirectorConfig, events: Events) -> Result<Self, StartError> {
         let parts = Parts::open(Role::Director, &config.rails, config.recorder.as_deref(), events)?;
         let tempo = Arc::clone(&parts.shared.tempo);
-        let carrier = parts.shared.kernel.clone().ok();
-        let kernel = carrier.clone().map(KernelTables::new).transpose()?;
+        let datapath = parts.shared.kernel.clone().ok();
+        let kernel = datapath.clone().map(KernelTables::new).transpose()?;
         let sockets = BeaconSockets::new(config.rails.addresses, parts.shared.header.cluster);
-        let multicast = config.rails.keyring.demands() != crate::seal::Demands::Frames;
+        let multicast = config.rails.keyring.demands() != crate::auth::Demands::Frames;
         let beacons = kernel.as_ref().map(|it| {
-            let machine = it.carrier.cells.machine();
+            let machine = it.datapath.cells.machine();
             Beacons::start(sockets, machine.clone(), Arc::clone(&it.peers), multicast).map(|beacons| (beacons, machine))
         });
         let beacons = beacons.transpose()?;
         // The kernel datapath runs on the CPUs that handle the NICs' queues.
-        let workers = Workers::start(if carrier.is_some() { 1 } else { config.threads })?;
+        let workers = Workers::start(if datapath.is_some() { 1 } else { config.threads })?;
         let lanes = workers.threads();
         let Assembly { from_rails, from_uplinks, publisher, lease } =
-            assemble(parts, Box::new(KernelPorts { kernel: carrier, lanes: lanes as u32 }), kernel, workers)?;
+            assemble(parts, Box::new(KernelPorts { kernel: datapath, lanes: lanes as u32 }), kernel, workers)?;
         let rails = from_rails.side.epoll().map_err(StartError::wait)?;
         let edges = Arc::new(Epoll::new().map_err(StartError::wait)?);
         let mut threads = Threads::new(Arc::clone(&publisher.exchange), tempo);
@@ -170,7 +170,7 @@ impl DirectorDatapath {
     }
 
     /// Whether frames are carried at this moment.
-    pub fn carrying(&self) -> bool {
+    pub fn is_serving(&self) -> bool {
         self.lease.check(monotonic_ns()).is_ok()
     }
 
@@ -212,8 +212,8 @@ impl DirectorDatapath {
         self.beacons.is_some() || self.publisher.shared.stands_by
     }
 
-    pub fn carrier(&self) -> Carrier {
-        self.publisher.shared.carrier()
+    pub fn datapath_kind(&self) -> DatapathKind {
+        self.publisher.shared.datapath_kind()
     }
 }
 

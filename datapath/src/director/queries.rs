@@ -3,13 +3,13 @@
 
 use std::net::Ipv6Addr;
 
-use twinrail_proto::rail::{MacOctets, OffloadHeader};
+use twinrail_proto::rail::{MacBytes, OffloadHeader};
 
 use crate::checksum::{checksum, put_word};
 use crate::head::Head;
 
 /// A locally administered address. The queries never reach the LAN.
-const SOURCE_MAC: MacOctets = *b"\x06twrqy";
+const SOURCE_MAC: MacBytes = *b"\x06twrqy";
 /// The highest link-local address loses every querier election (RFC 3810, 7.6.2).
 const SOURCE: Ipv6Addr = Ipv6Addr::new(0xfe80, 0, 0, 0, 0xffff, 0xffff, 0xffff, 0xffff);
 const ALL_NODES: Ipv6Addr = Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1);
@@ -45,6 +45,6 @@ fn mld(delay_ms: u16) -> Head {
     ip.with(&SOURCE.octets()).with(&ALL_NODES.octets()).with(&router_alert).with(&query)
 }
 
-fn ethernet(to: MacOctets, ether_type: u16) -> Head {
+fn ethernet(to: MacBytes, ether_type: u16) -> Head {
     Head::EMPTY.with(&OffloadHeader::PLAIN.encode()).with(&to).with(&SOURCE_MAC).with(&ether_type.to_be_bytes())
 }

@@ -4,7 +4,7 @@
 //! each one is where its last frame came from, at an adapter of this director or elsewhere on the LAN.
 
 use twinrail_proto::domain::AdapterId;
-use twinrail_proto::rail::{EthernetHeader, MacOctets, is_group};
+use twinrail_proto::rail::{EthernetHeader, MacBytes, is_group};
 
 use super::forwarding::{Adapter, Forwarding, Port};
 use crate::learned::Station;
@@ -13,7 +13,7 @@ use crate::learned::Station;
 const ELSEWHERE: u32 = u32::MAX;
 
 impl Forwarding {
-    pub fn locate(&self, port: &Port, vlan: u16, mac: &MacOctets) -> Option<u32> {
+    pub fn locate(&self, port: &Port, vlan: u16, mac: &MacBytes) -> Option<u32> {
         let owner = port.station(vlan, mac);
         if !port.learns || owner.is_some_and(|it| !self.adapter(it).learns()) {
             return owner;
@@ -30,7 +30,7 @@ impl Forwarding {
     }
 
     /// The adapter has sent a frame from this address.
-    pub fn learn(&self, port: &Port, vlan: u16, source: MacOctets, adapter: &Adapter) {
+    pub fn learn(&self, port: &Port, vlan: u16, source: MacBytes, adapter: &Adapter) {
         if adapter.learns() {
             self.learned.set(station(port, vlan, source), adapter.id.0);
         }
@@ -57,7 +57,7 @@ impl Forwarding {
 
     /// Another director has announced this address for the adapter that owns it. Returns the adapter here that uses it
     /// now, as the active member of a bond does.
-    pub fn borrower(&self, port: &Port, vlan: u16, mac: MacOctets) -> Option<u32> {
+    pub fn borrower(&self, port: &Port, vlan: u16, mac: MacBytes) -> Option<u32> {
         let borrows = |it: &Adapter| it.carry && it.is_here() && it.mac.octets() != mac;
         self.locate(port, vlan, &mac).filter(|&it| borrows(self.adapter(it)))
     }
@@ -80,6 +80,6 @@ impl Forwarding {
     }
 }
 
-fn station(port: &Port, vlan: u16, mac: MacOctets) -> Station {
+fn station(port: &Port, vlan: u16, mac: MacBytes) -> Station {
     Station { place: port.index().unwrap_or(port.token as u32), vlan, mac }
 }

@@ -16,7 +16,7 @@ use super::{Arrival, ArrivalTag, DeviceSpec, Ports, Uplink, UplinkFrame};
 use crate::Cause;
 use crate::arena::{Arena, Lent};
 use crate::error::EdgeError;
-use crate::kernel::{FOR_USER_SPACE, KernelCarrier, silence};
+use crate::kernel::{FOR_USER_SPACE, KernelDatapath, silence};
 use crate::qos::SocketClass;
 
 /// The longest device name (IFNAMSIZ without the closing zero).
@@ -30,7 +30,7 @@ const SEND_TRIES: usize = 2;
 
 /// The LAN ports of this machine. Where the kernel carries, their sockets get only what its program hands over.
 pub(crate) struct KernelPorts {
-    pub kernel: Option<Arc<KernelCarrier>>,
+    pub kernel: Option<Arc<KernelDatapath>>,
     /// 1 with the kernel datapath.
     pub lanes: u32,
 }

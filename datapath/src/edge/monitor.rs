@@ -9,7 +9,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 
 use twinrail_datapath_sys::{PacketSocket, link_facts, switch_offloads_off};
-use twinrail_proto::rail::{EthernetHeader, MacOctets, VlanTag, is_group};
+use twinrail_proto::rail::{EthernetHeader, MacBytes, VlanTag, is_group};
 
 use crate::announcement::{BROADCAST, Signature, port_probe};
 use crate::kernel::lock;
@@ -36,7 +36,7 @@ pub struct PortMonitor {
 
 #[derive(Default)]
 struct State {
-    mac: MacOctets,
+    mac: MacBytes,
     carrier_ups: Option<u32>,
     moved_at: Option<Nanos>,
     /// Whether the last probe got replies to the port's MAC, and to the test MAC.
@@ -46,7 +46,7 @@ struct State {
 
 impl State {
     /// The port's MAC, and a locally administered one that is as unique and as stable.
-    fn macs(&self) -> [MacOctets; 2] {
+    fn macs(&self) -> [MacBytes; 2] {
         let [first, b, c, d, e, f] = self.mac;
         [self.mac, [(first ^ 0x74) | 2, b, c, d, e, f]]
     }

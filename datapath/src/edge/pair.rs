@@ -17,7 +17,7 @@ use twinrail_proto::rail::{OFFLOAD_LENGTH, OffloadHeader, TAG_LENGTH};
 use super::kernel::{check_name, configure};
 use super::{Device, DeviceSpec, Devices};
 use crate::error::EdgeError;
-use crate::kernel::{AGENT_END, FOR_USER_SPACE, KernelCarrier, LARGEST_MTU, agent_ends, lock, silence};
+use crate::kernel::{AGENT_END, FOR_USER_SPACE, KernelDatapath, LARGEST_MTU, agent_ends, lock, silence};
 use crate::segments::kernel_accepts_udp_super_frames;
 
 /// The largest super-frame of the kernel.
@@ -27,7 +27,7 @@ const LARGEST_PACKET: u32 = 65_536;
 const TAG_AT: usize = OFFLOAD_LENGTH + 12;
 
 pub(crate) struct Pairs {
-    carrier: Arc<KernelCarrier>,
+    datapath: Arc<KernelDatapath>,
     /// The agent's ends of those that an earlier process left, until this one knows whether it keeps them.
     inherited: Mutex<BTreeMap<AdapterId, i32>>,
     /// Those that are kept, and still have the earlier process's program.
@@ -46,10 +46,10 @@ struct Pair {
 }
 
 impl Pairs {
-    pub fn new(carrier: Arc<KernelCarrier>) -> Self {
+    pub fn new(datapath: Arc<KernelDatapath>) -> Self {
         let inherited = agent_ends();
         let taken_over = inherited.is_empty().into();
-        Self { carrier, inherited: Mutex::new(inherited), adopted: Mutex::default(), taken_over }
+        Self { datapath, inherited: Mutex::new(inherited), adopted: Mutex::default(), taken_over }
     }
 
     pub fn have_taken_over(&self) -> bool {
@@ -63,8 +63,8 @@ impl Pairs {
             attached.inspect_err(|error| tracing::error!(%error, "cannot attach the eBPF programs")).is_ok()
         };
         // The tunnel comes first: the former program would refuse the answers of another director.
-        let (tunnel, mut adopted) = (is_done(self.carrier.attach_to_tunnel()), lock(&self.adopted));
-        adopted.retain(|&end| link_facts(end).is_ok() && !is_done(self.carrier.attach_to_edge(end)));
+        let (tunnel, mut adopted) = (is_done(self.datapath.attach_to_tunnel()), lock(&self.adopted));
+        adopted.retain(|&end| link_facts(end).is_ok() && !is_done(self.datapath.attach_to_edge(end)));
         self.taken_over.store(true, Ordering::Release);
         tunnel && adopted.is_empty()
     }
@@ -77,7 +77,7 @@ impl Pairs {
         let end = interface_index(&name)?;
         let set_up = || {
             switch_offloads_off(&spec.name, is_beyond_user_space)?;
-            self.carrier.attach_to_edge(end)?;
+            self.datapath.attach_to_edge(end)?;
             Pair::open(end)
         };
         set_up().inspect_err(|_| _ = remove_link(end))

@@ -22,7 +22,7 @@ use crate::rail::Nanos;
 const PRIVATE_CELLS: u32 = 32_768;
 const WORDS: usize = 32;
 const FRAMES: usize = 8;
-const OCTETS: usize = 10;
+const BYTES: usize = 10;
 const FRAGMENTED: usize = 12;
 const DROPS: usize = 16;
 
@@ -123,7 +123,7 @@ impl Cell {
 
     /// What the programs counted: of this vNIC, or the drops of the whole machine.
     pub fn counters(&self) -> AdapterCounters {
-        let traffic = |way| Traffic { frames: self.read(FRAMES + way), octets: self.read(OCTETS + way) };
+        let traffic = |way| Traffic { frames: self.read(FRAMES + way), bytes: self.read(BYTES + way) };
         let drops = CAUSES.into_iter().zip(DROPS..).map(|(cause, at)| (cause, self.read(at)));
         AdapterCounters { from_server: traffic(0), to_server: traffic(1), drops: drops.filter(|it| it.1 > 0).collect() }
     }

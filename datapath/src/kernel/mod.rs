@@ -1,4 +1,4 @@
-//! The kernel carrier: eBPF programs that carry frames in a VXLAN tunnel, by tables that the engines write.
+//! The kernel datapath: eBPF programs that carry frames in a VXLAN tunnel, by tables that the engines write.
 //!
 //! ```text
 //!            publisher ── tables ──▶ ┌──────────────┐ ── frames that it cannot carry ──▶ engine in user space
@@ -41,14 +41,14 @@ pub use remnants::remove_remnants;
 pub(crate) use remnants::{AGENT_END, PRIORITY, agent_ends, silence};
 pub(crate) use table::Table;
 
-use crate::config::{CarrierChoice, RailsConfig, Role};
+use crate::auth::Demands;
+use crate::config::{DatapathChoice, RailsConfig, Role};
 use crate::counters::Counters;
 use crate::error::KernelError;
 use crate::learned::Learned;
 use crate::peer::TUNNEL_HEADER;
 use crate::periodic::Periodic;
 use crate::rail::RailKind;
-use crate::seal::Demands;
 use attached::Attached;
 use bypass::{Bypass, Part};
 use esp::Esp;
@@ -63,13 +63,13 @@ pub(crate) const LARGEST_MTU: u32 = 9216;
 
 /// What carries the frames of a machine or of a vNIC.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Carrier {
+pub enum DatapathKind {
     Kernel,
     /// With the reason.
     UserSpace(String),
 }
 
-pub(crate) struct KernelCarrier {
+pub(crate) struct KernelDatapath {
     pub cells: Arc<Cells>,
     /// The number of the map in which the programs record frames; None: they do not.
     pub flights: Option<u32>,
@@ -82,24 +82,24 @@ pub(crate) struct KernelCarrier {
     attached: Arc<Mutex<Attached>>,
     peers: Mutex<(Table<5, 1>, Table<1, 10>)>,
     bypass: Arc<Bypass>,
-    /// None: the carrier was removed.
+    /// None: the datapath was removed.
     upkeep: Mutex<Option<Periodic>>,
-    /// None: frames are not protected, or the carrier was removed.
+    /// None: frames are not protected, or the datapath was removed.
     esp: Mutex<Option<Esp>>,
     /// What the tunnel adds to a frame inside a UDP datagram's room.
     pub overhead: u32,
     claim: Claim,
 }
 
-impl KernelCarrier {
+impl KernelDatapath {
     /// Loads the programs and sets the tunnel up. Where that fails or is not wanted, what an earlier process left goes.
     pub fn start(role: Role, config: &RailsConfig, recording: bool) -> Result<Self, KernelError> {
         if Rail::ALL.iter().any(|&rail| config.addresses.on(rail).is_loopback()) {
             return Err(KernelError::Loopback);
         }
         let is_protected = config.keyring.demands() == Demands::Frames;
-        let wanted = match config.carrier {
-            CarrierChoice::User => Err(KernelError::Configured),
+        let wanted = match config.datapath {
+            DatapathChoice::User => Err(KernelError::Configured),
             _ if config.kinds.iter().any(|it| *it != RailKind::Udp) => Err(KernelError::Verbs),
             _ if has_its_own_clock() => Err(KernelError::TimeNamespace),
             _ if is_protected => Esp::try_kernel(config.addresses).map_err(KernelError::Protected),
@@ -192,8 +192,8 @@ impl KernelCarrier {
         counters.add_kernel(machine.counters(), adapters.collect());
     }
 
-    pub fn carrier(&self) -> Carrier {
-        self.bypass.reason().map_or(Carrier::Kernel, Carrier::UserSpace)
+    pub fn datapath_kind(&self) -> DatapathKind {
+        self.bypass.reason().map_or(DatapathKind::Kernel, DatapathKind::UserSpace)
     }
 
     /// Removes the tunnel, and the programs of this role from all devices.

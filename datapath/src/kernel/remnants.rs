@@ -1,4 +1,4 @@
-//! What the kernel carrier leaves on a machine when its process ends, and the removal of that.
+//! What the kernel datapath leaves on a machine when its process ends, and the removal of that.
 //!
 //! The names have a character that no vNIC's name may have.
 

@@ -104,7 +104,7 @@ impl Shaper {
         let (state, status, mut next_audit) = (Arc::clone(&self.state), Arc::clone(&self.status), 0);
         Periodic::start("qos", ROUND, move |round| {
             if round == 0 {
-                Priority::Carrying.take();
+                Priority::Serving.take();
             }
             let (mut state, now) = (lock(&state), monotonic_ns());
             if now >= next_audit {

@@ -268,7 +268,7 @@ impl Lane {
     }
 }
 
-/// Adds `length` octets from `start` on of head and body together, or as many as there are.
+/// Adds `length` bytes from `start` on of head and body together, or as many as there are.
 fn add_stretch<'a>(batch: &mut SendBatch<'a>, head: &'a [u8], body: &'a [u8], start: usize, length: usize) {
     let end = (start + length).min(head.len() + body.len());
     if start < head.len() {
@@ -386,7 +386,7 @@ impl UdpReceiver {
         report: &mut ReceiveReport,
     ) {
         let bytes = arena.piece(datagram);
-        // The fourth octet is the kind: all others are parsed where they are used.
+        // The fourth byte is the kind: all others are parsed where they are used.
         if bytes.get(3) != Some(&(Kind::Fragment as u8)) {
             arena.hold(datagram.slot);
             into.push(Incoming { from, message: datagram });

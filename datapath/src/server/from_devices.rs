@@ -29,8 +29,8 @@ use crate::rail::Nanos;
 
 /// Frames of one device in one turn: then the others have theirs.
 const FRAMES_A_TURN: usize = 64;
-/// Octets of one device in one turn: more would not stay in the processor's cache until they are sent.
-const OCTETS_A_TURN: usize = 256 << 10;
+/// Bytes of one device in one turn: more would not stay in the processor's cache until they are sent.
+const BYTES_A_TURN: usize = 256 << 10;
 
 /// For so long after the agent's start frames wait in their devices for the first path to their director.
 const MEETS_WITHIN: Nanos = 1_000_000_000;
@@ -89,7 +89,7 @@ impl Engine for FromDevices {
         if adapter.paused {
             return;
         }
-        let mut octets = 0;
+        let mut bytes = 0;
         for _ in 0..FRAMES_A_TURN {
             let Some(slot) = self.free_slot(now) else { return };
             let length = match device.read(self.arena.bytes_mut(slot)) {
@@ -108,8 +108,8 @@ impl Engine for FromDevices {
                 self.tally.dropped(Some(&adapter.tally), cause);
             }
             self.arena.release(slot);
-            octets += length;
-            if octets > OCTETS_A_TURN {
+            bytes += length;
+            if bytes > BYTES_A_TURN {
                 return;
             }
         }

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use super::forwarding::Forwarding;
 use crate::edge::pair::Pairs;
 use crate::error::KernelError;
-use crate::kernel::{KernelCarrier, Table, label};
+use crate::kernel::{KernelDatapath, Table, label};
 use crate::recorder::Recorder;
 
 pub(super) struct KernelTables {
-    pub carrier: Arc<KernelCarrier>,
+    pub datapath: Arc<KernelDatapath>,
     pub pairs: Arc<Pairs>,
     by_label: Table<1, 4>,
     by_device: Table<1, 4>,
@@ -18,10 +18,10 @@ pub(super) struct KernelTables {
 }
 
 impl KernelTables {
-    pub fn new(carrier: Arc<KernelCarrier>) -> Result<Self, KernelError> {
-        let (by_label, by_device) = (carrier.table("by_label")?, carrier.table("by_device")?);
-        let pairs = Arc::new(Pairs::new(Arc::clone(&carrier)));
-        Ok(Self { carrier, pairs, by_label, by_device, taken_over: false })
+    pub fn new(datapath: Arc<KernelDatapath>) -> Result<Self, KernelError> {
+        let (by_label, by_device) = (datapath.table("by_label")?, datapath.table("by_device")?);
+        let pairs = Arc::new(Pairs::new(Arc::clone(&datapath)));
+        Ok(Self { datapath, pairs, by_label, by_device, taken_over: false })
     }
 
     /// When it returns, the programs carry nothing that this table takes away.
@@ -36,8 +36,8 @@ impl KernelTables {
                 by_device.insert([device], vnic);
             }
         }
-        let peers = self.carrier.write_peers(table.peers.cells());
-        self.carrier.note_written(peers.and(self.by_label.write(by_label)).and(self.by_device.write(by_device)));
+        let peers = self.datapath.write_peers(table.peers.cells());
+        self.datapath.note_written(peers.and(self.by_label.write(by_label)).and(self.by_device.write(by_device)));
     }
 
     /// The first assigned table is in force: the programs of an earlier agent end. What they recorded is kept.
@@ -46,7 +46,7 @@ impl KernelTables {
             return;
         }
         if let Some(recorder) = recorder {
-            recorder.keep_kernel_flights(self.carrier.flights);
+            recorder.keep_kernel_flights(self.datapath.flights);
         }
         self.taken_over = self.pairs.take_over();
     }

@@ -58,7 +58,7 @@ impl Publisher {
     }
 
     pub fn carried(&self) -> BTreeMap<AdapterId, Carried> {
-        let (table, machine) = (self.exchange.current(), self.shared.carrier());
+        let (table, machine) = (self.exchange.current(), self.shared.datapath_kind());
         let overhead = self.shared.kernel.as_ref().map_or(TUNNEL_HEADER, |it| it.overhead);
         table.adapters().iter().map(|it| (it.id, carried(&table, it, &machine, overhead))).collect()
     }

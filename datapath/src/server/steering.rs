@@ -66,7 +66,7 @@ struct Course {
 pub(super) struct Changes {
     /// Directors must hear of it at once.
     pub ways: bool,
-    /// A vNIC has another director or another carrier.
+    /// A vNIC has another director or another datapath.
     pub courses: bool,
 }
 
@@ -195,7 +195,7 @@ impl Steering {
         }
     }
 
-    /// Returns whether the vNIC has another director or another carrier now.
+    /// Returns whether the vNIC has another director or another datapath now.
     fn steer(&mut self, table: &Forwarding, adapter: &Adapter, now: Nanos) -> bool {
         let Some(cell) = &adapter.cell else { return false };
         let (epoch, home) = (adapter.epoch, adapter.home.map_or(0, |it| slot(table, it)));

@@ -46,7 +46,7 @@ impl WayWord {
         Self(cell.word(WAY).load(Ordering::Acquire))
     }
 
-    /// Returns whether the director or the carrier is another one now.
+    /// Returns whether the director or the datapath is another one now.
     pub fn write(self, cell: &Cell, epoch: Epoch) -> bool {
         let former = Self::read(cell);
         if former != self {

@@ -19,13 +19,13 @@ fn main() -> ExitCode {
         eprintln!("usage: nbd-serve SOCKET MEBIBYTES");
         return ExitCode::from(2);
     };
-    let Some(octets) = mebibytes.parse::<usize>().ok().and_then(|it| it.checked_mul(1 << 20)) else {
+    let Some(bytes) = mebibytes.parse::<usize>().ok().and_then(|it| it.checked_mul(1 << 20)) else {
         eprintln!("error: {mebibytes:?} is not a number of mebibytes");
         return ExitCode::from(2);
     };
-    let export = Export { write_zeroes: true, multi_conn: true, ..Export::plain("disk", octets as u64, 512) };
+    let export = Export { write_zeroes: true, multi_conn: true, ..Export::plain("disk", bytes as u64, 512) };
     let config = ServerConfig { path: path.into(), mode: 0o600, owner: None, clients: 16 };
-    let offer = Offer { export, device: Arc::new(MemoryDevice::new(octets)) };
+    let offer = Offer { export, device: Arc::new(MemoryDevice::new(bytes)) };
     let _server = match Server::start(&config, vec![offer]) {
         Ok(server) => server,
         Err(error) => {

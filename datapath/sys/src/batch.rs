@@ -38,7 +38,7 @@ unsafe impl Send for Tables {}
 
 impl Tables {
     fn new(parts: usize) -> Self {
-        // SAFETY: all-zero octets are valid mmsghdr, iovec and sockaddr_storage values (null pointers, no lengths).
+        // SAFETY: all-zero bytes are valid mmsghdr, iovec and sockaddr_storage values (null pointers, no lengths).
         let (header, part, name) = unsafe { (zeroed::<mmsghdr>(), zeroed::<iovec>(), zeroed::<sockaddr_storage>()) };
         Self {
             headers: vec![header; BATCH].into(),
@@ -89,12 +89,12 @@ impl<'a> SendBatch<'a> {
         self.messages < BATCH && self.parts + parts <= PARTS
     }
 
-    /// Begins a message. `segment`: the kernel cuts it into datagrams of so many octets (UDP_SEGMENT).
+    /// Begins a message. `segment`: the kernel cuts it into datagrams of so many bytes (UDP_SEGMENT).
     /// Panics when there is no room: ask first.
     pub fn message(&mut self, to: Option<SocketAddr>, segment: Option<u16>) {
         assert!(self.has_room(0), "the batch is full");
         let at = self.messages;
-        // SAFETY: all-zero octets are a valid mmsghdr.
+        // SAFETY: all-zero bytes are a valid mmsghdr.
         let mut header: mmsghdr = unsafe { zeroed() };
         if let Some(to) = to {
             let (name, length) = to_kernel(to);
@@ -143,7 +143,8 @@ fn write_segment(control: &mut Control, segment: u16) -> usize {
     let (space, length) = unsafe { (libc::CMSG_SPACE(2) as usize, libc::CMSG_LEN(2) as usize) };
     let header = cmsghdr { cmsg_len: length, cmsg_level: libc::SOL_UDP, cmsg_type: libc::UDP_SEGMENT };
     let pointer = control.0.as_mut_ptr();
-    // SAFETY: a control is aligned for a cmsghdr and larger than `space`; the two octets behind the header hold the value.
+    // SAFETY: a control is aligned for a cmsghdr and larger than `space`; the two bytes behind the header hold the
+    // value.
     unsafe {
         pointer.cast::<cmsghdr>().write(header);
         pointer.add(size_of::<cmsghdr>()).cast::<u16>().write_unaligned(segment);
@@ -163,7 +164,7 @@ pub struct Received {
     /// The message was longer than the buffer.
     pub truncated: bool,
     pub from: Option<SocketAddr>,
-    /// Several datagrams of one sender, each of so many octets but the last (UDP_GRO).
+    /// Several datagrams of one sender, each of so many bytes but the last (UDP_GRO).
     pub segment: Option<usize>,
     /// A VLAN tag that the kernel took out of the frame (PACKET_AUXDATA).
     pub tag: Option<StrippedTag>,
@@ -211,7 +212,7 @@ impl ReceiveQueue {
     fn prepare(&mut self, at: usize, buffer: &mut [u8]) {
         let tables = &mut self.tables;
         tables.parts[at] = iovec { iov_base: buffer.as_mut_ptr().cast(), iov_len: buffer.len() };
-        // SAFETY: all-zero octets are a valid mmsghdr.
+        // SAFETY: all-zero bytes are a valid mmsghdr.
         let mut header: mmsghdr = unsafe { zeroed() };
         header.msg_hdr.msg_name = (&raw mut tables.names[at]).cast();
         header.msg_hdr.msg_namelen = size_of::<sockaddr_storage>() as socklen_t;
@@ -256,12 +257,12 @@ fn read_controls(control: &Control, length: usize, received: &mut Received) {
 fn read_control(level: c_int, kind: c_int, data: &[u8], received: &mut Received) {
     match (level, kind) {
         (libc::SOL_UDP, libc::UDP_GRO) if data.len() >= size_of::<c_int>() => {
-            // SAFETY: the length was checked; any octets are a valid int.
+            // SAFETY: the length was checked; any bytes are a valid int.
             let segment = unsafe { data.as_ptr().cast::<c_int>().read_unaligned() };
             received.segment = usize::try_from(segment).ok().filter(|&it| it > 0);
         }
         (libc::SOL_PACKET, libc::PACKET_AUXDATA) if data.len() >= size_of::<tpacket_auxdata>() => {
-            // SAFETY: the length was checked; any octets are a valid tpacket_auxdata.
+            // SAFETY: the length was checked; any bytes are a valid tpacket_auxdata.
             let auxiliary = unsafe { data.as_ptr().cast::<tpacket_auxdata>().read_unaligned() };
             received.tag = stripped_tag(&auxiliary);
         }
@@ -280,7 +281,7 @@ fn stripped_tag(auxiliary: &tpacket_auxdata) -> Option<StrippedTag> {
 
 /// Receives one message of a socket's error queue: its control messages and the address that it was sent to.
 pub(crate) fn receive_error(socket: &impl AsFd, controls: &mut [u8]) -> io::Result<(Option<SocketAddr>, usize)> {
-    // SAFETY: all-zero octets are valid values of both.
+    // SAFETY: all-zero bytes are valid values of both.
     let (mut name, mut header) = unsafe { (zeroed::<sockaddr_storage>(), zeroed::<libc::msghdr>()) };
     header.msg_name = (&raw mut name).cast();
     header.msg_namelen = size_of::<sockaddr_storage>() as socklen_t;

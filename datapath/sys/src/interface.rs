@@ -28,7 +28,7 @@ pub fn interfaces() -> io::Result<Vec<(c_int, String)>> {
     }
     // SAFETY: the list ends with an entry of number 0, which is never passed, and lives until it is freed below.
     let entries = (0..).map(|at| unsafe { list.add(at).read() }).take_while(|it| it.if_index != 0);
-    // SAFETY: the name of an entry is a string that ends with a zero octet.
+    // SAFETY: the name of an entry is a string that ends with a zero byte.
     let name = |it: libc::if_nameindex| unsafe { CStr::from_ptr(it.if_name) }.to_string_lossy().into_owned();
     let all = entries.map(|it| (it.if_index as c_int, name(it))).collect();
     // SAFETY: `list` came from if_nameindex and is given back once; the names are copies.
@@ -78,7 +78,7 @@ fn ask_device(name: &CStr, what: libc::Ioctl) -> io::Result<libc::ifreq> {
 
 /// An empty request about the device of this name; None: the name is too long.
 pub(crate) fn request_for(name: &[u8]) -> Option<libc::ifreq> {
-    // SAFETY: all-zero octets are a valid ifreq.
+    // SAFETY: all-zero bytes are a valid ifreq.
     let mut request: libc::ifreq = unsafe { zeroed() };
     for (to, from) in request.ifr_name.iter_mut().zip(name) {
         *to = *from as libc::c_char;

@@ -15,7 +15,7 @@ pub struct LinkSettings {
     pub mtu: u32,
     /// Frames that may wait in the device.
     pub queue: u32,
-    /// The largest super-frame that the kernel gives to the device, in octets of its IP packet.
+    /// The largest super-frame that the kernel gives to the device, in bytes of its IP packet.
     pub largest_packet: u32,
 }
 

@@ -51,7 +51,8 @@ impl MappedWords {
     }
 
     pub fn words(&self) -> &[AtomicU64] {
-        // SAFETY: the mapping is page-aligned, `count` words long, and lives as long as `self`; any octets are valid words.
+        // SAFETY: the mapping is page-aligned, `count` words long, and lives as long as `self`; any bytes are valid
+        // words.
         unsafe { std::slice::from_raw_parts(self.words.as_ptr(), self.count) }
     }
 }

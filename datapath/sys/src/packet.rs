@@ -115,13 +115,13 @@ fn unbound() -> io::Result<OwnedFd> {
 }
 
 fn bind(fd: &OwnedFd, index: c_int, protocol: c_int) -> io::Result<()> {
-    // SAFETY: all-zero octets are a valid sockaddr_ll.
+    // SAFETY: all-zero bytes are a valid sockaddr_ll.
     let mut address: libc::sockaddr_ll = unsafe { zeroed() };
     address.sll_family = libc::AF_PACKET as u16;
     address.sll_protocol = (protocol as u16).to_be();
     address.sll_ifindex = index;
     let length = size_of::<libc::sockaddr_ll>() as libc::socklen_t;
-    // SAFETY: `address` is `length` readable octets and outlives the call.
+    // SAFETY: `address` is `length` readable bytes and outlives the call.
     check(unsafe { libc::bind(fd.as_raw_fd(), (&raw const address).cast(), length) }).map(drop)
 }
 

@@ -16,7 +16,7 @@ pub struct Pages {
 
 /// A buffer of some [`Pages`]: its one owner. The memory lives as long as any of its buffers.
 ///
-/// The default is a buffer of no octets, to put in the place of one that is lent.
+/// The default is a buffer of no bytes, to put in the place of one that is lent.
 #[derive(Default)]
 pub struct Buffer {
     memory: Option<Memory>,
@@ -48,7 +48,7 @@ impl Pages {
         let start = NonNull::new(pointer.cast::<u8>()).expect("the kernel never maps address zero unasked");
         let pages = Arc::new(Self { start, length });
         let buffer = |at: usize| {
-            // SAFETY: `at * size` is within the mapping, which has `buffers * size` octets.
+            // SAFETY: `at * size` is within the mapping, which has `buffers * size` bytes.
             let start = unsafe { start.add(at * size) };
             Buffer { memory: Some(Memory { start, length: size, pages: Arc::clone(&pages) }) }
         };
@@ -56,7 +56,7 @@ impl Pages {
     }
 
     /// How much memory it is, used or not.
-    pub fn octets(&self) -> usize {
+    pub fn bytes(&self) -> usize {
         self.length
     }
 
@@ -81,7 +81,7 @@ impl Buffer {
         self.memory.as_ref().map(|it| &it.pages)
     }
 
-    /// Its first octet.
+    /// Its first byte.
     #[cfg(feature = "verbs")]
     pub(crate) fn start(&self) -> NonNull<u8> {
         self.memory.as_ref().map_or(NonNull::dangling(), |it| it.start)
@@ -93,7 +93,7 @@ impl Deref for Buffer {
 
     fn deref(&self) -> &[u8] {
         match &self.memory {
-            // SAFETY: the stretch is mapped, belongs to this buffer alone, and any octets are valid.
+            // SAFETY: the stretch is mapped, belongs to this buffer alone, and any bytes are valid.
             Some(it) => unsafe { std::slice::from_raw_parts(it.start.as_ptr(), it.length) },
             None => &[],
         }

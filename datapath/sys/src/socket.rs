@@ -56,7 +56,7 @@ pub(crate) fn open_for_ioctl() -> io::Result<OwnedFd> {
 /// Sets an option that `rustix` has no function for.
 pub(crate) fn set_option<T: Copy>(fd: &impl AsFd, level: c_int, name: c_int, value: T) -> io::Result<()> {
     let length = size_of::<T>() as socklen_t;
-    // SAFETY: `value` is `length` readable octets and outlives the call; the kernel checks level, name and length.
+    // SAFETY: `value` is `length` readable bytes and outlives the call; the kernel checks level, name and length.
     check(unsafe { libc::setsockopt(fd.as_fd().as_raw_fd(), level, name, (&raw const value).cast(), length) }).map(drop)
 }
 
@@ -69,7 +69,7 @@ pub(crate) fn set_buffers(fd: &OwnedFd, bytes: usize) -> rustix::io::Result<()> 
 
 /// Any address, in the kernel's form, and its length.
 pub(crate) fn to_kernel(address: SocketAddr) -> (sockaddr_storage, socklen_t) {
-    // SAFETY: all-zero octets are a valid sockaddr_storage.
+    // SAFETY: all-zero bytes are a valid sockaddr_storage.
     let mut storage: sockaddr_storage = unsafe { zeroed() };
     let pointer = &raw mut storage;
     let length = match address {

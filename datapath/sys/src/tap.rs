@@ -7,7 +7,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use crate::check;
 use crate::interface::request_for;
 
-/// A TAP device of ours. Each read gives and each write takes one frame with an offload header of 10 octets before it.
+/// A TAP device of ours. Each read gives and each write takes one frame with an offload header of 10 bytes before it.
 /// The device goes away with the last descriptor of it.
 #[derive(Debug)]
 pub struct Tap {
@@ -22,7 +22,8 @@ const OFFLOADS: c_uint =
 const OLDER_OFFLOADS: c_uint = libc::TUN_F_CSUM | libc::TUN_F_TSO4 | libc::TUN_F_TSO6 | libc::TUN_F_TSO_ECN;
 
 impl Tap {
-    /// Makes the device; fails when any device has this name. `InvalidInput`: the name is empty or longer than 15 octets.
+    /// Makes the device; fails when any device has this name. `InvalidInput`: the name is empty or longer than 15
+    /// bytes.
     pub fn create(name: &str) -> io::Result<Self> {
         let file = OpenOptions::new()
             .read(true)

@@ -93,7 +93,7 @@ impl UdpSocket {
 /// The first control message of the error queue is a cmsghdr and a sock_extended_err, whose first field is the errno.
 fn error_number(controls: &[u8]) -> Option<u32> {
     let at = size_of::<libc::cmsghdr>();
-    controls.get(at..at + 4).map(|octets| u32::from_ne_bytes([octets[0], octets[1], octets[2], octets[3]]))
+    controls.get(at..at + 4).map(|bytes| u32::from_ne_bytes([bytes[0], bytes[1], bytes[2], bytes[3]]))
 }
 
 impl AsFd for UdpSocket {

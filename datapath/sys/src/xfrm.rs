@@ -73,14 +73,14 @@ impl Association {
         let mut message = request(
             INFO,
             &[
-                (0, &octets(to)),
-                (16, &octets(from)),
+                (0, &bytes(to)),
+                (16, &bytes(from)),
                 (40, &family),
                 (42, &[prefix, prefix]),
-                (DESTINATION, &octets(to)),
+                (DESTINATION, &bytes(to)),
                 (SPI, &spi.to_be_bytes()),
                 (76, &[IPPROTO_ESP as u8]),
-                (SOURCE, &octets(from)),
+                (SOURCE, &bytes(from)),
                 (96, &NO_LIMITS),
                 (OWNER, &owner.to_ne_bytes()),
                 (FAMILY, &family),
@@ -119,7 +119,7 @@ impl AssociationId {
     }
 
     pub fn remove(self) -> io::Result<()> {
-        let (to, family) = (octets(self.to), family(self.to.is_ipv6()));
+        let (to, family) = (bytes(self.to), family(self.to.is_ipv6()));
         let id = request(24, &[(0, &to), (16, &self.spi.to_be_bytes()), (20, &family), (22, &[IPPROTO_ESP as u8])]);
         change_in(NETLINK_XFRM, id, DELETE_ASSOCIATION, 0)
     }
@@ -146,7 +146,7 @@ impl Policy {
     }
 }
 
-/// The limits of octets and packets in `struct xfrm_lifetime_cfg`.
+/// The limits of bytes and packets in `struct xfrm_lifetime_cfg`.
 const NO_LIMITS: [u8; 32] = [0xff; 32];
 
 /// A C struct of zeros, with these fields at their offsets.
@@ -164,7 +164,7 @@ fn family(is_ipv6: bool) -> [u8; 2] {
     (if is_ipv6 { AF_INET6 } else { AF_INET } as u16).to_ne_bytes()
 }
 
-fn octets(address: IpAddr) -> Vec<u8> {
+fn bytes(address: IpAddr) -> Vec<u8> {
     match address {
         IpAddr::V4(it) => it.octets().into(),
         IpAddr::V6(it) => it.octets().into(),

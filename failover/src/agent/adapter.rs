@@ -60,7 +60,7 @@ impl Followed {
     }
 
     /// Handles a home's report that it serves the adapter on `route`. Switches if that is the pending route.
-    pub fn on_carrying(&mut self, route: &Route) -> Option<Route> {
+    pub fn on_serving(&mut self, route: &Route) -> Option<Route> {
         let pending = self.pending.as_ref()?;
         (pending.route == *route).then(|| self.switch())?
     }

@@ -206,7 +206,7 @@ impl Agent {
         effects.extend(persist.then_some(Effect::Persist));
         let carried = profiles.iter().flat_map(|it| &it.adapters).filter(|it| it.carrying);
         for it in carried.filter(|it| it.route.home.as_ref() == Some(from)) {
-            let route = self.adapters.get_mut(&it.adapter).and_then(|followed| followed.on_carrying(&it.route));
+            let route = self.adapters.get_mut(&it.adapter).and_then(|followed| followed.on_serving(&it.route));
             effects.extend(route.map(|route| Effect::Switch { adapter: it.adapter, route }));
         }
         effects.sort_by_key(Effect::rank);

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   twinrail [options] <noun> <verb> …
-//!               │         └── noun/*      options and display of each resource type; `verbs` has the common verbs
+//!               │         └── commands/*  options and display of each resource type; `verbs` has the common verbs
 //!               ▼
 //!            session      deadline, request id and actor of every call
 //!            endpoints    tries each director in turn until one responds
@@ -23,6 +23,7 @@
 
 mod bandwidth;
 mod cluster_file;
+mod commands;
 mod confirm;
 mod connect;
 mod credentials;
@@ -30,7 +31,6 @@ mod endpoints;
 mod failure;
 mod help;
 mod ip;
-mod noun;
 mod options;
 mod output;
 mod session;
@@ -44,17 +44,17 @@ use clap::Subcommand;
 use futures::future::LocalBoxFuture;
 use twinrail_proto::grpc::v1;
 
+pub use commands::{ClusterCommand, DirectorCommand, QosCommand, ServerCommand};
 pub use help::with_examples;
-pub use noun::{ClusterCommand, DirectorCommand, QosCommand, ServerCommand};
 pub use options::{CaFile, Format, Options, Precondition};
 pub use output::{render, say, table};
 pub use text::read_secret;
 
-use failure::Failure;
-use noun::{
+use commands::{
     EventCommand, FailoverCommand, ProfileCommand, SanCommand, TokenCommand, UserCommand, Verb, VhbaCommand,
     VnicCommand,
 };
+use failure::Failure;
 use session::Session;
 
 /// The client-only commands. `director` and `server` also run daemons, so the binary defines them.
@@ -106,7 +106,7 @@ pub enum Client {
     ///
     /// Rates cover the last second. For adapters and servers, SEND is what the server sends or writes, and RECEIVE is
     /// what it receives or reads. On a terminal, the tables refresh each second; other output is printed once.
-    Top(noun::Top),
+    Top(commands::Top),
     /// Serve the web UI.
     ///
     /// By default, the UI is served on 127.0.0.1 with your identity, and the command prints a one-time login link. With
@@ -148,7 +148,7 @@ async fn answer(options: Options, request: Request, program: clap::Command) -> E
         return complete(*shell, program);
     }
     let session = Session::new(options);
-    noun::renew_if_due(&session).await;
+    commands::renew_if_due(&session).await;
     match dispatch(&session, request).await {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {
@@ -168,7 +168,7 @@ async fn dispatch(session: &Session, request: Request) -> Result<(), Failure> {
         Request::Client(Client::Qos(command)) => command.run(session).await,
         Request::Client(Client::Template(command)) => command.run(session).await,
         Request::Client(Client::Profile(command)) => command.run(session).await,
-        Request::Client(Client::Vnic(command)) => noun::run_vnic(command, session).await,
+        Request::Client(Client::Vnic(command)) => commands::run_vnic(command, session).await,
         Request::Client(Client::Vhba(command)) => command.run(session).await,
         Request::Client(Client::User(command)) => command.run(session).await,
         Request::Client(Client::Token(command)) => command.run(session).await,

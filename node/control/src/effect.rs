@@ -7,7 +7,7 @@ use twinrail_failover::release::Complete;
 use twinrail_proto::domain::{Name, Timing};
 
 use crate::moves::Task;
-use crate::{Carrying, Lease, LeaseGrant, Losses, LostServers, PortChange, Refusal, Renewal, World};
+use crate::{Lease, LeaseGrant, Losses, LostServers, PortChange, Refusal, Renewal, Serving, World};
 
 #[derive(Debug, PartialEq)]
 pub enum Effect {
@@ -28,7 +28,7 @@ pub enum Effect {
     /// Send these servers their assignments. Without names: all servers.
     NotifyAgents(Option<BTreeSet<Name>>),
     /// This director carries an adapter that a traced failover gave to it.
-    Carrying(Carrying),
+    Serving(Serving),
 
     /// Send this request to the leader, which may be this director.
     RenewLease(Box<Renewal>),

@@ -217,7 +217,7 @@ impl Enforcement {
         self.published += 1;
         self.waiting.insert(self.published, revision);
         effects.push(Effect::NotifyAgents(servers));
-        effects.extend(self.reports.carrying(&vnics, now).into_iter().map(Effect::Carrying));
+        effects.extend(self.reports.serving(&vnics, now).into_iter().map(Effect::Serving));
         self.vnics = vnics;
     }
 
@@ -232,7 +232,7 @@ impl Enforcement {
         let server = |it: &AdapterId| Some(state.adapter(*it)?.0.binding.as_ref()?.server.clone());
         let servers = gone.chain(new.clone().map(|(id, _)| id)).filter_map(server);
         effects.push(Effect::NotifyAgents(Some(servers.collect())));
-        effects.extend(new.flat_map(|(&id, it)| self.reports.admitted(id, it)).map(Effect::Carrying));
+        effects.extend(new.flat_map(|(&id, it)| self.reports.admitted(id, it)).map(Effect::Serving));
     }
 }
 

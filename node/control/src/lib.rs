@@ -61,6 +61,6 @@ pub use now::Now;
 pub use permits::{LastPermit, LastPermits, PermitGrant, needs_permit};
 pub use ports::{PortChange, Seen};
 pub use renewals::{Lease, Renewal};
-pub use reports::{Admitted, Carrying, Report};
+pub use reports::{Admitted, Report, Serving};
 pub use spares::{LostServers, fleet};
 pub use world::{Trouble, Troubles, World};

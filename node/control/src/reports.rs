@@ -30,7 +30,7 @@ pub struct Report {
 
 /// An adapter that this director has begun to serve, for the failover's trace.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Carrying {
+pub struct Serving {
     pub failover: Name,
     pub trace_id: String,
     pub adapter: AdapterId,
@@ -81,7 +81,7 @@ impl Reports {
     }
 
     /// Records that the datapath now serves these vNICs.
-    pub fn carrying(&mut self, vnics: &BTreeMap<AdapterId, Epoch>, now: UnixMillis) -> Vec<Carrying> {
+    pub fn serving(&mut self, vnics: &BTreeMap<AdapterId, Epoch>, now: UnixMillis) -> Vec<Serving> {
         let mut traced = Vec::new();
         for (name, failover) in &mut self.0 {
             let carried = failover.given.iter().filter(|(id, (epoch, _))| vnics.get(id) == Some(epoch));
@@ -92,7 +92,7 @@ impl Reports {
     }
 
     /// Records that a vHBA's fence has completed. Its login counts as its announcement.
-    pub fn admitted(&mut self, adapter: AdapterId, admitted: &Admitted) -> Vec<Carrying> {
+    pub fn admitted(&mut self, adapter: AdapterId, admitted: &Admitted) -> Vec<Serving> {
         let given = self.0.iter_mut().filter(|(_, it)| it.gave(adapter, admitted.epoch));
         let traced = given.filter_map(|(name, failover)| {
             failover.announced.entry(adapter).or_insert(admitted.since);
@@ -147,13 +147,13 @@ impl Failover {
     }
 
     /// Records the first time at which the adapter is served.
-    fn carry(&mut self, name: &Name, adapter: AdapterId, at: UnixMillis) -> Option<Carrying> {
+    fn carry(&mut self, name: &Name, adapter: AdapterId, at: UnixMillis) -> Option<Serving> {
         if self.carrying.contains_key(&adapter) {
             return None;
         }
         self.carrying.insert(adapter, at);
         let (epoch, resource) = self.given.get(&adapter)?.clone();
-        Some(Carrying { failover: name.clone(), trace_id: self.trace_id.clone()?, adapter, epoch, resource })
+        Some(Serving { failover: name.clone(), trace_id: self.trace_id.clone()?, adapter, epoch, resource })
     }
 
     fn is_told(&self) -> bool {
@@ -235,7 +235,7 @@ mod tests {
         reports.committed(&name("f-42"), 10);
         reports.expect(&receipt(), &name("d2"));
         assert_eq!(tell(&mut reports)[0].committed, Some(10));
-        reports.carrying(&BTreeMap::from([(ADAPTER, EPOCH)]), 11);
+        reports.serving(&BTreeMap::from([(ADAPTER, EPOCH)]), 11);
         let news = tell(&mut reports);
         assert_eq!((&news[0].carrying, news[0].committed), (&vec![(ADAPTER, 11)], Some(10)));
         reports.announced(ADAPTER, EPOCH, 12);
@@ -278,7 +278,7 @@ mod tests {
     fn other_epochs_are_not_reported() {
         let mut reports = Reports::default();
         reports.expect(&receipt(), &name("d2"));
-        reports.carrying(&BTreeMap::from([(ADAPTER, Epoch(3))]), 11);
+        reports.serving(&BTreeMap::from([(ADAPTER, Epoch(3))]), 11);
         reports.announced(ADAPTER, Epoch(5), 12);
         assert!(reports.news().is_empty());
     }

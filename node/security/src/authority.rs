@@ -255,9 +255,9 @@ fn framed(parts: &[&[u8]]) -> Vec<u8> {
 }
 
 pub(crate) fn random<const N: usize>() -> [u8; N] {
-    let mut octets = [0; N];
-    ring::rand::SecureRandom::fill(&SystemRandom::new(), &mut octets).expect("the kernel gives random numbers");
-    octets
+    let mut bytes = [0; N];
+    ring::rand::SecureRandom::fill(&SystemRandom::new(), &mut bytes).expect("the kernel gives random numbers");
+    bytes
 }
 
 fn params(name: &str, dates: [Seconds; 2]) -> CertificateParams {

@@ -230,11 +230,11 @@ fn vnic(
         routes: _,
     } = vnic;
     let adapter = AdapterId(adapter);
-    let octets: [u8; 6] = mac.as_slice().try_into().map_err(|_| MessageError::MacLength(mac.len()))?;
+    let bytes: [u8; 6] = mac.as_slice().try_into().map_err(|_| MessageError::MacLength(mac.len()))?;
     let trunk = trunk_vlans.into_iter().map(VlanId::try_from).collect::<Result<_, _>>()?;
     let device = Device {
         name: Name::new(name)?,
-        mac: MacAddress::new(octets)?,
+        mac: MacAddress::new(bytes)?,
         mtu: Mtu::try_from(mtu)?,
         trunk,
         further_macs,

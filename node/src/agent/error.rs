@@ -21,7 +21,7 @@ pub enum AgentError {
     #[error("the cluster name is not valid in a gRPC header")]
     ClusterName,
     #[error("cannot start the device daemon: {0}")]
-    Holder(std::io::Error),
+    DeviceDaemon(std::io::Error),
     #[error("the datapath stopped unexpectedly")]
     Closed,
 }

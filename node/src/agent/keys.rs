@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use twinrail_datapath::seal::{Keyring, RailKey};
+use twinrail_datapath::auth::{Keyring, RailKey};
 use twinrail_proto::domain::{Name, RailAddresses};
 use twinrail_proto::grpc::internal::v1::DirectorMessage;
 use twinrail_security::{Connector, Credentials, Seconds, SecurityError, Trust, files, now};

@@ -3,19 +3,19 @@
 //!
 //! ```text
 //!   attach (one stream per director) ──▶ run: failover::agent decides ──▶ table ──▶ datapath: devices, rails
-//!        ▲                                    │                      └──▶ order ──▶ holder: vHBAs, in a second process
+//!        ▲                                    │                      └──▶ order ──▶ device_daemon: vHBAs, in a second process
 //!        └── said: releases, device reports ──┘        memory: the highest epochs, on disk
 //! ```
 
 mod application;
 mod attach;
-mod carriers;
 mod convert;
 mod copy;
+mod datapaths;
+mod device_daemon;
 mod error;
 mod flushes;
 mod followed;
-mod holder;
 mod inspector;
 mod keeper;
 mod keys;
@@ -34,8 +34,8 @@ pub(crate) use application::addresses;
 pub use application::stop_applications;
 pub(crate) use application::unmanaged_units;
 pub(crate) use attach::LONGEST_RETRY;
+pub use device_daemon::{run_device_daemon, stop_device_daemons};
 pub use error::AgentError;
-pub use holder::{run_holder, stop_holders};
 pub(crate) use memory::remembers_cluster;
 pub use run::{run, run_on};
 pub(crate) use state_dir::is_running;

@@ -16,7 +16,7 @@ const DEFAULT_PAGE_SIZE: usize = 100;
 /// this (AIP-158).
 const MAX_PAGE_SIZE: usize = 1000;
 /// A page ends with the item that reaches this: gRPC clients take messages of 4 MiB unless told otherwise.
-const MAX_PAGE_OCTETS: usize = 3 << 20;
+const MAX_PAGE_BYTES: usize = 3 << 20;
 
 /// Which page a caller wants; `C` is what the items are ordered by.
 #[derive(Debug)]
@@ -77,19 +77,19 @@ impl<C: Ord + Display + FromStr> Pager<C> {
         write: impl Fn(T) -> M,
     ) -> Page<M> {
         let mut page = Page { items: Vec::new(), next_page_token: String::new(), total_size: 0 };
-        let (mut octets, mut last) = (0, None);
+        let (mut bytes, mut last) = (0, None);
         for item in items {
             page.total_size = page.total_size.saturating_add(1);
             let at = cursor(&item);
             if !page.next_page_token.is_empty() || self.after.as_ref().is_some_and(|after| at <= *after) {
                 continue;
             }
-            if let Some(last) = last.as_ref().filter(|_| page.items.len() == self.size || octets >= MAX_PAGE_OCTETS) {
+            if let Some(last) = last.as_ref().filter(|_| page.items.len() == self.size || bytes >= MAX_PAGE_BYTES) {
                 page.next_page_token = encode(self.list, last);
                 continue;
             }
             let message = write(item);
-            octets += message.encoded_len();
+            bytes += message.encoded_len();
             page.items.push(message);
             last = Some(at);
         }
@@ -151,10 +151,10 @@ mod tests {
 
     #[test]
     fn long_messages_make_short_pages() {
-        let long = "x".repeat(MAX_PAGE_OCTETS / 3);
+        let long = "x".repeat(MAX_PAGE_BYTES / 3);
         let page = pager(100, "").unwrap().cut(0..10u32, |number| *number, |_| long.clone());
         assert_eq!((page.items.len(), page.total_size), (3, 10));
-        let longer = "x".repeat(2 * MAX_PAGE_OCTETS);
+        let longer = "x".repeat(2 * MAX_PAGE_BYTES);
         let page = pager(100, &page.next_page_token).unwrap().cut(0..10u32, |number| *number, |_| longer.clone());
         assert_eq!(page.items.len(), 1, "one at least");
         assert_eq!(decode::<u32>("numbers", &page.next_page_token), Some(3));

@@ -222,8 +222,8 @@ mod tests {
         for status in [of_fields(errors), of_call(CallError::InvalidTarget("x".repeat(100_000)))] {
             // In headers the details are base64 (4 for 3) and every byte of the message that is not ASCII becomes
             // three.
-            let octets = status.details().len() * 4 / 3 + status.message().len() * 3;
-            assert!(octets < 14 * 1024, "{octets}");
+            let bytes = status.details().len() * 4 / 3 + status.message().len() * 3;
+            assert!(bytes < 14 * 1024, "{bytes}");
         }
     }
 }

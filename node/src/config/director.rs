@@ -10,7 +10,7 @@ use twinrail_proto::domain::{AdminState, Director, DirectorId, DirectorRole, Nam
 use super::rail::check_rails;
 use super::security::{DirectorSecurity, Mode, folder};
 use super::{
-    CarrierSetting, Check, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, check_cluster,
+    Check, DatapathSetting, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, check_cluster,
     check_directors, check_path, problem_if,
 };
 
@@ -30,7 +30,7 @@ pub struct DirectorConfig {
     #[serde(default)]
     pub verbs: Verbs,
     #[serde(default)]
-    pub carrier: CarrierSetting,
+    pub carrier: DatapathSetting,
     /// See [`Self::threads()`].
     pub threads: Option<usize>,
     /// The directors that found the cluster, this one among them: the same list on all of them. A director that joins a

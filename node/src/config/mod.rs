@@ -22,7 +22,7 @@ use twinrail_proto::domain::{MAX_DIRECTORS, Name, RailAddresses, Timing};
 
 pub use application::ApplicationConfig;
 pub use director::{DirectorConfig, DirectorVhba, InitialDirector, Listen};
-pub use rail::{CarrierSetting, RailChoice, Transport, Verbs, VerbsRail, rail_kinds};
+pub use rail::{DatapathSetting, RailChoice, Transport, Verbs, VerbsRail, rail_kinds};
 pub use review::review;
 pub use security::{CipherSetting, DirectorSecurity, Mode, Protect, ServerSecurity};
 pub use server::{KnownDirector, ServerConfig, SocketMode, VhbaSettings};
@@ -219,10 +219,10 @@ pub fn rails_config(
     cluster: &str,
     addresses: RailAddresses,
     kinds: [RailKind; 2],
-    carrier: CarrierSetting,
+    datapath: DatapathSetting,
     timing: &Timing,
 ) -> RailsConfig {
-    RailsConfig { kinds, carrier: carrier.into(), tempo: tempo(timing), ..RailsConfig::new(cluster, addresses) }
+    RailsConfig { kinds, datapath: datapath.into(), tempo: tempo(timing), ..RailsConfig::new(cluster, addresses) }
 }
 
 /// The datapath's hello interval and failure-detection limits.

@@ -1,5 +1,5 @@
 use serde::Deserialize;
-use twinrail_datapath::CarrierChoice;
+use twinrail_datapath::DatapathChoice;
 use twinrail_datapath::rail::RailKind;
 use twinrail_datapath::rail::verbs::VerbsConfig;
 
@@ -8,19 +8,19 @@ use super::{Problem, problem_if};
 /// `carrier`: selects the kernel (eBPF) or the user-space datapath.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum CarrierSetting {
+pub enum DatapathSetting {
     #[default]
     Auto,
     Kernel,
     User,
 }
 
-impl From<CarrierSetting> for CarrierChoice {
-    fn from(setting: CarrierSetting) -> Self {
+impl From<DatapathSetting> for DatapathChoice {
+    fn from(setting: DatapathSetting) -> Self {
         match setting {
-            CarrierSetting::Auto => Self::Auto,
-            CarrierSetting::Kernel => Self::Kernel,
-            CarrierSetting::User => Self::User,
+            DatapathSetting::Auto => Self::Auto,
+            DatapathSetting::Kernel => Self::Kernel,
+            DatapathSetting::User => Self::User,
         }
     }
 }

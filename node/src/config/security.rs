@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::de::Error;
 use serde::{Deserialize, Deserializer};
-use twinrail_datapath::seal::{Cipher, Demands, Policy};
+use twinrail_datapath::auth::{Cipher, Demands, Policy};
 use twinrail_security::LIFETIME;
 
 use super::{Problem, Rails};

@@ -8,7 +8,7 @@ use super::application::{ApplicationConfig, check_applications};
 use super::rail::check_rails;
 use super::security::{Mode, ServerSecurity, folder};
 use super::{
-    CarrierSetting, Check, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, VmUser, check_cluster,
+    Check, DatapathSetting, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, VmUser, check_cluster,
     check_directors, check_path, problem_if,
 };
 
@@ -28,7 +28,7 @@ pub struct ServerConfig {
     #[serde(default)]
     pub verbs: Verbs,
     #[serde(default)]
-    pub carrier: CarrierSetting,
+    pub carrier: DatapathSetting,
     /// Directors to start with; the agent learns of the others from them.
     pub directors: Vec<KnownDirector>,
     /// None: the server is open.

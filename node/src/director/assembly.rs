@@ -29,22 +29,18 @@ use twinrail_security::Kind;
 
 use super::access::join::JoinEndpoint;
 use super::access::security::Security;
+use super::bootstrap::bootstrap;
+use super::bootstrap::founders::found_with_all;
 use super::calls::cluster::Cluster;
 use super::calls::leader::LeaderEndpoint;
 use super::calls::lines::Lines;
 use super::calls::peer_check::PeerCheck;
-use super::carrying::frame_path::FramePath;
-use super::carrying::publish::publish;
-use super::carrying::timing::store_timing;
 use super::control::driver::drive;
 use super::control::shared::SharedControl;
 use super::core::{Core, SharedCore};
 use super::error::DirectorError;
-use super::founding::backup::BackupEndpoint;
-use super::founding::bootstrap::bootstrap;
-use super::founding::founders::found_with_all;
-use super::founding::look_around::look_around;
 use super::health;
+use super::inspection::InspectionEndpoint;
 use super::placement::bandwidth::record_link_speeds;
 use super::placement::portals::watch_portals;
 use super::placement::ports::watch_ports;
@@ -53,11 +49,15 @@ use super::raft::membership;
 use super::raft::peers::Peers;
 use super::raft::peers_task::ask_for_stores;
 use super::raft::{self, Network, RaftEndpoint, RaftSettings, watch_leader};
+use super::recovery::backup::BackupEndpoint;
+use super::recovery::look_around::look_around;
 use super::restart;
-use super::safety::InspectionEndpoint;
 use super::servers::agents::AgentEndpoint;
 use super::servers::claims::ClaimBook;
 use super::servers::hub::AgentHub;
+use super::serving::frame_path::FramePath;
+use super::serving::publish::publish;
+use super::serving::timing::store_timing;
 use super::vhba::{HomeEndpoint, Vhbas};
 use crate::config::DirectorConfig;
 use crate::link::{Dial, Identity, Links, PathTable};
@@ -348,7 +348,7 @@ async fn take(core: &SharedCore, event: Event) -> bool {
         Event::Started
         | Event::Stopped
         | Event::Restarted { .. }
-        | Event::Carrying { .. }
+        | Event::Serving { .. }
         | Event::ServerReady { .. }
         | Event::Steered
         | Event::DeviceFailed { .. } => {}

@@ -11,14 +11,14 @@ use twinrail_raft_store::raft::{Raft, Vote};
 use twinrail_raft_store::store::{Counters, StateView};
 
 use super::access::security::Security;
+use super::bootstrap::remembering::Remembering;
 use super::calls::lines::Lines;
-use super::carrying::frame_path::FramePath;
 use super::control::shared::SharedControl;
-use super::founding::remembering::Remembering;
 use super::raft::members::Members;
 use super::raft::peers::Peers;
 use super::servers::claims::ClaimBook;
 use super::servers::hub::AgentHub;
+use super::serving::frame_path::FramePath;
 use super::traffic::meter::Rates;
 use super::vhba::Vhbas;
 pub use crate::clock::unix_millis;

@@ -6,9 +6,9 @@ use twinrail_proto::domain::Name;
 use twinrail_raft_store::store::StoreError;
 
 use super::access::start::KeysError;
-use super::founding::backup::TakeError;
-use super::founding::bootstrap::BootstrapError;
+use super::bootstrap::BootstrapError;
 use super::raft::RaftSetupError;
+use super::recovery::backup::TakeError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum DirectorError {

@@ -19,7 +19,7 @@ pub(crate) async fn report_health(core: SharedCore, reporter: HealthReporter) {
     loop {
         every.tick().await;
         let leased = core.control.lease_left().is_some();
-        let now = (core.leader().is_some() && leased, leased && core.frames.carrying());
+        let now = (core.leader().is_some() && leased, leased && core.frames.is_serving());
         if said == Some(now) {
             continue;
         }

@@ -195,7 +195,7 @@ fn traffic(counters: &Counters, pick: fn((u64, u64)) -> u64) -> Vec<(Labels, u64
     for (adapter, it) in &counters.adapters {
         for (direction, traffic) in [("from_server", it.from_server), ("to_server", it.to_server)] {
             let labels = vec![("adapter", adapter.to_string()), ("direction", direction.to_owned())];
-            rows.push((labels, pick((traffic.frames, traffic.octets))));
+            rows.push((labels, pick((traffic.frames, traffic.bytes))));
         }
     }
     rows

@@ -6,13 +6,14 @@
 //!   control            drives the control core, which makes the decisions: start reading at `control::driver`
 //!
 //!   access             who gets in: the CA, listeners, tokens
-//!   founding           founds, recovers, restores or joins a cluster
+//!   bootstrap          creates a cluster, and registers each new director
+//!   recovery           backups; recovers, restores or rejoins a cluster
 //!   raft               consensus: the network, elections, voters
 //!   calls              the API's calls, on their way to the leader
-//!   safety             what a change would disrupt; releases that wait until they are safe
+//!   inspection         what a change would disrupt; releases that wait until they are safe
 //!   placement          watches ports, commits plans
 //!   network            problems of rails and LAN ports, for the operator
-//!   carrying           tables and leases for the datapath
+//!   serving            tables and leases for the datapath
 //!   servers            the agents' streams
 //!   traffic            current rates and bottlenecks
 //!   vhba               disks: logins at SANs, their fences, and the commands of the servers
@@ -20,21 +21,22 @@
 
 mod access;
 mod assembly;
+mod bootstrap;
 mod calls;
-mod carrying;
 mod control;
 mod core;
 mod error;
-mod founding;
 mod health;
+mod inspection;
 mod metrics;
 mod network;
 mod placement;
 mod raft;
+mod recovery;
 mod restart;
 mod run;
-mod safety;
 mod servers;
+mod serving;
 mod status;
 mod traffic;
 mod upgrade;
@@ -49,16 +51,16 @@ pub use calls::cluster::{Cluster, StateRef};
 pub use calls::feed::Changes;
 pub use calls::leader::digest;
 pub use calls::message::{CallError, Intent, LeaderRequest, WatchError, new_request_id};
-pub use carrying::frame_path::FramePath;
 pub use error::DirectorError;
-pub use founding::backup::{TakeError, back_up};
-pub(crate) use founding::membership::{Membership, membership};
-pub use founding::recover::{Consent, RecoverError, recover, restore};
-pub use founding::report::Report;
+pub use inspection::{Checked, GuardError};
 pub use raft::RaftSettings;
 pub use raft::peers::Vote;
+pub use recovery::backup::{TakeError, back_up};
+pub(crate) use recovery::membership::{Membership, membership};
+pub use recovery::recover::{Consent, RecoverError, recover, restore};
+pub use recovery::report::Report;
 pub use run::run;
-pub use safety::{Checked, GuardError};
 pub use servers::hub::{DeviceState, VhbaReport};
+pub use serving::frame_path::FramePath;
 pub use status::{AdapterCounts, ClusterStatus, DirectorStatus, PathStatus, UplinkStatus};
 pub use vhba::{Vhbas, guard_ports};

@@ -13,7 +13,7 @@ use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_raft_store::state::State;
 
 use super::core::{Core, SharedCore};
-use crate::carrier::write_carrier;
+use crate::datapath_kind::write_datapath_kind;
 use crate::problems::Problems;
 use crate::qos_status::{is_fault, write_problem};
 use crate::rail_speed::RailSpeeds;
@@ -41,7 +41,7 @@ pub(super) async fn watch_network(core: SharedCore, datapath: Weak<DirectorDatap
         let report = NetworkReport { rails, ports, rail_mbps: speeds.slower() };
         logged.log_network(report.rails.iter().chain(report.ports.values().flat_map(|it| &it.problems)));
         *core.peers.own_network.lock() = Arc::new(report);
-        *core.peers.own_carrier.lock() = Some(write_carrier(core.frames.carrier()));
+        *core.peers.own_datapath.lock() = Some(write_datapath_kind(core.frames.datapath_kind()));
         tokio::time::sleep(CHECK_EVERY).await;
     }
 }

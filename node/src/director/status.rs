@@ -180,7 +180,7 @@ impl Core {
                     vote => vote,
                 },
                 uplinks: uplinks(&it.name),
-                carrier: self.carrier_of(it.id.0).filter(|_| alive(&it.name)),
+                carrier: self.datapath_of(it.id.0).filter(|_| alive(&it.name)),
                 security: self.security_of(it.id.0),
                 network_problems: self.network_problems(&it.name, &needed_mtus),
             })

@@ -78,24 +78,24 @@ pub(super) struct Given {
 
 impl TokenSource {
     pub(super) fn read(self, kind: Kind) -> Result<Given, JoinError> {
-        let mut octets = Vec::new();
+        let mut bytes = Vec::new();
         match (self.token.filter(|it| it != "-"), self.token_file.filter(|it| it.as_os_str() != "-")) {
             (Some(text), _) if Path::new(&text).is_file() => {
                 return Err(JoinError::Unfit(format!("to read the token from a file, use --token-file {text}")));
             }
-            (Some(text), _) => octets = text.into_bytes(),
+            (Some(text), _) => bytes = text.into_bytes(),
             (_, Some(file)) => {
-                let read = std::fs::File::open(file).and_then(|it| it.take(MOST_READ).read_to_end(&mut octets));
+                let read = std::fs::File::open(file).and_then(|it| it.take(MOST_READ).read_to_end(&mut bytes));
                 read.map_err(JoinError::Read)?;
             }
             _ if io::stdin().is_terminal() => {
                 eprint!("token: ");
-                octets = read_pasted(io::stdin().lock().take(MOST_READ)).map_err(JoinError::Read)?;
+                bytes = read_pasted(io::stdin().lock().take(MOST_READ)).map_err(JoinError::Read)?;
             }
-            _ => _ = io::stdin().take(MOST_READ).read_to_end(&mut octets).map_err(JoinError::Read)?,
+            _ => _ = io::stdin().take(MOST_READ).read_to_end(&mut bytes).map_err(JoinError::Read)?,
         }
         // A token is ASCII, so this also reads UTF-16 and drops a byte order mark.
-        let text: String = octets.into_iter().filter(u8::is_ascii_graphic).map(char::from).collect();
+        let text: String = bytes.into_iter().filter(u8::is_ascii_graphic).map(char::from).collect();
         let token = Token::read(&text)?;
         if token.principal.kind == kind {
             Ok(Given { text, token })

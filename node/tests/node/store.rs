@@ -34,14 +34,14 @@ fn make_store(data: &Path) {
     }
 }
 
-/// Octets changed, lost at the end, or zeroed, as disks do it.
-fn damage(octets: &mut Vec<u8>, number: usize) {
-    let used = octets.iter().rposition(|it| *it != 0).unwrap();
+/// Bytes changed, lost at the end, or zeroed, as disks do it.
+fn damage(bytes: &mut Vec<u8>, number: usize) {
+    let used = bytes.iter().rposition(|it| *it != 0).unwrap();
     let place = used * number / DAMAGES;
     match number % 3 {
-        0 => octets[place] ^= 0x55,
-        1 => octets.truncate(place),
-        _ => octets[place..].iter_mut().take(4_096).for_each(|it| *it = 0),
+        0 => bytes[place] ^= 0x55,
+        1 => bytes.truncate(place),
+        _ => bytes[place..].iter_mut().take(4_096).for_each(|it| *it = 0),
     }
 }
 
@@ -59,9 +59,9 @@ fn a_damaged_store_ends_with_the_way_back() {
         let data = folder.path().join(number.to_string());
         make_store(&data);
         let file = data.join("sled/db");
-        let mut octets = std::fs::read(&file).unwrap();
-        damage(&mut octets, number);
-        std::fs::write(&file, octets).unwrap();
+        let mut bytes = std::fs::read(&file).unwrap();
+        damage(&mut bytes, number);
+        std::fs::write(&file, bytes).unwrap();
         ends_with_the_way_back(&data, &format!("damage {number}"));
     }
 }

@@ -24,7 +24,7 @@ fn check(bytes: &[u8]) {
             assert!(fragment.index < fragment.count);
             assert!(fragment.data.len() <= usize::from(fragment.piece));
         }
-        Message::Frames(records) | Message::Sealed(records) => check_records(records),
+        Message::Frames(records) | Message::Authenticated(records) => check_records(records),
         Message::Probe => {}
         Message::Connection(connection) => {
             let encoded = connection.encode();

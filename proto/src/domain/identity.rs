@@ -4,7 +4,7 @@ use std::str::FromStr;
 use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
-/// A unicast EUI-48 MAC address (IEEE 802, clause 8.2): six octets, the group bit clear, not all zero.
+/// A unicast EUI-48 MAC address (IEEE 802, clause 8.2): six bytes, the group bit clear, not all zero.
 #[derive(Clone, Copy, Display, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 #[display("{}", colons(_0))]
@@ -31,14 +31,14 @@ pub enum IdentityError {
 }
 
 impl MacAddress {
-    pub fn new(octets: [u8; 6]) -> Result<Self, IdentityError> {
-        if octets == [0; 6] {
+    pub fn new(bytes: [u8; 6]) -> Result<Self, IdentityError> {
+        if bytes == [0; 6] {
             return Err(IdentityError::MacZero);
         }
-        if octets[0] & 1 != 0 {
-            return Err(IdentityError::MacMulticast(colons(&octets)));
+        if bytes[0] & 1 != 0 {
+            return Err(IdentityError::MacMulticast(colons(&bytes)));
         }
-        Ok(Self(octets))
+        Ok(Self(bytes))
     }
 
     pub fn octets(self) -> [u8; 6] {
@@ -47,14 +47,14 @@ impl MacAddress {
 
     /// The address as a number, for ranges.
     pub fn to_u64(self) -> u64 {
-        self.0.iter().fold(0, |number, &octet| number << 8 | u64::from(octet))
+        self.0.iter().fold(0, |number, &byte| number << 8 | u64::from(byte))
     }
 
     pub fn from_u64(number: u64) -> Result<Self, IdentityError> {
-        let [0, 0, octets @ ..] = number.to_be_bytes() else {
+        let [0, 0, bytes @ ..] = number.to_be_bytes() else {
             return Err(IdentityError::MacSyntax(format!("{number:x}")));
         };
-        Self::new(octets)
+        Self::new(bytes)
     }
 }
 
@@ -77,8 +77,8 @@ impl Wwn {
     }
 }
 
-fn colons(octets: &[u8]) -> String {
-    octets.iter().map(|octet| format!("{octet:02x}")).collect::<Vec<_>>().join(":")
+fn colons(bytes: &[u8]) -> String {
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(":")
 }
 
 /// As iSCSI, udev, sysfs and NVMe over Fibre Channel print them.
@@ -86,7 +86,7 @@ const PREFIXES: [&str; 5] = ["naa.", "wwn-0x", "pn-0x", "nn-0x", "0x"];
 
 /// Reads `N` bytes in hex: in groups of equal size with one kind of separator, or byte by byte without leading zeros, as
 /// Solaris, macOS and AIX print them. A mix of padded and short bytes is a typing error.
-fn parse_octets<const N: usize>(text: &str) -> Option<[u8; N]> {
+fn parse_bytes<const N: usize>(text: &str) -> Option<[u8; N]> {
     let text = text.trim().to_ascii_lowercase();
     let text = PREFIXES.iter().find_map(|prefix| text.strip_prefix(prefix)).unwrap_or(&text);
     let separator = text.chars().find(|c| matches!(c, ':' | '-' | '.') || c.is_whitespace()).unwrap_or(':');
@@ -102,26 +102,26 @@ fn parse_octets<const N: usize>(text: &str) -> Option<[u8; N]> {
     if digits.len() != 2 * N || !digits.bytes().all(|b| b.is_ascii_hexdigit()) {
         return None;
     }
-    let mut octets = [0; N];
-    for (i, octet) in octets.iter_mut().enumerate() {
-        *octet = u8::from_str_radix(&digits[2 * i..2 * i + 2], 16).ok()?;
+    let mut bytes = [0; N];
+    for (i, byte) in bytes.iter_mut().enumerate() {
+        *byte = u8::from_str_radix(&digits[2 * i..2 * i + 2], 16).ok()?;
     }
-    Some(octets)
+    Some(bytes)
 }
 
 impl FromStr for MacAddress {
     type Err = IdentityError;
     fn from_str(text: &str) -> Result<Self, IdentityError> {
-        let octets = parse_octets(text).ok_or_else(|| IdentityError::MacSyntax(text.to_owned()))?;
-        Self::new(octets)
+        let bytes = parse_bytes(text).ok_or_else(|| IdentityError::MacSyntax(text.to_owned()))?;
+        Self::new(bytes)
     }
 }
 
 impl FromStr for Wwn {
     type Err = IdentityError;
     fn from_str(text: &str) -> Result<Self, IdentityError> {
-        let octets = parse_octets(text).ok_or_else(|| IdentityError::WwnSyntax(text.to_owned()))?;
-        Self::new(u64::from_be_bytes(octets))
+        let bytes = parse_bytes(text).ok_or_else(|| IdentityError::WwnSyntax(text.to_owned()))?;
+        Self::new(u64::from_be_bytes(bytes))
     }
 }
 

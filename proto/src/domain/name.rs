@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[serde(try_from = "String", into = "String")]
 pub struct Name(String);
 
-/// Most characters of a name (RFC 1035, 2.3.4: a label is 63 octets or less).
+/// Most characters of a name (RFC 1035, 2.3.4: a label is 63 bytes or less).
 const MAX_LENGTH: usize = 63;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

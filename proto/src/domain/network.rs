@@ -26,7 +26,7 @@ pub enum VlanMode {
     Trunk(BTreeSet<VlanId>),
 }
 
-/// The largest layer-3 packet of a vNIC, in octets: 1280 (IPv6's minimum, RFC 8200 section 5) to 9000.
+/// The largest layer-3 packet of a vNIC, in bytes: 1280 (IPv6's minimum, RFC 8200 section 5) to 9000.
 #[derive(Clone, Copy, Debug, Display, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "u16", into = "u16")]
 pub struct Mtu(u16);

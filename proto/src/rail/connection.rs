@@ -40,7 +40,7 @@ pub struct Offer {
     pub gid: [u8; 16],
     /// Its address in an InfiniBand subnet; 0: none (RoCE).
     pub lid: u16,
-    /// The largest packet of the port, as verbs code it: 1 is 256 octets, 5 is 4096.
+    /// The largest packet of the port, as verbs code it: 1 is 256 bytes, 5 is 4096.
     pub mtu: u8,
     /// How many messages each of the other's queue pairs may send beyond those that were taken.
     pub window: u16,
@@ -79,7 +79,7 @@ impl Connection {
         bytes
     }
 
-    /// Octets after those known here belong to a later version and are left alone.
+    /// Bytes after those known here belong to a later version and are left alone.
     pub fn parse(body: &[u8]) -> Result<Self, ParseError> {
         require("a connection message", body, CONNECTION_LENGTH)?;
         match body[0] {

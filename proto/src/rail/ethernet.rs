@@ -4,7 +4,7 @@ pub const ETHERNET_HEADER_LENGTH: usize = 14;
 /// A VLAN tag in a frame.
 pub const TAG_LENGTH: usize = 4;
 
-pub type MacOctets = [u8; 6];
+pub type MacBytes = [u8; 6];
 
 const VLAN_TAG: u16 = 0x8100;
 const SERVICE_TAG: u16 = 0x88a8;
@@ -17,8 +17,8 @@ pub struct VlanTag(pub u16);
 /// The head of an Ethernet frame, with its VLAN tag if it has one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EthernetHeader {
-    pub destination: MacOctets,
-    pub source: MacOctets,
+    pub destination: MacBytes,
+    pub source: MacBytes,
     pub tag: Option<VlanTag>,
     /// The type (or the length) after the tag.
     pub ether_type: u16,
@@ -49,7 +49,7 @@ impl EthernetHeader {
         Ok(header)
     }
 
-    /// Octets before the payload: addresses, tag and type.
+    /// Bytes before the payload: addresses, tag and type.
     pub fn length(&self) -> usize {
         ETHERNET_HEADER_LENGTH + if self.tag.is_some() { TAG_LENGTH } else { 0 }
     }
@@ -71,11 +71,11 @@ impl EthernetHeader {
 }
 
 /// Whether the address is a multicast or the broadcast address.
-pub fn is_group(mac: &MacOctets) -> bool {
+pub fn is_group(mac: &MacBytes) -> bool {
     mac[0] & 1 != 0
 }
 
-fn mac_at(frame: &[u8], at: usize) -> MacOctets {
+fn mac_at(frame: &[u8], at: usize) -> MacBytes {
     let mut mac = [0; 6];
     mac.copy_from_slice(&frame[at..at + 6]);
     mac

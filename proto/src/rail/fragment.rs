@@ -6,7 +6,7 @@ pub const FRAGMENT_HEADER_LENGTH: usize = 12;
 /// kernel cuts a send into 64 datagrams at most. A message that would need more is not sent, and counted.
 pub const MAX_FRAGMENTS: usize = 64;
 
-/// One piece of a message that is too large for a datagram of its rail. All pieces but the last have `piece` octets, so
+/// One piece of a message that is too large for a datagram of its rail. All pieces but the last have `piece` bytes, so
 /// a piece says by itself where it belongs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fragment<'a> {

@@ -23,8 +23,8 @@ pub enum Kind {
     Fragment = 3,
     /// Sets up a path by RDMA verbs.
     Connection = 4,
-    /// Frames behind a seal.
-    Sealed = 5,
+    /// Frames behind an authentication tag.
+    Authenticated = 5,
     /// Padding that tests the MTU of a path.
     Probe = 6,
 }
@@ -40,7 +40,7 @@ pub struct Header {
 impl ClusterTag {
     /// FNV-1a (32 bits) of the cluster's id: the same on every machine and in every version.
     pub fn of(cluster: &str) -> Self {
-        Self(cluster.bytes().fold(0x811c_9dc5, |hash, octet| (hash ^ u32::from(octet)).wrapping_mul(0x0100_0193)))
+        Self(cluster.bytes().fold(0x811c_9dc5, |hash, byte| (hash ^ u32::from(byte)).wrapping_mul(0x0100_0193)))
     }
 }
 

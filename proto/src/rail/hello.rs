@@ -87,7 +87,7 @@ impl Hello {
         bytes
     }
 
-    /// Octets after those known here belong to a later version and are left alone.
+    /// Bytes after those known here belong to a later version and are left alone.
     pub fn parse(body: &[u8]) -> Result<Self, ParseError> {
         require("a hello", body, HELLO_LENGTH)?;
         Ok(Self {

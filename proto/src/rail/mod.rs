@@ -5,7 +5,7 @@
 //!   header    | magic 2 | version 1 | kind 1 | cluster tag 4 | incarnation of the sender 8 |
 //!   hello     | grant 4 | sequence 4 | flags 2 | probed 2 | interval µs 4 | hears 8 | sent 8 | echo 8 | held µs 4 | receives 4 |
 //!   frames    record, record, … to the end of the message
-//!   sealed    | counter 8 | tag 16 | record, record, …          a sealed hello or connect ends with a trailer instead
+//!   auth      | counter 8 | tag 16 | record, record, …          a hello or connect has a trailer instead
 //!   record    | epoch 8 | adapter 4 | flags 1 | length 3 | virtio_net_hdr 10 | Ethernet frame |   ("ready": no body)
 //!   connect   | request 1 | MTU 1 | LID 2 | window 2 | reserved 2 | number 8 | GID 16 | twice: queue pair 4, packet 4 |
 //!   fragment  | message 4 | index 2 | count 2 | piece 2 | reserved 2 | a piece of one message |
@@ -16,7 +16,7 @@
 //!
 //! Guarantees: a parser never panics and never reads past the message. A message that is truncated or has a wrong
 //! length is refused with a [`ParseError`] that names the cause. The rail and the source address identify the sender.
-//! A seal proves that; the datapath makes and checks seals.
+//! An authentication tag proves that; the datapath makes and checks the tags.
 //!
 //! Storage commands have streams of their own: [`command`].
 
@@ -34,18 +34,18 @@ mod tests;
 
 pub use connection::{CONNECTION_LENGTH, Connection, MAX_WINDOW, Offer, QueuePairOffer};
 pub use error::ParseError;
-pub use ethernet::{ETHERNET_HEADER_LENGTH, EthernetHeader, MacOctets, TAG_LENGTH, VlanTag, is_group};
+pub use ethernet::{ETHERNET_HEADER_LENGTH, EthernetHeader, MacBytes, TAG_LENGTH, VlanTag, is_group};
 pub use fragment::{FRAGMENT_HEADER_LENGTH, Fragment, MAX_FRAGMENTS};
 pub use frames::{Choice, MAX_BODY, RECORD_HEADER_LENGTH, Record, RecordHeader, next_record};
 pub use header::{ClusterTag, HEADER_LENGTH, Header, Incarnation, Kind, MAGIC, VERSION};
 pub use hello::{HELLO_LENGTH, Hello, Tunnel};
 pub use offload::{OFFLOAD_LENGTH, OffloadHeader, Segmentation};
 
-/// The largest message: a header, a seal and one record of a frame as large as segmentation offload makes it. Messages of many
-/// small records stay below it too. A larger one is never made, and refused when received.
-pub const MAX_MESSAGE: usize = HEADER_LENGTH + SEAL_LENGTH + RECORD_HEADER_LENGTH + MAX_BODY;
+/// The largest message: a header, an authentication tag and one record of a frame as large as segmentation offload
+/// makes it. Messages of many small records stay below it too. A larger one is never made, and refused when received.
+pub const MAX_MESSAGE: usize = HEADER_LENGTH + AUTH_LENGTH + RECORD_HEADER_LENGTH + MAX_BODY;
 
-pub const SEAL_LENGTH: usize = 24;
+pub const AUTH_LENGTH: usize = 24;
 
 /// The UDP port of the udp rail.
 pub const UDP_RAIL_PORT: u16 = 7403;
@@ -59,8 +59,8 @@ pub enum Message<'a> {
     Hello(Hello),
     /// Walk it with [`next_record`], from offset 0.
     Frames(&'a [u8]),
-    /// The records behind the seal, which is not checked here.
-    Sealed(&'a [u8]),
+    /// The records behind the authentication tag, which is not checked here.
+    Authenticated(&'a [u8]),
     Fragment(Fragment<'a>),
     Connection(Connection),
     Probe,
@@ -72,8 +72,8 @@ pub fn parse(message: &[u8]) -> Result<(Header, Message<'_>), ParseError> {
     let parsed = match header.kind {
         Kind::Hello => Message::Hello(Hello::parse(body)?),
         Kind::Frames => Message::Frames(body),
-        Kind::Sealed => {
-            Message::Sealed(require("an authentication tag", body, SEAL_LENGTH).map(|()| &body[SEAL_LENGTH..])?)
+        Kind::Authenticated => {
+            Message::Authenticated(require("an authentication tag", body, AUTH_LENGTH).map(|()| &body[AUTH_LENGTH..])?)
         }
         Kind::Fragment => Message::Fragment(Fragment::parse(body)?),
         Kind::Connection => Message::Connection(Connection::parse(body)?),
@@ -95,7 +95,7 @@ fn be64(bytes: &[u8], at: usize) -> u64 {
     u64::from(be32(bytes, at)) << 32 | u64::from(be32(bytes, at + 4))
 }
 
-/// Fails when fewer than `needs` octets are left.
+/// Fails when fewer than `needs` bytes are left.
 fn require(what: &'static str, bytes: &[u8], needs: usize) -> Result<(), ParseError> {
     match bytes.len() {
         has if has < needs => Err(ParseError::CutShort { what, needs, has }),

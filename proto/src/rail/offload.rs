@@ -43,7 +43,7 @@ impl OffloadHeader {
         checksum_offset: 0,
     };
 
-    /// Parses it and checks that it can be true of a frame of `frame_length` octets.
+    /// Parses it and checks that it can be true of a frame of `frame_length` bytes.
     pub fn parse(bytes: &[u8], frame_length: usize) -> Result<Self, ParseError> {
         require("an offload header", bytes, OFFLOAD_LENGTH)?;
         let word = |at: usize| u16::from_le_bytes([bytes[at], bytes[at + 1]]);
@@ -113,8 +113,8 @@ impl OffloadHeader {
     }
 }
 
-fn segmentation(octet: u8) -> Result<Segmentation, ParseError> {
-    match octet {
+fn segmentation(byte: u8) -> Result<Segmentation, ParseError> {
+    match byte {
         0 => Ok(Segmentation::None),
         1 => Ok(Segmentation::TcpV4),
         4 => Ok(Segmentation::TcpV6),

@@ -10,7 +10,7 @@ fn header(kind: Kind) -> Header {
 }
 
 fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|octet| format!("{octet:02x}")).collect()
+    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Of a record that says "ready".
@@ -233,10 +233,10 @@ proptest! {
     }
 
     #[test]
-    fn good_messages_with_damage_are_parsed_or_refused(at in 0usize..70, octet: u8, cut in 0usize..70) {
+    fn good_messages_with_damage_are_parsed_or_refused(at in 0usize..70, byte: u8, cut in 0usize..70) {
         let mut bytes = sample_message();
         let length = bytes.len();
-        bytes[at % length] = octet;
+        bytes[at % length] = byte;
         walk(&bytes[..length - cut % length]);
     }
 
@@ -263,7 +263,7 @@ proptest! {
             let expected = RecordHeader { adapter: AdapterId(adapter), epoch: Epoch(epoch), ready: fill == 0, choice: choice(adapter, fill) };
             prop_assert_eq!(record.header, expected);
             prop_assert_eq!(record.body.len(), if fill == 0 { 0 } else { length });
-            prop_assert!(bytes[record.body.clone()].iter().all(|&octet| octet == fill));
+            prop_assert!(bytes[record.body.clone()].iter().all(|&byte| byte == fill));
             at = record.body.end;
         }
         prop_assert!(next_record(&bytes, at).is_none());

@@ -12,19 +12,19 @@ pub use reader::DecodeError;
 pub use rmp_serde::encode::Error as EncodeError;
 
 pub fn encode<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>, EncodeError> {
-    let mut octets = Vec::new();
-    encode_into(&mut octets, value)?;
-    Ok(octets)
+    let mut bytes = Vec::new();
+    encode_into(&mut bytes, value)?;
+    Ok(bytes)
 }
 
 /// Appends the value.
-pub fn encode_into<T: Serialize + ?Sized>(octets: &mut Vec<u8>, value: &T) -> Result<(), EncodeError> {
-    rmp_serde::encode::write_named(octets, value)
+pub fn encode_into<T: Serialize + ?Sized>(bytes: &mut Vec<u8>, value: &T) -> Result<(), EncodeError> {
+    rmp_serde::encode::write_named(bytes, value)
 }
 
 /// Reads one value; what comes after it is left alone.
-pub fn decode<'de, T: Deserialize<'de>>(octets: &'de [u8]) -> Result<T, DecodeError> {
-    T::deserialize(&mut reader::Reader::new(octets))
+pub fn decode<'de, T: Deserialize<'de>>(bytes: &'de [u8]) -> Result<T, DecodeError> {
+    T::deserialize(&mut reader::Reader::new(bytes))
 }
 
 #[cfg(test)]

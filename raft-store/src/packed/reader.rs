@@ -35,7 +35,7 @@ enum Token<'de> {
     Signed(i64),
     Float(f64),
     Text(&'de str),
-    Octets(&'de [u8]),
+    Bytes(&'de [u8]),
     Sequence(usize),
     Map(usize),
 }
@@ -46,36 +46,36 @@ pub struct Reader<'de> {
 }
 
 impl<'de> Reader<'de> {
-    pub fn new(octets: &'de [u8]) -> Self {
-        Self { whole: octets.len(), rest: octets }
+    pub fn new(bytes: &'de [u8]) -> Self {
+        Self { whole: bytes.len(), rest: bytes }
     }
 
-    fn octets(&mut self, count: usize) -> Result<&'de [u8]> {
-        let (octets, rest) = self.rest.split_at_checked(count).ok_or(DecodeError::TooShort(self.whole))?;
+    fn bytes(&mut self, count: usize) -> Result<&'de [u8]> {
+        let (bytes, rest) = self.rest.split_at_checked(count).ok_or(DecodeError::TooShort(self.whole))?;
         self.rest = rest;
-        Ok(octets)
+        Ok(bytes)
     }
 
-    /// A number of so many octets, the highest first.
-    fn number(&mut self, octets: usize) -> Result<u64> {
-        Ok(self.octets(octets)?.iter().fold(0, |number, octet| number << 8 | u64::from(*octet)))
+    /// A number of so many bytes, the highest first.
+    fn number(&mut self, bytes: usize) -> Result<u64> {
+        Ok(self.bytes(bytes)?.iter().fold(0, |number, byte| number << 8 | u64::from(*byte)))
     }
 
-    fn length(&mut self, octets: usize) -> Result<usize> {
-        self.number(octets).map(|it| it as usize)
+    fn length(&mut self, bytes: usize) -> Result<usize> {
+        self.number(bytes).map(|it| it as usize)
     }
 
     fn text(&mut self, length: usize) -> Result<Token<'de>> {
-        str::from_utf8(self.octets(length)?).map(Token::Text).map_err(|_| DecodeError::Text)
+        str::from_utf8(self.bytes(length)?).map(Token::Text).map_err(|_| DecodeError::Text)
     }
 
     fn peek(&self) -> Result<Marker> {
-        self.rest.first().map(|octet| Marker::from_u8(*octet)).ok_or(DecodeError::TooShort(self.whole))
+        self.rest.first().map(|byte| Marker::from_u8(*byte)).ok_or(DecodeError::TooShort(self.whole))
     }
 
     fn token(&mut self) -> Result<Token<'de>> {
         let marker = self.peek()?;
-        self.octets(1)?;
+        self.bytes(1)?;
         Ok(match marker {
             Marker::Null => Token::Nil,
             Marker::True => Token::Bool(true),
@@ -96,9 +96,9 @@ impl<'de> Reader<'de> {
             Marker::Str8 => self.length(1).and_then(|it| self.text(it))?,
             Marker::Str16 => self.length(2).and_then(|it| self.text(it))?,
             Marker::Str32 => self.length(4).and_then(|it| self.text(it))?,
-            Marker::Bin8 => self.length(1).and_then(|it| self.octets(it)).map(Token::Octets)?,
-            Marker::Bin16 => self.length(2).and_then(|it| self.octets(it)).map(Token::Octets)?,
-            Marker::Bin32 => self.length(4).and_then(|it| self.octets(it)).map(Token::Octets)?,
+            Marker::Bin8 => self.length(1).and_then(|it| self.bytes(it)).map(Token::Bytes)?,
+            Marker::Bin16 => self.length(2).and_then(|it| self.bytes(it)).map(Token::Bytes)?,
+            Marker::Bin32 => self.length(4).and_then(|it| self.bytes(it)).map(Token::Bytes)?,
             Marker::FixArray(length) => Token::Sequence(length.into()),
             Marker::Array16 => Token::Sequence(self.length(2)?),
             Marker::Array32 => Token::Sequence(self.length(4)?),
@@ -154,7 +154,7 @@ impl Token<'_> {
             Self::Signed(it) => Unexpected::Signed(it),
             Self::Float(it) => Unexpected::Float(it),
             Self::Text(it) => Unexpected::Str(it),
-            Self::Octets(it) => Unexpected::Bytes(it),
+            Self::Bytes(it) => Unexpected::Bytes(it),
             Self::Sequence(_) => Unexpected::Seq,
             Self::Map(_) => Unexpected::Map,
         };
@@ -206,7 +206,7 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
             Token::Signed(it) => visitor.visit_i64(it),
             Token::Float(it) => visitor.visit_f64(it),
             Token::Text(it) => visitor.visit_borrowed_str(it),
-            Token::Octets(it) => visitor.visit_borrowed_bytes(it),
+            Token::Bytes(it) => visitor.visit_borrowed_bytes(it),
             Token::Sequence(mut left) => visitor.visit_seq(Elements { reader: self, left: &mut left }),
             Token::Map(mut left) => visitor.visit_map(Elements { reader: self, left: &mut left }),
         }
@@ -221,7 +221,7 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
 
     fn deserialize_bytes<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value> {
         match self.token()? {
-            Token::Octets(it) => visitor.visit_borrowed_bytes(it),
+            Token::Bytes(it) => visitor.visit_borrowed_bytes(it),
             other => Err(other.unexpected(&visitor)),
         }
     }
@@ -234,7 +234,7 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
         if self.peek()? != Marker::Null {
             return visitor.visit_some(self);
         }
-        self.octets(1)?;
+        self.bytes(1)?;
         visitor.visit_none()
     }
 
@@ -296,7 +296,7 @@ impl<'de> de::Deserializer<'de> for &mut Reader<'de> {
     ) -> Result<V::Value> {
         let holds = self.peek()? == Marker::FixMap(1);
         if holds {
-            self.octets(1)?;
+            self.bytes(1)?;
         }
         visitor.visit_enum(Variant { reader: self, holds })
     }

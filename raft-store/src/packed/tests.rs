@@ -15,7 +15,7 @@ struct Everything {
     yes: bool,
     text: String,
     maybe: Option<u16>,
-    octets: Bytes,
+    bytes: Bytes,
     list: Vec<u8>,
     pair: (u32, String),
     kinds: Vec<Kind>,
@@ -49,7 +49,7 @@ fn everything() -> impl Strategy<Value = Everything> {
     let flat = (numbers, texts, prop::collection::vec(kind(), 0..4), -1e9..1e9);
     let flat =
         flat.prop_map(|((number, small, below, yes, maybe, of), (text, list, (address, socket)), kinds, share)| {
-            let (octets, pair) = (list.clone().into(), (of, text.clone()));
+            let (bytes, pair) = (list.clone().into(), (of, text.clone()));
             let nested = BTreeMap::new();
             Everything {
                 number,
@@ -59,7 +59,7 @@ fn everything() -> impl Strategy<Value = Everything> {
                 yes,
                 text,
                 maybe,
-                octets,
+                bytes,
                 list,
                 pair,
                 kinds,
@@ -81,20 +81,21 @@ proptest! {
 
     #[test]
     fn what_is_written_is_read_as_by_rmp_serde(value in everything()) {
-        let octets = encode(&value).unwrap();
-        let read: Everything = decode(&octets).unwrap();
-        prop_assert_eq!(&encode(&read).unwrap(), &octets);
-        prop_assert_eq!(read, rmp_serde::from_slice::<Everything>(&octets).unwrap());
+        let bytes = encode(&value).unwrap();
+        let read: Everything = decode(&bytes).unwrap();
+        prop_assert_eq!(&encode(&read).unwrap(), &bytes);
+        prop_assert_eq!(read, rmp_serde::from_slice::<Everything>(&bytes).unwrap());
     }
 
-    /// Every octet of it counts: a part is an error, and so is most of what is not as it was written; nothing is a panic.
+    /// Every byte of it counts: a part is an error, and so is most of what is not as it was written; nothing is a
+    /// panic.
     #[test]
-    fn what_was_not_written_is_an_error(value in everything(), at in any::<prop::sample::Index>(), octet in any::<u8>()) {
-        let mut octets = encode(&value).unwrap();
-        let at = at.index(octets.len());
-        prop_assert!(decode::<Everything>(&octets[..at]).is_err());
-        octets[at] = octet;
-        let _ = decode::<Everything>(&octets);
+    fn what_was_not_written_is_an_error(value in everything(), at in any::<prop::sample::Index>(), byte in any::<u8>()) {
+        let mut bytes = encode(&value).unwrap();
+        let at = at.index(bytes.len());
+        prop_assert!(decode::<Everything>(&bytes[..at]).is_err());
+        bytes[at] = byte;
+        let _ = decode::<Everything>(&bytes);
     }
 }
 
@@ -112,13 +113,13 @@ fn fields_may_come_and_go() {
         gone: Option<String>,
     }
     let added = [("a".to_owned(), vec![Kind::Pair(1, 2), Kind::Plain])].into();
-    let octets = encode(&Newer { added, kept: 7 }).unwrap();
-    assert_eq!(decode(&octets), Ok(Older { kept: 7, gone: None }));
+    let bytes = encode(&Newer { added, kept: 7 }).unwrap();
+    assert_eq!(decode(&bytes), Ok(Older { kept: 7, gone: None }));
 }
 
 #[test]
 fn errors_say_what_is_wrong() {
-    let error = |octets: &[u8]| decode::<BTreeMap<String, u8>>(octets).unwrap_err().to_string();
+    let error = |bytes: &[u8]| decode::<BTreeMap<String, u8>>(bytes).unwrap_err().to_string();
     assert_eq!(error(b""), "unexpected end of input after 0 bytes");
     assert_eq!(error(b"\xc1"), "unsupported MessagePack marker 193");
     assert_eq!(error(b"\x07"), "invalid type: integer `7`, expected a map");

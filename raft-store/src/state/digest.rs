@@ -13,8 +13,8 @@ pub(super) fn digest(value: &impl Serialize) -> u64 {
 
 /// FNV-1a, 64 bits (draft-eastlake-fnv): stable by definition, unlike the standard library's hashers. It detects
 /// accidental differences; it does not resist an attacker.
-fn fnv(octets: &[u8]) -> u64 {
-    octets.iter().fold(OFFSET_BASIS, |hash, &octet| (hash ^ u64::from(octet)).wrapping_mul(PRIME))
+fn fnv(bytes: &[u8]) -> u64 {
+    bytes.iter().fold(OFFSET_BASIS, |hash, &byte| (hash ^ u64::from(byte)).wrapping_mul(PRIME))
 }
 
 #[cfg(test)]

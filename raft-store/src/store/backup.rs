@@ -61,7 +61,7 @@ impl StateView {
 
 impl Backup {
     pub fn read(file: &[u8]) -> Result<Self, BackupError> {
-        let title = file.iter().take(1_000).position(|&octet| octet == b'\n').filter(|_| file.starts_with(TITLE));
+        let title = file.iter().take(1_000).position(|&byte| byte == b'\n').filter(|_| file.starts_with(TITLE));
         if title.is_none() && (TITLE.starts_with(file) || file.starts_with(TITLE)) {
             return Err(BackupError::Damaged { what: "it is empty or its header is truncated".to_owned() });
         }

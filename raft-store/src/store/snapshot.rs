@@ -95,8 +95,8 @@ impl Snapshots {
     }
 
     /// Whether there is room for one more of this size, beside the newest.
-    pub fn has_room(&self, octets: usize) -> bool {
-        self.disk.has_room(octets)
+    pub fn has_room(&self, bytes: usize) -> bool {
+        self.disk.has_room(bytes)
     }
 
     /// Keeps a snapshot that was built here, unless a newer one was installed in the meantime.

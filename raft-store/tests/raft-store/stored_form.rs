@@ -1,4 +1,4 @@
-//! Tests that the stored form of a state stays the same, octet by octet: disks must stay readable, and directors of
+//! Tests that the stored form of a state stays the same, byte by byte: disks must stay readable, and directors of
 //! neighbouring releases compare their states. Only a new field that has a value may change the hash.
 
 use bytes::Bytes;

@@ -15,7 +15,7 @@ pub struct Carried {
 }
 
 #[derive(Debug, Default)]
-struct Carrier {
+struct Serving {
     table: BTreeMap<u32, Carried>,
     lease_until: Nanos,
 }
@@ -23,7 +23,7 @@ struct Carrier {
 #[derive(Debug, Default)]
 pub struct OneHome {
     homes: BTreeMap<(u32, u64), u8>,
-    carriers: BTreeMap<u8, Carrier>,
+    serving: BTreeMap<u8, Serving>,
     /// By server and adapter: the epoch in which it was let go last.
     let_go: BTreeMap<(String, u32), u64>,
 }
@@ -31,9 +31,9 @@ pub struct OneHome {
 impl OneHome {
     /// A director has put a table in force.
     pub fn published(&mut self, director: u8, table: BTreeMap<u32, Carried>, now: Nanos) -> Result<(), String> {
-        let carrier = self.carriers.entry(director).or_default();
+        let serving = self.serving.entry(director).or_default();
         for (&adapter, Carried { epoch, .. }) in &table {
-            if let Some(before) = carrier.table.get(&adapter).filter(|before| before.epoch > *epoch) {
+            if let Some(before) = serving.table.get(&adapter).filter(|before| before.epoch > *epoch) {
                 let before = before.epoch;
                 return Err(format!("d{director} serves adapter {adapter} in epoch {epoch} after epoch {before}"));
             }
@@ -42,14 +42,14 @@ impl OneHome {
                 return Err(format!("d{home} and d{director} are both home of adapter {adapter} in epoch {epoch}"));
             }
         }
-        carrier.table = table;
+        serving.table = table;
         self.check(director, now)
     }
 
     /// A director may carry until then.
     pub fn leased(&mut self, director: u8, until: Nanos, now: Nanos) -> Result<(), String> {
-        let carrier = self.carriers.entry(director).or_default();
-        carrier.lease_until = carrier.lease_until.max(until);
+        let serving = self.serving.entry(director).or_default();
+        serving.lease_until = serving.lease_until.max(until);
         self.check(director, now)
     }
 
@@ -61,13 +61,13 @@ impl OneHome {
 
     /// The director's process is gone, and carries nothing.
     pub fn stopped(&mut self, director: u8) {
-        self.carriers.remove(&director);
+        self.serving.remove(&director);
     }
 
     fn check(&self, director: u8, now: Nanos) -> Result<(), String> {
-        let live = |it: &Carrier| it.lease_until > now;
-        let Some(own) = self.carriers.get(&director).filter(|it| live(it)) else { return Ok(()) };
-        for (other, theirs) in self.carriers.iter().filter(|(other, it)| **other != director && live(it)) {
+        let live = |it: &Serving| it.lease_until > now;
+        let Some(own) = self.serving.get(&director).filter(|it| live(it)) else { return Ok(()) };
+        for (other, theirs) in self.serving.iter().filter(|(other, it)| **other != director && live(it)) {
             for (&adapter, here) in &own.table {
                 let Some(there) = theirs.table.get(&adapter).filter(|it| it.server != here.server) else { continue };
                 let former = if here.epoch < there.epoch { here } else { there };

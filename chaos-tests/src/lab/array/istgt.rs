@@ -37,7 +37,7 @@ impl Istgt {
 
 /// It does not start without a LUN 0.
 fn configuration(folder: &Path, medium: &Path, disk: &Disk) -> String {
-    let (folder, medium, Disk { lun, octets, .. }) = (folder.display(), medium.display(), disk);
+    let (folder, medium, Disk { lun, bytes, .. }) = (folder.display(), medium.display(), disk);
     let target = Array::target_name(disk.target);
     let initiators: Vec<String> = disk.wwpns.iter().map(|it| format!("InitiatorName \"{}\"", initiator(it))).collect();
     let initiators = initiators.join("\n");
@@ -64,7 +64,7 @@ AuthMethod None
 UnitType Disk
 QueueDepth 64
 {first}
-LUN{lun} Storage {medium} {octets}
+LUN{lun} Storage {medium} {bytes}
 "#
     )
 }

@@ -54,7 +54,7 @@ impl Make {
 pub struct Disk {
     pub target: &'static str,
     pub lun: u16,
-    pub octets: u64,
+    pub bytes: u64,
     pub wwpns: Vec<String>,
     pub slowness: Option<Slowness>,
 }
@@ -64,7 +64,7 @@ impl Disk {
     fn make_medium(&self, lab: &Lab) -> Result<(PathBuf, PathBuf)> {
         let folder = lab.run_dir().join(ARRAY_NAME);
         let medium = folder.join(format!("{}-{}", self.target, self.lun));
-        let made = std::fs::create_dir_all(&folder).and_then(|()| File::create(&medium)?.set_len(self.octets));
+        let made = std::fs::create_dir_all(&folder).and_then(|()| File::create(&medium)?.set_len(self.bytes));
         made.with_context(|| format!("could not create the disk {}", medium.display()))?;
         Ok((folder, medium))
     }

@@ -59,7 +59,7 @@ impl Array {
 
     pub(super) fn with_disk(lab: &Lab, disk: &Disk) -> Result<Self> {
         let mut array = Self::start(lab, disk.slowness)?;
-        array.add_target(disk.target, &[(disk.lun, disk.octets)])?;
+        array.add_target(disk.target, &[(disk.lun, disk.bytes)])?;
         disk.wwpns.iter().try_for_each(|it| array.admit(disk.target, it))?;
         Ok(array)
     }
@@ -83,12 +83,12 @@ impl Array {
         self.folder.join(format!("{target}-{lun}"))
     }
 
-    /// A new target with empty disks of these sizes in octets. Nobody may log in to it.
+    /// A new target with empty disks of these sizes in bytes. Nobody may log in to it.
     pub fn add_target(&mut self, target: &str, luns: &[(u16, u64)]) -> Result<()> {
         ensure!(!self.targets.contains_key(target), "target {target} already exists");
-        for (lun, octets) in luns {
+        for (lun, bytes) in luns {
             let path = self.medium(target, *lun);
-            let made = File::create(&path).and_then(|it| it.set_len(*octets));
+            let made = File::create(&path).and_then(|it| it.set_len(*bytes));
             made.with_context(|| format!("could not create the disk {}", path.display()))?;
         }
         let number = self.targets.len() as u32 + 1;

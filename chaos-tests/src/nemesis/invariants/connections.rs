@@ -1,4 +1,4 @@
-//! TCP connections survive all faults, and every octet returns unchanged.
+//! TCP connections survive all faults, and every byte returns unchanged.
 
 use super::{Finding, Invariant, Violation};
 use crate::measure::clock::milliseconds;
@@ -16,8 +16,8 @@ fn judge(seen: &Evidence) -> Finding {
         let error = it.transfer.error.as_deref().unwrap_or("no reason was given");
         Violation::sometime(format!("the connection over {} died: {error}", it.name))
     });
-    let octets: u64 = seen.cards.iter().map(|it| it.transfer.verified_bytes).sum();
+    let bytes: u64 = seen.cards.iter().map(|it| it.transfer.verified_bytes).sum();
     let stall = seen.cards.iter().map(|it| it.transfer.longest_stall).max().unwrap_or(0);
-    let looked_at = format!("{} MB verified, longest stall {} ms", octets / 1_000_000, milliseconds(stall));
-    Finding::new(looked_at, octets > 0, violations.collect())
+    let looked_at = format!("{} MB verified, longest stall {} ms", bytes / 1_000_000, milliseconds(stall));
+    Finding::new(looked_at, bytes > 0, violations.collect())
 }

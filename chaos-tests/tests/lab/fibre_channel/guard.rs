@@ -31,7 +31,7 @@ fn late_writes_are_fenced_under_both_policies() -> Result<()> {
     let mut array = FcArray::start()?;
     Lab::with(layout(1, "")?, |lab| {
         let slowness = Some(Slowness { seed: 1, per_100_000: 50_000, shortest: SLOW, longest: SLOW });
-        array.add(lab, &Disk { target: "fc", lun: 1, octets: 1 << 20, wwpns: vec![WWPNS[0].into()], slowness })?;
+        array.add(lab, &Disk { target: "fc", lun: 1, bytes: 1 << 20, wwpns: vec![WWPNS[0].into()], slowness })?;
         ensure!(stale_blocks(lab, &array, "unfenced", 1)? > 0, "the check proves nothing");
         ensure!(stale_blocks(lab, &array, "first", 20)? == 0);
         array.fabric.switch().second_login_wins = true;

@@ -29,7 +29,7 @@ fn a_lun_follows_its_wwpn_and_no_other_vhba_sees_it() -> Result<()> {
         for (lun, vhba) in [(2, &other), (3, &own)] {
             array.add(
                 lab,
-                &Disk { target: TARGET, lun, octets: 1 << 20, wwpns: vec![vhba.wwpn.clone()], slowness: None },
+                &Disk { target: TARGET, lun, bytes: 1 << 20, wwpns: vec![vhba.wwpn.clone()], slowness: None },
             )?;
         }
         qemu_io(lab.namespace("s1")?, &nbd(&before), &["read -P 0x5a 0 4k"])?;

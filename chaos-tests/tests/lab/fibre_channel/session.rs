@@ -29,7 +29,7 @@ fn commands_pass_and_failed_logins_report_why() -> Result<()> {
     Lab::with(layout(1, "")?, |lab| {
         array.add(
             lab,
-            &Disk { target: "fc", lun: 1, octets: 4 << 20, wwpns: WWPNS.map(String::from).into(), slowness: None },
+            &Disk { target: "fc", lun: 1, bytes: 4 << 20, wwpns: WWPNS.map(String::from).into(), slowness: None },
         )?;
         let (mut first, mut second) = (Port::log_in(1, "", 0)?, Port::log_in(2, ",second-login-wins", 1)?);
         ensure!([first.next()?, second.next()?] == [Report::LoggedIn, Report::LoggedIn]);

@@ -148,15 +148,15 @@ fn replay(lab: &Lab, address: SocketAddr, recorded: &[u8], times: usize) -> Resu
     let before = refused()?;
     lab.namespace("s1")?.run(|| {
         for time in 0..times {
-            // The first octet says that it is TLS, and stays.
-            let (mut octets, at) = (recorded.to_vec(), 1 + time * (recorded.len() - 1) / times);
+            // The first byte says that it is TLS, and stays.
+            let (mut bytes, at) = (recorded.to_vec(), 1 + time * (recorded.len() - 1) / times);
             match time % 3 {
                 0 => {}
-                1 => octets[at] ^= 1 << (time % 8),
-                _ => octets.truncate(at),
+                1 => bytes[at] ^= 1 << (time % 8),
+                _ => bytes.truncate(at),
             }
             let mut stream = TcpStream::connect(address)?;
-            _ = stream.write_all(&octets).and_then(|()| stream.shutdown(Shutdown::Write));
+            _ = stream.write_all(&bytes).and_then(|()| stream.shutdown(Shutdown::Write));
             _ = stream.read_to_end(&mut Vec::new());
         }
         Ok(())
@@ -187,7 +187,7 @@ fn record(lab: &Lab, address: SocketAddr, caller: impl FnOnce(SocketAddr) -> Res
 
 #[test]
 fn sealed_frames_are_carried_through_a_failover() -> Result<()> {
-    let layout = Layout { cipher: Some("aes-gcm"), ..Layout::with_servers(1).with_sealed_frames() };
+    let layout = Layout { cipher: Some("aes-gcm"), ..Layout::with_servers(1).with_authenticated_frames() };
     with_traffic(layout, &["s1"], |scenario| {
         let shown = scenario.cli()?.run("cluster show")?;
         let has_esp = scenario.lab.namespace("d1")?.script("ip xfrm policy")?.contains("dport 7405");

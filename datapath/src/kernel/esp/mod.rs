@@ -1,6 +1,6 @@
 //! ESP around the tunnel, where frames are protected: the kernel then sends and takes no datagram of it without a key.
 //!
-//! A thread gives the kernel the keys that [the greetings agree on](crate::seal::esp). Keys and policies stay when the
+//! A thread gives the kernel the keys that [the greetings agree on](crate::auth::esp). Keys and policies stay when the
 //! process ends, as the programs do. A path without keys carries no beacons, so its frames go through user space.
 
 mod plan;
@@ -17,8 +17,8 @@ use twinrail_datapath_sys::{device_of_address, interface_index};
 use twinrail_proto::domain::{Rail, RailAddresses};
 use twinrail_proto::rail::TUNNEL_PORT;
 
-use crate::seal::esp::{Agreement, Stage};
-use crate::seal::{Keyring, PathSeal};
+use crate::auth::esp::{Agreement, Stage};
+use crate::auth::{Keyring, PathAuth};
 use plan::{Step, plan};
 
 /// Marks Twinrail's among the machine's associations.
@@ -138,7 +138,7 @@ impl Keeper {
     }
 }
 
-fn take(step: Step, path: &PathSeal, agreement: &Agreement, installed: &mut Vec<AssociationId>) -> io::Result<()> {
+fn take(step: Step, path: &PathAuth, agreement: &Agreement, installed: &mut Vec<AssociationId>) -> io::Result<()> {
     match step {
         Step::Add(direction) => {
             let association = if direction == Direction::In { agreement.inbound() } else { agreement.outbound() };

@@ -2,7 +2,7 @@
 
 use twinrail_datapath_sys::xfrm::{AssociationId, Direction};
 
-use crate::seal::esp::{Agreement, Stage};
+use crate::auth::esp::{Agreement, Stage};
 
 /// Associations of one path. A peer that begins round after round and finishes none loses them all beyond this.
 const MOST: usize = 16;
@@ -50,8 +50,8 @@ mod tests {
     use twinrail_proto::domain::RailAddresses;
 
     use super::*;
+    use crate::auth::{Demands, Keyring, Policy, RailKey};
     use crate::head::Head;
-    use crate::seal::{Demands, Keyring, Policy, RailKey};
 
     fn rails(end: usize) -> RailAddresses {
         RailAddresses { a: [10, 1, 0, end as u8].into(), b: [10, 2, 0, end as u8].into() }
@@ -86,7 +86,7 @@ mod tests {
         }
 
         fn greet(&mut self, end: usize) {
-            self.greetings[1 - end].extend(self.processes[end].seal_greeting(Self::peer(end), Head::EMPTY));
+            self.greetings[1 - end].extend(self.processes[end].sign_greeting(Self::peer(end), Head::EMPTY));
         }
 
         fn hear(&self, end: usize, age: usize) {

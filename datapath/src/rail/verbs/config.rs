@@ -9,7 +9,7 @@ pub struct VerbsConfig {
     pub service_level: u8,
     pub traffic_class: u8,
     pub pkey_index: u16,
-    /// Packets of at most so many octets; None: as large as the port takes.
+    /// Packets of at most so many bytes; None: as large as the port takes.
     pub mtu: Option<u32>,
     /// Buffers for what comes in, for all paths of the rail together. Each is locked memory of 68 KiB.
     pub receives: u16,

@@ -22,9 +22,9 @@ use super::open::{INLINE, Opener, REQUESTS};
 use super::path::{Exchange, Path, Request};
 use super::port::{LinkState, LocalPort};
 use crate::Cause;
+use crate::auth::Keyring;
 use crate::head::Head;
 use crate::rail::Nanos;
-use crate::seal::Keyring;
 
 /// Who knows why a path broke says so within this: an error and what is flushed by it are reported to different threads.
 const SETTLED_WITHIN: Nanos = 20_000_000;
@@ -479,7 +479,7 @@ impl Connector {
     fn say(&mut self, to: IpAddr, connection: Connection) {
         let header = Header { kind: Kind::Connection, ..self.header }.encode();
         let message = Head::EMPTY.with(&header).with(&connection.encode());
-        let Some(message) = self.keyring.seal_greeting(to, message) else { return };
+        let Some(message) = self.keyring.sign_greeting(to, message) else { return };
         let mut batch = self.sending.start();
         batch.message(Some(SocketAddr::new(to, self.udp_port)), None);
         batch.part(message.bytes());

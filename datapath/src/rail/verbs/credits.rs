@@ -4,7 +4,7 @@
 //!   sender                                                       receiver
 //!   sent ─ taken < window? ──── message, no. sent ─────────────▶ taken + 1
 //!        ◀──── every message of the other direction carries `taken` of one queue pair (its immediate number), of that which
-//!              is owed more; one without octets is sent when half a window was taken and nothing else went
+//!              is owed more; one without bytes is sent when half a window was taken and nothing else went
 //! ```
 //!
 //! Either queue pair carries the counts of both, and one may lag half a second behind the other. Counts have 31 bits,
@@ -16,8 +16,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 /// 50 µs.
 pub(super) const WINDOW: u16 = 32;
 
-/// Receives that are reserved for messages without octets, beyond a window: one is sent for each half of a window at most, and
-/// the next half comes only when the first of them was read.
+/// Receives that are reserved for messages without bytes, beyond a window: one is sent for each half of a window at
+/// most, and the next half comes only when the first of them was read.
 pub(super) const RESERVE: u16 = 4;
 
 const COUNT_BITS: u32 = 31;
@@ -193,7 +193,7 @@ mod tests {
         }
     }
 
-    /// At most so many messages without octets wait at a receiver that reads nothing, however the peer sends.
+    /// At most so many messages without bytes wait at a receiver that reads nothing, however the peer sends.
     #[test]
     fn the_reserve_is_enough() {
         for window in [1, 3, 5, WINDOW] {

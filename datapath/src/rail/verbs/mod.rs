@@ -67,7 +67,7 @@ pub use port::{LinkState, LocalPort};
 pub fn open(
     address: std::net::IpAddr,
     _port: u16,
-    _speaker: (twinrail_proto::rail::Header, crate::seal::Keyring),
+    _speaker: (twinrail_proto::rail::Header, crate::auth::Keyring),
     _config: &VerbsConfig,
     _memory: &mut crate::arena::Memory,
 ) -> Result<super::RailEnds, crate::StartError> {

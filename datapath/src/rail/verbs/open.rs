@@ -19,10 +19,10 @@ use super::port::LocalPort;
 use super::receiver::VerbsReceiver;
 use super::sender::{Heads, VerbsSender};
 use crate::arena::Memory;
+use crate::auth::Keyring;
 use crate::error::StartError;
 use crate::fast_map::FastMap;
 use crate::rail::{RailEnds, RailSender};
-use crate::seal::Keyring;
 
 /// Messages of one receive, as on a udp rail.
 const RECEIVE_BATCH: usize = 16;
@@ -40,8 +40,8 @@ pub(super) const INLINE: u32 = 192;
 /// What a queue pair has room for: a window of messages, and what tells the peer how much was taken.
 pub(super) const REQUESTS: usize = (WINDOW + 2 * RESERVE) as usize;
 
-/// Opens a rail on this machine's address on it. `speaker`: the start and the seals of its messages. `memory`: all that this
-/// machine's messages are ever in.
+/// Opens a rail on this machine's address on it. `speaker`: the start and the authentication tags of its messages.
+/// `memory`: all that this machine's messages are ever in.
 pub fn open(
     address: IpAddr,
     port: u16,
@@ -240,7 +240,7 @@ fn locked(pages: &Pages, error: &io::Error) -> io::Error {
     let text = format!(
         "cannot register {} MiB of buffers: {error}; check the locked-memory limit (memlock), which must allow this \
          amount for each rail",
-        pages.octets() >> 20
+        pages.bytes() >> 20
     );
     io::Error::new(error.kind(), text)
 }

@@ -161,8 +161,8 @@ fn choose(wanted: &Wanted) -> io::Result<(Arc<Context>, Option<GidEntry>, u8)> {
 
 /// The GUID of its port in the hardware address of an IPoIB device: the end of the GID, which ends it (RFC 4391, section 9.1.1).
 fn port_guid(hardware: &str) -> Option<[u8; 8]> {
-    let octets: Vec<u8> = hardware.split(':').map(|it| u8::from_str_radix(it, 16).ok()).collect::<Option<_>>()?;
-    let guid = octets.get(12..20)?;
+    let bytes: Vec<u8> = hardware.split(':').map(|it| u8::from_str_radix(it, 16).ok()).collect::<Option<_>>()?;
+    let guid = bytes.get(12..20)?;
     guid.try_into().ok()
 }
 
@@ -194,11 +194,11 @@ impl Wanted {
     }
 
     fn has_address(&self, it: &GidEntry) -> bool {
-        let octets = match self.address {
+        let bytes = match self.address {
             IpAddr::V4(v4) => v4.to_ipv6_mapped().octets(),
             IpAddr::V6(v6) => v6.octets(),
         };
-        it.gid == octets
+        it.gid == bytes
     }
 }
 

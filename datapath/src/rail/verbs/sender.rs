@@ -50,7 +50,7 @@ pub(super) struct VerbsSender {
     pub work: WorkList,
     /// Slots that the hardware has, or gets with this flush.
     pub held: usize,
-    /// Slots of messages of this flush that did not go, or went with all of their octets.
+    /// Slots of messages of this flush that did not go, or went with all of their bytes.
     pub idle: Vec<Slot>,
 }
 
@@ -331,7 +331,7 @@ pub(super) fn is_hello(message: &Outgoing) -> bool {
     message.head.bytes().get(3) == Some(&(Kind::Hello as u8))
 }
 
-/// Puts a message together: small ones go along with their request, the octets of others are taken from where they are.
+/// Puts a message together: small ones go along with their request, the bytes of others are taken from where they are.
 fn add<'a>(
     batch: &mut WorkBatch<'a>,
     lane: &Lane,

@@ -19,9 +19,9 @@ pub(super) fn to_wire(number: CommandNumber, command: &Command) -> wire::Command
     };
     wire::Command {
         number,
-        lun: lun.octets(),
+        lun: lun.bytes(),
         cdb: cdb.padded(),
-        cdb_length: cdb.octets().len() as u8,
+        cdb_length: cdb.bytes().len() as u8,
         attribute,
         data_in_length: *data_in_length,
         data_out_length: data_out.len() as u32,
@@ -37,15 +37,15 @@ pub(super) fn from_wire(command: &wire::Command, data_out: Bytes) -> Result<Comm
         wire::Attribute::Aca => TaskAttribute::Aca,
     };
     let cdb = Cdb::new(&cdb[..usize::from(*cdb_length)])?;
-    Ok(Command { lun: Lun::from_octets(*lun), cdb, attribute, data_out, data_in_length: *data_in_length })
+    Ok(Command { lun: Lun::from_bytes(*lun), cdb, attribute, data_out, data_in_length: *data_in_length })
 }
 
 pub(super) fn answer_to_wire(number: CommandNumber, response: &Response) -> wire::Answer {
     let Response { status, sense, data_in, residual } = response;
     let residual = match *residual {
         Residual::Exact => wire::Residual::Exact,
-        Residual::Underflow(octets) => wire::Residual::Underflow(octets),
-        Residual::Overflow(octets) => wire::Residual::Overflow(octets),
+        Residual::Underflow(bytes) => wire::Residual::Underflow(bytes),
+        Residual::Overflow(bytes) => wire::Residual::Overflow(bytes),
     };
     let sense = sense.map(|it| it.to_descriptors()).unwrap_or_default();
     wire::Answer { number, status: status.to_u8(), residual, sense, data_in_length: data_in.len() as u32 }
@@ -56,12 +56,12 @@ pub(super) fn answer_from_wire(answer: &wire::Answer, data_in: Bytes, room: u32)
     let wire::Answer { number: _, status, residual, sense, data_in_length } = answer;
     let residual = match *residual {
         wire::Residual::Exact => Residual::Exact,
-        wire::Residual::Underflow(octets) => Residual::Underflow(octets),
-        wire::Residual::Overflow(octets) => Residual::Overflow(octets),
+        wire::Residual::Underflow(bytes) => Residual::Underflow(bytes),
+        wire::Residual::Overflow(bytes) => Residual::Overflow(bytes),
     };
     let sense = match sense.as_slice() {
         [] => None,
-        octets => Some(Sense::parse(octets).ok()?),
+        bytes => Some(Sense::parse(bytes).ok()?),
     };
     let status = Status::try_from(*status).ok()?;
     (*data_in_length <= room).then_some(Response { status, sense, data_in, residual })
@@ -75,7 +75,7 @@ pub(super) fn function_to_wire(number: u64, request: &TaskManagement) -> wire::T
         TaskFunction::ClearAca => wire::Function::ClearAca,
         TaskFunction::LunReset => wire::Function::LunReset,
     };
-    wire::TaskManagement { number, lun: request.lun.octets(), function }
+    wire::TaskManagement { number, lun: request.lun.bytes(), function }
 }
 
 /// The tag of an ABORT TASK is the number of the command.
@@ -87,7 +87,7 @@ pub(super) fn function_from_wire(request: &wire::TaskManagement) -> TaskManageme
         wire::Function::ClearAca => TaskFunction::ClearAca,
         wire::Function::LunReset => TaskFunction::LunReset,
     };
-    TaskManagement { lun: Lun::from_octets(request.lun), function }
+    TaskManagement { lun: Lun::from_bytes(request.lun), function }
 }
 
 pub(super) fn result_to_wire(answer: TaskAnswer) -> wire::FunctionResult {

@@ -1,25 +1,26 @@
-//! The framing of parcels in a stream of octets.
+//! The framing of parcels in a stream of bytes.
 //!
 //! ```text
-//!   parcels ─▶ Outbox ─ vectored writes ─▶ ═══ octets ═══ ─ vectored reads ─▶ Inbox ─▶ parcels
+//!   parcels ─▶ Outbox ─ vectored writes ─▶ ═══ bytes ═══ ─ vectored reads ─▶ Inbox ─▶ parcels
 //!              head | data | head | …                      data's own buffer, then room for heads
 //! ```
 //!
 //! Data is never gathered: it is written in place, and read into its own buffer, which the receiver passes on. Only
-//! data that arrives in the same read as its head, at most [`ROOM`] octets, is copied once. The parcel after a
-//! [`Place`](twinrail_proto::rail::command::Place) comes without its data. In a sealed stream a tag follows each
-//! head; it covers the head and the data in the stream.
+//! data that arrives in the same read as its head, at most [`ROOM`] bytes, is copied once. The parcel after a
+//! [`Place`](twinrail_proto::rail::command::Place) comes without its data. In an authenticated stream a tag follows
+//! each head; it covers the head and the data in the stream.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice, IoSliceMut, Read, Write};
 
 use bytes::{Buf, Bytes};
-use twinrail_datapath::seal::{StreamSeal, TAG_LENGTH};
+use twinrail_datapath::auth::{StreamAuth, TAG_LENGTH};
 use twinrail_proto::rail::command::{Body, CommandError, Head, MAX_HEAD, PREFIX_LENGTH, Prefix};
 
 use super::Parcel;
 
-/// Octets read in one go beside data that is awaited: many small messages, one with 8 KiB of data, or the beginning of a large one.
+/// Bytes read in one go beside data that is awaited: many small messages, one with 8 KiB of data, or the beginning of a
+/// large one.
 pub const ROOM: usize = 9 << 10;
 
 /// Slices of one write: heads and data of so many halves of parcels. More gain nothing measurable.
@@ -37,9 +38,9 @@ pub struct Inbox {
     apart: bool,
     /// The last read got less than it had room for.
     drained: bool,
-    pub seal: Option<StreamSeal>,
-    /// The octets of the awaited parcel's head, and its tag.
-    sealed: (Vec<u8>, [u8; TAG_LENGTH]),
+    pub auth: Option<StreamAuth>,
+    /// The bytes of the awaited parcel's head, and its tag.
+    authenticated: (Vec<u8>, [u8; TAG_LENGTH]),
 }
 
 /// A parcel whose data is not all there. Nothing of a later one is in the room then.
@@ -58,14 +59,14 @@ impl Default for Inbox {
             awaited: None,
             apart: false,
             drained: false,
-            seal: None,
-            sealed: Default::default(),
+            auth: None,
+            authenticated: Default::default(),
         }
     }
 }
 
 impl Inbox {
-    /// Reads once. Returns how many octets came; 0: the stream has ended.
+    /// Reads once. Returns how many bytes came; 0: the stream has ended.
     pub fn fill(&mut self, source: &mut impl Read) -> io::Result<usize> {
         self.make_room();
         let data = self.awaited.as_mut().map_or(&mut [][..], |it| &mut it.data[it.filled..]);
@@ -88,7 +89,7 @@ impl Inbox {
         let Some(Awaited { head, data, .. }) = self.awaited.take_if(|it| it.filled == it.data.len()) else {
             return Ok(None);
         };
-        match self.seal.as_mut().is_none_or(|it| it.verifies(&self.sealed.0, &data, &self.sealed.1)) {
+        match self.auth.as_mut().is_none_or(|it| it.verifies(&self.authenticated.0, &data, &self.authenticated.1)) {
             true => Ok(Some(Parcel { head, data: data.into() })),
             false => Err(CommandError::Forged),
         }
@@ -112,12 +113,12 @@ impl Inbox {
         let prefix = Prefix::parse(there)?;
         let (_, rest) = there.split_at(PREFIX_LENGTH);
         let Some((body, rest)) = rest.split_at_checked(prefix.body_length) else { return Ok(None) };
-        let rest = match (&self.seal, rest.split_first_chunk()) {
+        let rest = match (&self.auth, rest.split_first_chunk()) {
             (None, _) => rest,
             (Some(_), None) => return Ok(None),
             (Some(_), Some((tag, rest))) => {
-                there[..PREFIX_LENGTH + body.len()].clone_into(&mut self.sealed.0);
-                self.sealed.1 = *tag;
+                there[..PREFIX_LENGTH + body.len()].clone_into(&mut self.authenticated.0);
+                self.authenticated.1 = *tag;
                 rest
             }
         };
@@ -144,14 +145,14 @@ impl Inbox {
 #[derive(Default)]
 pub struct Outbox {
     pieces: VecDeque<Bytes>,
-    pub seal: Option<StreamSeal>,
+    pub auth: Option<StreamAuth>,
 }
 
 impl Outbox {
     pub fn push(&mut self, parcel: Parcel) {
         let mut head = parcel.head.encode();
-        if let Some(seal) = &mut self.seal {
-            let tag = seal.seal(&head, &parcel.data);
+        if let Some(auth) = &mut self.auth {
+            let tag = auth.sign(&head, &parcel.data);
             head.extend(tag);
         }
         self.pieces.push_back(head.into());

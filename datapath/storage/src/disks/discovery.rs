@@ -143,7 +143,7 @@ impl Discovery {
         self.list = List::Failed(format!("REPORT LUNS failed on the SAN: {}{sense}", response.status));
     }
 
-    /// SPC-4, 6.33: the length of the list, four reserved octets, LUNs of eight.
+    /// SPC-4, 6.33: the length of the list, four reserved bytes, LUNs of eight.
     fn take_list(&mut self, data: &[u8]) {
         let listed = data.first_chunk().map_or(0, |it| u32::from_be_bytes(*it) as usize);
         let mut luns: BTreeMap<u16, Vec<Lun>> = BTreeMap::new();
@@ -190,7 +190,7 @@ fn report_luns() -> Command {
 
 /// A unit in two forms of address may be two units: writing to either could be writing to the wrong one.
 fn clash(number: u16, luns: &[Lun]) -> String {
-    let forms: Vec<String> = luns.iter().map(|it| hex(&it.octets())).collect();
+    let forms: Vec<String> = luns.iter().map(|it| hex(&it.bytes())).collect();
     format!(
         "the SAN reports several units as LUN {number} ({}); give each a unique number on the array, then rescan",
         forms.join(", ")
@@ -211,7 +211,7 @@ mod tests {
     fn listed(mask: &[u16], luns: &[[u8; 8]]) -> Discovery {
         let mut discovery = Discovery::new(mask.iter().copied().collect(), BTreeMap::new());
         let (question, command) = discovery.next_question(0).expect("a question");
-        assert_eq!((question, command.cdb.octets()[0]), (Question::List, 0xa0));
+        assert_eq!((question, command.cdb.bytes()[0]), (Question::List, 0xa0));
         assert!(discovery.next_question(0).is_none(), "one at a time");
         discovery.answered(question, &list(luns), 0);
         discovery

@@ -80,7 +80,7 @@ impl Reservation {
             return;
         }
         let &[key, new_key, [_, _, _, _, flags, ..], ..] = data_out.as_chunks::<8>().0 else { return };
-        match cdb.octets()[1] & 0x1f {
+        match cdb.bytes()[1] & 0x1f {
             REGISTER | REGISTER_AND_IGNORE if new_key != NO_KEY => (self.key, self.flags) = (new_key, flags & FLAGS),
             RESERVE | PREEMPT | PREEMPT_AND_ABORT => self.may_hold = key == self.key,
             RELEASE => self.may_hold = false,
@@ -204,7 +204,7 @@ mod tests {
                 let header = (8 * list.len() as u64).to_be_bytes();
                 Response { data_in: [&header, list.as_flattened()].concat().into(), ..Response::good() }
             };
-            match (command.data_out.get(8), command.cdb.octets()[1]) {
+            match (command.data_out.get(8), command.cdb.bytes()[1]) {
                 (None, READ_KEYS) => return data(self.keys.values().copied().collect()),
                 (None, READ_RESERVATION) => {
                     return data(self.holder.map_or(vec![], |_| vec![KEY, [0, 0, 0, 0, 0, 1, 0, 0]]));

@@ -70,7 +70,7 @@ impl Thread {
 
     pub fn run(mut self) {
         let _ending = Ending(Arc::clone(&self.shared));
-        Priority::Carrying.take();
+        Priority::Serving.take();
         if let Err(error) = self.serve() {
             tracing::error!(%error, "cannot poll a vHBA's sockets; I/O to its disks will fail");
         }

@@ -196,9 +196,9 @@ impl Inquiry {
             _ => return Ok(Learned::Absent),
         }
         let text = |from: usize, to: usize| {
-            let octets = data.get(from..to.min(data.len())).unwrap_or_default();
+            let bytes = data.get(from..to.min(data.len())).unwrap_or_default();
             let printable = |it: &u8| if it.is_ascii_graphic() || *it == b' ' { char::from(*it) } else { '.' };
-            octets.iter().map(printable).collect::<String>().trim().to_owned()
+            bytes.iter().map(printable).collect::<String>().trim().to_owned()
         };
         self.product = format!("{} {}", text(8, 16), text(16, 32)).trim().to_owned();
         self.go_on(Question::Identification)
@@ -214,7 +214,7 @@ impl Inquiry {
 /// `naa.6001405…`. Empty: the unit has no designator.
 fn identity(page: &[u8]) -> String {
     let mut best = (0, String::new());
-    for Designator { of_the_unit, kind, octets } in designators(page) {
+    for Designator { of_the_unit, kind, bytes } in designators(page) {
         let (rank, prefix) = match kind {
             3 => (3, "naa."),
             2 => (2, "eui."),
@@ -222,7 +222,7 @@ fn identity(page: &[u8]) -> String {
             _ => continue,
         };
         if of_the_unit && rank > best.0 {
-            best = (rank, format!("{prefix}{}", hex(octets)));
+            best = (rank, format!("{prefix}{}", hex(bytes)));
         }
     }
     best.1
@@ -234,8 +234,8 @@ fn serial(page: &[u8]) -> String {
     hex(field[..field.len().min(usize::from(*length))].trim_ascii())
 }
 
-pub(super) fn hex(octets: &[u8]) -> String {
-    octets.iter().map(|it| format!("{it:02x}")).collect()
+pub(super) fn hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|it| format!("{it:02x}")).collect()
 }
 
 #[cfg(test)]
@@ -245,9 +245,9 @@ mod tests {
 
     fn page(designators: &[(u8, u8, &[u8])]) -> Vec<u8> {
         let mut data = vec![0, IDENTIFICATION, 0, 0];
-        for (association, kind, octets) in designators {
-            data.extend([1, association << 4 | kind, 0, octets.len() as u8]);
-            data.extend(*octets);
+        for (association, kind, bytes) in designators {
+            data.extend([1, association << 4 | kind, 0, bytes.len() as u8]);
+            data.extend(*bytes);
         }
         data
     }

@@ -37,7 +37,7 @@ impl Ticket {
         Self { to: Some(To::Caller(Box::new(answer))) }
     }
 
-    /// A READ is answered with exactly the octets that it asked for, other requests without data. Never waits. When the
+    /// A READ is answered with exactly the bytes that it asked for, other requests without data. Never waits. When the
     /// client is gone, nothing happens.
     pub fn complete(self, result: Result<Bytes, Errno>) {
         Replies::default().add(self, result);

@@ -4,15 +4,15 @@ use super::wire::can;
 /// What clients see of one block device. Everything here is a promise of the device behind it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Export {
-    /// Up to 4096 octets of UTF-8.
+    /// Up to 4096 bytes of UTF-8.
     pub name: String,
-    /// For people, up to 4096 octets; may be empty.
+    /// For people, up to 4096 bytes; may be empty.
     pub description: String,
-    /// In octets; a multiple of `block`.
+    /// In bytes; a multiple of `block`.
     pub size: u64,
-    /// Every request is a multiple of so many octets and aligned to them; a power of two up to 65536.
+    /// Every request is a multiple of so many bytes and aligned to them; a power of two up to 65536.
     pub block: u32,
-    /// The smallest request that is efficient, in octets: a power of two, at least `block` and at least 512.
+    /// The smallest request that is efficient, in bytes: a power of two, at least `block` and at least 512.
     pub preferred_block: u32,
     pub read_only: bool,
     /// It has moving parts.
@@ -49,7 +49,7 @@ pub enum ExportError {
 const LARGEST_BLOCK: u32 = 1 << 16;
 
 impl Export {
-    /// A disk of `size` octets in blocks of `block`, writable, with nothing that is optional.
+    /// A disk of `size` bytes in blocks of `block`, writable, with nothing that is optional.
     pub fn plain(name: impl Into<String>, size: u64, block: u32) -> Self {
         Self {
             name: name.into(),

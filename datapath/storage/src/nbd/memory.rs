@@ -8,13 +8,13 @@ use super::{BlockDevice, Errno, Request, Ticket};
 /// A disk in memory, gone with the process. Every answer is there before `submit` returns.
 #[derive(Debug)]
 pub struct MemoryDevice {
-    octets: RwLock<Vec<u8>>,
+    bytes: RwLock<Vec<u8>>,
 }
 
 impl MemoryDevice {
-    /// Of so many octets, all zero.
-    pub fn new(octets: usize) -> Self {
-        Self { octets: RwLock::new(vec![0; octets]) }
+    /// Of so many bytes, all zero.
+    pub fn new(bytes: usize) -> Self {
+        Self { bytes: RwLock::new(vec![0; bytes]) }
     }
 
     /// Executes one request.
@@ -28,14 +28,14 @@ impl MemoryDevice {
     }
 
     fn read(&self, offset: u64, length: u32) -> Result<Bytes, Errno> {
-        let octets = self.octets.read().unwrap_or_else(PoisonError::into_inner);
-        let found = range(offset, length as usize).and_then(|it| octets.get(it));
+        let bytes = self.bytes.read().unwrap_or_else(PoisonError::into_inner);
+        let found = range(offset, length as usize).and_then(|it| bytes.get(it));
         found.map(Bytes::copy_from_slice).ok_or(Errno::Invalid)
     }
 
     fn change(&self, offset: u64, length: usize, how: impl FnOnce(&mut [u8])) -> Result<Bytes, Errno> {
-        let mut octets = self.octets.write().unwrap_or_else(PoisonError::into_inner);
-        let found = range(offset, length).and_then(|it| octets.get_mut(it)).ok_or(Errno::NoSpace)?;
+        let mut bytes = self.bytes.write().unwrap_or_else(PoisonError::into_inner);
+        let found = range(offset, length).and_then(|it| bytes.get_mut(it)).ok_or(Errno::NoSpace)?;
         how(found);
         Ok(Bytes::new())
     }

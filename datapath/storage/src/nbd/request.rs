@@ -1,10 +1,10 @@
 use bytes::Bytes;
 
-/// What an export asks of the device behind it. Offsets and lengths are octets, in whole blocks of the export, within its
-/// size, and lengths are not 0.
+/// What an export asks of the device behind it. Offsets and lengths are bytes, in whole blocks of the export, within
+/// its size, and lengths are not 0.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
-    /// Answered with exactly `length` octets: at most 32 MiB.
+    /// Answered with exactly `length` bytes: at most 32 MiB.
     Read { offset: u64, length: u32 },
     /// At most 32 MiB. With `fua` it is answered only when the data is on stable storage.
     Write { offset: u64, data: Bytes, fua: bool },
@@ -29,7 +29,7 @@ pub struct Zeroing {
 }
 
 impl Request {
-    /// Octets that the request or its answer holds in memory.
+    /// Bytes that the request or its answer holds in memory.
     pub(super) fn held(&self) -> usize {
         match self {
             Self::Read { length, .. } => *length as usize,

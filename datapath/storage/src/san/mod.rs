@@ -49,7 +49,7 @@ pub struct SessionId(pub [u8; 6]);
 
 impl SessionId {
     /// The same in every epoch and at every director, whichever SAN it is: a vHBA's id is never given again. An ISID of the
-    /// random kind (RFC 7143, 11.12.5: type 10b): the id's lower octets are B and C, its highest one is in D.
+    /// random kind (RFC 7143, 11.12.5: type 10b): the id's lower bytes are B and C, its highest one is in D.
     pub fn of(adapter: AdapterId) -> Self {
         let [highest, high, low, lowest] = adapter.0.to_be_bytes();
         Self([0x80, high, low, lowest, 0, highest])

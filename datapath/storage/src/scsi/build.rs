@@ -2,18 +2,18 @@
 
 use super::{Cdb, Opcode};
 
-/// Writes fields of big-endian octets into a CDB of `N` octets.
+/// Writes fields of big-endian bytes into a CDB of `N` bytes.
 struct Fields<const N: usize>([u8; N]);
 
 impl<const N: usize> Fields<N> {
     fn new(opcode: Opcode) -> Self {
-        let mut octets = [0; N];
-        octets[0] = opcode.0;
-        Self(octets)
+        let mut bytes = [0; N];
+        bytes[0] = opcode.0;
+        Self(bytes)
     }
 
-    fn put<const M: usize>(mut self, offset: usize, octets: [u8; M]) -> Self {
-        self.0[offset..offset + M].copy_from_slice(&octets);
+    fn put<const M: usize>(mut self, offset: usize, bytes: [u8; M]) -> Self {
+        self.0[offset..offset + M].copy_from_slice(&bytes);
         self
     }
 
@@ -22,7 +22,7 @@ impl<const N: usize> Fields<N> {
     }
 }
 
-/// The FUA bit in the second octet (SBC-3, 5.8 and 5.30).
+/// The FUA bit in the second byte (SBC-3, 5.8 and 5.30).
 const FUA: u8 = 0x08;
 
 impl Cdb {
@@ -106,7 +106,7 @@ impl Cdb {
         fields.put(2, lba.to_be_bytes()).put(10, blocks.to_be_bytes()).build()
     }
 
-    /// SBC-3, 5.25: `length` octets of parameters follow.
+    /// SBC-3, 5.25: `length` bytes of parameters follow.
     pub fn unmap(length: u16) -> Self {
         Fields::<10>::new(Opcode::UNMAP).put(7, length.to_be_bytes()).build()
     }
@@ -117,7 +117,7 @@ impl Cdb {
         fields.put(7, allocation.to_be_bytes()).build()
     }
 
-    /// SPC-4, 6.16: `length` octets of parameters follow. `kind` is the TYPE field; the scope is the logical unit.
+    /// SPC-4, 6.16: `length` bytes of parameters follow. `kind` is the TYPE field; the scope is the logical unit.
     pub fn persistent_reserve_out(service_action: u8, kind: u8, length: u32) -> Self {
         let fields = Fields::<10>::new(Opcode::PERSISTENT_RESERVE_OUT);
         fields.put(1, [service_action & 0x1f, kind & 0x0f]).put(5, length.to_be_bytes()).build()

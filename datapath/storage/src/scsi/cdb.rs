@@ -2,10 +2,10 @@ use std::fmt;
 
 use super::{Opcode, number};
 
-/// A command descriptor block of 6, 10, 12 or 16 octets (SPC-4, clause 4.3).
+/// A command descriptor block of 6, 10, 12 or 16 bytes (SPC-4, clause 4.3).
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Cdb {
-    octets: [u8; Self::MAX],
+    bytes: [u8; Self::MAX],
     length: u8,
 }
 
@@ -19,13 +19,13 @@ pub enum CdbError {
     Variable(Opcode),
 }
 
-/// The data of a command, as its CDB announces it; in octets.
+/// The data of a command, as its CDB announces it; in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Transfer {
     None,
-    /// From the device; so many octets at most.
+    /// From the device; so many bytes at most.
     In(u64),
-    /// To the device; so many octets.
+    /// To the device; so many bytes.
     Out(u64),
 }
 
@@ -53,11 +53,11 @@ impl Cdb {
     pub const REPORT_SUPPORTED_OPERATION_CODES: u8 = 0x0c;
     pub const REPORT_SUPPORTED_TASK_MANAGEMENT_FUNCTIONS: u8 = 0x0d;
 
-    /// Exactly the octets of a CDB: as many as its opcode says.
-    pub fn new(octets: &[u8]) -> Result<Self, CdbError> {
-        let length = octets.len();
+    /// Exactly the bytes of a CDB: as many as its opcode says.
+    pub fn new(bytes: &[u8]) -> Result<Self, CdbError> {
+        let length = bytes.len();
         let opcode = match length {
-            6 | 10 | 12 | 16 => Opcode(octets[0]),
+            6 | 10 | 12 | 16 => Opcode(bytes[0]),
             _ => return Err(CdbError::Length(length)),
         };
         if opcode.is_variable() {
@@ -67,11 +67,11 @@ impl Cdb {
             return Err(CdbError::Mismatch { opcode, length });
         }
         let mut all = [0; Self::MAX];
-        all[..length].copy_from_slice(octets);
-        Ok(Self { octets: all, length: length as u8 })
+        all[..length].copy_from_slice(bytes);
+        Ok(Self { bytes: all, length: length as u8 })
     }
 
-    /// The CDB at the beginning of a field of sixteen octets, as transports carry it (RFC 7143, 11.3.5; FCP-4, 9.1.2).
+    /// The CDB at the beginning of a field of sixteen bytes, as transports carry it (RFC 7143, 11.3.5; FCP-4, 9.1.2).
     /// What follows it is padding. Vendor specific CDBs are taken whole.
     pub fn from_padded(field: &[u8; Self::MAX]) -> Result<Self, CdbError> {
         let length = Opcode(field[0]).cdb_length().unwrap_or(Self::MAX);
@@ -80,32 +80,32 @@ impl Cdb {
 
     /// Padded with zeros, as transports carry it.
     pub fn padded(&self) -> [u8; Self::MAX] {
-        self.octets
+        self.bytes
     }
 
-    pub fn octets(&self) -> &[u8] {
-        &self.octets[..usize::from(self.length)]
+    pub fn bytes(&self) -> &[u8] {
+        &self.bytes[..usize::from(self.length)]
     }
 
     pub fn opcode(&self) -> Opcode {
-        Opcode(self.octets[0])
+        Opcode(self.bytes[0])
     }
 
     /// What tells commands with one opcode apart; None where the opcode alone says it.
     pub fn service_action(&self) -> Option<u8> {
-        self.opcode().has_service_action().then_some(self.octets[1] & 0x1f)
+        self.opcode().has_service_action().then_some(self.bytes[1] & 0x1f)
     }
 
-    /// The last octet (SAM-5, clause 5.2).
+    /// The last byte (SAM-5, clause 5.2).
     pub fn control(&self) -> u8 {
-        self.octets[usize::from(self.length) - 1]
+        self.bytes[usize::from(self.length) - 1]
     }
 
     /// The first logical block that the command is about; None: it is about no block.
     pub fn lba(&self) -> Option<u64> {
         Some(match self.opcode() {
             Opcode::READ_6 | Opcode::WRITE_6 => self.field(1, 3) & 0x1f_ffff,
-            Opcode::SERVICE_ACTION_IN_16 if self.octets[1] & 0x1f == Self::GET_LBA_STATUS => self.field(2, 8),
+            Opcode::SERVICE_ACTION_IN_16 if self.bytes[1] & 0x1f == Self::GET_LBA_STATUS => self.field(2, 8),
             _ if !self.names_blocks() => return None,
             _ if self.length == 16 => self.field(2, 8),
             _ => self.field(2, 4),
@@ -116,11 +116,11 @@ impl Cdb {
     /// For SYNCHRONIZE CACHE, PRE-FETCH and WRITE SAME, 0 may mean "to the last one": their clauses say so.
     pub fn transfer_length(&self) -> Option<u32> {
         Some(match (self.opcode(), self.length) {
-            (Opcode::READ_6 | Opcode::WRITE_6, _) => match self.octets[4] {
+            (Opcode::READ_6 | Opcode::WRITE_6, _) => match self.bytes[4] {
                 0 => 256,
                 blocks => u32::from(blocks),
             },
-            (Opcode::COMPARE_AND_WRITE, _) => u32::from(self.octets[13]),
+            (Opcode::COMPARE_AND_WRITE, _) => u32::from(self.bytes[13]),
             _ if !self.names_blocks() => return None,
             (_, 16) => self.field(10, 4) as u32,
             (_, 12) => self.field(6, 4) as u32,
@@ -128,7 +128,7 @@ impl Cdb {
         })
     }
 
-    /// The room that the initiator has for the answer of a command that reports something, in octets (SPC-4, 4.3.5.6).
+    /// The room that the initiator has for the answer of a command that reports something, in bytes (SPC-4, 4.3.5.6).
     pub fn allocation_length(&self) -> Option<u32> {
         Some(match self.opcode() {
             Opcode::INQUIRY => self.field(3, 2),
@@ -140,7 +140,7 @@ impl Cdb {
         } as u32)
     }
 
-    /// The length of the parameters that follow the CDB, in octets (SPC-4, 4.3.5.5).
+    /// The length of the parameters that follow the CDB, in bytes (SPC-4, 4.3.5.5).
     pub fn parameter_list_length(&self) -> Option<u32> {
         Some(match self.opcode() {
             Opcode::MODE_SELECT_6 => self.field(4, 1),
@@ -150,7 +150,7 @@ impl Cdb {
         } as u32)
     }
 
-    /// The data that goes with this CDB, on a device with blocks of so many octets; without protection information
+    /// The data that goes with this CDB, on a device with blocks of so many bytes; without protection information
     /// (RDPROTECT, WRPROTECT, VRPROTECT). None: a command that we do not know.
     pub fn transfer(&self, block_length: u32) -> Option<Transfer> {
         let opcode = self.opcode();
@@ -168,7 +168,7 @@ impl Cdb {
             _ if RANGES.contains(&opcode) => Transfer::None,
             _ if VERIFIES.contains(&opcode) => self.verify_transfer(block),
             Opcode::COMPARE_AND_WRITE => Transfer::Out(2 * blocks),
-            Opcode::WRITE_SAME_16 if self.octets[1] & 1 != 0 => Transfer::None,
+            Opcode::WRITE_SAME_16 if self.bytes[1] & 1 != 0 => Transfer::None,
             Opcode::WRITE_SAME_10 | Opcode::WRITE_SAME_16 => Transfer::Out(block),
             Opcode::READ_CAPACITY_10 => Transfer::In(8),
             Opcode::TEST_UNIT_READY
@@ -191,17 +191,17 @@ impl Cdb {
 
     /// The BYTCHK field of VERIFY and WRITE AND VERIFY (SBC-3, 5.27 and 5.36).
     pub fn byte_check(&self) -> u8 {
-        self.octets[1] >> 1 & 0b11
+        self.bytes[1] >> 1 & 0b11
     }
 
     /// FUA: what is written is on the medium before GOOD, what is read comes from there (SBC-3, 4.15).
     pub fn force_unit_access(&self) -> bool {
         let opcode = self.opcode();
         let has_bit = READS.contains(&opcode) || WRITES.contains(&opcode) || opcode == Opcode::COMPARE_AND_WRITE;
-        has_bit && self.length > 6 && self.octets[1] & 0x08 != 0
+        has_bit && self.length > 6 && self.bytes[1] & 0x08 != 0
     }
 
-    /// SBC-3's commands for a range of logical blocks, but for the six-octet ones.
+    /// SBC-3's commands for a range of logical blocks, but for the six-byte ones.
     fn names_blocks(&self) -> bool {
         let opcode = self.opcode();
         let of = |list: &[Opcode]| list.contains(&opcode);
@@ -209,9 +209,9 @@ impl Cdb {
         self.length > 6 && (moves || of(&VERIFIES) || of(&RANGES) || of(&WRITE_SAMES))
     }
 
-    /// The number in `length` octets from `offset` on.
+    /// The number in `length` bytes from `offset` on.
     fn field(&self, offset: usize, length: usize) -> u64 {
-        number(&self.octets[offset..offset + length])
+        number(&self.bytes[offset..offset + length])
     }
 }
 
@@ -221,12 +221,12 @@ impl fmt::Debug for Cdb {
     }
 }
 
-/// The command's name, then its octets.
+/// The command's name, then its bytes.
 impl fmt::Display for Cdb {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} [", self.opcode())?;
-        for (index, octet) in self.octets().iter().enumerate() {
-            write!(f, "{}{octet:02x}", if index == 0 { "" } else { " " })?;
+        for (index, byte) in self.bytes().iter().enumerate() {
+            write!(f, "{}{byte:02x}", if index == 0 { "" } else { " " })?;
         }
         f.write_str("]")
     }

@@ -10,7 +10,7 @@ pub struct Command {
     pub attribute: TaskAttribute,
     /// What goes to the device: the Data-Out buffer, whole.
     pub data_out: Bytes,
-    /// The most octets that the initiator takes in return: the size of its Data-In buffer.
+    /// The most bytes that the initiator takes in return: the size of its Data-In buffer.
     pub data_in_length: u32,
 }
 
@@ -34,7 +34,7 @@ impl Command {
         Self { lun, cdb, attribute: TaskAttribute::Simple, data_out: Bytes::new(), data_in_length: 0 }
     }
 
-    /// A simple command that reads up to `length` octets.
+    /// A simple command that reads up to `length` bytes.
     pub fn reading(lun: Lun, cdb: Cdb, length: u32) -> Self {
         Self { data_in_length: length, ..Self::without_data(lun, cdb) }
     }
@@ -56,7 +56,7 @@ pub struct Response {
     pub residual: Residual,
 }
 
-/// How the transfer differed from what the initiator expected (SAM-5, clause 5.1; RFC 7143, 11.4.5.1), in octets.
+/// How the transfer differed from what the initiator expected (SAM-5, clause 5.1; RFC 7143, 11.4.5.1), in bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Residual {
     #[default]
@@ -102,13 +102,13 @@ impl Response {
 }
 
 impl Residual {
-    /// Of a device that has `transferred` octets for an initiator that expected `expected`.
+    /// Of a device that has `transferred` bytes for an initiator that expected `expected`.
     pub fn between(transferred: usize, expected: usize) -> Self {
-        let octets = u32::try_from(transferred.abs_diff(expected)).unwrap_or(u32::MAX);
+        let bytes = u32::try_from(transferred.abs_diff(expected)).unwrap_or(u32::MAX);
         match transferred.cmp(&expected) {
             std::cmp::Ordering::Equal => Self::Exact,
-            std::cmp::Ordering::Less => Self::Underflow(octets),
-            std::cmp::Ordering::Greater => Self::Overflow(octets),
+            std::cmp::Ordering::Less => Self::Underflow(bytes),
+            std::cmp::Ordering::Greater => Self::Overflow(bytes),
         }
     }
 }

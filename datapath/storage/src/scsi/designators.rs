@@ -8,7 +8,7 @@ pub struct Designator<'a> {
     pub of_the_unit: bool,
     /// DESIGNATOR TYPE.
     pub kind: u8,
-    pub octets: &'a [u8],
+    pub bytes: &'a [u8],
 }
 
 /// As many as came whole; none if the data is another page.
@@ -16,8 +16,8 @@ pub fn designators(page: &[u8]) -> impl Iterator<Item = Designator<'_>> {
     let mut rest = if page.get(1) == Some(&IDENTIFICATION) { page.get(4..).unwrap_or_default() } else { &[] };
     std::iter::from_fn(move || {
         let (head, after) = rest.split_at_checked(4)?;
-        let (octets, next) = after.split_at_checked(head[3].into())?;
+        let (bytes, next) = after.split_at_checked(head[3].into())?;
         rest = next;
-        Some(Designator { of_the_unit: head[1] & 0x30 == 0, kind: head[1] & 0x0f, octets })
+        Some(Designator { of_the_unit: head[1] & 0x30 == 0, kind: head[1] & 0x0f, bytes })
     })
 }

@@ -3,7 +3,7 @@ use std::str::FromStr;
 
 use super::number;
 
-/// The number of a logical unit in its eight-octet form (SAM-5, clause 4.7).
+/// The number of a logical unit in its eight-byte form (SAM-5, clause 4.7).
 ///
 /// As text: the plain number (`0` to `16383`) where it is written as [`Lun::new`] writes it, else the sixteen hex digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
@@ -17,7 +17,7 @@ pub enum LunError {
     Syntax(String),
 }
 
-/// The two address methods for a plain number: the two highest bits of the first octet (SAM-5, tables 13 and 14).
+/// The two address methods for a plain number: the two highest bits of the first byte (SAM-5, tables 13 and 14).
 const PERIPHERAL: u8 = 0b00;
 const FLAT: u8 = 0b01;
 
@@ -40,12 +40,12 @@ impl Lun {
         }
     }
 
-    /// As it stands in a frame, a CDB or a list. Every eight octets are a LUN, though perhaps nobody's.
-    pub fn from_octets(octets: [u8; 8]) -> Self {
-        Self(octets)
+    /// As it stands in a frame, a CDB or a list. Every eight bytes are a LUN, though perhaps nobody's.
+    pub fn from_bytes(bytes: [u8; 8]) -> Self {
+        Self(bytes)
     }
 
-    pub fn octets(self) -> [u8; 8] {
+    pub fn bytes(self) -> [u8; 8] {
         self.0
     }
 
@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn the_forms_of_the_standard() {
-        for (text, octets, number) in [
+        for (text, bytes, number) in [
             ("0", [0, 0, 0, 0, 0, 0, 0, 0], Some(0)),
             ("5", [0, 5, 0, 0, 0, 0, 0, 0], Some(5)),
             ("255", [0, 0xff, 0, 0, 0, 0, 0, 0], Some(255)),
@@ -113,7 +113,7 @@ mod tests {
             ("0005000100000000", [0, 5, 0, 1, 0, 0, 0, 0], None),
             ("c101000000000000", [0xc1, 1, 0, 0, 0, 0, 0, 0], None),
         ] {
-            let lun = Lun::from_octets(octets);
+            let lun = Lun::from_bytes(bytes);
             assert_eq!((lun.to_string().as_str(), lun.number()), (text, number));
             assert_eq!(text.parse(), Ok(lun));
         }
@@ -130,10 +130,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn text_and_octets_come_back(octets: [u8; 8], plain in 0..=Lun::MAX) {
-            let lun = Lun::from_octets(octets);
+        fn text_and_octets_come_back(bytes: [u8; 8], plain in 0..=Lun::MAX) {
+            let lun = Lun::from_bytes(bytes);
             prop_assert_eq!(lun.to_string().parse(), Ok(lun));
-            prop_assert_eq!(lun.octets(), octets);
+            prop_assert_eq!(lun.bytes(), bytes);
             let plain_lun = Lun::new(plain).unwrap();
             prop_assert_eq!(plain_lun.number(), Some(plain));
             prop_assert_eq!(plain_lun.to_string(), plain.to_string());

@@ -30,8 +30,8 @@ pub use sense_code::SenseCode;
 pub use status::{Status, UnknownStatus};
 pub use task_management::{TaskAnswer, TaskFunction, TaskManagement};
 
-/// The number that big-endian octets spell; at most eight of them.
-pub(crate) fn number(octets: &[u8]) -> u64 {
-    debug_assert!(octets.len() <= 8);
-    octets.iter().fold(0, |number, &octet| number << 8 | u64::from(octet))
+/// The number that big-endian bytes spell; at most eight of them.
+pub(crate) fn number(bytes: &[u8]) -> u64 {
+    debug_assert!(bytes.len() <= 8);
+    bytes.iter().fold(0, |number, &byte| number << 8 | u64::from(byte))
 }

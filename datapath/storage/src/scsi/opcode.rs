@@ -1,13 +1,13 @@
 use std::fmt;
 
-/// The first octet of a CDB (SPC-4, annex E.3; SBC-3, table 27). Any octet is one; those that we know have names.
+/// The first byte of a CDB (SPC-4, annex E.3; SBC-3, table 27). Any byte is one; those that we know have names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Opcode(pub u8);
 
 macro_rules! opcodes {
-    ($($constant:ident = $octet:literal, $name:literal;)*) => {
+    ($($constant:ident = $byte:literal, $name:literal;)*) => {
         impl Opcode {
-            $(pub const $constant: Self = Self($octet);)*
+            $(pub const $constant: Self = Self($byte);)*
 
             /// Its name in the standards; None: unknown to us.
             pub fn name(self) -> Option<&'static str> {
@@ -86,7 +86,7 @@ impl Opcode {
         }
     }
 
-    /// CDBs of variable length and their 32-octet kin (SPC-4, clause 4.3.3).
+    /// CDBs of variable length and their 32-byte kin (SPC-4, clause 4.3.3).
     pub fn is_variable(self) -> bool {
         matches!(self.0, 0x7e | 0x7f)
     }

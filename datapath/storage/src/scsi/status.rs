@@ -42,8 +42,8 @@ impl Status {
 impl TryFrom<u8> for Status {
     type Error = UnknownStatus;
 
-    fn try_from(octet: u8) -> Result<Self, UnknownStatus> {
-        Self::ALL.into_iter().find(|status| status.to_u8() == octet).ok_or(UnknownStatus(octet))
+    fn try_from(byte: u8) -> Result<Self, UnknownStatus> {
+        Self::ALL.into_iter().find(|status| status.to_u8() == byte).ok_or(UnknownStatus(byte))
     }
 }
 
@@ -68,10 +68,10 @@ mod tests {
 
     #[test]
     fn only_the_octets_of_the_table_are_statuses() {
-        let known: Vec<u8> = (0..=255).filter(|&octet| Status::try_from(octet).is_ok()).collect();
+        let known: Vec<u8> = (0..=255).filter(|&byte| Status::try_from(byte).is_ok()).collect();
         assert_eq!(known, [0x00, 0x02, 0x04, 0x08, 0x18, 0x28, 0x30, 0x40]);
-        for octet in known {
-            assert_eq!(Status::try_from(octet).map(Status::to_u8), Ok(octet));
+        for byte in known {
+            assert_eq!(Status::try_from(byte).map(Status::to_u8), Ok(byte));
         }
         assert_eq!(Status::try_from(0x10), Err(UnknownStatus(0x10)));
     }

@@ -60,7 +60,7 @@ impl Drop for Handler {
 
 impl Shared {
     fn run(self: &Arc<Self>, epoll: &Epoll, device: &ScsiDevice) -> io::Result<()> {
-        Priority::Carrying.take();
+        Priority::Serving.take();
         let mut events = Events::with_room_for(2);
         loop {
             std::iter::from_fn(|| lock(&self.ring).take()).for_each(|entry| self.submit(entry, device));
@@ -109,7 +109,7 @@ fn adapt(command: &Command, mut response: Response) -> Response {
         }
         response.data_in = vec![0].into();
     }
-    if cdb.opcode() == Opcode::INQUIRY && cdb.octets()[1] & 1 == 0 && response.data_in.len() > 5 {
+    if cdb.opcode() == Opcode::INQUIRY && cdb.bytes()[1] & 1 == 0 && response.data_in.len() > 5 {
         let mut data = response.data_in.to_vec();
         data[5] &= !HIDDEN_FEATURES;
         response.data_in = data.into();

@@ -5,7 +5,7 @@ use crate::scsi::Lun;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnitFacts {
     pub lun: Lun,
-    /// In octets: a power of two from 512 to 65536.
+    /// In bytes: a power of two from 512 to 65536.
     pub block_length: u32,
     pub blocks: u64,
     /// In one READ or WRITE; at least 1.
@@ -16,7 +16,7 @@ pub struct UnitFacts {
     pub write_cache: bool,
     /// The unit has said so itself. One that says nothing counts as one with a cache, unless it knows no command to empty it.
     pub says_cache: bool,
-    /// It is known to refuse SYNCHRONIZE CACHE(16); there may be the one of 10 octets.
+    /// It is known to refuse SYNCHRONIZE CACHE(16); there may be the one of 10 bytes.
     pub short_synchronize: bool,
     pub write_protected: bool,
     pub rotational: bool,

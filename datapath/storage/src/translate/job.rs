@@ -53,7 +53,7 @@ pub(super) struct Piece {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Purpose {
-    /// Its data belongs so many octets into the request's.
+    /// Its data belongs so many bytes into the request's.
     Read {
         at: usize,
     },
@@ -64,7 +64,7 @@ pub(super) enum Purpose {
         lba: u64,
         unmapping: bool,
     },
-    /// `short`: by the command of 10 octets.
+    /// `short`: by the command of 10 bytes.
     Synchronize {
         short: bool,
     },
@@ -112,11 +112,11 @@ impl<T> Job<T> {
         let (blocks, command, purpose) = match &self.kind {
             Kind::Read => {
                 let blocks = most(facts.largest_transfer);
-                (blocks, read(facts, lba, blocks), Purpose::Read { at: self.octets_before(lba, facts) })
+                (blocks, read(facts, lba, blocks), Purpose::Read { at: self.bytes_before(lba, facts) })
             }
             Kind::Write { data, fua } => {
                 let blocks = most(facts.largest_transfer);
-                let at = self.octets_before(lba, facts);
+                let at = self.bytes_before(lba, facts);
                 let data = data.slice(at..at + blocks as usize * facts.block_length as usize);
                 (blocks, write(facts, lba, data, *fua), Purpose::Write)
             }
@@ -142,7 +142,7 @@ impl<T> Job<T> {
         Some(Piece { job: id, command, purpose, attempts: 0 })
     }
 
-    fn octets_before(&self, lba: u64, facts: &UnitFacts) -> usize {
+    fn bytes_before(&self, lba: u64, facts: &UnitFacts) -> usize {
         (lba - self.first) as usize * facts.block_length as usize
     }
 

@@ -18,7 +18,7 @@
 //! | WRITE_ZEROES with FAST_ZERO | only where WRITE SAME(16) may unmap; else `NotSupported` |
 //!
 //! **Only whole blocks.** A request that is not aligned to the unit's blocks is refused. A read-modify-write could put
-//! stale octets over an acknowledged write that another client, or another initiator of a shared unit, made in between.
+//! stale bytes over an acknowledged write that another client, or another initiator of a shared unit, made in between.
 //! The export advertises its block size, and clients keep to it.
 //!
 //! The table at [`judge`] shows how responses are judged.

@@ -1,11 +1,11 @@
 use super::{UnitFacts, Unmap, Verdict, WriteSame, judge};
 use crate::scsi::{Cdb, Command, Lun, Response, Status};
 
-/// Octets in one command at most, whatever more a unit takes: longer requests go as several commands at once.
+/// Bytes in one command at most, whatever more a unit takes: longer requests go as several commands at once.
 pub(super) const TRANSFER: u32 = 1 << 20;
 
-/// Octets that one WRITE SAME or UNMAP may name, whatever limit the unit gives: a command that runs for minutes would outlast everybody's
-/// patience.
+/// Bytes that one WRITE SAME or UNMAP may name, whatever limit the unit gives: a command that runs for minutes would
+/// outlast everybody's patience.
 const MOST: u64 = 1 << 30;
 /// In one WRITE SAME to a unit that gives no limit: it may write them all, and other units of the array wait for its disks.
 const MOST_SAME: u64 = 32 << 20;
@@ -268,7 +268,7 @@ fn page(data: &[u8], page: u8) -> &[u8] {
     if data.get(1) == Some(&page) { data } else { &[] }
 }
 
-/// The number in `length` octets from `offset` on; 0 if the data is too short.
+/// The number in `length` bytes from `offset` on; 0 if the data is too short.
 fn number(data: &[u8], offset: usize, length: usize) -> u64 {
     data.get(offset..offset + length).map_or(0, crate::scsi::number)
 }

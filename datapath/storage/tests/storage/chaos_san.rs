@@ -42,10 +42,10 @@ impl World {
     }
 
     /// Waits until the disk's thread has come so far.
-    fn settles_at(&self, lba: usize, octet: u8, now: u64) {
+    fn settles_at(&self, lba: usize, byte: u8, now: u64) {
         let deadline = Instant::now() + Duration::from_secs(20);
-        while self.block(lba) != octet {
-            assert!(Instant::now() < deadline, "block {lba} is {}, not {octet}", self.block(lba));
+        while self.block(lba) != byte {
+            assert!(Instant::now() < deadline, "block {lba} is {}, not {byte}", self.block(lba));
             self.san.drive(now);
             std::thread::sleep(Duration::from_micros(200));
         }

@@ -6,10 +6,10 @@ use std::os::fd::BorrowedFd;
 use std::sync::Arc;
 use std::time::Duration;
 
+use twinrail_datapath::auth::{Demands, Policy};
 use twinrail_datapath::monotonic_ns;
 use twinrail_datapath::rail::RailKind;
 use twinrail_datapath::rail::verbs::VerbsConfig;
-use twinrail_datapath::seal::{Demands, Policy};
 use twinrail_datapath_sys::verbs::{
     CompletionQueue, Context, Domain, Endpoint, LinkLayer, QueuePair, QueuePairSize, Route, SharedReceives,
     device_names,
@@ -55,7 +55,7 @@ fn data_go_by_the_sealed_stream_where_frames_are_protected() {
     std::fs::write(format!("{counter}/lifespan"), "0").expect("counters that are not cached");
     let packets = || std::fs::read_to_string(format!("{counter}/sent_pkts")).expect("a counter");
     for (test, demands) in [(6, Demands::Control), (7, Demands::Frames)] {
-        let mut world = World::sealed(test, ports(test), [Policy { demands, ..Policy::default() }; 2]);
+        let mut world = World::authenticated(test, ports(test), [Policy { demands, ..Policy::default() }; 2]);
         let before = packets();
         world.write(1000, 1);
         world.holds(1000, 1);
@@ -67,9 +67,9 @@ fn data_go_by_the_sealed_stream_where_frames_are_protected() {
 #[ignore = "needs RDMA devices: the guest runs it"]
 fn data_of_every_size_come_through_and_the_other_rail_takes_over() {
     let mut world = world(1);
-    for (octet, blocks) in (1..).zip([1, 7, 8, 9, 100, 128, 1000, BLOCKS]) {
-        world.write(blocks, octet);
-        world.holds(blocks, octet);
+    for (byte, blocks) in (1..).zip([1, 7, 8, 9, 100, 128, 1000, BLOCKS]) {
+        world.write(blocks, byte);
+        world.holds(blocks, byte);
     }
     assert_eq!(world.attached_by(), Some(Rail::A));
     let under_way = world.submit(Command::reading(Lun::ZERO, Cdb::read_16(0, 1000), 1000 * BLOCK as u32));
@@ -127,9 +127,9 @@ fn a_queue_of_commands_is_answered_whole() {
 #[ignore = "needs RDMA devices: the guest runs it"]
 fn who_has_nothing_to_do_sleeps() {
     let mut world = world(5);
-    for octet in 0..100 {
-        world.write(8, octet);
-        world.holds(8, octet);
+    for byte in 0..100 {
+        world.write(8, byte);
+        world.holds(8, byte);
         world.until(|it| {
             !is_readable(it.agent.fd()) && it.directors.values().all(|director| !is_readable(director.fd()))
         });

@@ -31,15 +31,15 @@ pub fn disk(folder: &Path, name: &str) -> DiskConfig {
     DiskConfig {
         name: name.into(),
         path: folder.join(name),
-        octets: (BLOCK * BLOCKS) as u64,
+        bytes: (BLOCK * BLOCKS) as u64,
         block_length: BLOCK as u32,
     }
 }
 
 /// A CDB in hex.
 pub fn cdb(hex: &str) -> Cdb {
-    let octets: Vec<u8> = hex.split(' ').map(|it| u8::from_str_radix(it, 16).expect("hex")).collect();
-    Cdb::new(&octets).unwrap_or_else(|error| panic!("{hex}: {error}"))
+    let bytes: Vec<u8> = hex.split(' ').map(|it| u8::from_str_radix(it, 16).expect("hex")).collect();
+    Cdb::new(&bytes).unwrap_or_else(|error| panic!("{hex}: {error}"))
 }
 
 pub fn lun(number: u16) -> Lun {
@@ -140,8 +140,8 @@ impl Host {
         }
     }
 
-    pub fn write(&mut self, number: u16, lba: u64, octet: u8) -> Response {
-        self.run(write(number, lba, octet))
+    pub fn write(&mut self, number: u16, lba: u64, byte: u8) -> Response {
+        self.run(write(number, lba, byte))
     }
 
     pub fn read(&mut self, number: u16, lba: u64) -> Response {
@@ -167,7 +167,7 @@ impl Host {
     }
 }
 
-/// One block full of this octet.
-pub fn write(number: u16, lba: u64, octet: u8) -> Command {
-    Command::sending(lun(number), Cdb::write_16(lba, 1, false), vec![octet; BLOCK])
+/// One block full of this byte.
+pub fn write(number: u16, lba: u64, byte: u8) -> Command {
+    Command::sending(lun(number), Cdb::write_16(lba, 1, false), vec![byte; BLOCK])
 }

@@ -181,7 +181,7 @@ impl Completion {
         self.raw.qp_num
     }
 
-    /// How many octets came. Means something for receives and reads that went well.
+    /// How many bytes came. Means something for receives and reads that went well.
     pub fn length(&self) -> usize {
         self.raw.byte_len as usize
     }

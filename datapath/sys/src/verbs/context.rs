@@ -37,7 +37,7 @@ pub struct Port {
     pub link_layer: LinkLayer,
     /// Where an InfiniBand subnet finds it; 0 on Ethernet.
     pub lid: u16,
-    /// The largest packets of now, as verbs number them: 1 is 256 octets, 5 is 4096.
+    /// The largest packets of now, as verbs number them: 1 is 256 bytes, 5 is 4096.
     pub mtu: u8,
     /// The largest that it can ever take.
     pub most_mtu: u8,
@@ -148,7 +148,7 @@ fn gid_entry(it: &ffi::ibv_gid_entry) -> GidEntry {
     GidEntry {
         port: it.port_num as u8,
         index: it.gid_index as u8,
-        // SAFETY: a GID is sixteen octets, however it is looked at.
+        // SAFETY: a GID is sixteen bytes, however it is looked at.
         gid: unsafe { it.gid.raw },
         kind: match it.gid_type {
             ffi::IBV_GID_TYPE_ROCE_V1 => GidKind::RoceV1,

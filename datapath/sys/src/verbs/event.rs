@@ -60,7 +60,7 @@ impl AsyncEvent {
             let number = unsafe { (*raw.element.qp).qp_num };
             Self::QueuePair { number, event }
         };
-        // SAFETY: an int is valid whatever the octets are; it is used only for events that name a port.
+        // SAFETY: an int is valid whatever the bytes are; it is used only for events that name a port.
         let port = unsafe { raw.element.port_num } as u8;
         match raw.event_type {
             ffi::IBV_EVENT_QP_ACCESS_ERR => queue_pair(QueuePairEvent::AccessError),

@@ -46,15 +46,15 @@ impl Exposed {
         RemoteSegment { address: self.buffer.start().as_ptr() as u64, key }
     }
 
-    /// How many octets it has room for.
+    /// How many bytes it has room for.
     pub fn room(&self) -> usize {
         self.buffer.len()
     }
 
-    /// Puts octets at its beginning. Whoever reads it meanwhile gets some of these and some of the former ones. Panics when there
-    /// is less room.
-    pub fn fill(&mut self, octets: &[u8]) {
-        self.buffer[..octets.len()].copy_from_slice(octets);
+    /// Puts bytes at its beginning. Whoever reads it meanwhile gets some of these and some of the former ones. Panics
+    /// when there is less room.
+    pub fn fill(&mut self, bytes: &[u8]) {
+        self.buffer[..bytes.len()].copy_from_slice(bytes);
     }
 }
 

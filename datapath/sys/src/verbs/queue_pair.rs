@@ -42,7 +42,7 @@ pub struct QueuePairSize {
     pub requests: u32,
     /// Segments of one request.
     pub segments: u32,
-    /// The largest request whose octets go along with it, if the device takes so much.
+    /// The largest request whose bytes go along with it, if the device takes so much.
     pub inline: u32,
 }
 
@@ -66,7 +66,7 @@ pub struct Route {
     pub pkey_index: u16,
     pub service_level: u8,
     pub traffic_class: u8,
-    /// 1 is 256 octets, 5 is 4096.
+    /// 1 is 256 bytes, 5 is 4096.
     pub mtu: u8,
     /// 4.096 µs × 2^timeout until a packet counts as lost.
     pub timeout: u8,
@@ -104,7 +104,7 @@ impl QueuePair {
             let asked = attributes.cap;
             // SAFETY: domain, queues and shared receives are there, and of one open device.
             match check_object(unsafe { ffi::ibv_create_qp(domain.raw.as_ptr(), &raw mut attributes) }) {
-                // Devices refuse what is too much, and none says how much it takes: Broadcom's 96 octets.
+                // Devices refuse what is too much, and none says how much it takes: Broadcom's 96 bytes.
                 Err(error) if error.kind() == io::ErrorKind::InvalidInput && asked.max_inline_data > 0 => {
                     attributes.cap = ffi::ibv_qp_cap { max_inline_data: asked.max_inline_data / 2, ..asked };
                 }
@@ -126,7 +126,7 @@ impl QueuePair {
         unsafe { self.raw.as_ref() }.qp_num
     }
 
-    /// The largest request whose octets go along with it: what was asked for, or less where the device takes less.
+    /// The largest request whose bytes go along with it: what was asked for, or less where the device takes less.
     pub fn inline(&self) -> usize {
         self.inline as usize
     }

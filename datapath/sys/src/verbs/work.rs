@@ -18,20 +18,20 @@ pub struct WorkList {
 unsafe impl Send for WorkList {}
 
 impl WorkList {
-    /// An empty batch. Octets that go along with a request live for `'a`.
+    /// An empty batch. Bytes that go along with a request live for `'a`.
     pub fn start<'a>(&'a mut self) -> WorkBatch<'a> {
         self.requests.clear();
         self.segments.clear();
-        WorkBatch { list: self, inline: 0, octets: PhantomData }
+        WorkBatch { list: self, inline: 0, bytes: PhantomData }
     }
 }
 
 /// Requests that are being put together. All of them go to one queue pair, in this order.
 pub struct WorkBatch<'a> {
     list: &'a mut WorkList,
-    /// The longest of those whose octets go along.
+    /// The longest of those whose bytes go along.
     inline: usize,
-    octets: PhantomData<&'a [u8]>,
+    bytes: PhantomData<&'a [u8]>,
 }
 
 impl<'a> WorkBatch<'a> {
@@ -52,7 +52,7 @@ impl<'a> WorkBatch<'a> {
         self.add(token, first, send_opcode(immediate), immediate, reported);
     }
 
-    /// Sends a message whose octets are taken when it is posted. All of them together must fit [`QueuePair::inline`].
+    /// Sends a message whose bytes are taken when it is posted. All of them together must fit [`QueuePair::inline`].
     pub fn send_inline(&mut self, token: u64, parts: &[&'a [u8]], immediate: Option<u32>, reported: bool) {
         let first = self.list.segments.len();
         let parts = parts.iter().filter(|it| !it.is_empty());
@@ -105,8 +105,8 @@ impl<'a> WorkBatch<'a> {
                 segment = segment.add((*request).num_sge as usize);
             }
         }
-        // SAFETY: requests and segments are chained above and outlive the call; the hardware only reads what they name: octets
-        // that are borrowed for 'a are taken within the call, all else is registered memory.
+        // SAFETY: requests and segments are chained above and outlive the call; the hardware only reads what they name:
+        // bytes that are borrowed for 'a are taken within the call, all else is registered memory.
         match unsafe { to.post(requests) } {
             Ok(()) => (count, Ok(())),
             Err((refused, error)) => {

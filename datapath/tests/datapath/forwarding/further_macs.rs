@@ -1,10 +1,10 @@
-//! Addresses behind vNICs, with each mixture of carriers: who may use one, who gets its frames, and who announces it.
+//! Addresses behind vNICs, with each mixture of datapaths: who may use one, who gets its frames, and who announces it.
 
 use std::time::Duration;
 
 use twinrail_datapath_sys::ReceiveQueue;
 
-use super::both_carriers::{Adapter, MARK, MIXTURES, Site, mac};
+use super::both_datapaths::{Adapter, MARK, MIXTURES, Site, mac};
 use super::lab::eventually;
 
 const ADAPTERS: [Adapter; 5] = [
@@ -56,9 +56,9 @@ impl Site {
     }
 
     fn with_each_mixture(test: impl Fn(&mut Self)) {
-        for carriers in MIXTURES {
-            println!("{carriers:?}");
-            let mut site = Self::new(carriers, &ADAPTERS);
+        for datapaths in MIXTURES {
+            println!("{datapaths:?}");
+            let mut site = Self::new(datapaths, &ADAPTERS);
             // The servers' first announcements are over.
             std::thread::sleep(Duration::from_millis(2500));
             test(&mut site);

@@ -1,4 +1,4 @@
-//! What only the kernel carrier does: it goes on without a process, and follows a server's choice.
+//! What only the kernel datapath does: it goes on without a process, and follows a server's choice.
 
 use std::net::UdpSocket;
 use std::time::Duration;
@@ -277,7 +277,7 @@ fn a_tunnel_over_a_card_passes_through_the_engine_in_user_space() {
 
 #[test]
 fn a_frame_that_is_too_long_for_the_port_is_refused_by_both_carriers() {
-    Site::with_each_carrier(|mut site| {
+    Site::with_each_datapath(|mut site| {
         site.servers[0].obey(&format!("adapter 1 1 {MAC_1} 9000 eth0 d1\npublish"));
         eventually("short frames pass", || site.pings("s1", "10.9.0.1"));
         site.lab.try_run("s1", "ping -c 2 -i 0.2 -W 0.2 -s 4000 10.9.0.1");

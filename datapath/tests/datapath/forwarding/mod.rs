@@ -1,7 +1,7 @@
 //! Real processes in network namespaces: one director, two servers, a LAN host. Needs root and `ip`, `ping`, `iperf3`,
 //! `tcpdump`.
 
-mod both_carriers;
+mod both_datapaths;
 mod further_macs;
 mod kernel;
 mod lab;
@@ -70,8 +70,8 @@ impl Site {
         std::thread::sleep(std::time::Duration::from_millis(200));
     }
 
-    /// Runs the test once with each carrier.
-    fn with_each_carrier(test: impl Fn(Self)) {
+    /// Runs the test once with each datapath.
+    fn with_each_datapath(test: impl Fn(Self)) {
         test(Self::new(65_535));
         let mut site = Self::with_options(65_535, [&["--carrier", "kernel"]; 2]);
         site.wait_until_tunnelled();
@@ -135,9 +135,9 @@ fn super_frames_travel_whole_on_large_rails_and_in_fragments_on_small_ones() {
         eventually("iperf3 listens", || site.lab.run("host", "ss -ltn").contains(":5201"));
         let said = site.lab.run("s1", "iperf3 -c 10.9.0.1 -t 1 --json");
         iperf.wait_with_output().unwrap();
-        let octets = number_after(&said, "\"sum_received\"", "\"bytes\":");
-        let octets_per_frame = octets / site.servers[0].counter("1:from") as f64;
-        assert!(octets_per_frame > 5000.0, "no super-frames: {octets_per_frame} octets a frame");
+        let bytes = number_after(&said, "\"sum_received\"", "\"bytes\":");
+        let bytes_per_frame = bytes / site.servers[0].counter("1:from") as f64;
+        assert!(bytes_per_frame > 5000.0, "no super-frames: {bytes_per_frame} octets a frame");
         let fragmented = site.servers[0].counter("fragmented");
         assert_eq!(fragmented > 0, rail_mtu == 1500, "{fragmented} messages in fragments");
         for cause in ["bad_offload", "uplink_refused", "rail_refused", "too_large", "device_refused"] {
@@ -165,7 +165,7 @@ fn an_access_vlan_is_tagged_on_the_lan_and_untagged_at_the_server() {
 
 #[test]
 fn devices_come_and_go_with_their_adapters_and_stay_otherwise() {
-    Site::with_each_carrier(|mut site| {
+    Site::with_each_datapath(|mut site| {
         let index = |lab: &Lab| lab.run("s1", "cat /sys/class/net/eth0/ifindex");
         let first = index(&site.lab);
         site.servers[0].obey(&format!("adapter 1 7 {MAC_1} 9000 eth0 d1\npublish"));
@@ -194,7 +194,7 @@ fn devices_come_and_go_with_their_adapters_and_stay_otherwise() {
 
 #[test]
 fn devices_and_ports_that_others_remove_are_reported_and_made_anew() {
-    Site::with_each_carrier(|mut site| {
+    Site::with_each_datapath(|mut site| {
         site.servers[0].tell("events");
         site.director.tell("events");
         site.lab.run("s1", "ip link del eth0");
@@ -244,7 +244,7 @@ fn a_stopped_process_emits_nothing_old_when_it_wakes() {
 
 #[test]
 fn without_a_lease_nothing_is_carried() {
-    Site::with_each_carrier(|mut site| {
+    Site::with_each_datapath(|mut site| {
         site.lab.run("s1", "ping -c 2 -i 0.05 -W 1 10.9.0.1");
         site.director.obey("lease off");
         eventually("the lease ends", || !site.lab.try_run("s1", "ping -c 1 -W 1 10.9.0.1").status.success());

@@ -120,7 +120,7 @@ fn a_policy_sets_the_priority_of_tagged_frames() {
         for (mode, vlan) in [("access-10", 0), ("trunk-10-20", 10)] {
             site.director.obey(&format!("adapter 1 1 {MAC_1} prod {mode} s1 carry\npublish"));
             let tagged = [0x81, 0, 0x40, vlan, 0x88, 0xb5];
-            let frame = [&[0; 10][..], &[0xff; 6], &super::both_carriers::mac(1), &tagged, &[0; 50]].concat();
+            let frame = [&[0; 10][..], &[0xff; 6], &super::both_datapaths::mac(1), &tagged, &[0; 50]].concat();
             let line = "timeout 60 tcpdump --immediate-mode -nei eth0 -c 1 vlan and ether proto 0x88b5";
             let mut dump = site.lab.start("host", line);
             eventually("the frame is captured", || socket.send(&frame).is_ok() && dump.try_wait().unwrap().is_some());

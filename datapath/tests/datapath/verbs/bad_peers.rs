@@ -134,8 +134,8 @@ fn datagrams_that_make_no_sense_are_counted_and_change_nothing() {
         (message(1, 200), Cause::OtherRail),
         (foreign, Cause::OtherCluster),
     ];
-    for (octets, cause) in cases {
-        bad.say(&machine, &octets);
+    for (bytes, cause) in cases {
+        bad.say(&machine, &bytes);
         until(cause.name(), || {
             machine.receive();
             !machine.causes.is_empty()
@@ -156,9 +156,9 @@ fn a_stranger_without_the_key_gets_no_connection() {
     let [first, second] = devices();
     for peer in [1, BAD] {
         let mut machine = Machine::secure(5, &first, peer, 7);
-        for cause in [Cause::Unsealed, Cause::Forged] {
+        for cause in [Cause::Unauthenticated, Cause::Forged] {
             let mut stranger = match cause {
-                Cause::Unsealed => Machine::new(peer, &second, 128),
+                Cause::Unauthenticated => Machine::new(peer, &second, 128),
                 _ => Machine::secure(peer, &second, 5, 8),
             };
             until(cause.name(), || {

@@ -6,7 +6,7 @@ use twinrail_proto::rail::MAX_MESSAGE;
 
 use super::machine::{Machine, connected_pair, message, until};
 
-/// Sends these lengths from one machine to the other, by both threads in turn, and compares every octet there.
+/// Sends these lengths from one machine to the other, by both threads in turn, and compares every byte there.
 fn carry(one: &mut Machine, other: &mut Machine, lengths: impl Iterator<Item = usize>) {
     // What is to come, by sending thread: the messages of a thread stay in order.
     let mut expected: [VecDeque<Vec<u8>>; 2] = Default::default();
@@ -36,10 +36,10 @@ fn carry(one: &mut Machine, other: &mut Machine, lengths: impl Iterator<Item = u
 }
 
 fn check(at: &mut Machine, expected: &mut [VecDeque<Vec<u8>>; 2]) {
-    for (_, octets) in at.receive() {
-        let number = u32::from_be_bytes([octets[16], octets[17], octets[18], octets[19]]);
+    for (_, bytes) in at.receive() {
+        let number = u32::from_be_bytes([bytes[16], bytes[17], bytes[18], bytes[19]]);
         let wanted = expected[number as usize % 2].pop_front().expect("a message that was sent");
-        assert!(octets == wanted, "message {number} of {} octets came as {} others", wanted.len(), octets.len());
+        assert!(bytes == wanted, "message {number} of {} octets came as {} others", wanted.len(), bytes.len());
     }
 }
 
@@ -91,12 +91,12 @@ fn a_slow_receiver_breaks_nothing() {
 #[ignore = "needs RDMA devices: the guest runs it"]
 fn a_second_of_super_frames() {
     let (mut one, mut other) = connected_pair(256);
-    let (frame, start, mut octets) = (message(0, 60_000), Instant::now(), 0);
+    let (frame, start, mut bytes) = (message(0, 60_000), Instant::now(), 0);
     while start.elapsed() < Duration::from_secs(1) {
         one.send(0, other.address, &frame, 0);
         one.receive();
-        octets += other.receive().iter().map(|it| it.1.len()).sum::<usize>();
+        bytes += other.receive().iter().map(|it| it.1.len()).sum::<usize>();
     }
-    println!("{} MB/s", octets / 1_000_000);
-    assert!(octets > 0 && one.causes.is_empty() && other.causes.is_empty());
+    println!("{} MB/s", bytes / 1_000_000);
+    assert!(bytes > 0 && one.causes.is_empty() && other.causes.is_empty());
 }

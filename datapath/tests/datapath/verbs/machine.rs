@@ -5,10 +5,10 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use twinrail_datapath::arena::{Arena, Memory};
+use twinrail_datapath::auth::{Demands, Keyring, Policy, RailKey};
 use twinrail_datapath::head::Head;
 use twinrail_datapath::rail::verbs::{self, VerbsConfig};
 use twinrail_datapath::rail::{Incoming, Outgoing, RailEnds, RailReceiver, RailSender, SendReport};
-use twinrail_datapath::seal::{Demands, Keyring, Policy, RailKey};
 use twinrail_datapath::{Cause, monotonic_ns};
 use twinrail_proto::domain::RailAddresses;
 use twinrail_proto::rail::{ClusterTag, Connection, HEADER_LENGTH, Header, Hello, Incarnation, Kind};
@@ -61,7 +61,7 @@ impl Machine {
         Self::open(number, device, (receives, slots), Keyring::default())
     }
 
-    /// It takes connection messages only with a seal, by the key that it has for this peer.
+    /// It takes connection messages only with an authentication tag, by the key that it has for this peer.
     pub fn secure(number: u8, device: &str, peer: u8, key: u8) -> Self {
         let keyring = Keyring::new(Policy { demands: Demands::Control, ..Policy::default() });
         let rails = |number| RailAddresses { a: address(number), b: address(number) };
@@ -113,7 +113,8 @@ impl Machine {
         self.flush(0);
     }
 
-    /// Sends one message by one of its threads. `head` octets of it go apart from the others. False: the rail takes none now.
+    /// Sends one message by one of its threads. `head` bytes of it go apart from the others. False: the rail takes none
+    /// now.
     pub fn send(&mut self, lane: usize, to: IpAddr, message: &[u8], head: usize) -> bool {
         let arena = &mut self.arenas[lane];
         let Some(stored) = arena.store(&message[head..]) else {
@@ -141,10 +142,10 @@ impl Machine {
         self.refused.extend(std::iter::from_fn(|| self.receiver.next_refusal()));
         let mut messages = Vec::new();
         for Incoming { from, message } in self.incoming.drain(..) {
-            let octets = self.arenas[0].piece(message).to_vec();
+            let bytes = self.arenas[0].piece(message).to_vec();
             self.arenas[0].release(message.slot);
-            if octets.get(3) != Some(&(Kind::Hello as u8)) {
-                messages.push((from, octets));
+            if bytes.get(3) != Some(&(Kind::Hello as u8)) {
+                messages.push((from, bytes));
             }
         }
         self.flush(0);
@@ -156,21 +157,21 @@ impl Machine {
     }
 }
 
-/// A message of frames whose octets follow from its number and its length.
+/// A message of frames whose bytes follow from its number and its length.
 pub fn message(number: u32, length: usize) -> Vec<u8> {
-    let mut octets = header(Kind::Frames).encode().to_vec();
-    octets.extend(number.to_be_bytes());
+    let mut bytes = header(Kind::Frames).encode().to_vec();
+    bytes.extend(number.to_be_bytes());
     let mut state = number.wrapping_mul(0x9e37_79b9) | 1;
-    while octets.len() < length {
+    while bytes.len() < length {
         state ^= state << 13;
         state ^= state >> 17;
         state ^= state << 5;
-        octets.extend(state.to_be_bytes());
+        bytes.extend(state.to_be_bytes());
     }
-    octets.truncate(length.max(HEADER_LENGTH + 4));
+    bytes.truncate(length.max(HEADER_LENGTH + 4));
     // Each has a new random incarnation, so the comparison leaves it out.
-    octets[8..16].fill(7);
-    octets
+    bytes[8..16].fill(7);
+    bytes
 }
 
 /// Runs `step` until it says that it is done.

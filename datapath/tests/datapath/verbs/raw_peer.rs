@@ -77,8 +77,8 @@ impl RawPeer {
         Self { socket, queue_pairs, offer, domain, receives: queue, completions, regions, buffers, route, token: 0 }
     }
 
-    pub fn say(&self, to: &Machine, octets: &[u8]) {
-        self.socket.send_to(octets, SocketAddr::new(to.address, PORT)).unwrap();
+    pub fn say(&self, to: &Machine, bytes: &[u8]) {
+        self.socket.send_to(bytes, SocketAddr::new(to.address, PORT)).unwrap();
     }
 
     /// Waits to be asked by the machine, and accepts.
@@ -88,9 +88,9 @@ impl RawPeer {
         until("a request for a connection", || {
             by.greet(&[own]);
             by.receive();
-            let mut octets = [0; 2048];
-            let length = self.socket.recv_from(&mut octets).map_or(0, |it| it.0);
-            match parse(&octets[..length]) {
+            let mut bytes = [0; 2048];
+            let length = self.socket.recv_from(&mut bytes).map_or(0, |it| it.0);
+            match parse(&bytes[..length]) {
                 Ok((_, Message::Connection(Connection::Connect(offer)))) => asked = Some(offer),
                 Ok((_, Message::Connection(Connection::Call))) => self.say(by, &connection(Connection::Call)),
                 _ => {}
@@ -113,7 +113,7 @@ impl RawPeer {
         });
     }
 
-    /// Sends so many octets by its first queue pair, counting as is said.
+    /// Sends so many bytes by its first queue pair, counting as is said.
     pub fn send(&mut self, length: usize, immediate: Option<u32>) {
         // One stretch over several buffers' memory would need several segments: a region of its own holds it.
         let buffer = Pages::allocate(1, length.next_multiple_of(4096)).unwrap().remove(0);

@@ -12,7 +12,7 @@ use super::calls::Call;
 use super::context::{Context, Edits};
 use super::entries::{Profile, Template};
 use super::step::differences;
-use crate::noun::HasApplication;
+use crate::commands::HasApplication;
 
 /// Runs after the edits of adapters, because a mount needs its vHBA.
 pub fn plan(context: &Context<'_>, edits: &mut Edits) {

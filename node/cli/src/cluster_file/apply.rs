@@ -18,9 +18,9 @@ use super::secrets::take_secrets;
 use super::step::{Change, Difference, Step};
 use super::{ClusterFile, Failure, format};
 use crate::Format;
+use crate::commands::follow_all;
 use crate::confirm::{describe, is_refused};
 use crate::failure::problems_of;
-use crate::noun::follow_all;
 use crate::output::{print_json, say};
 use crate::session::Session;
 use crate::text::NOTHING;
@@ -45,8 +45,8 @@ impl Apply {
                 apply the file again";
             return Err(Failure::Usage(why.to_owned()));
         }
-        let (source, octets) = read(&self.file)?;
-        let mut file = format::parse(&octets, &source).map_err(Failure::Usage)?;
+        let (source, bytes) = read(&self.file)?;
+        let mut file = format::parse(&bytes, &source).map_err(Failure::Usage)?;
         let present = Present::read(session, false).await?;
         give_ports(&mut file, &present);
         let described = present.describe()?;
@@ -89,13 +89,13 @@ fn check_disruptions(session: &Session, disruptions: &Disruptions, source: &str)
 
 /// Returns the file's display name and contents.
 fn read(path: &Path) -> Result<(String, Vec<u8>), Failure> {
-    let mut octets = Vec::new();
+    let mut bytes = Vec::new();
     let (source, result) = match path.to_str() {
-        Some("-") => ("standard input".to_owned(), std::io::stdin().read_to_end(&mut octets)),
-        _ => (path.display().to_string(), std::fs::File::open(path).and_then(|mut file| file.read_to_end(&mut octets))),
+        Some("-") => ("standard input".to_owned(), std::io::stdin().read_to_end(&mut bytes)),
+        _ => (path.display().to_string(), std::fs::File::open(path).and_then(|mut file| file.read_to_end(&mut bytes))),
     };
     result.map_err(|error| Failure::Usage(format!("cannot read {source}: {error}")))?;
-    Ok((source, octets))
+    Ok((source, bytes))
 }
 
 fn wrong(source: &str, problems: Vec<String>) -> Failure {

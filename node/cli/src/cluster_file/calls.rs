@@ -5,7 +5,7 @@ use tonic::Status;
 use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
-use crate::noun::template_changes;
+use crate::commands::template_changes;
 use crate::session::Session;
 
 /// Create calls take the new resource's short name. All other names are full resource names.

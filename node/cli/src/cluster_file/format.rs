@@ -72,8 +72,8 @@ pub fn inline(value: &Value) -> String {
 }
 
 /// `source` is the file's name in error messages.
-pub fn parse(octets: &[u8], source: &str) -> Result<ClusterFile, String> {
-    let text = decode(octets).map_err(|problem| format!("{source} {problem}"))?;
+pub fn parse(bytes: &[u8], source: &str) -> Result<ClusterFile, String> {
+    let text = decode(bytes).map_err(|problem| format!("{source} {problem}"))?;
     if text.trim().is_empty() {
         // A failed `export > FILE` leaves an empty file.
         return Err(format!("{source} is empty; expected a file in the format of `twinrail export`"));
@@ -97,19 +97,19 @@ fn without_secrets(error: &toml::de::Error, text: &str) -> String {
 }
 
 /// Decodes UTF-8 with an optional byte order mark, or UTF-16 with a byte order mark.
-fn decode(octets: &[u8]) -> Result<String, String> {
-    let wide = |octets: &[u8], read: fn([u8; 2]) -> u16| {
-        let units = octets.chunks(2).map(|pair| <[u8; 2]>::try_from(pair).map_or(0xd800, read));
+fn decode(bytes: &[u8]) -> Result<String, String> {
+    let wide = |bytes: &[u8], read: fn([u8; 2]) -> u16| {
+        let units = bytes.chunks(2).map(|pair| <[u8; 2]>::try_from(pair).map_or(0xd800, read));
         char::decode_utf16(units)
             .collect::<Result<String, _>>()
             .map_err(|_| "is not valid UTF-16; save it as UTF-8".to_owned())
     };
-    match octets {
+    match bytes {
         [0xff, 0xfe, rest @ ..] => wide(rest, u16::from_le_bytes),
         [0xfe, 0xff, rest @ ..] => wide(rest, u16::from_be_bytes),
         [0xef, 0xbb, 0xbf, rest @ ..] | rest => {
             let wrong = |error: std::str::Utf8Error| {
-                let line = rest[..error.valid_up_to()].split(|octet| *octet == b'\n').count();
+                let line = rest[..error.valid_up_to()].split(|byte| *byte == b'\n').count();
                 format!("has invalid UTF-8 on line {line}; save it as UTF-8")
             };
             std::str::from_utf8(rest).map(str::to_owned).map_err(wrong)

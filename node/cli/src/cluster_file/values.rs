@@ -11,7 +11,7 @@ use twinrail_proto::grpc::convert::DEFAULT_QUARANTINE_SECONDS;
 use crate::bandwidth::Speed;
 use crate::ip::{IpRange, Route};
 use crate::spec::range;
-use crate::text::parse_octets;
+use crate::text::parse_bytes;
 
 /// Deserializes string values with `FromStr`, so that errors include the line number.
 macro_rules! text_value {
@@ -61,7 +61,7 @@ pub struct Mask {
 impl FromStr for Mask {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
-        let words = crate::noun::mask(text)?;
+        let words = crate::commands::mask(text)?;
         let wwpn = words.wwpn.parse().map_err(|error| format!("{error}"))?;
         let lun = LunNumber::new(words.lun).map_err(|error| error.to_string())?;
         Ok(Self { wwpn, lun, disk: Name::new(words.disk).map_err(|error| error.to_string())? })
@@ -76,7 +76,7 @@ pub struct Size(pub u64);
 impl FromStr for Size {
     type Err = String;
     fn from_str(text: &str) -> Result<Self, String> {
-        parse_octets(text).map(Self)
+        parse_bytes(text).map(Self)
     }
 }
 

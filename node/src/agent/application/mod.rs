@@ -314,7 +314,7 @@ pub async fn stop_applications(config: &ServerConfig) -> Result<Vec<String>, Age
     let _lock = lock(&config.state_dir, LINGERS).await?;
     let machine_id = machine_id(&config.state_dir)?;
     if config.vhba.scsi_disks {
-        super::holder::remove_abandoned_disks(config, &machine_id).await;
+        super::device_daemon::remove_abandoned_disks(config, &machine_id).await;
     }
     let records = records(config, &machine_id);
     let profiles = Setup::profiles(&records);

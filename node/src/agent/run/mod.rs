@@ -21,11 +21,11 @@ use twinrail_proto::grpc::v1::Problem;
 
 use super::application::{Applications, shutdown};
 use super::attach::{Attacher, stay_attached};
-use super::carriers::Carriers;
 use super::convert::{self, Device};
 use super::copy::CopyMark;
+use super::datapaths::Datapaths;
+use super::device_daemon::{DeviceDaemon, Launch};
 use super::error::AgentError;
-use super::holder::{Holder, Launch};
 use super::inspector::Inspector;
 use super::keeper::{Durable, Keeper};
 use super::keys::Keys;
@@ -37,7 +37,7 @@ use super::table::server_table;
 use super::timing::AgentTiming;
 use super::vhba::{Assigned, Common};
 use super::vms::{self, Arrivals};
-use crate::config::{CarrierSetting, ServerConfig, VmUser, rail_kinds, rails_config};
+use crate::config::{DatapathSetting, ServerConfig, VmUser, rail_kinds, rails_config};
 use crate::link::{Identity, Links, PathTable};
 use crate::problems::Problems;
 use crate::rail_speed::RailSpeeds;
@@ -71,7 +71,7 @@ struct Runner {
     reported: BTreeMap<AdapterId, Option<Problem>>,
     /// The vNICs whose devices were set down or given another MAC.
     disabled: BTreeMap<AdapterId, Problem>,
-    carriers: Carriers,
+    datapaths: Datapaths,
     qos: Option<QosTable>,
     rail_speeds: RailSpeeds,
     problems: Problems,
@@ -85,7 +85,7 @@ struct Runner {
     up: BTreeSet<(Name, Rail)>,
     /// The paths that have been up since the start.
     met: BTreeSet<(Name, Rail)>,
-    holder: Holder,
+    daemon: DeviceDaemon,
     director_ids: BTreeMap<DirectorId, Name>,
     /// The vHBAs of the newest assignment; None: there was none since the start, and what is remembered stays.
     assigned_vhbas: Option<BTreeMap<AdapterId, Assigned>>,
@@ -102,9 +102,9 @@ pub fn run(config: ServerConfig, text: String) -> LocalBoxFuture<'static, Result
     Box::pin(run_until_told(config, None, Some(launch)))
 }
 
-/// The same on other devices than the kernel's, and without a holder.
+/// The same on other devices than the kernel's, and without a daemon.
 pub fn run_on(config: ServerConfig, devices: Box<dyn Devices>) -> LocalBoxFuture<'static, Result<(), AgentError>> {
-    Box::pin(run_until_told(ServerConfig { carrier: CarrierSetting::User, ..config }, Some(devices), None))
+    Box::pin(run_until_told(ServerConfig { carrier: DatapathSetting::User, ..config }, Some(devices), None))
 }
 
 async fn run_until_told(
@@ -121,12 +121,12 @@ async fn run_until_told(
     let (_status_socket, mut status_requests) = status::serve(launch.is_some());
     let (keeper, mut durable) = Keeper::start(config.state_dir.clone());
     let vhba_news = Arc::new(Notify::new());
-    let holder = Holder::start(Common::open(&config, machine_id.clone())?, launch, vhba_news.clone()).await;
-    let devices = devices.unwrap_or_else(|| Box::new(holder.tap_devices()));
+    let daemon = DeviceDaemon::start(Common::open(&config, machine_id.clone())?, launch, vhba_news.clone()).await;
+    let devices = devices.unwrap_or_else(|| Box::new(daemon.tap_devices()));
     let mut runner = Runner::start(
         &config,
         devices,
-        (Agent::new(memory), learnt, keeper, holder, keys),
+        (Agent::new(memory), learnt, keeper, daemon, keys),
         machine_id,
         news,
         heard_sender,
@@ -153,7 +153,7 @@ async fn run_until_told(
             event = events.recv() => match event.ok_or(AgentError::Closed)? {
                 Event::Stalled { for_ns } => tracing::warn!(stalled_ms = for_ns / 1_000_000, "the datapath stalled"),
                 Event::PathUp { .. } | Event::PathDown { .. } => runner.look_at_paths(),
-                Event::Steered => runner.look_at_carriers(),
+                Event::Steered => runner.look_at_datapaths(),
                 Event::OtherCluster { from, rail } => {
                     tracing::warn!(
                         %from, %rail,
@@ -170,7 +170,7 @@ async fn run_until_told(
                 runner.look_at_paths();
                 runner.timing.keep(&runner.datapath);
                 runner.disabled = nics::disabled(&runner.devices);
-                runner.look_at_carriers();
+                runner.look_at_datapaths();
                 // What had the name of a device may be gone.
                 if runner.reported.values().any(Option::is_some) || nics::lacks_tap(&runner.devices) {
                     runner.publish();
@@ -202,7 +202,7 @@ impl Runner {
     fn start(
         config: &ServerConfig,
         devices: Box<dyn Devices>,
-        (agent, learnt, keeper, holder, keys): (Agent, Learnt, Keeper, Holder, Keys),
+        (agent, learnt, keeper, daemon, keys): (Agent, Learnt, Keeper, DeviceDaemon, Keys),
         machine_id: String,
         news: mpsc::Sender<Event>,
         heard: mpsc::Sender<DirectorMessage>,
@@ -265,7 +265,7 @@ impl Runner {
             devices: BTreeMap::new(),
             released: BTreeMap::new(),
             reported: BTreeMap::new(),
-            carriers: Carriers::default(),
+            datapaths: Datapaths::default(),
             qos: None,
             rail_speeds: RailSpeeds::default(),
             problems: Problems::default(),
@@ -276,7 +276,7 @@ impl Runner {
             unwritten: None,
             up: BTreeSet::new(),
             met: BTreeSet::new(),
-            holder,
+            daemon,
             director_ids: BTreeMap::new(),
             assigned_vhbas: None,
             releasing: BTreeMap::new(),
@@ -342,7 +342,7 @@ impl Runner {
     }
 
     fn look_for_guests(&mut self) {
-        if self.arrivals.watch(&self.holder.reports(), |id| self.reported.get(&id) == Some(&None)) {
+        if self.arrivals.watch(&self.daemon.reports(), |id| self.reported.get(&id) == Some(&None)) {
             self.say();
             self.follow_vhbas();
         }
@@ -359,8 +359,8 @@ impl Runner {
         self.devices.keys().map(|&it| self.agent.successors(it).to_vec()).collect()
     }
 
-    fn look_at_carriers(&mut self) {
-        self.carriers.update(self.datapath.carried());
+    fn look_at_datapaths(&mut self) {
+        self.datapaths.update(self.datapath.carried());
         self.say();
     }
 
@@ -460,7 +460,7 @@ impl Runner {
         devices.extend(nics::failed(report).map(|(id, problem)| (id, Some(problem))));
         if devices != self.reported {
             self.reported = devices;
-            self.look_at_carriers();
+            self.look_at_datapaths();
         }
         self.attacher.links.set_peers(self.directors.iter().map(|(name, &rails)| (name.clone(), rails)));
         self.streams.retain(|name, _| self.directors.contains_key(name));

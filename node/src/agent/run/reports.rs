@@ -21,7 +21,7 @@ impl Runner {
 
     fn qos_report(&self) -> QosReport {
         let mut report = write_report(&self.datapath.qos_status());
-        report.not_enforced.extend(self.holder.ignores_qos().map(|it| problem(Reason::QosDeviceDaemonOutdated, it)));
+        report.not_enforced.extend(self.daemon.ignores_qos().map(|it| problem(Reason::QosDeviceDaemonOutdated, it)));
         report
     }
 
@@ -34,9 +34,9 @@ impl Runner {
         let others = [
             (Reason::TimingOverridden, self.timing.overruled()),
             (Reason::StateDirUnwritable, self.unwritten.clone()),
-            (Reason::DeviceDaemonHung, self.holder.problem()),
-            (Reason::DeviceDaemonOutdated, self.holder.too_old()),
-            (Reason::DeviceDaemonOutdated, self.holder.ignores_vms()),
+            (Reason::DeviceDaemonHung, self.daemon.problem()),
+            (Reason::DeviceDaemonOutdated, self.daemon.too_old()),
+            (Reason::DeviceDaemonOutdated, self.daemon.ignores_vms()),
             (Reason::ClockSkew, self.keys.problem()),
         ];
         let others = others.into_iter().filter_map(|(reason, text)| Some(problem(reason, text?)));
@@ -46,11 +46,11 @@ impl Runner {
     fn device_report(&self) -> DeviceReport {
         let vnics = self.reported.iter().map(|(id, failed)| {
             let Problem { reason, text } = failed.as_ref().or(self.disabled.get(id)).cloned().unwrap_or_default();
-            let carrier = self.carriers.of(*id);
+            let carrier = self.datapaths.of(*id);
             device_report::Device { adapter: id.0, problem: text, reason, carrier, ..Default::default() }
         });
-        let mut vhbas = self.holder.reports();
-        if self.holder.problem().is_some() {
+        let mut vhbas = self.daemon.reports();
+        if self.daemon.problem().is_some() {
             vhbas.iter_mut().for_each(|it| it.set_reason(Reason::DeviceDaemonHung));
         }
         let problems = self.machine_problems();

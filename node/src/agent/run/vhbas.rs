@@ -6,7 +6,7 @@ use twinrail_proto::domain::{AdapterId, Name, Rail, Revision};
 use twinrail_storage::commands::initiator::Home;
 
 use super::Runner;
-use crate::agent::holder::{Order, Wanted};
+use crate::agent::device_daemon::{Order, Wanted};
 use crate::agent::vhba::Assigned;
 
 impl Runner {
@@ -16,11 +16,11 @@ impl Runner {
         let director = |(&id, name): (_, &Name)| Some((id, (name.clone(), *self.directors.get(name)?)));
         let vhba = |(id, route)| Some((id, self.wanted(id, assigned.get(&id)?.clone(), route)));
         let directors = self.director_ids.iter().filter_map(director).collect();
-        self.holder.order(Order {
+        self.daemon.order(Order {
             directors,
             rail_key: self.keys.rail_key,
             policy: self.keys.keyring.policy(),
-            polls: self.holder.polls,
+            polls: self.daemon.polls,
             vhbas: self.agent.newest_routes().filter_map(vhba).collect(),
         });
     }
@@ -40,14 +40,14 @@ impl Runner {
     pub(super) fn look_at_vhbas(&mut self) {
         let gone = self
             .releasing
-            .extract_if(.., |profile, _| !self.holder.may_have(profile) && !self.applications.delays_release(profile));
+            .extract_if(.., |profile, _| !self.daemon.may_have(profile) && !self.applications.delays_release(profile));
         gone.for_each(|(profile, revision)| self.keeper.acknowledge(profile, revision));
         self.say();
     }
 
     /// A release is acknowledged when nothing of the profile is left: its vNICs went with the last table.
     pub(super) fn acknowledge_release(&mut self, profile: Name, revision: Revision) {
-        if self.holder.may_have(&profile) || self.applications.delays_release(&profile) {
+        if self.daemon.may_have(&profile) || self.applications.delays_release(&profile) {
             self.releasing.insert(profile, revision);
         } else {
             self.keeper.acknowledge(profile, revision);

@@ -36,7 +36,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::Notify;
 use twinrail_datapath::QosClass;
-use twinrail_datapath::seal::{Keyring, Policy, RailKey};
+use twinrail_datapath::auth::{Keyring, Policy, RailKey};
 use twinrail_proto::domain::{AdapterId, DirectorId, Name, Rail, RailAddresses};
 use twinrail_proto::grpc::internal::v1::device_report;
 use twinrail_proto::rail::Incarnation;
@@ -145,7 +145,7 @@ impl Vhbas {
         self.running.values().for_each(|it| it.vhba.set_own(rails, self.data.clone()));
     }
 
-    /// With a key, new connections are sealed.
+    /// With a key, new connections are authenticated.
     pub fn set_directors(
         &mut self,
         directors: BTreeMap<DirectorId, RailAddresses>,

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use twinrail_datapath::seal::{Keyring, RailKey};
+use twinrail_datapath::auth::{Keyring, RailKey};
 use twinrail_proto::domain::{KeyId, Name, RailAddresses};
 use twinrail_proto::grpc::v1;
 use twinrail_security::{

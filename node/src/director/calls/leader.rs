@@ -179,8 +179,8 @@ pub(in crate::director) fn digest_of_intent(intent: &Intent) -> u64 {
 }
 
 /// A digest of what a client asked for (FNV-1a, 64 bits): the same on every director and in every build.
-pub fn digest(octets: &[u8]) -> u64 {
-    octets.iter().fold(0xcbf2_9ce4_8422_2325, |hash, &octet| (hash ^ u64::from(octet)).wrapping_mul(0x0100_0000_01b3))
+pub fn digest(bytes: &[u8]) -> u64 {
+    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, &byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
 }
 
 /// The leader's side of the internal service.

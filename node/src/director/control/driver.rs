@@ -28,12 +28,12 @@ use super::convert;
 use super::shared::{INBOX, Input, LeaseAnswer};
 use crate::clock;
 use crate::director::calls::cluster::Cluster;
-use crate::director::carrying::{lease, publish};
 use crate::director::core::{Core, SharedCore};
+use crate::director::inspection::run_move_task;
 use crate::director::placement::{jobs, ports};
 use crate::director::raft::peers::Vote;
-use crate::director::safety::run_move_task;
 use crate::director::servers::spares;
+use crate::director::serving::{lease, publish};
 use crate::link::PathTable;
 use crate::systemd::Watchdog;
 
@@ -130,7 +130,7 @@ impl Driver {
             Effect::Publish(table) => _ = self.tables.send_replace(table),
             Effect::Settled => core.vhbas.close_given_up(),
             Effect::NotifyAgents(servers) => core.agents.notify(servers.as_ref()),
-            Effect::Carrying(carrying) => publish::trace(&core.own, &carrying),
+            Effect::Serving(carrying) => publish::trace(&core.own, &carrying),
             Effect::CountTraffic => _ = self.tasks.spawn(spares::count_traffic(core.clone())),
             Effect::RenewLease(renewal) => _ = self.tasks.spawn(lease::renew(core.clone(), renewal)),
             Effect::ExtendLease(lease) => core.extend_lease(lease),

@@ -38,7 +38,7 @@ pub enum Vote {
 #[derive(Default)]
 pub struct Peers {
     /// What this director tells the others of its frames.
-    pub own_carrier: Mutex<Option<Carrier>>,
+    pub own_datapath: Mutex<Option<Carrier>>,
     pub own_network: Mutex<Arc<NetworkReport>>,
     pub(super) told: Mutex<BTreeMap<u64, Told>>,
     /// What time it was for the cluster when its clocks were last compared. This machine's may be set at any moment.

@@ -22,9 +22,9 @@ use super::service::{position, read_position};
 use crate::clock;
 use crate::director::calls::message::Intent;
 use crate::director::core::{Core, SharedCore, unix_millis};
-use crate::director::founding::look_around::{is_left_alone, was_removed};
 use crate::director::raft::high_water::Position;
 use crate::director::raft::{foreign_store, has_parted, newest_change};
+use crate::director::recovery::look_around::{is_left_alone, was_removed};
 use crate::director::restart;
 use crate::link::{LinkError, STORE_KEY, TARGET_KEY};
 
@@ -317,9 +317,9 @@ impl Core {
     }
 
     /// What carries a director's frames; None: it has not said it.
-    pub fn carrier_of(&self, id: u64) -> Option<Carrier> {
+    pub fn datapath_of(&self, id: u64) -> Option<Carrier> {
         if id == self.own_id {
-            self.peers.own_carrier.lock().clone()
+            self.peers.own_datapath.lock().clone()
         } else {
             self.peers.told.lock().get(&id)?.carrier.clone()
         }

@@ -229,7 +229,7 @@ impl RaftService for RaftEndpoint {
             disk_used,
             version: crate::VERSION.to_owned(),
             network: Some(peers.own_network.lock().as_ref().clone()),
-            carrier: peers.own_carrier.lock().clone(),
+            carrier: peers.own_datapath.lock().clone(),
             security: self.core.security.shown().into(),
             vocabulary: Vocabulary::NEWEST.0,
             branches: write_branches(&own),

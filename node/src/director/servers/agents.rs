@@ -62,7 +62,7 @@ impl AgentEndpoint {
 
     /// A server that follows a cluster of the same name from before has other epochs for the same adapters: it would do nothing
     /// that it is told here. If no cluster is founded yet, the server waits: otherwise it would join the new one.
-    async fn check_founding(&self, server: &Name, request: &AttachRequest) -> Result<(), Status> {
+    async fn check_bootstrap(&self, server: &Name, request: &AttachRequest) -> Result<(), Status> {
         let (theirs, remembers) = (request.founded, request.founded.max(request.remembers) != 0);
         let note = || self.core.remembering.note(server, remembers, clock::now());
         if !self.core.founded() {
@@ -169,7 +169,7 @@ impl AgentService for AgentEndpoint {
         };
         let machine = Attaching::read(&attach, caller.certified().map(|it| it.certificate.key.id()))?;
         caller.certified().map_or(Ok(()), |it| self.check_certificate(&machine.called, it))?;
-        self.check_founding(&machine.called, &attach).await?;
+        self.check_bootstrap(&machine.called, &attach).await?;
         let server = self.register(&machine, attach.copy).await?;
         self.core.claims.settled(&server, machine.rails);
         lay_to_rest(&self.core, &server, &attach.has).await?;

@@ -10,8 +10,8 @@ use twinrail_proto::grpc::internal::v1::{
 use twinrail_raft_store::state::{Link, State};
 
 use super::disk_claims;
-use crate::director::carrying::table::adapter_qos;
 use crate::director::core::Core;
+use crate::director::serving::table::adapter_qos;
 
 /// Limits on what one server can add to the assignment of another, for each vHBA. Real reports are within them.
 const MAX_LUNS: usize = 256;

@@ -83,8 +83,8 @@ impl Identities {
         }
         let (profile, name, id) = (Name::new(profile).ok()?, Name::new(name).ok()?, AdapterId(*adapter));
         let former = |kind, node, san| Former { adapter: adapter_name(&profile, kind, &name), id, node, san };
-        if let Ok(octets) = <[u8; 6]>::try_from(mac.as_slice()) {
-            self.macs.push((MacAddress::new(octets).ok()?, former(AdapterKind::Vnic, false, None)));
+        if let Ok(bytes) = <[u8; 6]>::try_from(mac.as_slice()) {
+            self.macs.push((MacAddress::new(bytes).ok()?, former(AdapterKind::Vnic, false, None)));
             return Some(());
         }
         let san = Name::new(san).ok()?;

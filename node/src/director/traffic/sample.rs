@@ -22,7 +22,7 @@ pub(crate) async fn sample_adapters(core: SharedCore) {
     let mut meter = Meter::new();
     loop {
         let (now, vnics) = (monotonic_ns(), core.frames.counters().adapters);
-        let vnics = vnics.into_iter().map(|(id, it)| (id, now, [it.from_server.octets, it.to_server.octets]));
+        let vnics = vnics.into_iter().map(|(id, it)| (id, now, [it.from_server.bytes, it.to_server.bytes]));
         let rates = meter.update(vnics.chain(core.vhbas.shared.bytes()));
         *core.rates.adapters.lock() = Arc::new(rates);
         sleep(INTERVAL).await;

@@ -4,11 +4,11 @@ use twinrail_failover::takeover::{Lun, ResetAnswer};
 use twinrail_storage::scsi::{Lun as ScsiLun, TaskAnswer};
 
 pub fn scsi(lun: Lun) -> ScsiLun {
-    ScsiLun::from_octets(lun.0)
+    ScsiLun::from_bytes(lun.0)
 }
 
 pub fn own(lun: ScsiLun) -> Lun {
-    Lun(lun.octets())
+    Lun(lun.bytes())
 }
 
 pub fn reset_answer(answer: TaskAnswer) -> ResetAnswer {

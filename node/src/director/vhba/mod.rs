@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!   applied state ─▶ table ─┐                                  ┌─▶ carrying, phases ─▶ agents, receipts
-//!   granted lease ──────────┼─▶ shared ─▶ thread: Carrier ─▶ shared ─▶ facts ─▶ HomeService, metrics
+//!   granted lease ──────────┼─▶ shared ─▶ thread: Worker ──▶ shared ─▶ facts ─▶ HomeService, metrics
 //!   Rescan ─────────────────┘           Home (one for each vHBA) ─▶ a lease is asked for at once
 //!   sans: the objects of the SANs in use
 //! ```
@@ -27,7 +27,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use twinrail_datapath::seal::Keyring;
+use twinrail_datapath::auth::Keyring;
 use twinrail_datapath::{Bell, Clock, Grant, Nanos, Priority, Waiter};
 use twinrail_failover::lease::grantor_wait;
 use twinrail_proto::domain::{AdapterId, Name, RailAddresses, San};
@@ -48,7 +48,7 @@ use home::Place;
 use sans::Sans;
 use spread::Spread;
 use table::{node_names, sans_in_use, vhba_table};
-use thread::Carrier;
+use thread::Worker;
 
 /// The handle of the vHBA threads. Dropping it stops them and cuts their sessions.
 pub struct Vhbas {
@@ -121,12 +121,11 @@ impl Vhbas {
 
     fn spawn(&mut self, place: Place, waiter: Waiter, polling: Polling) -> io::Result<()> {
         let number = self.threads.len();
-        let (carrier, ended) =
-            (Carrier::new(number, place, Arc::clone(&self.shared)), EndMark(Arc::clone(&self.shared)));
+        let (worker, ended) = (Worker::new(number, place, Arc::clone(&self.shared)), EndMark(Arc::clone(&self.shared)));
         let run = move || {
             let _ended = ended;
-            Priority::Carrying.take();
-            if let Err(error) = carrier.run(waiter, polling) {
+            Priority::Serving.take();
+            if let Err(error) = worker.run(waiter, polling) {
                 tracing::error!(%error, "a vHBA thread failed");
             }
         };

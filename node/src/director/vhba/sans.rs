@@ -241,7 +241,7 @@ fn vhba_chap(san: &San) -> BTreeMap<Wwn, Chap> {
 fn disks(files: &SanFiles, folder: &Path) -> Vec<DiskConfig> {
     let disk = |(name, disk): (&Name, &SanDisk)| {
         let SanDisk { octets, block_length } = *disk;
-        DiskConfig { name: name.to_string(), path: folder.join(name.as_str()), octets, block_length }
+        DiskConfig { name: name.to_string(), path: folder.join(name.as_str()), bytes: octets, block_length }
     };
     files.disks.iter().map(disk).collect()
 }

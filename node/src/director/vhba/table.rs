@@ -189,8 +189,8 @@ fn fenced_by(san: &SanSettings) -> FencedBy {
 /// command. They change in steps, because every change is sent to all servers.
 fn share(count: usize) -> Credits {
     let (most, least) = (TargetConfig::DEFAULT_CREDITS, Credits::LEAST);
-    let octets = MEMORY / count.next_power_of_two() as u64;
-    Credits { octets: octets.clamp(least.octets, most.octets), ..most }
+    let bytes = MEMORY / count.next_power_of_two() as u64;
+    Credits { bytes: bytes.clamp(least.bytes, most.bytes), ..most }
 }
 
 #[cfg(test)]
@@ -220,8 +220,8 @@ mod tests {
         assert_eq!(share(0), TargetConfig::DEFAULT_CREDITS);
         assert_eq!(share(1), TargetConfig::DEFAULT_CREDITS);
         for count in [1, 100, 200, 256] {
-            assert!(share(count).octets * count as u64 <= MEMORY);
+            assert!(share(count).bytes * count as u64 <= MEMORY);
         }
-        assert_eq!(share(MAX_VHBAS).octets, Credits::LEAST.octets);
+        assert_eq!(share(MAX_VHBAS).bytes, Credits::LEAST.bytes);
     }
 }

@@ -34,7 +34,7 @@ const REFRESH_RESTS: Nanos = 50;
 /// Turns over connections and sessions before the thread looks at its clock again: what follows from news is done at once.
 const TURNS: usize = 4;
 
-pub struct Carrier {
+pub struct Worker {
     thread: usize,
     place: Place,
     homes: Homes,
@@ -61,7 +61,7 @@ enum Right {
     Lapsed,
 }
 
-impl Carrier {
+impl Worker {
     pub fn new(thread: usize, place: Place, shared: Arc<SharedStatus>) -> Self {
         Self {
             guard: StallGuard::new(place.longest_pause),

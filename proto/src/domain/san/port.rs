@@ -16,7 +16,7 @@ pub(super) const ISCSI_PORT: u16 = 3260;
 pub const MAX_PORTALS: usize = 8;
 /// The longest iSCSI name (RFC 7143, section 4.2.7.1).
 pub(super) const MAX_ISCSI_NAME: usize = 223;
-/// Octets of a folder's path (Linux: PATH_MAX less the final zero would be 4095; a name in the folder has to fit too).
+/// Bytes of a folder's path (Linux: PATH_MAX less the final zero would be 4095; a name in the folder has to fit too).
 const MAX_FOLDER: usize = 1_024;
 
 /// Text: `iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array`, with more portals after commas, `fc:host3`, or `file:/var/lib/twinrail/san`.

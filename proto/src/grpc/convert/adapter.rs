@@ -248,7 +248,7 @@ pub fn read_wwn_source(
 
 /// None is the default MTU; a 0 that somebody gave is a number like others, and out of range.
 pub fn read_mtu(mtu: Option<u32>, at: &Path<'_>, problems: &mut Problems) -> Option<Mtu> {
-    mtu.map_or(Some(Mtu::DEFAULT), |octets| problems.check(at, Mtu::try_from(octets)))
+    mtu.map_or(Some(Mtu::DEFAULT), |bytes| problems.check(at, Mtu::try_from(bytes)))
 }
 
 fn write_vlan(vlan: &VlanMode) -> v1::Vlan {

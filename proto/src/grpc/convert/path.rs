@@ -46,11 +46,11 @@ impl Display for Path<'_> {
 /// Most problems that one answer lists. gRPC keeps a status in headers, of which hyper takes 16 KiB in all: with the two
 /// limits below this fills less than half. Further problems are dropped: the caller will see them next time.
 const MAX_PROBLEMS: usize = 16;
-/// Most octets of a path, and of a problem: both may repeat what the caller sent. What is longer is cut.
+/// Most bytes of a path, and of a problem: both may repeat what the caller sent. What is longer is cut.
 const MAX_FIELD: usize = 96;
 const MAX_PROBLEM: usize = 240;
 
-/// The text, cut at a character if it has more octets than `limit`.
+/// The text, cut at a character if it has more bytes than `limit`.
 pub fn clip(mut text: String, limit: usize) -> String {
     const MARK: &str = "...";
     if text.len() > limit {

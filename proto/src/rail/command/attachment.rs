@@ -19,11 +19,11 @@ pub struct Attach {
 }
 
 /// What a director holds for a vHBA at most: commands that it has received, until their answers are acknowledged. A
-/// command counts with the octets of both its data buffers.
+/// command counts with the bytes of both its data buffers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Credits {
     pub commands: u32,
-    pub octets: u64,
+    pub bytes: u64,
 }
 
 /// The director takes commands from now on.
@@ -85,7 +85,7 @@ impl RefusalCause {
 
 impl Credits {
     /// At least one command, and the largest one: with less a command could wait for ever.
-    pub const LEAST: Self = Self { commands: 1, octets: 2 * MAX_DATA as u64 };
+    pub const LEAST: Self = Self { commands: 1, bytes: 2 * MAX_DATA as u64 };
 
     pub(super) fn write(&self, into: &mut Vec<u8>) {
         self.write_with(0, into);
@@ -95,20 +95,20 @@ impl Credits {
         Self::parse_with(fields).map(|it| it.0)
     }
 
-    /// With a number in the octets that are reserved by themselves.
+    /// With a number in the bytes that are reserved by themselves.
     fn write_with(&self, number: u32, into: &mut Vec<u8>) {
         into.extend(self.commands.to_be_bytes());
         into.extend(number.to_be_bytes());
-        into.extend(self.octets.to_be_bytes());
+        into.extend(self.bytes.to_be_bytes());
     }
 
     fn parse_with(fields: &mut Reader<'_>) -> Result<(Self, u32), CommandError> {
         let commands = fields.u32("the credit in commands")?;
         let number = fields.u32("the reserved field")?;
-        let octets = fields.u64("the credit in bytes")?;
+        let bytes = fields.u64("the credit in bytes")?;
         at_least("the credit in commands", commands.into(), Self::LEAST.commands.into())?;
-        at_least("the credit in bytes", octets, Self::LEAST.octets)?;
-        Ok((Self { commands, octets }, number))
+        at_least("the credit in bytes", bytes, Self::LEAST.bytes)?;
+        Ok((Self { commands, bytes }, number))
     }
 }
 
@@ -131,7 +131,7 @@ impl Attach {
             .ok_or(CommandError::Unknown { field: "the agent's incarnation", value: 0 })?;
         let (attempt, first) = (fields.u64("the attempt")?, CommandNumber(fields.counter("the first command")?));
         let first_function = fields.u64("the first function")?;
-        let name = fields.octets("the server's name", length.into())?;
+        let name = fields.bytes("the server's name", length.into())?;
         let name = std::str::from_utf8(name).ok().and_then(|it| Name::new(it).ok());
         let server = name.ok_or(CommandError::NoName { field: "the server's name" })?;
         Ok(Self { cluster, server, incarnation, attempt, first, first_function })

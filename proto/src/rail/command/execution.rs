@@ -11,9 +11,9 @@ pub struct Command {
     pub cdb: [u8; MAX_CDB],
     pub cdb_length: u8,
     pub attribute: Attribute,
-    /// Octets of the Data-In buffer: the most that the agent takes in return.
+    /// Bytes of the Data-In buffer: the most that the agent takes in return.
     pub data_in_length: u32,
-    /// Octets of the Data-Out buffer: as long as the message's data.
+    /// Bytes of the Data-Out buffer: as long as the message's data.
     pub data_out_length: u32,
 }
 
@@ -37,11 +37,11 @@ pub struct Answer {
     pub residual: Residual,
     /// Sense data as the SAN gave it, either form (SPC-4, 4.5); may be empty.
     pub sense: Vec<u8>,
-    /// Octets of the message's data.
+    /// Bytes of the message's data.
     pub data_in_length: u32,
 }
 
-/// How much less or more than expected was transferred, in octets (RFC 7143, 11.4.5.1).
+/// How much less or more than expected was transferred, in bytes (RFC 7143, 11.4.5.1).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Residual {
     Exact,
@@ -50,7 +50,7 @@ pub enum Residual {
 }
 
 impl Command {
-    /// What it takes of the credit in octets.
+    /// What it takes of the credit in bytes.
     pub fn cost(&self) -> u64 {
         u64::from(self.data_in_length) + u64::from(self.data_out_length)
     }
@@ -83,31 +83,31 @@ impl Command {
 impl Answer {
     pub(super) fn write(&self, into: &mut Vec<u8>) {
         let Self { number, status, residual, sense, data_in_length: _ } = self;
-        let (kind, octets) = match *residual {
+        let (kind, bytes) = match *residual {
             Residual::Exact => (0, 0),
-            Residual::Underflow(octets) => (1, octets),
-            Residual::Overflow(octets) => (2, octets),
+            Residual::Underflow(bytes) => (1, bytes),
+            Residual::Overflow(bytes) => (2, bytes),
         };
         into.extend(number.0.to_be_bytes());
-        into.extend(octets.to_be_bytes());
+        into.extend(bytes.to_be_bytes());
         into.extend([kind, *status, sense.len() as u8, 0]);
         into.extend(sense);
     }
 
     pub(super) fn parse(fields: &mut Reader<'_>, data_length: usize) -> Result<Self, CommandError> {
         let number = CommandNumber(fields.counter("the answer's number")?);
-        let octets = fields.u32("the residual")?;
-        let residual = match (fields.u8("the residual's kind")?, octets) {
+        let bytes = fields.u32("the residual")?;
+        let residual = match (fields.u8("the residual's kind")?, bytes) {
             (0, 0) => Residual::Exact,
-            (1, octets) => Residual::Underflow(octets),
-            (2, octets) => Residual::Overflow(octets),
-            (0, octets) => return Err(CommandError::Unknown { field: "an exact residual", value: octets.into() }),
+            (1, bytes) => Residual::Underflow(bytes),
+            (2, bytes) => Residual::Overflow(bytes),
+            (0, bytes) => return Err(CommandError::Unknown { field: "an exact residual", value: bytes.into() }),
             (kind, _) => return Err(CommandError::Unknown { field: "the residual's kind", value: kind.into() }),
         };
         let status = fields.u8("the status")?;
         let length = at_most("the sense's length", fields.u8("the sense's length")?.into(), MAX_SENSE as u64)?;
         fields.skip(1)?;
-        let sense = fields.octets("the sense", length as usize)?.to_vec();
+        let sense = fields.bytes("the sense", length as usize)?.to_vec();
         Ok(Self { number, status, residual, sense, data_in_length: data_length as u32 })
     }
 }

@@ -12,7 +12,7 @@ impl<'a> Reader<'a> {
         Self { rest: body }
     }
 
-    pub fn octets(&mut self, field: &'static str, length: usize) -> Result<&'a [u8], CommandError> {
+    pub fn bytes(&mut self, field: &'static str, length: usize) -> Result<&'a [u8], CommandError> {
         let cut = CommandError::CutShort { field, needs: length, has: self.rest.len() };
         let (taken, rest) = self.rest.split_at_checked(length).ok_or(cut)?;
         self.rest = rest;
@@ -21,12 +21,12 @@ impl<'a> Reader<'a> {
 
     pub fn array<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], CommandError> {
         let mut array = [0; N];
-        array.copy_from_slice(self.octets(field, N)?);
+        array.copy_from_slice(self.bytes(field, N)?);
         Ok(array)
     }
 
     pub fn u8(&mut self, field: &'static str) -> Result<u8, CommandError> {
-        self.array::<1>(field).map(|[octet]| octet)
+        self.array::<1>(field).map(|[byte]| byte)
     }
 
     pub fn u16(&mut self, field: &'static str) -> Result<u16, CommandError> {
@@ -41,10 +41,10 @@ impl<'a> Reader<'a> {
         self.array(field).map(u64::from_be_bytes)
     }
 
-    /// An octet that stands for a variant of `T`.
+    /// A byte that stands for a variant of `T`.
     pub fn variant<T: TryFrom<u8>>(&mut self, field: &'static str) -> Result<T, CommandError> {
-        let octet = self.u8(field)?;
-        T::try_from(octet).map_err(|_| CommandError::Unknown { field, value: octet.into() })
+        let byte = self.u8(field)?;
+        T::try_from(byte).map_err(|_| CommandError::Unknown { field, value: byte.into() })
     }
 
     /// A number that counts from 1.
@@ -55,9 +55,9 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Octets that have no meaning in this version.
+    /// Bytes that have no meaning in this version.
     pub fn skip(&mut self, length: usize) -> Result<(), CommandError> {
-        self.octets("the reserved field", length).map(drop)
+        self.bytes("the reserved field", length).map(drop)
     }
 
     /// A body ends with its last field.

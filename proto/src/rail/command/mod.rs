@@ -14,11 +14,11 @@
 //!   message         prefix | body, by kind | data
 //!   prefix          | magic 2 | version 1 | kind 1 | body length 2 | reserved 2 | data length 4 | adapter 4 | epoch 8 |
 //!   attach          | cluster 4 | reserved 3 | name length 1 | incarnation 8 | attempt 8 | first 8 | first function 8 | name |
-//!   attached        | attempt 8 | instance 8 | commands 4 | array 4 | octets 8 |
+//!   attached        | attempt 8 | instance 8 | commands 4 | array 4 | bytes 8 |
 //!   refused         | cause 1 | reserved 7 | known epoch 8 |
 //!   command         | number 8 | LUN 8 | CDB 16 | attribute 1 | CDB length 1 | reserved 2 | data-in length 4 |     data: Data-Out
 //!   answer          | number 8 | residual 4 | its kind 1 | status 1 | sense length 1 | reserved 1 | sense |        data: Data-In
-//!   credit          | commands 4 | reserved 4 | octets 8 |
+//!   credit          | commands 4 | reserved 4 | bytes 8 |
 //!   task management | number 8 | LUN 8 | function 1 | reserved 7 | command 8 |
 //!   task answer     | number 8 | result 1 | reserved 7 |
 //!   notice          | notice 1 | reserved 3 | number 4 |
@@ -29,7 +29,7 @@
 //!   fetched         | places 4 | reserved 4 |
 //! ```
 //!
-//! Numbers are big-endian; reserved octets are written as zero and ignored when read.
+//! Numbers are big-endian; reserved bytes are written as zero and ignored when read.
 //!
 //! **Data is separate.** A [`Head`] is the prefix and the body: it holds the length of the data, but not the data. A
 //! streaming rail sends head and data in one vectored write, and reads the data straight into a buffer of that length.
@@ -38,7 +38,7 @@
 //!
 //! Guarantees: a parser never panics and never reads past its input. A message that is truncated, has a wrong length,
 //! exceeds a limit or has no meaning is refused with a [`CommandError`] that names the field. A body has exactly the
-//! octets of its kind. The connection's source address identifies the sender; no message does.
+//! bytes of its kind. The connection's source address identifies the sender; no message does.
 
 mod attachment;
 mod error;
@@ -62,7 +62,7 @@ use crate::domain::{AdapterId, Epoch};
 
 pub const VERSION: u8 = 1;
 
-/// Octets that every message starts with.
+/// Bytes that every message starts with.
 pub const PREFIX_LENGTH: usize = 24;
 
 /// The longest body: an answer with as much sense data as there can be.
@@ -71,7 +71,7 @@ pub const MAX_BODY: usize = 16 + MAX_SENSE;
 /// The longest head: what a receiver keeps room for.
 pub const MAX_HEAD: usize = PREFIX_LENGTH + MAX_BODY;
 
-/// Most octets of one data buffer: more than block layers put into one command, and little enough that a director holds
+/// Most bytes of one data buffer: more than block layers put into one command, and little enough that a director holds
 /// several for each of hundreds of vHBAs. Longer commands are refused where they are submitted.
 pub const MAX_DATA: u32 = 8 << 20;
 
@@ -240,7 +240,7 @@ impl Head {
         Self { adapter: AdapterId(0), epoch: Epoch(0), body }
     }
 
-    /// Octets of the data that go with it.
+    /// Bytes of the data that go with it.
     pub fn data_length(&self) -> usize {
         match &self.body {
             Body::Command(command) => command.data_out_length as usize,
@@ -249,12 +249,12 @@ impl Head {
         }
     }
 
-    /// The octets of the head. Panics when data or sense are longer than [`MAX_DATA`] and [`MAX_SENSE`]: the sender has
+    /// The bytes of the head. Panics when data or sense are longer than [`MAX_DATA`] and [`MAX_SENSE`]: the sender has
     /// the limits to keep.
     pub fn encode(&self) -> Vec<u8> {
-        let mut octets = vec![0; PREFIX_LENGTH];
-        self.body.write(&mut octets);
-        let (body_length, data_length) = (octets.len() - PREFIX_LENGTH, self.data_length());
+        let mut bytes = vec![0; PREFIX_LENGTH];
+        self.body.write(&mut bytes);
+        let (body_length, data_length) = (bytes.len() - PREFIX_LENGTH, self.data_length());
         assert!(
             body_length <= MAX_BODY && data_length <= MAX_DATA as usize,
             "a message beyond the limits is never sent"
@@ -263,11 +263,11 @@ impl Head {
             Prefix { kind: self.body.kind(), body_length, data_length, adapter: self.adapter, epoch: self.epoch };
         let mut head = Vec::with_capacity(PREFIX_LENGTH);
         prefix.write(&mut head);
-        octets[..PREFIX_LENGTH].copy_from_slice(&head);
-        octets
+        bytes[..PREFIX_LENGTH].copy_from_slice(&head);
+        bytes
     }
 
-    /// Of a prefix and exactly the octets of its body.
+    /// Of a prefix and exactly the bytes of its body.
     pub fn parse(prefix: &Prefix, body: &[u8]) -> Result<Self, CommandError> {
         let (says, has) = (prefix.body_length, body.len());
         if says != has {

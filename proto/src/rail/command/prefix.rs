@@ -5,13 +5,13 @@ use crate::domain::{AdapterId, Epoch};
 /// "TC": what each message of a command stream starts with.
 pub const MAGIC: u16 = 0x5443;
 
-/// The first octets of a message: all that is needed to receive the rest of it.
+/// The first bytes of a message: all that is needed to receive the rest of it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Prefix {
     pub(super) kind: Kind,
-    /// Octets of the body, which follows.
+    /// Bytes of the body, which follows.
     pub body_length: usize,
-    /// Octets of the data, which follow the body in the stream, or are moved apart from it.
+    /// Bytes of the data, which follow the body in the stream, or are moved apart from it.
     pub data_length: usize,
     pub adapter: AdapterId,
     pub epoch: Epoch,
@@ -28,10 +28,10 @@ impl Prefix {
         into.extend(self.epoch.0.to_be_bytes());
     }
 
-    /// Of the first [`PREFIX_LENGTH`] octets; what follows them is left alone.
-    pub fn parse(octets: &[u8]) -> Result<Self, CommandError> {
-        let head = octets.get(..PREFIX_LENGTH);
-        let has = octets.len();
+    /// Of the first [`PREFIX_LENGTH`] bytes; what follows them is left alone.
+    pub fn parse(bytes: &[u8]) -> Result<Self, CommandError> {
+        let head = bytes.get(..PREFIX_LENGTH);
+        let has = bytes.len();
         let head = head.ok_or(CommandError::CutShort { field: "the prefix", needs: PREFIX_LENGTH, has })?;
         let mut fields = Reader::new(head);
         let magic = fields.u16("the magic")?;

@@ -1,4 +1,4 @@
-//! Golden octets of each kind, round trips, and octets of any kind.
+//! Golden bytes of each kind, round trips, and bytes of any kind.
 
 use proptest::prelude::*;
 
@@ -6,7 +6,7 @@ use super::*;
 use crate::domain::Name;
 use crate::rail::{ClusterTag, Incarnation};
 
-const CREDITS: Credits = Credits { commands: 128, octets: 64 << 20 };
+const CREDITS: Credits = Credits { commands: 128, bytes: 64 << 20 };
 
 fn head(body: Body) -> Head {
     Head { adapter: AdapterId(5), epoch: Epoch(9), body }
@@ -59,17 +59,17 @@ fn samples() -> Vec<Body> {
     ]
 }
 
-fn parse(octets: &[u8]) -> Result<Head, CommandError> {
-    let prefix = Prefix::parse(octets)?;
-    Head::parse(&prefix, &octets[PREFIX_LENGTH..])
+fn parse(bytes: &[u8]) -> Result<Head, CommandError> {
+    let prefix = Prefix::parse(bytes)?;
+    Head::parse(&prefix, &bytes[PREFIX_LENGTH..])
 }
 
 #[test]
 fn golden_heads() {
     let line = |body: Body| {
-        let octets = head(body.clone()).encode();
-        assert_eq!(parse(&octets), Ok(head(body.clone())));
-        let hex: String = octets.iter().map(|octet| format!("{octet:02x}")).collect();
+        let bytes = head(body.clone()).encode();
+        assert_eq!(parse(&bytes), Ok(head(body.clone())));
+        let hex: String = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
         format!("{:?}: {hex}\n", body.kind())
     };
     let all: String = samples().into_iter().map(line).collect();
@@ -78,9 +78,9 @@ fn golden_heads() {
 
 #[test]
 fn each_lie_names_its_field() {
-    let damaged = |body: Body, at: usize, octets: &[u8]| {
+    let damaged = |body: Body, at: usize, bytes: &[u8]| {
         let mut message = head(body).encode();
-        message[at..at + octets.len()].copy_from_slice(octets);
+        message[at..at + bytes.len()].copy_from_slice(bytes);
         parse(&message).expect_err("a lie")
     };
     let unknown = |field, value| CommandError::Unknown { field, value };
@@ -111,9 +111,9 @@ fn each_lie_names_its_field() {
 
 #[test]
 fn fields_without_a_meaning_are_refused() {
-    let damaged = |index: usize, at: usize, octets: &[u8]| {
+    let damaged = |index: usize, at: usize, bytes: &[u8]| {
         let mut message = head(samples().swap_remove(index)).encode();
-        message[PREFIX_LENGTH + at..PREFIX_LENGTH + at + octets.len()].copy_from_slice(octets);
+        message[PREFIX_LENGTH + at..PREFIX_LENGTH + at + bytes.len()].copy_from_slice(bytes);
         parse(&message).expect_err("no meaning")
     };
     let unknown = |field, value| CommandError::Unknown { field, value };
@@ -123,7 +123,7 @@ fn fields_without_a_meaning_are_refused() {
     assert_eq!(damaged(0, 7, &[3]), cut);
     let few = CommandError::TooSmall { field: "the credit in commands", says: 0, least: 1 };
     assert_eq!(damaged(1, 16, &[0; 4]), few);
-    let least = Credits::LEAST.octets;
+    let least = Credits::LEAST.bytes;
     assert_eq!(damaged(5, 8, &[0; 8]), CommandError::TooSmall { field: "the credit in bytes", says: 0, least });
     assert_eq!(damaged(2, 0, &[8]), unknown("the cause of a refusal", 8));
     assert_eq!(damaged(6, 16, &[6]), unknown("the function", 6));
@@ -153,33 +153,33 @@ fn only_commands_and_answers_have_data() {
 #[test]
 fn every_cut_is_noticed() {
     for body in samples() {
-        let octets = head(body).encode();
-        for length in 0..octets.len() {
-            assert!(parse(&octets[..length]).is_err(), "{length} of {} octets", octets.len());
+        let bytes = head(body).encode();
+        for length in 0..bytes.len() {
+            assert!(parse(&bytes[..length]).is_err(), "{length} of {} octets", bytes.len());
         }
     }
 }
 
 proptest! {
     #[test]
-    fn any_octets_are_parsed_or_refused(mut octets in prop::collection::vec(any::<u8>(), 0..400), kind in 0u8..16, plain: bool) {
-        if plain && octets.len() >= PREFIX_LENGTH {
-            let length = (octets.len() - PREFIX_LENGTH) as u16;
-            octets[..4].copy_from_slice(&[0x54, 0x43, VERSION, kind]);
-            octets[4..6].copy_from_slice(&length.to_be_bytes());
-            octets[6..12].fill(0);
+    fn any_octets_are_parsed_or_refused(mut bytes in prop::collection::vec(any::<u8>(), 0..400), kind in 0u8..16, plain: bool) {
+        if plain && bytes.len() >= PREFIX_LENGTH {
+            let length = (bytes.len() - PREFIX_LENGTH) as u16;
+            bytes[..4].copy_from_slice(&[0x54, 0x43, VERSION, kind]);
+            bytes[4..6].copy_from_slice(&length.to_be_bytes());
+            bytes[6..12].fill(0);
         }
-        if let Ok(head) = parse(&octets) {
+        if let Ok(head) = parse(&bytes) {
             prop_assert_eq!(parse(&head.encode()), Ok(head));
         }
     }
 
     #[test]
-    fn good_messages_with_damage_are_parsed_or_refused(which in 0usize..14, at in 0usize..100, octet: u8) {
-        let mut octets = head(samples().swap_remove(which)).encode();
-        let length = octets.len();
-        octets[at % length] = octet;
-        if let Ok(head) = parse(&octets) {
+    fn good_messages_with_damage_are_parsed_or_refused(which in 0usize..14, at in 0usize..100, byte: u8) {
+        let mut bytes = head(samples().swap_remove(which)).encode();
+        let length = bytes.len();
+        bytes[at % length] = byte;
+        if let Ok(head) = parse(&bytes) {
             prop_assert_eq!(parse(&head.encode()), Ok(head));
         }
     }
@@ -187,13 +187,13 @@ proptest! {
     #[test]
     fn commands_and_answers_come_back(
         numbers: (u32, u64), number in 1u64.., lun: [u8; 8], cdb: [u8; 16],
-        lengths in (0..=MAX_DATA, 0..=MAX_DATA), status: u8, octets: u32, sense in prop::collection::vec(any::<u8>(), 0..=MAX_SENSE),
+        lengths in (0..=MAX_DATA, 0..=MAX_DATA), status: u8, bytes: u32, sense in prop::collection::vec(any::<u8>(), 0..=MAX_SENSE),
     ) {
         let number = CommandNumber(number);
         let (data_in_length, data_out_length) = lengths;
         let attribute = Attribute::HeadOfQueue;
         let command = Command { number, lun, cdb, cdb_length: 12, attribute, data_in_length, data_out_length };
-        let answer = Answer { number, status, residual: Residual::Overflow(octets), sense, data_in_length };
+        let answer = Answer { number, status, residual: Residual::Overflow(bytes), sense, data_in_length };
         for body in [Body::Command(command), Body::Answer(answer)] {
             let head = Head { adapter: AdapterId(numbers.0), epoch: Epoch(numbers.1), body };
             prop_assert_eq!(parse(&head.encode()), Ok(head));

@@ -4,7 +4,7 @@ use super::fields::{Reader, at_most};
 /// Queue pair numbers and packet numbers have 24 bits.
 const LARGEST_NUMBER: u32 = 0xff_ffff;
 
-/// The codes of packet sizes: 1 is 256 octets, 5 is 4096.
+/// The codes of packet sizes: 1 is 256 bytes, 5 is 4096.
 const MTUS: std::ops::RangeInclusive<u8> = 1..=5;
 
 /// One end of the queue pair by which the data of this stream is read. The agent says its own first, and the director answers.

@@ -31,7 +31,7 @@ pub fn check_space(path: &Path) -> Result<(), StoreError> {
     }
 }
 
-/// How many octets may still be written.
+/// How many bytes may still be written.
 pub fn free(path: &Path) -> Result<u64, StoreError> {
     let disk = rustix::fs::statvfs(path).map_err(|error| io_error("check the free disk space", path)(error.into()))?;
     // File systems keep some room for root.

@@ -77,7 +77,7 @@ pub trait Disk: Send + Sync + 'static {
 
     fn get_file(&self, name: &str) -> Result<Option<Vec<u8>>, StoreError>;
 
-    /// Whether a file of so many octets fits.
+    /// Whether a file of so many bytes fits.
     fn has_room(&self, _octets: usize) -> bool {
         true
     }

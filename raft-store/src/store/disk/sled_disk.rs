@@ -167,8 +167,8 @@ impl Disk for SledDisk {
         durable::read_file(&self.files.join(name))
     }
 
-    fn has_room(&self, octets: usize) -> bool {
-        durable::free(&self.files).is_ok_and(|free| octets as u64 + WRITTEN_MEANWHILE <= free)
+    fn has_room(&self, bytes: usize) -> bool {
+        durable::free(&self.files).is_ok_and(|free| bytes as u64 + WRITTEN_MEANWHILE <= free)
     }
 
     fn file_names(&self) -> Result<Vec<String>, StoreError> {

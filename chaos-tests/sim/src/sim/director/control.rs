@@ -80,7 +80,7 @@ impl Director {
             Effect::AnswerLease { ticket, answer } => self.answer_lease(ticket, answer.ok(), ctx),
             Effect::Job(job) => self.begin_job(*job, ctx),
             Effect::Move(task) => self.begin_move_task(*task, ctx),
-            Effect::Timing { .. } | Effect::Verdicts(_) | Effect::Port(_) | Effect::Settled | Effect::Carrying(_) => {}
+            Effect::Timing { .. } | Effect::Verdicts(_) | Effect::Port(_) | Effect::Settled | Effect::Serving(_) => {}
         }
     }
 

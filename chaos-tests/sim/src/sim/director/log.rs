@@ -171,5 +171,5 @@ fn digest(entry: &Entry) -> u64 {
     let request = command.request_id.iter().flat_map(|it| it.0.bytes());
     let text = request.chain(command.actor.bytes());
     let start = entry.term ^ command.at.wrapping_mul(0x9e37_79b9) ^ command.intent;
-    text.fold(start, |hash, octet| (hash ^ u64::from(octet)).wrapping_mul(0x0100_0000_01b3))
+    text.fold(start, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
 }

@@ -45,7 +45,7 @@ pub use connection::{ATTACH_TIMEOUT, Attachment, Home, RETRY};
 pub use outcome::{answer_without_sense, nobody_took_it, other_array, outcome_unknown, timed_out};
 use pacing::Pacing;
 pub use timeouts::Timeouts;
-pub use waiting::{MAX_COMMANDS, MAX_OCTETS};
+pub use waiting::{MAX_BYTES, MAX_COMMANDS};
 use waiting::{Table, Turn, Waiting, WaitingFunction, cost};
 use window::Window;
 

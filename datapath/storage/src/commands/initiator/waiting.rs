@@ -11,8 +11,8 @@ use crate::scsi::{Command, Lun, TaskFunction, TaskManagement};
 /// takeover has to send again. Beyond it submitting is refused, and the export stops reading requests.
 pub const MAX_COMMANDS: usize = 1024;
 
-/// The same in octets of their data buffers.
-pub const MAX_OCTETS: u64 = 128 << 20;
+/// The same in bytes of their data buffers.
+pub const MAX_BYTES: u64 = 128 << 20;
 
 /// A command that has no answer.
 #[derive(Debug)]
@@ -45,7 +45,7 @@ pub struct WaitingFunction {
 pub struct Table {
     pub commands: BTreeMap<CommandNumber, Waiting>,
     pub functions: BTreeMap<u64, WaitingFunction>,
-    octets: u64,
+    bytes: u64,
     orphans: usize,
     last_command: u64,
     last_function: u64,
@@ -78,10 +78,10 @@ impl Table {
         if command.data_out.len() > MAX_DATA as usize || command.data_in_length > MAX_DATA {
             return Err(NotTaken::TooLong);
         }
-        if self.commands.len() >= MAX_COMMANDS || self.octets + cost(&command) > MAX_OCTETS {
+        if self.commands.len() >= MAX_COMMANDS || self.bytes + cost(&command) > MAX_BYTES {
             return Err(NotTaken::Full);
         }
-        self.octets += cost(&command);
+        self.bytes += cost(&command);
         self.last_command += 1;
         let number = CommandNumber(self.last_command);
         let waiting = Waiting { command, sent: false, on_link: false, held_since: now, orphan: false };
@@ -101,7 +101,7 @@ impl Table {
     /// The command has its answer, or needs none any more.
     pub fn remove(&mut self, number: CommandNumber) -> Option<Waiting> {
         let waiting = self.commands.remove(&number)?;
-        self.octets -= cost(&waiting.command);
+        self.bytes -= cost(&waiting.command);
         self.orphans -= usize::from(waiting.orphan);
         Some(waiting)
     }

@@ -2,7 +2,8 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::rail::command::{CommandNumber, Credits};
 
-/// Octets of answered commands that a home may go on holding: those of a vHBA that rests then are few, since a home has thousands of them.
+/// Bytes of answered commands that a home may go on holding: those of a vHBA that rests then are few, since a home has
+/// thousands of them.
 const WORTH_A_MESSAGE: u64 = 1 << 20;
 
 /// What the home may be holding: every command sent to it in this epoch of whose answer it was not told that the agent has it. It never
@@ -11,11 +12,11 @@ const WORTH_A_MESSAGE: u64 = 1 << 20;
 pub struct Window {
     limit: Credits,
     sent: BTreeMap<CommandNumber, Sent>,
-    octets: u64,
+    bytes: u64,
     sent_up_to: CommandNumber,
     /// Of `sent`, those that have their answers.
     answered: usize,
-    answered_octets: u64,
+    answered_bytes: u64,
 }
 
 #[derive(Debug)]
@@ -29,10 +30,10 @@ impl Default for Window {
         Self {
             limit: Credits::LEAST,
             sent: BTreeMap::new(),
-            octets: 0,
+            bytes: 0,
             sent_up_to: CommandNumber(0),
             answered: 0,
-            answered_octets: 0,
+            answered_bytes: 0,
         }
     }
 }
@@ -52,14 +53,14 @@ impl Window {
     }
 
     pub fn has_room(&self, cost: u64) -> bool {
-        self.sent.len() < self.limit.commands as usize && self.octets + cost <= self.limit.octets
+        self.sent.len() < self.limit.commands as usize && self.bytes + cost <= self.limit.bytes
     }
 
     /// A command goes out for the first time in this epoch. They go in the order of their numbers.
     pub fn send(&mut self, number: CommandNumber, cost: u64) {
         assert!(number > self.sent_up_to, "commands are sent in the order of their numbers");
         self.sent_up_to = number;
-        self.octets += cost;
+        self.bytes += cost;
         self.sent.insert(number, Sent { cost, answered: false });
     }
 
@@ -68,7 +69,7 @@ impl Window {
         if let Some(sent) = self.sent.get_mut(&number).filter(|it| !it.answered) {
             sent.answered = true;
             self.answered += 1;
-            self.answered_octets += sent.cost;
+            self.answered_bytes += sent.cost;
         }
     }
 
@@ -77,9 +78,9 @@ impl Window {
         let before = self.sent.len();
         for (_, Sent { cost, answered }) in self.sent.extract_if(first..=last, |_, _| true) {
             debug_assert!(answered, "an unanswered command stays in the window");
-            self.octets -= cost;
+            self.bytes -= cost;
             self.answered -= 1;
-            self.answered_octets -= cost;
+            self.answered_bytes -= cost;
         }
         self.sent.len() < before
     }
@@ -87,6 +88,6 @@ impl Window {
     /// Whether what the home holds for nothing is worth a message of its own.
     pub fn worth_a_message(&self) -> bool {
         self.answered > 0
-            && (self.answered * 4 >= self.limit.commands as usize || self.answered_octets >= WORTH_A_MESSAGE)
+            && (self.answered * 4 >= self.limit.commands as usize || self.answered_bytes >= WORTH_A_MESSAGE)
     }
 }

@@ -3,36 +3,37 @@ use std::collections::BTreeMap;
 /// Registered buffers that wait to be used again, by their size: to register memory costs more than to copy a block.
 pub(super) struct BufferPool<T> {
     free: BTreeMap<usize, Vec<T>>,
-    octets: usize,
+    bytes: usize,
 }
 
-/// Octets that a connection keeps registered for each direction while nothing is under way: some dozen requests of the usual size.
+/// Bytes that a connection keeps registered for each direction while nothing is under way: some dozen requests of the
+/// usual size.
 const KEPT: usize = 2 << 20;
 
 const PAGE: usize = 4096;
 
-/// The size of the buffer for so many octets: few sizes, so that buffers fit again.
+/// The size of the buffer for so many bytes: few sizes, so that buffers fit again.
 pub(super) fn size_for(length: usize) -> usize {
     length.next_power_of_two().max(PAGE)
 }
 
 impl<T> Default for BufferPool<T> {
     fn default() -> Self {
-        Self { free: BTreeMap::new(), octets: 0 }
+        Self { free: BTreeMap::new(), bytes: 0 }
     }
 }
 
 impl<T> BufferPool<T> {
     pub fn take(&mut self, size: usize) -> Option<T> {
         let buffer = self.free.get_mut(&size)?.pop()?;
-        self.octets -= size;
+        self.bytes -= size;
         Some(buffer)
     }
 
     /// Where enough is kept already the buffer is dropped.
     pub fn put(&mut self, size: usize, buffer: T) {
-        if self.octets + size <= KEPT {
-            self.octets += size;
+        if self.bytes + size <= KEPT {
+            self.bytes += size;
             self.free.entry(size).or_default().push(buffer);
         }
     }

@@ -22,7 +22,7 @@ pub(super) struct Fetches {
     waiting: VecDeque<(Parcel, Data)>,
     /// Of those that are being read.
     reads: u32,
-    octets: usize,
+    bytes: usize,
     free: BufferPool<(Buffer, Arc<Region>)>,
 }
 
@@ -36,7 +36,7 @@ enum Data {
 
 impl Fetches {
     pub fn new(domain: &Arc<Domain>) -> Self {
-        Self { domain: Arc::clone(domain), waiting: VecDeque::new(), reads: 0, octets: 0, free: BufferPool::default() }
+        Self { domain: Arc::clone(domain), waiting: VecDeque::new(), reads: 0, bytes: 0, free: BufferPool::default() }
     }
 
     /// The next parcel of the stream.
@@ -55,7 +55,7 @@ impl Fetches {
             let Data::At(place) = *data else { continue };
             let length = parcel.head.data_length();
             let size = size_for(length);
-            if self.reads >= READS || self.octets + size > MAX_DATA as usize {
+            if self.reads >= READS || self.bytes + size > MAX_DATA as usize {
                 return Ok(());
             }
             let (buffer, region) = match self.free.take(size) {
@@ -66,7 +66,7 @@ impl Fetches {
             queue_pair.read(&region, buffer, 0..length, from).map_err(|(_, error)| error)?;
             *data = Data::Coming(region);
             self.reads += 1;
-            self.octets += size;
+            self.bytes += size;
         }
         Ok(())
     }
@@ -79,7 +79,7 @@ impl Fetches {
             parcel.data = Bytes::copy_from_slice(&buffer[..parcel.head.data_length()]);
             let size = buffer.len();
             self.reads -= 1;
-            self.octets -= size;
+            self.bytes -= size;
             self.free.put(size, (buffer, region));
         }
     }

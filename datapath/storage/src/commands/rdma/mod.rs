@@ -15,7 +15,7 @@
 //! * Each connection has its own queue pair and protection domain, so a server reaches only the data meant for it. A
 //!   false or stale key ends the connection that used it.
 //! * Parcels are delivered in stream order. Credits bound the data in flight, as on any rail. Each end also reads at
-//!   most [`MAX_DATA`](twinrail_proto::rail::command::MAX_DATA) octets at a time and lends at most `MOST_LENT`.
+//!   most [`MAX_DATA`](twinrail_proto::rail::command::MAX_DATA) bytes at a time and lends at most `MOST_LENT`.
 //! * When a peer dies, the stream or a read fails. Either ends the connection, and unanswered commands are sent again.
 //!
 //! Both ends copy once, between registered memory and the command's buffer: registering that buffer would cost more.

@@ -8,8 +8,8 @@ use twinrail_proto::rail::command::Place;
 
 use super::buffer_pool::{BufferPool, size_for};
 
-/// Octets that a peer may leave unread. It has commands and answers for no more than its credits, half as much; what goes beyond is
-/// sent by the stream.
+/// Bytes that a peer may leave unread. It has commands and answers for no more than its credits, half as much; what
+/// goes beyond is sent by the stream.
 const MOST_LENT: usize = 64 << 20;
 
 /// What the peer may read.
@@ -17,19 +17,19 @@ pub(super) struct Offers {
     domain: Arc<Domain>,
     /// In the order in which the peer reads them.
     lent: VecDeque<Exposed>,
-    octets: usize,
+    bytes: usize,
     free: BufferPool<Exposed>,
 }
 
 impl Offers {
     pub fn new(domain: &Arc<Domain>) -> Self {
-        Self { domain: Arc::clone(domain), lent: VecDeque::new(), octets: 0, free: BufferPool::default() }
+        Self { domain: Arc::clone(domain), lent: VecDeque::new(), bytes: 0, free: BufferPool::default() }
     }
 
-    /// Has the peer read a copy of these octets.
+    /// Has the peer read a copy of these bytes.
     pub fn lend(&mut self, data: &[u8]) -> io::Result<Place> {
         let size = size_for(data.len());
-        if self.octets + size > MOST_LENT {
+        if self.bytes + size > MOST_LENT {
             return Err(io::Error::other("too much data is waiting for the peer to read it"));
         }
         let mut buffer = match self.free.take(size) {
@@ -38,7 +38,7 @@ impl Offers {
         };
         buffer.fill(data);
         let RemoteSegment { address, key } = buffer.remote();
-        self.octets += size;
+        self.bytes += size;
         self.lent.push_back(buffer);
         Ok(Place { address, key })
     }
@@ -50,7 +50,7 @@ impl Offers {
             let buffer =
                 buffer.ok_or_else(|| io::Error::other("the peer acknowledged a buffer that was not offered"))?;
             let size = buffer.room();
-            self.octets -= size;
+            self.bytes -= size;
             self.free.put(size, buffer);
         }
         Ok(())

@@ -18,7 +18,7 @@ use crate::commands::convert;
 #[derive(Debug, Default)]
 pub struct Executions {
     all: BTreeMap<CommandNumber, Execution>,
-    octets: u64,
+    bytes: u64,
     received_up_to: CommandNumber,
     acknowledged: CommandNumber,
 }
@@ -64,13 +64,13 @@ impl Executions {
         if number <= self.received_up_to || number <= self.acknowledged {
             return Arrival::OutOfOrder;
         }
-        let room = self.all.len() < credits.commands as usize && self.octets + cost <= credits.octets;
+        let room = self.all.len() < credits.commands as usize && self.bytes + cost <= credits.bytes;
         if room { Arrival::New } else { Arrival::BeyondCredit }
     }
 
     pub fn insert(&mut self, number: CommandNumber, lun: Lun, cost: u64, state: State) {
         self.received_up_to = number;
-        self.octets += cost;
+        self.bytes += cost;
         self.all.insert(number, Execution { lun, cost, state });
     }
 
@@ -93,7 +93,7 @@ impl Executions {
     pub fn acknowledge(&mut self, number: CommandNumber) {
         self.acknowledged = self.acknowledged.max(number);
         while let Some(first) = self.all.first_entry().filter(|it| *it.key() <= number) {
-            self.octets -= first.remove().cost;
+            self.bytes -= first.remove().cost;
         }
     }
 
@@ -104,7 +104,7 @@ impl Executions {
             return false;
         }
         let freed: u64 = self.all.extract_if(first..=last, |_, _| true).map(|(_, it)| it.cost).sum();
-        self.octets -= freed;
+        self.bytes -= freed;
         true
     }
 
@@ -125,8 +125,8 @@ impl Executions {
         self.all.values().rev().any(Execution::is_unfinished)
     }
 
-    /// How many are held, and with how many octets.
+    /// How many are held, and with how many bytes.
     pub fn held(&self) -> (usize, u64) {
-        (self.all.len(), self.octets)
+        (self.all.len(), self.bytes)
     }
 }

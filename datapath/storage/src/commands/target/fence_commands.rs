@@ -37,7 +37,7 @@ pub enum Meaning {
     Later,
 }
 
-/// Octets of a list of LUNs: more than the LUNs that a vHBA may have, so that too many are noticed. istgt
+/// Bytes of a list of LUNs: more than the LUNs that a vHBA may have, so that too many are noticed. istgt
 /// never answers a command that asks for more.
 const LIST: u32 = 8 << 10;
 
@@ -111,7 +111,7 @@ pub fn parse_luns(data: &[u8]) -> impl Iterator<Item = Lun> + '_ {
     let length = data.first_chunk().map_or(0, |it| u32::from_be_bytes(*it) as usize);
     let list = data.get(8..).unwrap_or_default();
     let (luns, _) = list[..length.min(list.len())].as_chunks::<8>();
-    luns.iter().map(|it| Lun::from_octets(*it))
+    luns.iter().map(|it| Lun::from_bytes(*it))
 }
 
 /// A unit that answers TEST UNIT READY with BUSY for so long is not waited for: other LUNs have theirs ready.

@@ -6,7 +6,7 @@ use twinrail_proto::rail::command::{Body, Credits};
 use super::Target;
 
 impl Target {
-    /// How many commands are held for the agent, and with how many octets.
+    /// How many commands are held for the agent, and with how many bytes.
     pub fn held(&self) -> (usize, u64) {
         self.executions.held()
     }
@@ -20,12 +20,12 @@ impl Target {
     pub fn set_credits(&mut self, credits: Credits) {
         let least = Credits::LEAST;
         assert!(
-            credits.commands >= least.commands && credits.octets >= least.octets,
+            credits.commands >= least.commands && credits.bytes >= least.bytes,
             "the memory limit is too low for one command"
         );
         self.config.credits = credits;
         self.granted.commands = self.granted.commands.max(credits.commands);
-        self.granted.octets = self.granted.octets.max(credits.octets);
+        self.granted.bytes = self.granted.bytes.max(credits.bytes);
         self.send(Body::Credit(credits), Bytes::new());
     }
 }

@@ -81,7 +81,7 @@ pub struct TargetConfig {
 
 impl TargetConfig {
     /// As deep a queue as disks have, with requests of 256 KiB.
-    pub const DEFAULT_CREDITS: Credits = Credits { commands: 128, octets: 32 << 20 };
+    pub const DEFAULT_CREDITS: Credits = Credits { commands: 128, bytes: 32 << 20 };
 }
 
 /// What is to be done, in this order.
@@ -365,7 +365,7 @@ impl Target {
     }
 
     fn take_new(&mut self, command: &WireCommand, cost: u64, data: Bytes) {
-        let (number, lun) = (command.number, Lun::from_octets(command.lun));
+        let (number, lun) = (command.number, Lun::from_bytes(command.lun));
         let taken = match self.crowded && self.executions.are_unfinished() {
             true => Err(Response::with_status(Status::TaskSetFull)),
             false => convert::from_wire(command, data).map_err(|error| {

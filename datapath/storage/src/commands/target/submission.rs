@@ -68,13 +68,13 @@ impl Target {
         let Some(State::Waiting(command)) = self.executions.replace(number, State::Running(tag)) else {
             unreachable!("a queued command is in the waiting state")
         };
-        let (lun, octets) = (command.lun, command.data_out.len() as u64);
+        let (lun, bytes) = (command.lun, command.data_out.len() as u64);
         let due = now.saturating_add(overdue::within(command.cdb.opcode()));
         match self.session.submit(tag, command, now) {
             Ok(()) => {
                 self.fly(tag, Owner::Command(number), lun, now, due);
                 self.counters.commands += 1;
-                self.counters.written_octets += octets;
+                self.counters.written_octets += bytes;
                 true
             }
             Err(refused) => {

@@ -3,7 +3,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd};
 
-use twinrail_datapath::seal::Keyring;
+use twinrail_datapath::auth::Keyring;
 use twinrail_datapath::{AdapterQos, Nanos, QosClass};
 use twinrail_datapath_sys::{Epoll, Events, begin_connection};
 use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! One thread uses each, and neither blocks: the thread waits on the descriptor until the deadline, then calls `turn`.
-//! The source address names a peer, and in a secure cluster the seals of the stream prove it.
+//! The source address names a peer, and in a secure cluster the authentication tags of the stream prove it.
 
 mod agent;
 mod director;

@@ -1,9 +1,9 @@
-//! The beginning of a connection: the [`Handshake`] of its seals, where the two machines have a key.
+//! The beginning of a connection: the [`Handshake`] of its authentication tags, where the two machines have a key.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{IpAddr, TcpStream};
 
-use twinrail_datapath::seal::{Demands, HANDSHAKE_LENGTH, Handshake, Keyring, StreamSeal};
+use twinrail_datapath::auth::{Demands, HANDSHAKE_LENGTH, Handshake, Keyring, StreamAuth};
 
 use super::wire::WireError;
 
@@ -20,11 +20,11 @@ pub enum Opened {
     NotYet,
     Open,
     /// For sending and for receiving.
-    Sealed(StreamSeal, StreamSeal),
+    Authenticated(StreamAuth, StreamAuth),
 }
 
 impl Opening {
-    /// None: the server has no key, and the stream has no seals.
+    /// None: the server has no key, and the stream has no authentication tags.
     pub fn of_server(keyring: &Keyring, director: IpAddr) -> Option<Self> {
         let handshake = Some(keyring.handshake(director)?);
         Some(Self { handshake, is_server: true, admits_open: false, heard: Vec::new() })
@@ -35,12 +35,12 @@ impl Opening {
         Self { handshake, is_server: false, admits_open, heard: Vec::new() }
     }
 
-    /// Whether data may go by RDMA, where no seal covers them.
+    /// Whether data may go by RDMA, where no authentication tag covers them.
     pub fn may_lend(&self) -> bool {
-        self.handshake.as_ref().is_none_or(|it| !it.demands_sealed_data())
+        self.handshake.as_ref().is_none_or(|it| !it.demands_authenticated_data())
     }
 
-    /// A new connection has room for so few octets.
+    /// A new connection has room for so few bytes.
     pub fn speak(&self, mut stream: &TcpStream) -> io::Result<()> {
         self.handshake.as_ref().map_or(Ok(()), |it| stream.write_all(&it.message()))
     }
@@ -52,8 +52,8 @@ impl Opening {
         match stream.peek(room) {
             Ok(0) if self.heard.is_empty() => return Err(WireError::Closed),
             Ok(0) => return Err(WireError::CutShort),
-            Ok(_) if self.heard.is_empty() && room[0] != Handshake::FIRST_OCTET => {
-                return if self.admits_open { Ok(Opened::Open) } else { Err(WireError::Unsealed) };
+            Ok(_) if self.heard.is_empty() && room[0] != Handshake::FIRST_BYTE => {
+                return if self.admits_open { Ok(Opened::Open) } else { Err(WireError::Unauthenticated) };
             }
             Ok(_) => {}
             Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => {
@@ -72,6 +72,6 @@ impl Opening {
         if !self.is_server {
             self.speak(stream)?;
         }
-        Ok(Opened::Sealed(sending, receiving))
+        Ok(Opened::Authenticated(sending, receiving))
     }
 }

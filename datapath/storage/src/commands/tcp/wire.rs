@@ -46,7 +46,7 @@ pub enum WireError {
     #[error("the peer uses RDMA on this rail, but this machine does not")]
     OtherRail,
     #[error("authentication failed: the peer has no rail key")]
-    Unsealed,
+    Unauthenticated,
     #[error("authentication failed: the peer has a different rail key")]
     Forged,
 }
@@ -149,8 +149,8 @@ impl Wire {
             match opening.listen(&self.stream)? {
                 Opened::NotYet => return Ok(()),
                 Opened::Open => {}
-                Opened::Sealed(sending, receiving) => {
-                    (self.outbox.seal, self.inbox.seal) = (Some(sending), Some(receiving))
+                Opened::Authenticated(sending, receiving) => {
+                    (self.outbox.auth, self.inbox.auth) = (Some(sending), Some(receiving))
                 }
             }
             self.opening = None;

@@ -1,4 +1,4 @@
-//! The NBD protocol engine for one client, without its socket: octets in, octets and requests out. The protocol is
+//! The NBD protocol engine for one client, without its socket: bytes in, bytes and requests out. The protocol is
 //! `doc/proto.md` of NetworkBlockDevice/nbd; comments cite its sections by name.
 //!
 //! ```text
@@ -8,7 +8,7 @@
 //!     └──────────── violation ───────────────┴──────────────┴─ shut_down ──────▶ Over
 //! ```
 //!
-//! * Input may come in pieces of any size: the same octets give the same replies.
+//! * Input may come in pieces of any size: the same bytes give the same replies.
 //! * Memory is allocated for what a client has sent, never for what it claims. All limits are in [`super::limits`].
 //! * Replies go out in the order of completion, which may differ from the order of the requests.
 //! * A request that breaks a rule of the export gets its error and never reaches the device.
@@ -95,7 +95,7 @@ pub struct Engine {
     no_zeroes: bool,
     next_tag: u64,
     in_flight: BTreeMap<Tag, InFlight>,
-    /// Octets of all in flight.
+    /// Bytes of all in flight.
     held: usize,
     requests: VecDeque<(Tag, Request)>,
 }
@@ -124,12 +124,12 @@ impl Engine {
     }
 
     /// Takes what the client sent. What comes when nothing more is wanted for good is thrown away.
-    pub fn receive(&mut self, octets: &[u8]) {
+    pub fn receive(&mut self, bytes: &[u8]) {
         if matches!(self.phase, Phase::Draining { .. } | Phase::Over(_)) {
             return;
         }
-        let octets = self.throw_away(octets);
-        self.input.extend_from_slice(octets);
+        let bytes = self.throw_away(bytes);
+        self.input.extend_from_slice(bytes);
         self.go_on();
     }
 
@@ -174,9 +174,9 @@ impl Engine {
         &mut self.output
     }
 
-    /// So many octets of the output have reached the client's socket.
-    pub fn sent(&mut self, octets: usize) {
-        self.output.advance(octets);
+    /// So many bytes of the output have reached the client's socket.
+    pub fn sent(&mut self, bytes: usize) {
+        self.output.advance(bytes);
         self.go_on();
     }
 
@@ -219,7 +219,7 @@ impl Engine {
 
     /// As much as the client may have under way is.
     fn is_full(&self) -> bool {
-        self.in_flight.len() >= limits::REQUESTS || self.held + self.output.len() >= limits::OCTETS
+        self.in_flight.len() >= limits::REQUESTS || self.held + self.output.len() >= limits::BYTES
     }
 
     /// Does what can be done with the input.
@@ -246,12 +246,12 @@ impl Engine {
     }
 
     /// What is not to be thrown away.
-    fn throw_away<'a>(&mut self, octets: &'a [u8]) -> &'a [u8] {
-        let Some(skip) = &mut self.skip else { return octets };
-        let now = octets.len().min(skip.left as usize);
+    fn throw_away<'a>(&mut self, bytes: &'a [u8]) -> &'a [u8] {
+        let Some(skip) = &mut self.skip else { return bytes };
+        let now = bytes.len().min(skip.left as usize);
         skip.left -= now as u32;
         self.end_of_skip();
-        &octets[now..]
+        &bytes[now..]
     }
 
     fn end_of_skip(&mut self) {

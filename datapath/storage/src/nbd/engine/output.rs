@@ -6,7 +6,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 /// Data up to this length is copied behind its header: that costs less than one more slice for the kernel.
 const COPIED: usize = 8 << 10;
 
-/// Octets on their way to the client. Large data is queued without being copied.
+/// Bytes on their way to the client. Large data is queued without being copied.
 #[derive(Debug, Default)]
 pub struct Output {
     queue: VecDeque<Bytes>,
@@ -46,7 +46,7 @@ impl Output {
         pieces.map(|(piece, slice)| *slice = IoSlice::new(piece)).count()
     }
 
-    /// So many octets have been sent; at most as many as there are.
+    /// So many bytes have been sent; at most as many as there are.
     pub(super) fn advance(&mut self, mut sent: usize) {
         self.queue_tail();
         self.queued -= sent;

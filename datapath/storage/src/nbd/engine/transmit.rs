@@ -20,13 +20,13 @@ struct Header {
 
 impl Engine {
     pub(super) fn request(&mut self, export: usize) -> bool {
-        let Some(mut octets) = self.input.get(..REQUEST_HEADER) else { return false };
-        let magic = octets.get_u32();
+        let Some(mut bytes) = self.input.get(..REQUEST_HEADER) else { return false };
+        let magic = bytes.get_u32();
         if magic != REQUEST_MAGIC {
             self.over(End::RequestMagic(magic));
             return false;
         }
-        let header = Header::parse(octets);
+        let header = Header::parse(bytes);
         let verdict = header.check(self.exports.get(export), self.structured);
         let is_write = header.command == command::WRITE;
         if is_write && verdict.is_ok() {
@@ -79,13 +79,13 @@ impl Engine {
 
 impl Header {
     /// Of what follows the magic.
-    fn parse(mut octets: &[u8]) -> Self {
+    fn parse(mut bytes: &[u8]) -> Self {
         Self {
-            flags: octets.get_u16(),
-            command: octets.get_u16(),
-            cookie: octets.get_u64(),
-            offset: octets.get_u64(),
-            length: octets.get_u32(),
+            flags: bytes.get_u16(),
+            command: bytes.get_u16(),
+            cookie: bytes.get_u64(),
+            offset: bytes.get_u64(),
+            length: bytes.get_u32(),
         }
     }
 

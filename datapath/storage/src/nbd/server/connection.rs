@@ -12,7 +12,7 @@ use crate::lock;
 use crate::nbd::{BlockDevice, End, Engine, Errno, Exports, Loan, Tag, Ticket};
 use crate::polling::SHALLOW;
 
-/// Octets taken from the socket at once.
+/// Bytes taken from the socket at once.
 const READ: usize = 256 << 10;
 
 /// Pieces that the kernel is given at once.
@@ -229,9 +229,9 @@ impl Connection {
 }
 
 impl State {
-    fn receive(&mut self, octets: &[u8]) {
-        self.engine.receive(octets);
-        let is_light = octets.len() < Loan::BULK && self.engine.in_flight() <= SHALLOW && self.engine.wants_input();
+    fn receive(&mut self, bytes: &[u8]) {
+        self.engine.receive(bytes);
+        let is_light = bytes.len() < Loan::BULK && self.engine.in_flight() <= SHALLOW && self.engine.wants_input();
         self.light_reads = if is_light { self.light_reads.saturating_add(1) } else { 0 };
     }
 

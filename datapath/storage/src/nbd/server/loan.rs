@@ -16,7 +16,7 @@ pub struct Loan {
 }
 
 impl Loan {
-    /// A read of so many octets shows bulk data.
+    /// A read of so many bytes shows bulk data.
     pub const BULK: usize = 32 << 10;
 
     /// Reads once, and submits the requests to the device. Never waits. False: the loan must be dropped.

@@ -22,7 +22,7 @@ use crate::lock;
 /// Where to listen, and who may come.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ServerConfig {
-    /// In a folder that is there. At most about 90 octets: the kernel has room for 107, and a socket is made under a
+    /// In a folder that is there. At most about 90 bytes: the kernel has room for 107, and a socket is made under a
     /// longer name first.
     pub path: PathBuf,
     /// Permissions of the socket's file: who may write to it may use the exports. 0o600 for the owner alone.

@@ -70,7 +70,7 @@ impl FcSession {
     fn turn(&mut self, now: Nanos) -> Result<(), Problem> {
         self.epoll.wait(&mut self.events, Some(Duration::ZERO)).map_err(failed("poll the sg devices"))?;
         for token in self.events.iter().map(|it| it.token).collect::<Vec<_>>() {
-            let lun = Lun::from_octets(token.to_be_bytes());
+            let lun = Lun::from_bytes(token.to_be_bytes());
             if token == WORKER {
                 while let Some(done) = self.worker.as_ref().map_or(Ok(None), Worker::take)? {
                     self.on_done(done)?;
@@ -93,7 +93,7 @@ impl FcSession {
                 self.units.remove(&lun).unwrap_or_default().reject(&mut self.reports);
             }
             Done::Opened(lun, devices) => {
-                let token = u64::from_be_bytes(lun.octets());
+                let token = u64::from_be_bytes(lun.bytes());
                 devices.iter().try_for_each(|it| self.epoll.add(it, token)).map_err(failed("poll an sg device"))?;
                 self.units.entry(lun).or_default().devices = devices;
                 self.resume(lun)?;

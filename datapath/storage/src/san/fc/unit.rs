@@ -92,7 +92,7 @@ impl Unit {
 /// Returns a response if the kernel did not accept the command.
 fn submit(device: &mut Device, tag: Tag, command: &Command) -> Result<Option<Response>, Problem> {
     let Command { cdb, data_out, data_in_length, .. } = command;
-    match device.submit((tag, *cdb), cdb.octets(), data_out, *data_in_length, KERNEL_TIMEOUT_MS) {
+    match device.submit((tag, *cdb), cdb.bytes(), data_out, *data_in_length, KERNEL_TIMEOUT_MS) {
         Ok(()) => Ok(None),
         Err(error) => match error.kind() {
             // Bidirectional, or too large for the HBA.
@@ -118,7 +118,7 @@ fn response(done: ScsiCompletion<(Tag, Cdb)>) -> Result<Response, Problem> {
     let sense = Sense::parse(&sense).ok().filter(|_| status == Status::CheckCondition);
     let has_data = status == Status::Good || sense.as_ref().is_some_and(|it| it.key == SenseKey::RecoveredError);
     let received = data_in.len();
-    data_in.truncate(match (cdb.octets(), data_in.as_slice()) {
+    data_in.truncate(match (cdb.bytes(), data_in.as_slice()) {
         _ if !has_data => 0,
         // libfc reports no residual. A VPD page identifies the disk, so it must not depend on the driver.
         ([0x12, 1, ..], [_, _, high, low, ..]) => 4 + usize::from(u16::from_be_bytes([*high, *low])),

@@ -116,12 +116,12 @@ impl TargetPort {
     }
 
     pub fn first_lun(&self) -> Option<Lun> {
-        self.devices().map(|it| it.0).min().map(|it| Lun::from_octets(swap_levels(it).to_be_bytes()))
+        self.devices().map(|it| it.0).min().map(|it| Lun::from_bytes(swap_levels(it).to_be_bytes()))
     }
 
     /// Opens a LUN, after a scan if the kernel does not know it yet. `None`: the target has no such LUN.
     pub fn open<T>(&self, lun: Lun) -> Result<Option<ScsiGeneric<T>>, Problem> {
-        let number = swap_levels(u64::from_be_bytes(lun.octets()));
+        let number = swap_levels(u64::from_be_bytes(lun.bytes()));
         let find = || self.devices().find(|it| it.0 == number);
         if find().is_none() {
             let id = self.rport.class("fc_remote_ports").text("scsi_target_id");

@@ -13,17 +13,17 @@ const ADDRESSED: u8 = 0x00;
 const WELL_KNOWN: u8 = 0x01;
 const ALL: u8 = 0x02;
 
-/// Which octets of REPORT LUNS may be other than 0.
+/// Which bytes of REPORT LUNS may be other than 0.
 const REPORT_LUNS_USAGE: [u8; 12] = [0xff, 0, 0xff, 0, 0, 0, 0xff, 0xff, 0xff, 0xff, 0, 0];
 
 /// REPORT LUNS (SPC-4, 6.33).
 pub fn report_luns(command: &Command, luns: impl Iterator<Item = Lun>) -> Response {
-    let octets = command.cdb.padded();
-    if let Some(wrong) = (0..REPORT_LUNS_USAGE.len()).find(|&it| octets[it] & !REPORT_LUNS_USAGE[it] != 0) {
+    let bytes = command.cdb.padded();
+    if let Some(wrong) = (0..REPORT_LUNS_USAGE.len()).find(|&it| bytes[it] & !REPORT_LUNS_USAGE[it] != 0) {
         return Response::check_condition(Sense::invalid_cdb(wrong, None));
     }
-    let luns: Vec<u8> = match octets[2] {
-        ADDRESSED | ALL => luns.flat_map(Lun::octets).collect(),
+    let luns: Vec<u8> = match bytes[2] {
+        ADDRESSED | ALL => luns.flat_map(Lun::bytes).collect(),
         WELL_KNOWN => Vec::new(),
         _ => return Response::check_condition(Sense::invalid_cdb(2, None)),
     };
@@ -36,7 +36,7 @@ pub fn report_luns(command: &Command, luns: impl Iterator<Item = Lun>) -> Respon
 /// A command to a LUN that is not shown to this initiator (SPC-4, 5.3 and 6.6.1; SAM-5, 5.11).
 pub fn absent(command: &Command) -> Response {
     match command.cdb.opcode() {
-        Opcode::INQUIRY if command.cdb.octets()[1..3] == [0, 0] => {
+        Opcode::INQUIRY if command.cdb.bytes()[1..3] == [0, 0] => {
             let mut data = vec![0; STANDARD_INQUIRY];
             data[0] = NOBODY;
             data[4] = (STANDARD_INQUIRY - 5) as u8;
@@ -51,7 +51,7 @@ pub fn absent(command: &Command) -> Response {
 
 /// In the form that REQUEST SENSE asks for by DESC.
 pub fn sense_data(cdb: &Cdb, sense: Sense) -> Vec<u8> {
-    match cdb.octets()[1] & 1 {
+    match cdb.bytes()[1] & 1 {
         0 => sense.to_fixed().to_vec(),
         _ => sense.to_descriptors(),
     }

@@ -20,7 +20,7 @@ pub struct DiskConfig {
     /// Made when it is not there; grown when it is smaller.
     pub path: PathBuf,
     /// A multiple of the block length.
-    pub octets: u64,
+    pub bytes: u64,
     /// 512 or 4096.
     pub block_length: u32,
 }

@@ -9,7 +9,7 @@ use twinrail_datapath_sys::punch_hole;
 use super::DiskConfig;
 use super::error::FileSanError;
 
-/// Octets written at once when one block fills a range.
+/// Bytes written at once when one block fills a range.
 const FILL: usize = 1 << 20;
 
 /// How large a disk is. Both are above 0.
@@ -33,18 +33,18 @@ pub struct Disk {
 impl Geometry {
     /// Those of a disk that can exist: a file's offsets have 63 bits.
     pub fn of(config: &DiskConfig) -> Result<Self, FileSanError> {
-        let DiskConfig { name, octets, block_length, .. } = config;
-        let reason = match (*octets, *block_length) {
+        let DiskConfig { name, bytes, block_length, .. } = config;
+        let reason = match (*bytes, *block_length) {
             (_, length) if length != 512 && length != 4096 => "the block size must be 512 or 4096 bytes",
             (0, _) => "the size must not be zero",
-            (octets, length) if octets % u64::from(length) != 0 => "the size must be a multiple of the block size",
-            (octets, _) if octets > i64::MAX as u64 => "the size exceeds the maximum file size",
-            (octets, length) => return Ok(Self { block_length: length, blocks: octets / u64::from(length) }),
+            (bytes, length) if bytes % u64::from(length) != 0 => "the size must be a multiple of the block size",
+            (bytes, _) if bytes > i64::MAX as u64 => "the size exceeds the maximum file size",
+            (bytes, length) => return Ok(Self { block_length: length, blocks: bytes / u64::from(length) }),
         };
-        Err(FileSanError::Geometry { name: name.clone(), octets: *octets, block_length: *block_length, reason })
+        Err(FileSanError::Geometry { name: name.clone(), bytes: *bytes, block_length: *block_length, reason })
     }
 
-    pub fn octets(self, blocks: u64) -> u64 {
+    pub fn bytes(self, blocks: u64) -> u64 {
         blocks * u64::from(self.block_length)
     }
 }
@@ -63,11 +63,11 @@ impl Disk {
             Err(TryLockError::Error(source)) => return Err(failure("lock")(source)),
         }
         let found = file.metadata().map_err(failure("stat"))?.len();
-        if found > config.octets {
-            return Err(FileSanError::Larger { path: path.clone(), found, wanted: config.octets });
+        if found > config.bytes {
+            return Err(FileSanError::Larger { path: path.clone(), found, wanted: config.bytes });
         }
-        if found < config.octets {
-            file.set_len(config.octets).and_then(|()| file.sync_all()).map_err(failure("set the size of"))?;
+        if found < config.bytes {
+            file.set_len(config.bytes).and_then(|()| file.sync_all()).map_err(failure("set the size of"))?;
             sync_folder_of(path).map_err(failure("sync the directory of"))?;
         }
         Ok(Self { file, geometry, unsynced: false, failed: false })
@@ -80,7 +80,7 @@ impl Disk {
 
     /// The range must be on the disk, here and below.
     pub fn read(&self, lba: u64, blocks: u32) -> io::Result<Bytes> {
-        let mut data = vec![0; self.geometry.octets(blocks.into()) as usize];
+        let mut data = vec![0; self.geometry.bytes(blocks.into()) as usize];
         self.file.read_exact_at(&mut data, self.offset(lba, blocks.into()))?;
         Ok(data.into())
     }
@@ -112,7 +112,7 @@ impl Disk {
             return Ok(());
         }
         self.unsynced = true;
-        match punch_hole(&self.file, self.offset(lba, blocks), self.geometry.octets(blocks)) {
+        match punch_hole(&self.file, self.offset(lba, blocks), self.geometry.bytes(blocks)) {
             Err(error) if error.kind() == io::ErrorKind::Unsupported => {
                 self.fill(lba, blocks, &vec![0; self.geometry.block_length as usize])
             }
@@ -134,7 +134,7 @@ impl Disk {
 
     fn offset(&self, lba: u64, blocks: u64) -> u64 {
         assert!(lba.checked_add(blocks).is_some_and(|end| end <= self.geometry.blocks), "blocks beyond the disk's end");
-        self.geometry.octets(lba)
+        self.geometry.bytes(lba)
     }
 }
 
@@ -151,7 +151,7 @@ mod tests {
     #[test]
     fn after_a_failed_sync_no_later_one_succeeds() {
         let folder = tempfile::tempdir().expect("a folder");
-        let config = DiskConfig { name: "a".into(), path: folder.path().join("a"), octets: 4096, block_length: 512 };
+        let config = DiskConfig { name: "a".into(), path: folder.path().join("a"), bytes: 4096, block_length: 512 };
         let mut disk = Disk::open(&config).expect("a disk");
         disk.write(0, &[1; 512]).expect("written");
         disk.failed = true;
@@ -163,8 +163,8 @@ mod tests {
     #[test]
     fn a_long_range_is_filled_to_its_last_block_and_no_further() {
         let folder = tempfile::tempdir().expect("a folder");
-        let octets = 3 * FILL as u64;
-        let config = DiskConfig { name: "a".into(), path: folder.path().join("a"), octets, block_length: 4096 };
+        let bytes = 3 * FILL as u64;
+        let config = DiskConfig { name: "a".into(), path: folder.path().join("a"), bytes, block_length: 4096 };
         let mut disk = Disk::open(&config).expect("a disk");
         let blocks = (2 * FILL / 4096) as u64 + 7;
         disk.fill(1, blocks, &[9; 4096]).expect("filled");

@@ -15,8 +15,8 @@ pub enum FileSanError {
          so increase the disk's size"
     )]
     Larger { path: PathBuf, found: u64, wanted: u64 },
-    #[error("the disk {name:?} cannot have {octets} bytes in blocks of {block_length}: {reason}")]
-    Geometry { name: String, octets: u64, block_length: u32, reason: &'static str },
+    #[error("the disk {name:?} cannot have {bytes} bytes in blocks of {block_length}: {reason}")]
+    Geometry { name: String, bytes: u64, block_length: u32, reason: &'static str },
     #[error("the disk name {0:?} must have 1 to 64 printable ASCII characters")]
     Name(String),
     #[error("two disks are named {0:?}")]

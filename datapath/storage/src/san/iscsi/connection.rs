@@ -50,12 +50,12 @@ pub struct Connection {
     /// Has one descriptor for the session's whole life, whatever its sockets are.
     epoll: Epoll,
     connected: bool,
-    /// Octets have come, by any of its sockets.
+    /// Bytes have come, by any of its sockets.
     has_heard: bool,
     /// When the connection is given up that is not there.
     connect_until: Nanos,
     redirected: bool,
-    /// The socket takes no more octets now, and the epoll waits until it does.
+    /// The socket takes no more bytes now, and the epoll waits until it does.
     blocked: bool,
 }
 
@@ -176,13 +176,13 @@ impl Connection {
     fn read(&mut self, now: Nanos) -> bool {
         let Some(socket) = &mut self.socket else { return false };
         let mut room = self.engine.room();
-        let octets: usize = room.iter().map(|it| it.len()).sum();
+        let bytes: usize = room.iter().map(|it| it.len()).sum();
         match socket.read_vectored(&mut room) {
             Ok(0) => self.engine.closed(),
             Ok(count) => {
                 (self.connected, self.has_heard) = (true, true);
                 self.engine.received(count, now);
-                return count == octets && !self.engine.has_ended();
+                return count == bytes && !self.engine.has_ended();
             }
             Err(error) if error.kind() == ErrorKind::WouldBlock => {}
             Err(error) if error.kind() == ErrorKind::Interrupted => return true,
@@ -257,7 +257,7 @@ impl Connection {
 
 fn start(endpoint: &Endpoint, now: Nanos) -> Engine {
     let mut random = rand::rng();
-    let challenge = Challenge { identifier: random.random(), octets: random.random() };
+    let challenge = Challenge { identifier: random.random(), bytes: random.random() };
     Engine::new(endpoint.login.clone(), endpoint.isid, challenge, endpoint.patience, now)
 }
 

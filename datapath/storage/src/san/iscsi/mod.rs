@@ -6,7 +6,7 @@
 //!                       connection: the socket, non-blocking; a redirect
 //!                           │
 //!                        engine: numbers, tasks, data, silence ── login: who, and how
-//!                           └────────────── pdu: octets ─────────────┘
+//!                           └────────────── pdu: bytes ─────────────┘
 //! ```
 //!
 //! Everything below `connection` has no I/O and no clock. The target knows a vHBA as `naa.` plus its WWPN, with a given
@@ -15,7 +15,7 @@
 //! commands after it answers the new login, so a takeover also needs a LUN RESET ([`IscsiSan::login_fences`]).
 //!
 //! Not here: more than one connection a session, error recovery above level 0, data in both directions of one command,
-//! CDBs of more than 16 octets.
+//! CDBs of more than 16 bytes.
 
 mod alua;
 mod connection;

@@ -126,7 +126,7 @@ fn about_no_block(command: &Command, shown: &BTreeSet<Lun>) -> Vec<u8> {
         return Vec::new();
     }
     let head = (8 * shown.len() as u64) << 32;
-    head.to_be_bytes().into_iter().chain(shown.iter().flat_map(|it| it.octets())).collect()
+    head.to_be_bytes().into_iter().chain(shown.iter().flat_map(|it| it.bytes())).collect()
 }
 
 impl Login {

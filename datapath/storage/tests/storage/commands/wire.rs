@@ -1,4 +1,4 @@
-//! A connection that splits, delays and loses octets.
+//! A connection that splits, delays and loses bytes.
 
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};
@@ -6,28 +6,28 @@ use std::io::{self, Read, Write};
 use twinrail_storage::commands::stream::{Inbox, Outbox};
 use twinrail_storage::commands::{LinkId, Parcel};
 
-/// One direction: octets under way, of which `allowed` may be read.
+/// One direction: bytes under way, of which `allowed` may be read.
 #[derive(Default)]
 pub struct Pipe {
-    octets: VecDeque<u8>,
+    bytes: VecDeque<u8>,
     pub allowed: usize,
 }
 
-/// Octets that a pipe holds.
+/// Bytes that a pipe holds.
 const ROOM: usize = 3000;
 
 impl Pipe {
     pub fn waiting(&self) -> usize {
-        self.octets.len()
+        self.bytes.len()
     }
 }
 
 impl Write for Pipe {
-    fn write(&mut self, octets: &[u8]) -> io::Result<usize> {
-        match ROOM.saturating_sub(self.octets.len()).min(octets.len()) {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        match ROOM.saturating_sub(self.bytes.len()).min(bytes.len()) {
             0 => Err(io::ErrorKind::WouldBlock.into()),
             count => {
-                self.octets.extend(&octets[..count]);
+                self.bytes.extend(&bytes[..count]);
                 Ok(count)
             }
         }
@@ -40,11 +40,11 @@ impl Write for Pipe {
 
 impl Read for Pipe {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        match self.allowed.min(self.octets.len()).min(buffer.len()) {
+        match self.allowed.min(self.bytes.len()).min(buffer.len()) {
             0 => Err(io::ErrorKind::WouldBlock.into()),
             count => {
                 self.allowed -= count;
-                self.octets.read_exact(&mut buffer[..count])?;
+                self.bytes.read_exact(&mut buffer[..count])?;
                 Ok(count)
             }
         }

@@ -18,7 +18,7 @@ use super::pair::serving;
 use super::wire::Connection;
 use crate::support::{MS, agent_config, server, target_config};
 
-const CREDITS: Credits = Credits { commands: 6, octets: Credits::LEAST.octets };
+const CREDITS: Credits = Credits { commands: 6, bytes: Credits::LEAST.bytes };
 
 /// How the commands of all runs so far ended.
 #[derive(Debug, Default)]
@@ -341,8 +341,8 @@ impl World {
 
     fn check(&self) {
         for target in self.targets.values() {
-            let (commands, octets) = target.held();
-            assert!(commands <= 10 && octets <= CREDITS.octets, "{commands} commands of {octets} octets are held");
+            let (commands, bytes) = target.held();
+            assert!(commands <= 10 && bytes <= CREDITS.bytes, "{commands} commands of {bytes} octets are held");
         }
     }
 

@@ -35,10 +35,10 @@ pub fn san(folder: &Path, luns: &[(u16, &str, u64)]) -> FileSan {
 }
 
 fn open_san(folder: &Path, luns: &[(u16, &str, u64)]) -> Result<FileSan, FileSanError> {
-    let disk = |&(_, name, octets): &(u16, &str, u64)| DiskConfig {
+    let disk = |&(_, name, bytes): &(u16, &str, u64)| DiskConfig {
         name: name.into(),
         path: folder.join(name),
-        octets,
+        bytes,
         block_length: 512,
     };
     let disks = luns.iter().map(disk).collect();

@@ -167,7 +167,7 @@ fn the_list_of_commands_is_the_truth() {
         // REPORT LUNS is the target's to answer.
         let known = response.sense_code() != Some(SenseCode::INVALID_OPCODE) || opcode == 0xa0;
         assert_eq!(known, length.is_some(), "{cdb}");
-        assert!(length.is_none_or(|it| it == cdb.octets().len()));
+        assert!(length.is_none_or(|it| it == cdb.bytes().len()));
         unit.reads(1, "1b 00 00 00 01 00");
     }
     for [opcode, _, _, action, _, flags, _, length] in listed {

@@ -1,4 +1,4 @@
-//! A model test: random commands on a logical unit, compared with a plain array of octets.
+//! A model test: random commands on a logical unit, compared with a plain array of bytes.
 
 use proptest::prelude::*;
 use twinrail_storage::scsi::{Cdb, SenseCode};
@@ -14,19 +14,19 @@ enum Step {
     },
     Write {
         lba: usize,
-        octets: Vec<u8>,
+        bytes: Vec<u8>,
         durable: bool,
     },
-    /// With the right expectation, or with one that is wrong in one octet.
+    /// With the right expectation, or with one that is wrong in one byte.
     CompareAndWrite {
         lba: usize,
-        octets: Vec<u8>,
+        bytes: Vec<u8>,
         wrong_at: Option<usize>,
     },
     Same {
         lba: usize,
         blocks: usize,
-        octet: u8,
+        byte: u8,
         unmap: bool,
     },
     Unmap {
@@ -43,19 +43,19 @@ fn step() -> impl Strategy<Value = Step> {
     prop_oneof![
         3 => range.clone().prop_map(|(lba, blocks)| Step::Read { lba, blocks }),
         4 => (0..BLOCKS + 2, data.clone(), any::<bool>())
-            .prop_map(|(lba, octets, durable)| Step::Write { lba, octets, durable }),
+            .prop_map(|(lba, bytes, durable)| Step::Write { lba, bytes, durable }),
         3 => (0..BLOCKS + 2, data, prop::option::of(0..4 * BLOCK))
-            .prop_map(|(lba, octets, wrong_at)| Step::CompareAndWrite { lba, octets, wrong_at }),
+            .prop_map(|(lba, bytes, wrong_at)| Step::CompareAndWrite { lba, bytes, wrong_at }),
         2 => (range.clone(), 0..3u8, any::<bool>())
-            .prop_map(|((lba, blocks), octet, unmap)| Step::Same { lba, blocks, octet, unmap }),
+            .prop_map(|((lba, blocks), byte, unmap)| Step::Same { lba, blocks, byte, unmap }),
         2 => range.prop_map(|(lba, blocks)| Step::Unmap { lba, blocks }),
         1 => Just(Step::Reopen),
     ]
 }
 
-/// Each block full of its octet.
-fn filled(octets: &[u8]) -> Vec<u8> {
-    octets.iter().flat_map(|&octet| [octet; BLOCK]).collect()
+/// Each block full of its byte.
+fn filled(bytes: &[u8]) -> Vec<u8> {
+    bytes.iter().flat_map(|&byte| [byte; BLOCK]).collect()
 }
 
 struct Pair {
@@ -78,17 +78,17 @@ impl Pair {
                     None => assert_eq!(response.sense_code(), Some(SenseCode::LBA_OUT_OF_RANGE)),
                 }
             }
-            Step::Write { lba, octets, durable } => {
-                let cdb = Cdb::write_16(lba as u64, octets.len() as u32, durable);
-                let good = self.unit.execute(1, cdb, filled(&octets)).response.is_good();
-                self.expect(good, lba, &filled(&octets));
+            Step::Write { lba, bytes, durable } => {
+                let cdb = Cdb::write_16(lba as u64, bytes.len() as u32, durable);
+                let good = self.unit.execute(1, cdb, filled(&bytes)).response.is_good();
+                self.expect(good, lba, &filled(&bytes));
             }
-            Step::CompareAndWrite { lba, octets, wrong_at } => self.compare_and_write(lba, &octets, wrong_at),
-            Step::Same { lba, blocks, octet, unmap } => {
+            Step::CompareAndWrite { lba, bytes, wrong_at } => self.compare_and_write(lba, &bytes, wrong_at),
+            Step::Same { lba, blocks, byte, unmap } => {
                 let cdb = Cdb::write_same_16(lba as u64, blocks as u32, unmap);
-                let good = self.unit.execute(1, cdb, vec![octet; BLOCK]).response.is_good();
+                let good = self.unit.execute(1, cdb, vec![byte; BLOCK]).response.is_good();
                 assert!(blocks > 0 || !good, "of no blocks is refused");
-                self.expect(good || blocks == 0, lba, &vec![octet; blocks * BLOCK]);
+                self.expect(good || blocks == 0, lba, &vec![byte; blocks * BLOCK]);
             }
             Step::Unmap { lba, blocks } => {
                 let mut list = vec![0, 22, 0, 16, 0, 0, 0, 0];
@@ -116,19 +116,19 @@ impl Pair {
         }
     }
 
-    fn compare_and_write(&mut self, lba: usize, octets: &[u8], wrong_at: Option<usize>) {
-        let range = self.range(lba, octets.len());
-        let mut expected = range.clone().map_or(filled(octets), |it| self.model[it].to_vec());
+    fn compare_and_write(&mut self, lba: usize, bytes: &[u8], wrong_at: Option<usize>) {
+        let range = self.range(lba, bytes.len());
+        let mut expected = range.clone().map_or(filled(bytes), |it| self.model[it].to_vec());
         let wrong_at = wrong_at.filter(|it| *it < expected.len());
         if let Some(index) = wrong_at {
             expected[index] ^= 0x80;
         }
-        let cdb = Cdb::compare_and_write(lba as u64, octets.len() as u8);
-        let response = self.unit.execute(1, cdb, [expected, filled(octets)].concat()).response;
+        let cdb = Cdb::compare_and_write(lba as u64, bytes.len() as u8);
+        let response = self.unit.execute(1, cdb, [expected, filled(bytes)].concat()).response;
         match (range, wrong_at) {
             (Some(range), None) => {
                 assert!(response.is_good());
-                self.model[range].copy_from_slice(&filled(octets));
+                self.model[range].copy_from_slice(&filled(bytes));
             }
             (Some(_), Some(index)) => {
                 let sense = response.sense.expect("sense");
@@ -145,11 +145,11 @@ const OPCODES: [u8; 34] = [
     0x5f, 0x88, 0x89, 0x8a, 0x8e, 0x8f, 0x91, 0x93, 0x9e, 0xa0, 0xa3, 0xa8, 0xaa, 0xae, 0xaf,
 ];
 
-/// Most octets are 0 or small, so that a good part of the CDBs is accepted.
+/// Most bytes are 0 or small, so that a good part of the CDBs is accepted.
 fn random_cdb() -> impl Strategy<Value = Cdb> {
-    let octet = prop_oneof![6 => Just(0u8), 3 => 0..4u8, 1 => any::<u8>()];
+    let byte = prop_oneof![6 => Just(0u8), 3 => 0..4u8, 1 => any::<u8>()];
     let opcode = prop_oneof![9 => prop::sample::select(&OPCODES[..]), 1 => any::<u8>()];
-    (opcode, prop::array::uniform15(octet)).prop_filter_map("a CDB that is carried", |(opcode, rest)| {
+    (opcode, prop::array::uniform15(byte)).prop_filter_map("a CDB that is carried", |(opcode, rest)| {
         let mut field = [opcode; 16];
         field[1..].copy_from_slice(&rest);
         Cdb::from_padded(&field).ok()

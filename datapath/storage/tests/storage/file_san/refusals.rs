@@ -5,7 +5,7 @@ use twinrail_storage::scsi::{Residual, SenseCode, SenseKey, Status};
 use super::support::Unit;
 use crate::support::BLOCK;
 
-/// CDB, octets of data, the code of the ILLEGAL REQUEST, and where in the CDB or the parameters it points.
+/// CDB, bytes of data, the code of the ILLEGAL REQUEST, and where in the CDB or the parameters it points.
 type Row = (&'static str, usize, SenseCode, Option<u16>);
 
 const ROWS: &[Row] = &[
@@ -116,7 +116,7 @@ fn a_file_that_lost_its_end_is_a_medium_error() {
 #[test]
 fn more_than_one_command_may_carry_is_refused() {
     let mut unit = Unit::new(&[1]);
-    unit.config.octets = 64 << 20;
+    unit.config.bytes = 64 << 20;
     let mut unit = unit.reopen();
     unit.log_in(&[1]);
     assert!(unit.reads(1, "88 00 00 00 00 00 00 00 00 00 00 00 40 00 00 00").is_good(), "8 MiB");

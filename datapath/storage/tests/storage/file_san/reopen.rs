@@ -19,13 +19,13 @@ fn what_was_written_is_there() {
 fn a_disk_grows_and_never_shrinks() {
     let mut unit = Unit::new(&[1]);
     unit.execute(1, Cdb::write_16(63, 1, true), vec![1; BLOCK]);
-    let octets = unit.config.octets;
-    unit.config.octets = 2 * octets;
+    let bytes = unit.config.bytes;
+    unit.config.bytes = 2 * bytes;
     let mut unit = unit.reopen();
     unit.log_in(&[1]);
     assert_eq!(unit.execute(1, Cdb::read_capacity_10(), vec![]).response.data_in[3], 127);
     assert_eq!(unit.execute(1, Cdb::read_16(63, 2), vec![]).response.data_in[..], [[1; BLOCK], [0; BLOCK]].concat());
-    let smaller = DiskConfig { octets, ..unit.config.clone() };
+    let smaller = DiskConfig { bytes, ..unit.config.clone() };
     drop(unit.unit);
     assert!(matches!(once_free(|| LogicalUnit::open(&smaller)), Err(FileSanError::Larger { .. })));
 }
@@ -49,9 +49,9 @@ fn damaged_reservations_keep_the_disk_closed() {
 #[test]
 fn geometries_that_no_disk_has_are_refused() {
     let folder = tempfile::tempdir().expect("a folder");
-    for (octets, block_length) in [(0, 512), (1000, 512), (4096, 520), (512, 0), (1 << 63, 512)] {
-        let config = DiskConfig { name: "bad".into(), path: folder.path().join("bad"), octets, block_length };
-        assert!(matches!(LogicalUnit::open(&config), Err(FileSanError::Geometry { .. })), "{octets} by {block_length}");
+    for (bytes, block_length) in [(0, 512), (1000, 512), (4096, 520), (512, 0), (1 << 63, 512)] {
+        let config = DiskConfig { name: "bad".into(), path: folder.path().join("bad"), bytes, block_length };
+        assert!(matches!(LogicalUnit::open(&config), Err(FileSanError::Geometry { .. })), "{bytes} by {block_length}");
         assert!(!config.path.exists());
     }
 }

@@ -39,7 +39,7 @@ impl World {
     fn large() -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let mut config = config(folder.path());
-        config.disks[0].octets = 2 * u64::from(LONG) * BLOCK as u64;
+        config.disks[0].bytes = 2 * u64::from(LONG) * BLOCK as u64;
         config.masks.insert(initiator(2).wwpn, [(0, "a".to_owned())].into());
         Self { san: FileSan::open(&config).expect("a SAN"), folder }
     }
@@ -49,18 +49,18 @@ impl World {
         let long = || Command::sending(Lun::ZERO, Cdb::write_same_16(0, LONG, false), vec![0xee; BLOCK]);
         let sent = host.submit(long());
         (0..100).for_each(|_| _ = host.submit(long()));
-        while self.octet(0) != 0xee {
+        while self.byte(0) != 0xee {
             std::thread::yield_now();
         }
         sent
     }
 
-    /// The first octet of a block of disk a, as it is now.
-    fn octet(&self, lba: u64) -> u8 {
+    /// The first byte of a block of disk a, as it is now.
+    fn byte(&self, lba: u64) -> u8 {
         let file = std::fs::File::open(self.folder.path().join("a")).expect("the disk's file");
-        let mut octet = [0];
-        file.read_exact_at(&mut octet, lba * BLOCK as u64).expect("read");
-        octet[0]
+        let mut byte = [0];
+        file.read_exact_at(&mut byte, lba * BLOCK as u64).expect("read");
+        byte[0]
     }
 
     fn new() -> Self {
@@ -79,7 +79,7 @@ impl World {
 
 fn luns(host: &mut Host) -> Vec<String> {
     let data = host.run(Command::reading(Lun::ZERO, Cdb::report_luns(4096), 4096)).data_in;
-    data[8..].chunks_exact(8).map(|it| Lun::from_octets(it.try_into().expect("eight")).to_string()).collect()
+    data[8..].chunks_exact(8).map(|it| Lun::from_bytes(it.try_into().expect("eight")).to_string()).collect()
 }
 
 #[test]
@@ -174,10 +174,10 @@ fn a_login_waits_for_what_is_being_executed() {
     former.submit(write(0, LONG.into(), 0xdd));
     let mut new = Host::new(world.san.log_in(initiator(1), 0, 0).expect("admitted"));
     new.wait_for(|it| *it == Report::LoggedIn);
-    assert_eq!(world.octet(u64::from(LONG) - 1), 0xee, "the login came before the end of the former command");
+    assert_eq!(world.byte(u64::from(LONG) - 1), 0xee, "the login came before the end of the former command");
     new.run(Command::without_data(Lun::ZERO, Cdb::test_unit_ready()));
     assert!(new.read(0, 0).is_good());
-    assert_eq!(world.octet(LONG.into()), 0);
+    assert_eq!(world.byte(LONG.into()), 0);
 }
 
 #[test]
@@ -187,9 +187,9 @@ fn a_lun_reset_ends_what_waits_and_lets_finish_what_is_executed() {
     let long = world.keep_busy(&mut first);
     let waiting = second.submit(write(0, LONG.into(), 0xdd));
     assert_eq!(first.manage(Lun::ZERO, TaskFunction::LunReset), TaskAnswer::Complete);
-    assert_eq!(world.octet(u64::from(LONG) - 1), 0xee, "the answer came before the end of the command");
+    assert_eq!(world.byte(u64::from(LONG) - 1), 0xee, "the answer came before the end of the command");
     assert_eq!((first.answer(long).status, second.answer(waiting).status), (Status::Good, Status::TaskAborted));
-    assert_eq!(world.octet(LONG.into()), 0);
+    assert_eq!(world.byte(LONG.into()), 0);
 }
 
 #[test]

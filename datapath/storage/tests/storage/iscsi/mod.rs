@@ -44,12 +44,12 @@ fn write(at: Lun, lba: u64, data: Vec<u8>) -> Command {
     Command::sending(at, Cdb::write_16(lba, (data.len() / BLOCK) as u32, false), data)
 }
 
-fn read(at: Lun, lba: u64, octets: usize) -> Command {
-    Command::reading(at, Cdb::read_16(lba, (octets / BLOCK) as u32), octets as u32)
+fn read(at: Lun, lba: u64, bytes: usize) -> Command {
+    Command::reading(at, Cdb::read_16(lba, (bytes / BLOCK) as u32), bytes as u32)
 }
 
-/// Octets that no other place or time has.
-fn pattern(seed: u64, octets: usize) -> Vec<u8> {
+/// Bytes that no other place or time has.
+fn pattern(seed: u64, bytes: usize) -> Vec<u8> {
     let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
     let words = std::iter::repeat_with(move || {
         state ^= state << 13;
@@ -57,10 +57,10 @@ fn pattern(seed: u64, octets: usize) -> Vec<u8> {
         state ^= state << 17;
         state.to_le_bytes()
     });
-    words.flatten().take(octets).collect()
+    words.flatten().take(bytes).collect()
 }
 
-/// Writes and reads of 512 octets to 1 MiB all over the disk, 32 in flight; every octet comes back.
+/// Writes and reads of 512 bytes to 1 MiB all over the disk, 32 in flight; every byte comes back.
 fn exercise(client: &mut Client, at: Lun) {
     const IN_FLIGHT: usize = 32;
     ready(client, at);
@@ -69,16 +69,16 @@ fn exercise(client: &mut Client, at: Lun) {
         (0..60).map(|it| ((it * (1 << 20) / BLOCK) as u64, sizes[it % sizes.len()])).collect();
     for round in places.chunks(IN_FLIGHT) {
         let tags: Vec<_> =
-            round.iter().map(|&(lba, octets)| client.submit(write(at, lba, pattern(lba, octets)))).collect();
+            round.iter().map(|&(lba, bytes)| client.submit(write(at, lba, pattern(lba, bytes)))).collect();
         client.until("writes", |it| tags.iter().all(|tag| it.completed.contains_key(tag)) || it.end.is_some());
         assert_eq!(client.end, None);
         assert!(tags.iter().all(|tag| client.completed[tag].is_good()));
-        let tags: Vec<_> = round.iter().map(|&(lba, octets)| client.submit(read(at, lba, octets))).collect();
+        let tags: Vec<_> = round.iter().map(|&(lba, bytes)| client.submit(read(at, lba, bytes))).collect();
         client.until("reads", |it| tags.iter().all(|tag| it.completed.contains_key(tag)) || it.end.is_some());
         assert_eq!(client.end, None);
-        for (tag, &(lba, octets)) in tags.iter().zip(round) {
+        for (tag, &(lba, bytes)) in tags.iter().zip(round) {
             let response = &client.completed[tag];
-            assert!(response.is_good() && response.data_in == pattern(lba, octets), "LBA {lba}, {octets} octets");
+            assert!(response.is_good() && response.data_in == pattern(lba, bytes), "LBA {lba}, {bytes} octets");
         }
     }
 }
@@ -93,7 +93,7 @@ fn only_the_named_initiator_gets_in_and_sees_its_luns() {
         let mut client = Client::log_in(&san(tgtd), identity(WWPN));
         let luns = client.execute(Command::reading(Lun::ZERO, Cdb::report_luns(4096), 4096));
         let shown: Vec<Lun> =
-            luns.data_in[8..].chunks_exact(8).map(|it| Lun::from_octets(it.try_into().unwrap())).collect();
+            luns.data_in[8..].chunks_exact(8).map(|it| Lun::from_bytes(it.try_into().unwrap())).collect();
         assert_eq!(shown, [lun(0), lun(1), lun(2)]);
         ready(&mut client, lun(1));
         let capacity = client.execute(Command::reading(lun(1), Cdb::read_capacity_16(32), 32));
@@ -151,12 +151,12 @@ fn data_of_every_size_comes_back_with_32_in_flight() {
 }
 
 /// Submits 32 writes and, while they run, a LUN RESET, and waits for its response. Counts the unanswered writes.
-fn reset_while_writing(client: &mut Client, octets: usize) -> usize {
+fn reset_while_writing(client: &mut Client, bytes: usize) -> usize {
     // Where this process had to wait, all may have been answered already.
     loop {
         client.completed.clear();
         for it in 0..32 {
-            client.submit(write(lun(1), it * (1 << 20) / BLOCK as u64, pattern(it, octets)));
+            client.submit(write(lun(1), it * (1 << 20) / BLOCK as u64, pattern(it, bytes)));
         }
         client.poll();
         if client.completed.len() < 32 {

@@ -1,4 +1,4 @@
-//! Conversations octet by octet, as the protocol document lays them out.
+//! Conversations byte by byte, as the protocol document lays them out.
 
 use twinrail_storage::nbd::{End, Export, MemoryDevice, Request, Zeroing};
 

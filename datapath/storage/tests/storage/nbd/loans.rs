@@ -9,7 +9,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use twinrail_storage::nbd::{BlockDevice, Export, Loan, Offer, Request, Server, Ticket};
 
-use super::support::{attach, config, error_of, octets, request};
+use super::support::{attach, bytes, config, error_of, request};
 
 const WITHIN: Duration = Duration::from_secs(20);
 
@@ -47,15 +47,15 @@ impl Client {
         (client, loans.recv_timeout(WITHIN).expect("a loan"))
     }
 
-    fn send(&mut self, octets: &[u8]) {
-        self.stream.write_all(octets).unwrap();
+    fn send(&mut self, bytes: &[u8]) {
+        self.stream.write_all(bytes).unwrap();
     }
 
-    /// Completes the device's next request with so many octets.
+    /// Completes the device's next request with so many bytes.
     fn is_answered(&mut self, length: usize) {
-        self.tickets.recv_timeout(WITHIN).expect("a request").complete(Ok(octets(length, 1)));
+        self.tickets.recv_timeout(WITHIN).expect("a request").complete(Ok(bytes(length, 1)));
         let reply = self.reply(length);
-        assert!(error_of(&reply) == 0 && reply[16..] == octets(length, 1));
+        assert!(error_of(&reply) == 0 && reply[16..] == bytes(length, 1));
     }
 
     fn reply(&mut self, length: usize) -> Vec<u8> {

@@ -1,4 +1,4 @@
-//! The NBD export: its engine by golden octets and by properties, its server by a client of ours and by real peers.
+//! The NBD export: its engine by golden bytes and by properties, its server by a client of ours and by real peers.
 
 mod golden;
 mod loans;

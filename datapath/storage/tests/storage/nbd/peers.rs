@@ -7,7 +7,7 @@ use std::sync::Arc;
 use tempfile::TempDir;
 use twinrail_storage::nbd::{BlockDevice, Export, MemoryDevice, Offer, Server};
 
-use super::support::{config, octets};
+use super::support::{bytes, config};
 
 const SIZE: usize = 16 << 20;
 
@@ -23,7 +23,7 @@ impl Served {
         Self { server: server.expect("a server"), folder }
     }
 
-    /// In memory, with blocks of so many octets, and all that is optional.
+    /// In memory, with blocks of so many bytes, and all that is optional.
     fn memory(block: u32) -> Self {
         let export = Export { size: SIZE as u64, block, ..super::support::export() };
         Self::new(export, Arc::new(MemoryDevice::new(SIZE)))
@@ -83,7 +83,7 @@ fn nbdcopy_brings_back_what_it_took_there() {
     let served = Served::memory(512);
     let (from, to) = (served.file("from"), served.file("to"));
     // A third of it is zeros, which nbdcopy sends as WRITE_ZEROES.
-    let mut data = octets(SIZE, 11).to_vec();
+    let mut data = bytes(SIZE, 11).to_vec();
     data[SIZE / 3..SIZE * 2 / 3].fill(0);
     std::fs::write(&from, &data).expect("written");
     succeeds("nbdcopy", &["--flush", "--connections=4", "--requests=32", &from, &served.uri()]);

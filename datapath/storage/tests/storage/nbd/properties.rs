@@ -1,4 +1,4 @@
-//! Properties that hold for every stream of octets.
+//! Properties that hold for every stream of bytes.
 
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -18,10 +18,10 @@ fn option_or_noise() -> impl Strategy<Value = Vec<u8>> {
 
 fn transmission() -> impl Strategy<Value = Vec<u8>> {
     let head = (0u16..0x20, 0u16..9, any::<u64>(), 0u64..140, 0u32..20, any::<u8>());
-    head.prop_map(|(flags, command, cookie, block, blocks, octet)| {
-        let (offset, length) = (block * 512 + u64::from(octet == 0), blocks * 512);
+    head.prop_map(|(flags, command, cookie, block, blocks, byte)| {
+        let (offset, length) = (block * 512 + u64::from(byte == 0), blocks * 512);
         let data = if command == 1 { length as usize } else { 0 };
-        [request(if octet < 128 { 0 } else { flags }, command, cookie, offset, length), vec![octet; data]].concat()
+        [request(if byte < 128 { 0 } else { flags }, command, cookie, offset, length), vec![byte; data]].concat()
     })
 }
 
@@ -49,13 +49,13 @@ fn talk<'a>(pieces: impl Iterator<Item = &'a [u8]>) -> (Vec<u8>, Vec<u8>) {
 
 /// Each reply by itself. Their order is that in which requests are completed, and those that are refused need no device:
 /// it may change with the pieces.
-fn replies(mut octets: &[u8]) -> Vec<&[u8]> {
+fn replies(mut bytes: &[u8]) -> Vec<&[u8]> {
     let mut replies = Vec::new();
-    while !octets.is_empty() {
-        let length = u32::from_be_bytes(octets[16..20].try_into().expect("four octets")) as usize;
-        let (reply, rest) = octets.split_at(20 + length);
+    while !bytes.is_empty() {
+        let length = u32::from_be_bytes(bytes[16..20].try_into().expect("four octets")) as usize;
+        let (reply, rest) = bytes.split_at(20 + length);
         replies.push(reply);
-        octets = rest;
+        bytes = rest;
     }
     replies.sort_unstable();
     replies

@@ -15,11 +15,11 @@ use twinrail_storage::scsi::{Command, Lun, Response, Sense, SenseCode, SenseKey,
 use twinrail_storage::translate::{CommandTag, Patience, Probe, ProbeError, Probed, Translator, UnitFacts, WriteSame};
 
 use super::peers::{Served, fio_verifies, succeeds};
-use super::support::{Holding, octets};
+use super::support::{Holding, bytes};
 use crate::support::{Host, initiator, san_of};
 
-fn disk(folder: &TempDir, octets: u64, block_length: u32) -> DiskConfig {
-    DiskConfig { name: "disk".into(), path: folder.path().join("disk"), octets, block_length }
+fn disk(folder: &TempDir, bytes: u64, block_length: u32) -> DiskConfig {
+    DiskConfig { name: "disk".into(), path: folder.path().join("disk"), bytes, block_length }
 }
 
 /// Asks a unit, by whatever executes commands.
@@ -39,9 +39,9 @@ struct Unit {
 }
 
 impl Unit {
-    fn new(octets: u64, block_length: u32) -> Self {
+    fn new(bytes: u64, block_length: u32) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
-        let mut unit = LogicalUnit::open(&disk(&folder, octets, block_length)).expect("a unit");
+        let mut unit = LogicalUnit::open(&disk(&folder, bytes, block_length)).expect("a unit");
         unit.arrive(initiator(1));
         Self { unit, _folder: folder }
     }
@@ -87,7 +87,7 @@ fn a_unit_that_cannot_be_exported_is_refused_by_name() {
 
 #[test]
 fn a_unit_that_says_little_is_promised_little() {
-    let facts = probe(|command| match command.cdb.octets()[0] {
+    let facts = probe(|command| match command.cdb.bytes()[0] {
         0x00 => Response::good(),
         0x9e => Response::data([&9u64.to_be_bytes()[..], &512u32.to_be_bytes(), &[0; 20]].concat().into(), &command),
         _ => Response::check_condition(Sense::illegal_request(SenseCode::INVALID_FIELD_IN_CDB)),
@@ -105,7 +105,7 @@ fn requests() -> impl Strategy<Value = Vec<Request>> {
         let (offset, length) = (block * 512, (blocks.min(BLOCKS - block) * 512) as u32);
         match kind {
             0 => Request::Read { offset, length },
-            1 | 2 => Request::Write { offset, data: octets(length as usize, seed), fua: flag },
+            1 | 2 => Request::Write { offset, data: bytes(length as usize, seed), fua: flag },
             3 => Request::WriteZeroes { offset, length, how: Zeroing { may_unmap: flag, ..Zeroing::default() } },
             _ => Request::Flush,
         }
@@ -230,7 +230,7 @@ fn fio_verifies_a_lun_of_the_file_san() {
 fn a_lun_of_4096_octet_blocks_is_copied_zeroed_and_trimmed() {
     let served = served(4096);
     let (uri, from, to) = (served.uri(), served.file("from"), served.file("to"));
-    let mut data = octets(16 << 20, 7).to_vec();
+    let mut data = bytes(16 << 20, 7).to_vec();
     data[1 << 20..9 << 20].fill(0);
     std::fs::write(&from, &data).expect("written");
     succeeds("nbdcopy", &["--flush", "--request-size=4194304", &from, &uri]);

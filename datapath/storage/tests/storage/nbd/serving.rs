@@ -13,7 +13,7 @@ use twinrail_storage::nbd::{
     Ticket,
 };
 
-use super::support::{Holding, attach, config, error_of, export, octets, request};
+use super::support::{Holding, attach, bytes, config, error_of, export, request};
 
 fn memory() -> Vec<Offer> {
     vec![Offer { export: export(), device: Arc::new(MemoryDevice::new(64 << 10)) }]
@@ -103,8 +103,8 @@ fn a_device_answers_when_it_likes_and_in_its_own_order() {
     assert_eq!(reply(&mut first).1, 3);
     // A ticket that is dropped is an error.
     drop(held.pop());
-    let (octets, cookie) = reply(&mut first);
-    assert_eq!((error_of(&octets), cookie), (5, 2));
+    let (bytes, cookie) = reply(&mut first);
+    assert_eq!((error_of(&bytes), cookie), (5, 2));
     // A client that is gone takes nothing with it.
     drop(first);
     held.pop().expect("the first").complete(Ok(Default::default()));
@@ -122,7 +122,7 @@ fn large_data_goes_both_ways_though_the_client_is_slow_to_take_it() {
     let offer = Offer { export, device: Arc::new(MemoryDevice::new(length as usize)) };
     let server = Server::start(&config(&folder.path().join("s")), vec![offer]).expect("a server");
     let mut client = attach(server.path(), "disk");
-    let data = octets(length as usize, 3);
+    let data = bytes(length as usize, 3);
     client.write_all(&[&request(0, 1, 1, 0, length as u32), &data[..]].concat()).expect("sent");
     assert_eq!(reply(&mut client).1, 1);
     for cookie in 2..5 {

@@ -8,15 +8,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use twinrail_storage::nbd::{BlockDevice, Engine, Export, Exports, MemoryDevice, Request, ServerConfig, Ticket};
 
-/// Octets from hex; blanks are for reading.
+/// Bytes from hex; blanks are for reading.
 pub fn hex(text: &str) -> Vec<u8> {
     let digits: Vec<char> = text.chars().filter(|it| !it.is_whitespace()).collect();
-    let octet = |pair: &[char]| u8::from_str_radix(&pair.iter().collect::<String>(), 16).expect("hex");
-    digits.chunks(2).map(octet).collect()
+    let byte = |pair: &[char]| u8::from_str_radix(&pair.iter().collect::<String>(), 16).expect("hex");
+    digits.chunks(2).map(byte).collect()
 }
 
-pub fn to_hex(octets: &[u8]) -> String {
-    octets.iter().map(|it| format!("{it:02x}")).collect()
+pub fn to_hex(bytes: &[u8]) -> String {
+    bytes.iter().map(|it| format!("{it:02x}")).collect()
 }
 
 /// 64 KiB in blocks of 512, with everything that is optional.
@@ -42,9 +42,9 @@ pub fn take_output(engine: &mut Engine) -> Vec<u8> {
     while !engine.output().is_empty() {
         let mut room = [IoSlice::new(&[]); 8];
         let count = engine.output().slices(&mut room);
-        let octets = room[..count].iter().flat_map(|it| it.to_vec()).collect::<Vec<u8>>();
-        engine.sent(octets.len());
-        all.extend(octets);
+        let bytes = room[..count].iter().flat_map(|it| it.to_vec()).collect::<Vec<u8>>();
+        engine.sent(bytes.len());
+        all.extend(bytes);
     }
     all
 }
@@ -76,13 +76,13 @@ pub fn wish(name: &str, information: &[u16]) -> Vec<u8> {
 
 /// The head of a request.
 pub fn request(flags: u16, command: u16, cookie: u64, offset: u64, length: u32) -> Vec<u8> {
-    let mut octets = hex("25609513");
-    octets.extend(flags.to_be_bytes());
-    octets.extend(command.to_be_bytes());
-    octets.extend(cookie.to_be_bytes());
-    octets.extend(offset.to_be_bytes());
-    octets.extend(length.to_be_bytes());
-    octets
+    let mut bytes = hex("25609513");
+    bytes.extend(flags.to_be_bytes());
+    bytes.extend(command.to_be_bytes());
+    bytes.extend(cookie.to_be_bytes());
+    bytes.extend(offset.to_be_bytes());
+    bytes.extend(length.to_be_bytes());
+    bytes
 }
 
 /// An engine in transmission, its output taken.
@@ -109,7 +109,7 @@ pub fn error_of(reply: &[u8]) -> u32 {
     }
 }
 
-pub fn octets(length: usize, seed: u8) -> Bytes {
+pub fn bytes(length: usize, seed: u8) -> Bytes {
     (0..length).map(|it| (it as u8).wrapping_mul(31).wrapping_add(seed)).collect::<Vec<_>>().into()
 }
 

@@ -7,9 +7,9 @@ use twinrail_storage::nbd::{Errno, Request, Zeroing};
 use twinrail_storage::scsi::{Command, Lun, Residual, Response, Sense, SenseCode, SenseKey, Status};
 use twinrail_storage::translate::{CommandTag, Patience, Translator, UnitFacts, Unmap, Verdict, WriteSame, judge};
 
-use super::support::octets;
+use super::support::bytes;
 
-/// 64 blocks of 512 octets, four in one transfer, eight in one UNMAP or WRITE SAME.
+/// 64 blocks of 512 bytes, four in one transfer, eight in one UNMAP or WRITE SAME.
 fn facts() -> UnitFacts {
     UnitFacts {
         lun: Lun::ZERO,
@@ -29,7 +29,7 @@ fn facts() -> UnitFacts {
 
 type Subject = Translator<u32>;
 
-/// How requests ended: with so many octets, or an error.
+/// How requests ended: with so many bytes, or an error.
 type Ends = Vec<(u32, Result<usize, Errno>)>;
 
 fn translator(facts: UnitFacts) -> Subject {
@@ -44,22 +44,22 @@ fn send(subject: &mut Subject, now: u64) -> Vec<(CommandTag, Command)> {
 /// The same, in words.
 fn words(sent: &[(CommandTag, Command)]) -> Vec<String> {
     let range = |it: &Command| format!("{}+{}", it.cdb.lba().unwrap(), it.cdb.transfer_length().unwrap());
-    let octets = |it: &Command| match it.cdb.octets()[0] {
+    let bytes = |it: &Command| match it.cdb.bytes()[0] {
         0x88 => format!("READ {}", range(it)),
         0x8a if it.cdb.force_unit_access() => format!("WRITE {} FUA", range(it)),
         0x8a => format!("WRITE {}", range(it)),
-        0x93 if it.cdb.octets()[1] & 8 != 0 => format!("SAME {} UNMAP", range(it)),
+        0x93 if it.cdb.bytes()[1] & 8 != 0 => format!("SAME {} UNMAP", range(it)),
         0x93 => format!("SAME {}", range(it)),
         0x42 => format!("UNMAP {} {}", it.data_out[15], it.data_out[19]),
         0x91 => "SYNC".into(),
         0x35 => "SYNC(10)".into(),
         other => format!("{other:#x}"),
     };
-    sent.iter().map(|(_, command)| octets(command)).collect()
+    sent.iter().map(|(_, command)| bytes(command)).collect()
 }
 
 fn good(command: &Command) -> Response {
-    Response { data_in: octets(command.data_in_length as usize, 1), ..Response::good() }
+    Response { data_in: bytes(command.data_in_length as usize, 1), ..Response::good() }
 }
 
 fn check(key: SenseKey, code: SenseCode) -> Response {
@@ -104,7 +104,7 @@ const UNMAPPING: Zeroing = Zeroing { fua: false, may_unmap: true, only_if_fast: 
 #[test]
 fn each_request_becomes_these_commands() {
     let no_fua = UnitFacts { force_unit_access: false, ..facts() };
-    let write = |fua| Request::Write { offset: 512, data: octets(5 * 512, 0), fua };
+    let write = |fua| Request::Write { offset: 512, data: bytes(5 * 512, 0), fua };
     let cuts = ["READ 0+4", "READ 4+4", "READ 8+1"];
     becomes(facts(), Request::Read { offset: 0, length: 9 * 512 }, &cuts, Ok(9 * 512));
     becomes(facts(), write(false), &["WRITE 1+4", "WRITE 5+1"], Ok(0));
@@ -122,7 +122,7 @@ fn each_request_becomes_these_commands() {
     becomes(facts(), Request::Cache { offset: 0, length: 512 }, &[], Ok(0));
     // What is not whole blocks is nothing for the unit.
     becomes(facts(), Request::Read { offset: 1, length: 512 }, &[], Err(Errno::Invalid));
-    becomes(facts(), Request::Write { offset: 0, data: octets(511, 0), fua: false }, &[], Err(Errno::Invalid));
+    becomes(facts(), Request::Write { offset: 0, data: bytes(511, 0), fua: false }, &[], Err(Errno::Invalid));
 }
 
 #[test]
@@ -269,7 +269,7 @@ fn a_write_that_was_lost_after_its_answer_makes_the_next_flush_fail_and_only_tha
 #[test]
 fn one_piece_that_fails_fails_the_request_once_and_nothing_more_is_sent_of_it() {
     let mut subject = translator(facts());
-    subject.submit(Request::Write { offset: 0, data: octets(32 * 512, 0), fua: false }, 1);
+    subject.submit(Request::Write { offset: 0, data: bytes(32 * 512, 0), fua: false }, 1);
     let sent = send(&mut subject, 0);
     subject.completed(sent[0].0, &check(SenseKey::MediumError, SenseCode::WRITE_ERROR), 0);
     assert!(send(&mut subject, 0).is_empty());
@@ -283,7 +283,7 @@ fn one_piece_that_fails_fails_the_request_once_and_nothing_more_is_sent_of_it() 
 fn good_with_less_than_everything_is_an_error() {
     let short = Response { data_in: Bytes::from_static(&[0; 511]), ..Response::good() };
     let under = Response { residual: Residual::Underflow(512), ..Response::good() };
-    let write = Request::Write { offset: 0, data: octets(512, 0), fua: false };
+    let write = Request::Write { offset: 0, data: bytes(512, 0), fua: false };
     for (request, response) in [(Request::Read { offset: 0, length: 512 }, short), (write, under)] {
         let mut subject = translator(facts());
         subject.submit(request, 1);
@@ -345,7 +345,7 @@ fn the_table_of_verdicts() {
 }
 
 fn writing(block: u64, blocks: usize) -> Request {
-    Request::Write { offset: block * 512, data: octets(blocks * 512, 0), fua: false }
+    Request::Write { offset: block * 512, data: bytes(blocks * 512, 0), fua: false }
 }
 
 #[test]

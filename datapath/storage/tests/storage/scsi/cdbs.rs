@@ -3,7 +3,7 @@ use twinrail_storage::scsi::{Cdb, CdbError, Opcode, Transfer};
 
 use crate::support::cdb;
 
-/// CDB; first block; number of blocks; data on a device with blocks of 512 octets.
+/// CDB; first block; number of blocks; data on a device with blocks of 512 bytes.
 type Row = (&'static str, Option<u64>, Option<u32>, Option<Transfer>);
 
 const fn row(cdb: &'static str, lba: u64, blocks: u32, transfer: Transfer) -> Row {
@@ -75,7 +75,7 @@ fn a_cdb_has_the_length_of_its_opcode() {
         let mut field = [0xee; 16];
         field[0] = opcode.0;
         let cdb = Cdb::from_padded(&field).expect("a CDB");
-        assert_eq!((cdb.octets().len(), cdb.control(), cdb.opcode()), (length, 0xee, opcode));
+        assert_eq!((cdb.bytes().len(), cdb.control(), cdb.opcode()), (length, 0xee, opcode));
         assert_eq!(cdb.padded()[length..], [0; 16][length..], "what follows the CDB is not kept");
     }
 }
@@ -118,17 +118,17 @@ fn what_is_built_reads_back() {
         (Cdb::persistent_reserve_out(1, 5, 24), "PERSISTENT RESERVE OUT [5f 01 05 00 00 00 00 00 18 00]"),
     ] {
         assert_eq!(built.to_string(), text);
-        assert_eq!(Cdb::new(built.octets()), Ok(built));
+        assert_eq!(Cdb::new(built.bytes()), Ok(built));
     }
 }
 
 proptest! {
     #[test]
-    fn no_octets_panic(octets in prop::collection::vec(any::<u8>(), 0..40), field: [u8; 16], block in any::<u32>()) {
-        for cdb in [Cdb::new(&octets), Cdb::from_padded(&field)].into_iter().flatten() {
+    fn no_octets_panic(bytes in prop::collection::vec(any::<u8>(), 0..40), field: [u8; 16], block in any::<u32>()) {
+        for cdb in [Cdb::new(&bytes), Cdb::from_padded(&field)].into_iter().flatten() {
             let _ = (cdb.lba(), cdb.transfer_length(), cdb.transfer(block), cdb.control(), cdb.service_action());
             let _ = (cdb.byte_check(), cdb.force_unit_access(), cdb.to_string());
-            prop_assert_eq!(Cdb::new(cdb.octets()), Ok(cdb));
+            prop_assert_eq!(Cdb::new(cdb.bytes()), Ok(cdb));
             prop_assert_eq!(Cdb::from_padded(&cdb.padded()).map(|it| it.padded()), Ok(cdb.padded()));
         }
     }

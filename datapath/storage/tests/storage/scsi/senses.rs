@@ -5,32 +5,32 @@ use twinrail_storage::scsi::{Sense, SenseCode, SenseError, SenseKey};
 #[test]
 fn fixed_form_as_spc_4_table_53_lays_it_out() {
     let sense = Sense::invalid_field(SenseCode::INVALID_FIELD_IN_CDB, 2, Some(7));
-    let octets = [0x70, 0, 5, 0, 0, 0, 0, 10, 0, 0, 0, 0, 0x24, 0, 0, 0xcf, 0, 2];
-    assert_eq!(sense.to_fixed(), octets);
-    assert_eq!(Sense::parse(&octets), Ok(sense));
+    let bytes = [0x70, 0, 5, 0, 0, 0, 0, 10, 0, 0, 0, 0, 0x24, 0, 0, 0xcf, 0, 2];
+    assert_eq!(sense.to_fixed(), bytes);
+    assert_eq!(Sense::parse(&bytes), Ok(sense));
 
     let error = Sense::new(SenseKey::MediumError, SenseCode::UNRECOVERED_READ_ERROR).with_information(0x0102_0304);
-    let octets = [0xf0, 0, 3, 1, 2, 3, 4, 10, 0, 0, 0, 0, 0x11, 0, 0, 0, 0, 0];
-    assert_eq!(error.to_fixed(), octets);
-    assert_eq!(Sense::parse(&octets), Ok(error));
+    let bytes = [0xf0, 0, 3, 1, 2, 3, 4, 10, 0, 0, 0, 0, 0x11, 0, 0, 0, 0, 0];
+    assert_eq!(error.to_fixed(), bytes);
+    assert_eq!(Sense::parse(&bytes), Ok(error));
 }
 
 #[test]
 fn descriptor_form_as_spc_4_tables_28_to_33_lay_it_out() {
     let sense = Sense::new(SenseKey::Miscompare, SenseCode::MISCOMPARE).with_information(0x200);
-    let octets = [0x72, 0x0e, 0x1d, 0, 0, 0, 0, 12, 0, 10, 0x80, 0, 0, 0, 0, 0, 0, 0, 2, 0];
-    assert_eq!(sense.to_descriptors(), octets);
-    assert_eq!(Sense::parse(&octets), Ok(sense));
+    let bytes = [0x72, 0x0e, 0x1d, 0, 0, 0, 0, 12, 0, 10, 0x80, 0, 0, 0, 0, 0, 0, 0, 2, 0];
+    assert_eq!(sense.to_descriptors(), bytes);
+    assert_eq!(Sense::parse(&bytes), Ok(sense));
 
     let sense = Sense::invalid_field(SenseCode::INVALID_FIELD_IN_PARAMETERS, 20, None);
-    let octets = [0x72, 5, 0x26, 0, 0, 0, 0, 8, 2, 6, 0, 0, 0x80, 0, 20, 0];
-    assert_eq!(sense.to_descriptors(), octets);
-    assert_eq!(Sense::parse(&octets), Ok(sense));
+    let bytes = [0x72, 5, 0x26, 0, 0, 0, 0, 8, 2, 6, 0, 0, 0x80, 0, 20, 0];
+    assert_eq!(sense.to_descriptors(), bytes);
+    assert_eq!(Sense::parse(&bytes), Ok(sense));
 }
 
 #[test]
 fn what_other_devices_send_is_read() {
-    // As tgtd sends a unit attention; vendor specific descriptors between those that are known; a buffer of 8 octets.
+    // As tgtd sends a unit attention; vendor specific descriptors between those that are known; a buffer of 8 bytes.
     let attention = Sense::parse(&[0x70, 0, 6, 0, 0, 0, 0, 10, 0, 0, 0, 0, 0x29, 0, 0, 0, 0, 0]);
     assert_eq!(attention.map(|it| it.to_string()).as_deref(), {
         Ok("UNIT ATTENTION 29/00 (power on, reset, or bus device reset occurred)")
@@ -79,13 +79,13 @@ proptest! {
     }
 
     #[test]
-    fn no_octets_panic(octets in prop::collection::vec(any::<u8>(), 0..300), form in 0x70u8..0x74) {
-        let _ = Sense::parse(&octets);
-        let mut octets = octets;
-        if let Some(first) = octets.first_mut() {
+    fn no_octets_panic(bytes in prop::collection::vec(any::<u8>(), 0..300), form in 0x70u8..0x74) {
+        let _ = Sense::parse(&bytes);
+        let mut bytes = bytes;
+        if let Some(first) = bytes.first_mut() {
             *first = form | *first & 0x80;
         }
-        if let Ok(sense) = Sense::parse(&octets) {
+        if let Ok(sense) = Sense::parse(&bytes) {
             prop_assert_eq!(Sense::parse(&sense.to_descriptors()), Ok(sense));
         }
     }

@@ -1,7 +1,7 @@
 //! Command streams over real TCP sockets on loopback, from an agent to directors with a SAN of files.
 
+mod auth;
 mod limit;
-mod seals;
 pub mod session;
 pub mod world;
 

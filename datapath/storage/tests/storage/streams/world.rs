@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
+use twinrail_datapath::auth::{Keyring, Policy, RailKey};
 use twinrail_datapath::monotonic_ns;
-use twinrail_datapath::seal::{Keyring, Policy, RailKey};
 use twinrail_proto::domain::{DirectorId, Epoch, Rail};
 use twinrail_proto::rail::command::{COMMAND_PORT, RefusalCause};
 use twinrail_storage::commands::initiator::{Effect, Home};
@@ -58,7 +58,7 @@ impl World {
 
     fn build(test: u8, data: [DataPorts; 2], policies: Option<[Policy; 2]>) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
-        let san = san_of(DiskConfig { octets: (BLOCKS * BLOCK) as u64, ..disk(folder.path(), "disk") }, &[1]);
+        let san = san_of(DiskConfig { bytes: (BLOCKS * BLOCK) as u64, ..disk(folder.path(), "disk") }, &[1]);
         let keyring = policies.map(|it| keyring(test, 9, it[0])).unwrap_or_default();
         let addresses = AgentAddresses { keyring, ..agent_addresses(test, data[0].clone()) };
         let agent = TcpInitiator::new(Initiator::new(agent_config(7)), addresses).expect("an agent");
@@ -82,8 +82,8 @@ impl World {
         Self::new(test, data).at_home()
     }
 
-    /// The same with seals, by the agent's policy and the directors'.
-    pub fn sealed(test: u8, data: [DataPorts; 2], policies: [Policy; 2]) -> Self {
+    /// The same with authentication tags, by the agent's policy and the directors'.
+    pub fn authenticated(test: u8, data: [DataPorts; 2], policies: [Policy; 2]) -> Self {
         Self::build(test, data, Some(policies)).at_home()
     }
 
@@ -123,17 +123,17 @@ impl World {
         self.completed.remove(&number).expect("completed")
     }
 
-    pub fn write(&mut self, blocks: usize, octet: u8) {
-        let command = Command::sending(Lun::ZERO, Cdb::write_16(0, blocks as u32, false), vec![octet; blocks * BLOCK]);
+    pub fn write(&mut self, blocks: usize, byte: u8) {
+        let command = Command::sending(Lun::ZERO, Cdb::write_16(0, blocks as u32, false), vec![byte; blocks * BLOCK]);
         let response = self.run(command);
         assert!(response.is_good(), "{response:?}");
     }
 
-    pub fn holds(&mut self, blocks: usize, octet: u8) {
+    pub fn holds(&mut self, blocks: usize, byte: u8) {
         let length = (blocks * BLOCK) as u32;
         let response = self.run(Command::reading(Lun::ZERO, Cdb::read_16(0, blocks as u32), length));
         assert!(response.is_good() && response.data_in.len() == length as usize, "{response:?}");
-        assert!(response.data_in.iter().all(|&it| it == octet));
+        assert!(response.data_in.iter().all(|&it| it == byte));
     }
 
     pub fn turn(&mut self) {

@@ -85,7 +85,7 @@ fn vhba() -> impl Strategy<Value = Vhba> {
 
 fn san() -> impl Strategy<Value = San> {
     let port = "[a-z0-9.]{1,9}".prop_map(|it| format!("iscsi://192.0.2.7:3260/iqn.{it}").parse().unwrap());
-    let size = (any::<u32>(), 0..30).prop_map(|(octets, shift)| Size(u64::from(octets) << shift));
+    let size = (any::<u32>(), 0..30).prop_map(|(bytes, shift)| Size(u64::from(bytes) << shift));
     let disk = (size, prop_oneof![Just(512), Just(4096)]).prop_map(|(size, it)| Disk { size, block: Block(it) });
     let mask = (wwn(), lun(), name()).prop_map(|(wwpn, lun, disk)| Mask { wwpn, lun, disk });
     let chap = || ".{1,9}".prop_map(|user| Chap { user, secret_file: None });

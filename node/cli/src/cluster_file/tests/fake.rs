@@ -11,7 +11,7 @@ use crate::cluster_file::calls::Call;
 use crate::cluster_file::entries::{Pool, Profile, Template};
 use crate::cluster_file::present::Present;
 use crate::cluster_file::step::Step;
-use crate::noun::HasApplication;
+use crate::commands::HasApplication;
 use crate::text::short;
 
 pub struct Fake {

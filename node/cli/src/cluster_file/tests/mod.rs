@@ -65,13 +65,13 @@ fn files_of_all_editors_are_read() {
     let wide = |order: fn(u16) -> [u8; 2]| -> Vec<u8> {
         format!("\u{feff}{windows}").encode_utf16().flat_map(order).collect()
     };
-    for octets in [
+    for bytes in [
         windows.clone().into_bytes(),
         format!("\u{feff}{WHOLE}").into_bytes(),
         wide(u16::to_le_bytes),
         wide(u16::to_be_bytes),
     ] {
-        assert_eq!(parse(&octets, "cluster.toml").as_ref(), Ok(&file));
+        assert_eq!(parse(&bytes, "cluster.toml").as_ref(), Ok(&file));
     }
     assert!(parse(b"[lan.prod]\nport = \"l\xe4n0\"", "x").unwrap_err().contains("line 2"));
     assert!(parse(b"\xff\xfea", "x").unwrap_err().contains("UTF-16"));

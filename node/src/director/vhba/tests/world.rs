@@ -1,4 +1,4 @@
-//! A test world: directors with their carriers, an agent that reaches them over loopback, and a misbehaving array. The
+//! A test world: directors with their workers, an agent that reaches them over loopback, and a misbehaving array. The
 //! test controls time; only the disk's thread and the sockets run in real time.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -25,7 +25,7 @@ use twinrail_storage::scsi::{Cdb, Command, Lun, Response};
 use crate::director::vhba::home::{Facts, Place};
 use crate::director::vhba::shared_status::SharedStatus;
 use crate::director::vhba::table::{HomedVhba, Port, VhbaTable};
-use crate::director::vhba::thread::Carrier;
+use crate::director::vhba::thread::Worker;
 
 pub const ADAPTER: AdapterId = AdapterId(5);
 pub const MS: Nanos = 1_000_000;
@@ -49,7 +49,7 @@ pub struct World {
 
 pub struct Director {
     /// The vHBA is on the second thread, so each connection is handed over.
-    carriers: Vec<Carrier>,
+    workers: Vec<Worker>,
     shared: Arc<SharedStatus>,
     tables: u64,
     /// It gets a grant for each step.
@@ -73,8 +73,8 @@ fn wwpn() -> Wwn {
     Wwn::new(0x5001_4380_0000_0001).expect("a WWPN")
 }
 
-pub fn writing(lba: u64, octet: u8) -> Command {
-    Command::sending(Lun::ZERO, Cdb::write_16(lba, 1, false), vec![octet; BLOCK])
+pub fn writing(lba: u64, byte: u8) -> Command {
+    Command::sending(Lun::ZERO, Cdb::write_16(lba, 1, false), vec![byte; BLOCK])
 }
 
 impl Director {
@@ -95,9 +95,9 @@ impl Director {
             longest_pause: 60_000_000,
             skip_fence,
         };
-        let carriers =
-            targets.into_iter().enumerate().map(|(thread, it)| Carrier::new(thread, place(it), shared.clone()));
-        Self { carriers: carriers.collect(), shared, tables: 0, granted: true, stopped: false, generation: 1 }
+        let workers =
+            targets.into_iter().enumerate().map(|(thread, it)| Worker::new(thread, place(it), shared.clone()));
+        Self { workers: workers.collect(), shared, tables: 0, granted: true, stopped: false, generation: 1 }
     }
 
     pub fn facts(&self) -> Facts {
@@ -125,7 +125,7 @@ impl World {
     pub fn with(test: u8, skip_fence: bool) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let path = folder.path().join("disk");
-        let disk = DiskConfig { name: "disk".into(), path, octets: 64 * BLOCK as u64, block_length: BLOCK as u32 };
+        let disk = DiskConfig { name: "disk".into(), path, bytes: 64 * BLOCK as u64, block_length: BLOCK as u32 };
         let masks = [(wwpn(), [(0, "disk".to_owned())].into())].into();
         let files = FileSan::open(&FileSanConfig { disks: vec![disk], masks }).expect("a SAN");
         let now = Arc::new(AtomicU64::new(1000 * MS));
@@ -209,8 +209,8 @@ impl World {
         self.agent.initiator().set_home(Some(home), now);
     }
 
-    pub fn write(&mut self, lba: u64, octet: u8) -> u64 {
-        self.submit(writing(lba, octet))
+    pub fn write(&mut self, lba: u64, byte: u8) -> u64 {
+        self.submit(writing(lba, byte))
     }
 
     pub fn submit(&mut self, command: Command) -> u64 {
@@ -231,7 +231,7 @@ impl World {
             if director.granted {
                 director.grant(now);
             }
-            director.carriers.iter_mut().try_for_each(Carrier::turn).expect("a turn");
+            director.workers.iter_mut().try_for_each(Worker::turn).expect("a turn");
         }
         self.san.drive(now);
         let mut effects = Vec::new();

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use twinrail_datapath::Nanos;
-use twinrail_datapath::seal::Keyring;
+use twinrail_datapath::auth::Keyring;
 use twinrail_datapath_sys::{Epoll, Events, set_backlog};
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Rail, RailAddresses};
 use twinrail_proto::rail::command::{Body, CommandError, Head, RefusalCause, Refused};
@@ -27,8 +27,8 @@ use threads::Threads;
 /// successor comes. More are closed at once, and this is logged.
 pub const MAX_CONNECTIONS: usize = 8192;
 
-/// Octets of commands that a director holds for all its vHBAs together. When it has so much, each vHBA gets one command at a time; further
-/// ones end with TASK SET FULL, and the server tries them again.
+/// Bytes of commands that a director holds for all its vHBAs together. When it has so much, each vHBA gets one command
+/// at a time; further ones end with TASK SET FULL, and the server tries them again.
 pub const MEMORY: u64 = 4 << 30;
 
 /// Connections that wait to be taken: when a director is lost, its vHBAs come all at once, and who is turned away tries again a second
@@ -73,7 +73,7 @@ impl Refusals {
     fn count(&self, error: Option<&WireError>) {
         let cause = match error {
             None => 0,
-            Some(WireError::Unsealed) => 1,
+            Some(WireError::Unauthenticated) => 1,
             Some(WireError::Forged | WireError::Message(CommandError::Forged)) => 2,
             Some(WireError::Message(_)) => 3,
             Some(WireError::CutShort) => 4,
@@ -118,7 +118,7 @@ pub struct TcpTargets {
     touched: BTreeSet<AdapterId>,
     /// When targets want to be asked though nothing happens to them.
     deadlines: Deadlines<AdapterId>,
-    /// Octets of commands that are held for all servers together.
+    /// Bytes of commands that are held for all servers together.
     held: u64,
     deepest: usize,
     connections: BTreeMap<LinkId, Connection>,

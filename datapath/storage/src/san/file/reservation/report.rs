@@ -1,4 +1,4 @@
-//! PERSISTENT RESERVE IN (SPC-4, 6.15): what is registered and reserved, as octets.
+//! PERSISTENT RESERVE IN (SPC-4, 6.15): what is registered and reserved, as bytes.
 
 use super::{Kind, LOGICAL_UNIT_SCOPE, Reservations};
 use crate::san::Identity;

@@ -38,7 +38,7 @@ impl ReservationFile {
     pub fn load(&self) -> Result<Reservations, FileSanError> {
         let path = || self.path.clone();
         match fs::read(&self.path) {
-            Ok(octets) => parse(&octets).map_err(|reason| FileSanError::DamagedReservations { path: path(), reason }),
+            Ok(bytes) => parse(&bytes).map_err(|reason| FileSanError::DamagedReservations { path: path(), reason }),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Reservations::default()),
             Err(source) => Err(FileSanError::File { operation: "read", path: path(), source }),
         }
@@ -85,8 +85,8 @@ fn print_identity(identity: Identity) -> String {
     format!("{} {session}", identity.wwpn)
 }
 
-fn parse(octets: &[u8]) -> Result<Reservations, &'static str> {
-    let text = std::str::from_utf8(octets).map_err(|_| "it is not text")?;
+fn parse(bytes: &[u8]) -> Result<Reservations, &'static str> {
+    let text = std::str::from_utf8(bytes).map_err(|_| "it is not text")?;
     let end = text.rfind("crc ").ok_or("it has no checksum")?;
     let (content, checksum) = text.split_at(end);
     if checksum != format!("crc {:08x}\n", crc32fast::hash(content.as_bytes())) {

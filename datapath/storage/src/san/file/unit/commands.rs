@@ -9,7 +9,7 @@ use crate::scsi::{Cdb, Opcode, Sense, SenseCode};
 pub struct Supported {
     pub opcode: Opcode,
     pub service_action: Option<u8>,
-    /// CDB USAGE DATA (SPC-4, 6.35.3): as many octets as the CDB has; a bit that is 0 must be 0. The first octet is the
+    /// CDB USAGE DATA (SPC-4, 6.35.3): as many bytes as the CDB has; a bit that is 0 must be 0. The first byte is the
     /// opcode; the service action stands where it stands in the CDB.
     pub usage: &'static [u8],
     pub access: Access,
@@ -36,12 +36,12 @@ const SYNCHRONIZE_CACHE_10: &[u8] = &[0x35, 0x02, 0xff, 0xff, 0xff, 0xff, 0, 0xf
 /// UNMAP.
 const WRITE_SAME_10: &[u8] = &[0x41, 0x08, 0xff, 0xff, 0xff, 0xff, 0, 0xff, 0xff, 0];
 
-/// Usage of a CDB of twelve octets with an LBA and a length.
+/// Usage of a CDB of twelve bytes with an LBA and a length.
 const fn twelve(opcode: u8, flags: u8) -> [u8; 12] {
     [opcode, flags, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0]
 }
 
-/// The same with sixteen octets.
+/// The same with sixteen bytes.
 const fn sixteen(opcode: u8, flags: u8) -> [u8; 16] {
     let all = 0xff;
     [opcode, flags, all, all, all, all, all, all, all, all, all, all, all, all, 0, 0]
@@ -121,16 +121,16 @@ pub fn find(cdb: &Cdb) -> Result<&'static Supported, Sense> {
     entry.ok_or_else(|| Sense::invalid_cdb(1, Some(4)))
 }
 
-/// The first octet with a bit that means nothing to us is pointed at.
+/// The first byte with a bit that means nothing to us is pointed at.
 pub fn check_fields(supported: &Supported, cdb: &Cdb) -> Result<(), Sense> {
     let from = if supported.service_action.is_some() { 2 } else { 1 };
-    for (index, (octet, usage)) in cdb.octets().iter().zip(supported.usage).enumerate().skip(from) {
-        let wrong = octet & !usage;
+    for (index, (byte, usage)) in cdb.bytes().iter().zip(supported.usage).enumerate().skip(from) {
+        let wrong = byte & !usage;
         if wrong != 0 {
             return Err(Sense::invalid_cdb(index, Some(wrong.ilog2() as u8)));
         }
     }
-    let second = cdb.octets()[1];
+    let second = cdb.bytes()[1];
     if supported.service_action.is_some() && second & 0xe0 != 0 {
         return Err(Sense::invalid_cdb(1, Some(second.ilog2() as u8)));
     }

@@ -26,8 +26,8 @@ const PAGES: [u8; 6] = [SUPPORTED_PAGES, SERIAL_NUMBER, IDENTIFICATION, BLOCK_LI
 
 impl LogicalUnit {
     pub(super) fn inquiry(&self, cdb: &Cdb) -> Answer {
-        let octets = cdb.octets();
-        let (vital, page) = (octets[1] & 1 != 0, octets[2]);
+        let bytes = cdb.bytes();
+        let (vital, page) = (bytes[1] & 1 != 0, bytes[2]);
         let no_such_page = || Sense::invalid_cdb(2, Some(7)).into();
         if !vital {
             return if page == 0 { Ok(Done::Data(standard())) } else { Err(no_such_page()) };
@@ -66,11 +66,10 @@ impl LogicalUnit {
     fn block_limits(&self) -> Vec<u8> {
         const WRITE_SAME_OF_ZERO_BLOCKS_REFUSED: u8 = 0x01;
         let block = u64::from(self.disk.geometry.block_length);
-        let blocks = |octets: u64| octets / block;
+        let blocks = |bytes: u64| bytes / block;
         let granularity = blocks(4096) as u32;
         let mut data = vec![0; 60];
-        let mut put =
-            |offset: usize, octets: &[u8]| data[offset - 4..offset - 4 + octets.len()].copy_from_slice(octets);
+        let mut put = |offset: usize, bytes: &[u8]| data[offset - 4..offset - 4 + bytes.len()].copy_from_slice(bytes);
         put(4, &[WRITE_SAME_OF_ZERO_BLOCKS_REFUSED, limits::COMPARE as u8]);
         put(6, &(granularity as u16).to_be_bytes());
         put(8, &(blocks(limits::TRANSFER) as u32).to_be_bytes());
@@ -109,8 +108,6 @@ fn provisioning() -> Vec<u8> {
 }
 
 /// FNV-1a, 64 bits: the same on every machine and in every version.
-fn fnv_1a(octets: &[u8]) -> u64 {
-    octets
-        .iter()
-        .fold(0xcbf2_9ce4_8422_2325, |hash, &octet| (hash ^ u64::from(octet)).wrapping_mul(0x0000_0100_0000_01b3))
+fn fnv_1a(bytes: &[u8]) -> u64 {
+    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, &byte| (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3))
 }

@@ -1,4 +1,4 @@
-//! Commands that read and change blocks (SBC-3, clause 5). Everything is checked before the first octet is written.
+//! Commands that read and change blocks (SBC-3, clause 5). Everything is checked before the first byte is written.
 
 use std::io;
 
@@ -61,7 +61,7 @@ impl LogicalUnit {
             let field = if cdb.opcode() == Opcode::WRITE_SAME_10 { 7 } else { 10 };
             return Err(Sense::invalid_cdb(field, None).into());
         }
-        let flags = cdb.octets()[1];
+        let flags = cdb.bytes()[1];
         let zeros = vec![0; self.disk.geometry.block_length as usize];
         let block = match flags & NO_DATA_OUT {
             0 => self.data_out(command, 1)?,
@@ -136,8 +136,8 @@ impl LogicalUnit {
     /// The same, of a command whose blocks are held in memory.
     pub(super) fn transfer_range(&self, cdb: &Cdb) -> Result<(u64, u32), Refusal> {
         let (lba, blocks) = self.range(cdb)?;
-        if self.disk.geometry.octets(blocks.into()) > limits::TRANSFER {
-            let field = match cdb.octets().len() {
+        if self.disk.geometry.bytes(blocks.into()) > limits::TRANSFER {
+            let field = match cdb.bytes().len() {
                 6 => 4,
                 10 => 7,
                 12 => 6,
@@ -157,7 +157,7 @@ impl LogicalUnit {
 
     /// So many blocks of what came with the command. If it is less than the CDB says, nothing can be executed.
     pub(super) fn data_out<'a>(&self, command: &'a Command, blocks: u64) -> Result<&'a [u8], Refusal> {
-        let length = self.disk.geometry.octets(blocks) as usize;
+        let length = self.disk.geometry.bytes(blocks) as usize;
         let data = command.data_out.get(..length);
         data.ok_or_else(|| Sense::illegal_request(SenseCode::INVALID_FIELD_IN_UNIT).into())
     }

@@ -220,11 +220,11 @@ impl LogicalUnit {
         const POWER_CONDITION: u8 = 0xf0;
         const LOAD_OR_EJECT: u8 = 0x02;
         const START: u8 = 0x01;
-        let octet = cdb.octets()[4];
-        if octet & (POWER_CONDITION | LOAD_OR_EJECT) != 0 {
+        let byte = cdb.bytes()[4];
+        if byte & (POWER_CONDITION | LOAD_OR_EJECT) != 0 {
             return Err(Sense::invalid_cdb(4, None).into());
         }
-        self.stopped = octet & START == 0;
+        self.stopped = byte & START == 0;
         Ok(if self.stopped { Done::Durable } else { Done::Good })
     }
 }
@@ -237,7 +237,7 @@ fn passes_attentions(opcode: Opcode) -> bool {
 /// START STOP UNIT that starts is allowed under every persistent reservation (SBC-3, table 13).
 fn needed(access: Access, cdb: &Cdb) -> Access {
     match cdb.opcode() {
-        Opcode::START_STOP_UNIT if cdb.octets()[4] & 0xf1 == 0x01 => Access::Free,
+        Opcode::START_STOP_UNIT if cdb.bytes()[4] & 0xf1 == 0x01 => Access::Free,
         _ => access,
     }
 }

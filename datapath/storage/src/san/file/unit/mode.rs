@@ -28,11 +28,11 @@ const PAGES: [&[u8]; 4] = [&RECOVERY, &CACHING, &CONTROL, &EXCEPTIONS];
 
 impl LogicalUnit {
     pub(super) fn mode_sense(&self, cdb: &Cdb) -> Answer {
-        let octets = cdb.octets();
+        let bytes = cdb.bytes();
         let ten = cdb.opcode() == Opcode::MODE_SENSE_10;
-        let without_descriptors = octets[1] & 0x08 != 0;
-        let long = ten && octets[1] & 0x10 != 0;
-        let pages = pages(octets[2] >> 6, octets[2] & 0x3f, octets[3])?;
+        let without_descriptors = bytes[1] & 0x08 != 0;
+        let long = ten && bytes[1] & 0x10 != 0;
+        let pages = pages(bytes[2] >> 6, bytes[2] & 0x3f, bytes[3])?;
         let descriptor = if without_descriptors { Vec::new() } else { self.block_descriptor(long) };
         let length = descriptor.len() as u8;
         let rest = descriptor.len() + pages.len();
@@ -72,7 +72,7 @@ fn pages(control: u8, page: u8, subpage: u8) -> Result<Vec<u8>, Sense> {
     let mut data = Vec::new();
     for content in PAGES.iter().filter(|it| page == ALL_PAGES || page == it[0]) {
         data.extend(&content[..2]);
-        data.extend(content[2..].iter().map(|&octet| if control == CHANGEABLE { 0 } else { octet }));
+        data.extend(content[2..].iter().map(|&byte| if control == CHANGEABLE { 0 } else { byte }));
     }
     if data.is_empty() {
         return Err(Sense::invalid_cdb(2, Some(5)));

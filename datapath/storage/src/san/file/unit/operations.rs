@@ -26,7 +26,7 @@ const NO_TIMEOUTS: [u8; 12] = [0, 0x0a, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0];
 const FUNCTIONS: [u8; 4] = [0xd8, 0, 0, 0];
 
 pub(super) fn report(cdb: &Cdb) -> Answer {
-    let extended = cdb.octets()[2] & 0x80 != 0;
+    let extended = cdb.bytes()[2] & 0x80 != 0;
     if cdb.service_action() == Some(Cdb::REPORT_SUPPORTED_TASK_MANAGEMENT_FUNCTIONS) {
         return Ok(Done::Data(functions(extended)));
     }
@@ -45,13 +45,13 @@ fn functions(extended: bool) -> Vec<u8> {
 
 /// RCTD: with timeouts descriptors.
 fn report_operations(cdb: &Cdb, timeouts: bool) -> Result<Vec<u8>, Sense> {
-    let octets = cdb.octets();
-    let opcode = Opcode(octets[3]);
-    let action = u16::from_be_bytes([octets[4], octets[5]]);
+    let bytes = cdb.bytes();
+    let opcode = Opcode(bytes[3]);
+    let action = u16::from_be_bytes([bytes[4], bytes[5]]);
     let wrong_options = Sense::invalid_cdb(2, None);
     let has_actions = opcode.has_service_action() && of(opcode).next().is_some();
     let by_action = || of(opcode).find(|it| it.service_action.map(u16::from) == Some(action));
-    match octets[2] & 0x07 {
+    match bytes[2] & 0x07 {
         ALL => Ok(all(timeouts)),
         BY_OPCODE if has_actions => Err(wrong_options),
         BY_OPCODE => Ok(one(of(opcode).next(), timeouts)),

@@ -98,7 +98,7 @@ fn parse(command: &Command) -> Result<(Action, Keys), Refusal> {
 
 /// SCOPE and TYPE.
 fn kind(cdb: &Cdb) -> Result<Kind, Sense> {
-    let octet = cdb.octets()[2];
-    let kind = Kind::from_bits(octet & 0x0f).filter(|_| octet >> 4 == LOGICAL_UNIT_SCOPE);
+    let byte = cdb.bytes()[2];
+    let kind = Kind::from_bits(byte & 0x0f).filter(|_| byte >> 4 == LOGICAL_UNIT_SCOPE);
     kind.ok_or_else(|| Sense::invalid_cdb(2, None))
 }

@@ -38,7 +38,7 @@ impl LogicalUnit {
         Ok(Done::Durable)
     }
 
-    /// MISCOMPARE points at the first octet that differs.
+    /// MISCOMPARE points at the first byte that differs.
     pub(super) fn compare(&self, lba: u64, blocks: u32, expected: &[u8]) -> Result<(), Refusal> {
         let found = self.disk.read(lba, blocks).map_err(|error| self.read_failure(lba, error))?;
         match found.iter().zip(expected).position(|(found, expected)| found != expected) {

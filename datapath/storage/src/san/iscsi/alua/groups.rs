@@ -33,7 +33,7 @@ pub struct Cost {
 /// The group of the port that answered with this page. None: the unit has no ALUA.
 pub fn parse_group(page: &[u8]) -> Option<u16> {
     let designator = designators(page).find(|it| it.kind == PORT_GROUP && !it.of_the_unit)?;
-    designator.octets.last_chunk().copied().map(u16::from_be_bytes)
+    designator.bytes.last_chunk().copied().map(u16::from_be_bytes)
 }
 
 /// The parameter data of REPORT TARGET PORT GROUPS (SPC-4, 6.37), as much of it as came.

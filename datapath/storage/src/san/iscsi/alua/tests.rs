@@ -37,7 +37,7 @@ impl Array {
     fn answer(&mut self, group: u8, command: &Command) -> Response {
         let (states, opcode) = (&self.states[&command.lun.number().unwrap()], command.cdb.opcode());
         self.questions += usize::from(opcode != Opcode::READ_16);
-        let data = |octets: Vec<u8>| Response::data(octets.into(), command);
+        let data = |bytes: Vec<u8>| Response::data(bytes.into(), command);
         match opcode {
             _ if states.get(usize::from(group)) == Some(&OFFLINE) => {
                 Response::check_condition(Sense::new(SenseKey::NotReady, SenseCode::OFFLINE))

@@ -99,8 +99,8 @@ impl Engine {
         }
         let residual = match residual {
             PduResidual::None => Residual::Exact,
-            PduResidual::Under(octets) => Residual::Underflow(octets),
-            PduResidual::Over(octets) => Residual::Overflow(octets),
+            PduResidual::Under(bytes) => Residual::Underflow(bytes),
+            PduResidual::Over(bytes) => Residual::Overflow(bytes),
         };
         let CommandTask { tag, mut data_in, received, .. } = task;
         data_in.truncate(received as usize);
@@ -207,14 +207,14 @@ impl Engine {
 fn check_received(task: &CommandTask, residual: PduResidual) -> Result<(), Violation> {
     let expected = task.data_in.len() as u32;
     let missing = match residual {
-        PduResidual::Under(octets) => octets,
+        PduResidual::Under(bytes) => bytes,
         PduResidual::None | PduResidual::Over(_) => 0,
     };
     let complete = expected == 0 || task.received.checked_add(missing) == Some(expected);
     if complete { Ok(()) } else { Err(Violation::Residual { received: task.received, expected }) }
 }
 
-/// The sense data of a segment: SenseLength, then that many octets (RFC 7143, 11.4.7). Sense data in an unknown format
+/// The sense data of a segment: SenseLength, then that many bytes (RFC 7143, 11.4.7). Sense data in an unknown format
 /// is ignored.
 fn sense(segment: &[u8]) -> Result<Option<Sense>, Violation> {
     let Some((length, rest)) = segment.split_first_chunk() else { return Ok(None) };

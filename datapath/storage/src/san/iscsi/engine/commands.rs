@@ -12,8 +12,8 @@ use crate::scsi::{
     Command, Response, Sense, SenseCode, TaskAnswer, TaskAttribute, TaskFunction, TaskManagement, Transfer,
 };
 
-/// The longest data of one command, in octets, either way. Longer than what any initiator of ours sends, and short enough
-/// that one command cannot take a director's memory.
+/// The longest data of one command, in bytes, either way. Longer than what any initiator of ours sends, and short
+/// enough that one command cannot take a director's memory.
 pub const LARGEST_TRANSFER: u32 = 64 << 20;
 
 impl Engine {
@@ -69,7 +69,7 @@ impl Engine {
             read: command.data_in_length > 0 || matches!(named, Some(Transfer::In(1..))),
             write: length > 0 || matches!(named, Some(Transfer::Out(1..))),
             attribute: attribute(command.attribute),
-            lun: command.lun.octets(),
+            lun: command.lun.bytes(),
             task_tag,
             expected_length: length.max(command.data_in_length),
             numbers,
@@ -85,10 +85,10 @@ impl Engine {
         let Some(task) = self.tasks.command(task_tag) else { unreachable!("data belongs to a command in flight") };
         let segment = self.agreement.max_send_segment;
         for (count, from) in (0..length).step_by(segment as usize).enumerate() {
-            let octets = segment.min(length - from);
+            let bytes = segment.min(length - from);
             let header = FromInitiator::DataOut(DataOut {
-                last: from + octets == length,
-                lun: task.lun.octets(),
+                last: from + bytes == length,
+                lun: task.lun.bytes(),
                 task_tag,
                 transfer_tag,
                 exp_stat_sn,
@@ -96,7 +96,7 @@ impl Engine {
                 offset: offset + from,
             });
             let at = (offset + from) as usize;
-            self.outbox.push(header.header(), task.data_out.slice(at..at + octets as usize));
+            self.outbox.push(header.header(), task.data_out.slice(at..at + bytes as usize));
         }
     }
 
@@ -172,7 +172,7 @@ impl Engine {
         let header = FromInitiator::TaskManagement(TaskManagementRequest {
             immediate: true,
             function: function(request.function),
-            lun: request.lun.octets(),
+            lun: request.lun.bytes(),
             task_tag,
             referenced_tag,
             numbers,

@@ -1,4 +1,4 @@
-//! The engine of one session with its one connection, without I/O: octets and time go in, octets and events come out.
+//! The engine of one session with its one connection, without I/O: bytes and time go in, bytes and events come out.
 //!
 //! ```text
 //!   submit, manage ──▶ waiting ──window──▶ tasks ──▶ outbox ──▶ fill, wrote ══▶ socket
@@ -45,7 +45,7 @@ use super::pdu::{FromInitiator, FromTarget, Header, LoginRequest, LogoutRequest,
 use crate::san::Tag;
 use crate::scsi::{Command, Response, TaskAnswer};
 
-/// Octets that one read takes besides the data that has its place already: many small answers a call.
+/// Bytes that one read takes besides the data that has its place already: many small answers a call.
 const STAGING: usize = 64 << 10;
 
 /// The one connection of a session.
@@ -180,7 +180,8 @@ impl Engine {
         &self.agreement
     }
 
-    /// Where the next octets are to be read to, in order: what is left of a command's data first, then room for anything.
+    /// Where the next bytes are to be read to, in order: what is left of a command's data first, then room for
+    /// anything.
     pub fn room(&mut self) -> [IoSliceMut<'_>; 2] {
         let (had, left) = (self.receiver.data_had(), self.receiver.data_left());
         let direct = match self.incoming {
@@ -194,7 +195,7 @@ impl Engine {
         [IoSliceMut::new(direct), IoSliceMut::new(&mut self.staging)]
     }
 
-    /// So many octets were read to [`Engine::room`].
+    /// So many bytes were read to [`Engine::room`].
     pub fn received(&mut self, count: usize, now: Nanos) {
         (self.now, self.heard) = (now, now);
         if self.has_ended() {
@@ -229,7 +230,7 @@ impl Engine {
             match self.receiver.next(&mut input)? {
                 Found::Nothing => break,
                 Found::Header(header) => self.on_header(&header)?,
-                Found::Data(octets) => self.on_data(had, octets),
+                Found::Data(bytes) => self.on_data(had, bytes),
                 Found::End => self.on_end()?,
             }
         }
@@ -246,15 +247,15 @@ impl Engine {
         Ok(())
     }
 
-    fn on_data(&mut self, had: usize, octets: &[u8]) {
+    fn on_data(&mut self, had: usize, bytes: &[u8]) {
         match self.incoming {
             Some((_, Place::Command { task_tag, offset }, _)) => {
                 if let Some(task) = self.tasks.command(task_tag) {
                     let at = offset + had;
-                    task.data_in[at..at + octets.len()].copy_from_slice(octets);
+                    task.data_in[at..at + bytes.len()].copy_from_slice(bytes);
                 }
             }
-            Some((_, Place::Segment, _)) => self.segment.extend_from_slice(octets),
+            Some((_, Place::Segment, _)) => self.segment.extend_from_slice(bytes),
             Some((_, Place::Nowhere, _)) | None => {}
         }
     }
@@ -390,7 +391,7 @@ impl Engine {
         matches!(self.phase, Phase::Ended)
     }
 
-    /// Whether there are octets to write.
+    /// Whether there are bytes to write.
     pub fn wants_write(&self) -> bool {
         !self.outbox.is_empty()
     }
@@ -400,7 +401,7 @@ impl Engine {
         self.outbox.fill(slices)
     }
 
-    /// So many octets of that were written.
+    /// So many bytes of that were written.
     pub fn wrote(&mut self, count: usize) {
         self.outbox.wrote(count);
     }
@@ -413,7 +414,7 @@ impl Engine {
         self.events.pop_front()
     }
 
-    /// Since when a login or a NOP has waited without any octet from the target.
+    /// Since when a login or a NOP has waited without any byte from the target.
     pub fn unanswered_since(&self) -> Option<Nanos> {
         match self.phase {
             Phase::Login(_) => Some(self.heard),

@@ -6,9 +6,9 @@ use bytes::Bytes;
 use crate::san::iscsi::pdu::digest::{self, DIGEST_LENGTH};
 use crate::san::iscsi::pdu::{HEADER_LENGTH, Header, padding};
 
-/// PDUs on their way to the socket, as pieces of octets. The data of a command stays where it is: pieces share it.
+/// PDUs on their way to the socket, as pieces of bytes. The data of a command stays where it is: pieces share it.
 ///
-/// It holds no more than the commands in flight have data, each octet once: what bounds those bounds it.
+/// It holds no more than the commands in flight have data, each byte once: what bounds those bounds it.
 #[derive(Debug, Default)]
 pub(super) struct Outbox {
     pieces: VecDeque<Piece>,
@@ -22,7 +22,7 @@ pub(super) struct Outbox {
 enum Piece {
     /// A header with its digest, or padding and digest of data.
     Small {
-        octets: [u8; SMALL],
+        bytes: [u8; SMALL],
         length: u8,
     },
     Data(Bytes),
@@ -32,16 +32,16 @@ const SMALL: usize = HEADER_LENGTH + DIGEST_LENGTH;
 
 impl Piece {
     fn small(parts: [&[u8]; 2]) -> Self {
-        let mut octets = [0; SMALL];
+        let mut bytes = [0; SMALL];
         let length = parts[0].len() + parts[1].len();
-        octets[..parts[0].len()].copy_from_slice(parts[0]);
-        octets[parts[0].len()..length].copy_from_slice(parts[1]);
-        Self::Small { octets, length: length as u8 }
+        bytes[..parts[0].len()].copy_from_slice(parts[0]);
+        bytes[parts[0].len()..length].copy_from_slice(parts[1]);
+        Self::Small { bytes, length: length as u8 }
     }
 
-    fn octets(&self) -> &[u8] {
+    fn bytes(&self) -> &[u8] {
         match self {
-            Self::Small { octets, length } => &octets[..usize::from(*length)],
+            Self::Small { bytes, length } => &bytes[..usize::from(*length)],
             Self::Data(data) => data,
         }
     }
@@ -86,17 +86,17 @@ impl Outbox {
         let mut skip = self.written;
         let mut count = 0;
         for (slice, piece) in slices.iter_mut().zip(&self.pieces) {
-            *slice = IoSlice::new(&piece.octets()[skip..]);
+            *slice = IoSlice::new(&piece.bytes()[skip..]);
             skip = 0;
             count += 1;
         }
         count
     }
 
-    /// So many octets of it were written.
+    /// So many bytes of it were written.
     pub fn wrote(&mut self, mut count: usize) {
         while let Some(piece) = self.pieces.front() {
-            let rest = piece.octets().len() - self.written;
+            let rest = piece.bytes().len() - self.written;
             if count < rest {
                 break;
             }
@@ -125,7 +125,7 @@ mod tests {
     fn headers_data_padding_and_digests_stand_in_their_order() {
         let data = b"seven o";
         let header = nop().with_data_length(7).0;
-        let digest = |octets: &[u8]| digest::to_wire(digest::append(0, octets)).to_vec();
+        let digest = |bytes: &[u8]| digest::to_wire(digest::append(0, bytes)).to_vec();
         let plain = [&header[..], data, &[0]].concat();
         let full = [&header[..], &digest(&header), data, &[0], &digest(b"seven o\0")].concat();
         for step in [1, 3, 50, 4096] {

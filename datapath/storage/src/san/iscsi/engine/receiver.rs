@@ -1,18 +1,18 @@
 use crate::san::iscsi::pdu::digest::{self, DIGEST_LENGTH};
 use crate::san::iscsi::pdu::{HEADER_LENGTH, Header, PduError, padding};
 
-/// Cuts the stream of octets into PDUs, and checks digests.
+/// Cuts the stream of bytes into PDUs, and checks digests.
 ///
 /// ```text
 ///   Header ─▶ Additional ─▶ HeaderDigest ─▶ Data ─▶ Tail ─▶ End ─▶ Header …
 /// ```
 ///
-/// Each step is passed in no time when it has no octets.
+/// Each step is passed in no time when it has no bytes.
 #[derive(Debug)]
 pub(super) struct Receiver {
     at: At,
     header: [u8; HEADER_LENGTH],
-    /// Octets of the present step that have come.
+    /// Bytes of the present step that have come.
     have: usize,
     /// The CRC32C so far.
     counted: u32,
@@ -37,11 +37,11 @@ enum At {
 pub(super) enum Found<'a> {
     /// A whole header. What it says of its data is true.
     Header(Header),
-    /// The next octets of the data segment.
+    /// The next bytes of the data segment.
     Data(&'a [u8]),
     /// The PDU is complete, and its digests are right.
     End,
-    /// All octets are consumed.
+    /// All bytes are consumed.
     Nothing,
 }
 
@@ -95,12 +95,12 @@ impl Receiver {
                     return self.end_header();
                 }
                 At::Data => {
-                    let octets = take(input, self.data_left());
-                    if octets.is_empty() {
+                    let bytes = take(input, self.data_left());
+                    if bytes.is_empty() {
                         return Ok(Found::Nothing);
                     }
-                    self.placed(octets);
-                    return Ok(Found::Data(octets));
+                    self.placed(bytes);
+                    return Ok(Found::Data(bytes));
                 }
                 At::Tail => {
                     let length = padding(self.data_length()) + if self.data_digest { DIGEST_LENGTH } else { 0 };
@@ -118,22 +118,22 @@ impl Receiver {
         }
     }
 
-    /// Octets of the present data segment that have not come; 0 outside of one.
+    /// Bytes of the present data segment that have not come; 0 outside of one.
     pub fn data_left(&self) -> usize {
         if self.at == At::Data { self.data_length() - self.have } else { 0 }
     }
 
-    /// So many octets of the present data segment have come.
+    /// So many bytes of the present data segment have come.
     pub fn data_had(&self) -> usize {
         if self.at == At::Data { self.have } else { 0 }
     }
 
-    /// These octets of the data segment came by another way than [`Receiver::next`].
-    pub fn placed(&mut self, octets: &[u8]) {
-        assert!(self.at == At::Data && octets.len() <= self.data_left(), "only data is placed");
-        self.have += octets.len();
+    /// These bytes of the data segment came by another way than [`Receiver::next`].
+    pub fn placed(&mut self, bytes: &[u8]) {
+        assert!(self.at == At::Data && bytes.len() <= self.data_left(), "only data is placed");
+        self.have += bytes.len();
         if self.data_digest {
-            self.counted = digest::append(self.counted, octets);
+            self.counted = digest::append(self.counted, bytes);
         }
         if self.data_left() == 0 {
             self.go_to(At::Tail);
@@ -175,7 +175,7 @@ impl Receiver {
     }
 }
 
-/// Takes up to `count` octets.
+/// Takes up to `count` bytes.
 fn take<'a>(input: &mut &'a [u8], count: usize) -> &'a [u8] {
     let (taken, rest) = input.split_at(count.min(input.len()));
     *input = rest;
@@ -184,8 +184,8 @@ fn take<'a>(input: &mut &'a [u8], count: usize) -> &'a [u8] {
 
 /// Whether the place is full then.
 fn fill(place: &mut [u8], have: &mut usize, input: &mut &[u8]) -> bool {
-    let octets = take(input, place.len() - *have);
-    place[*have..*have + octets.len()].copy_from_slice(octets);
-    *have += octets.len();
+    let bytes = take(input, place.len() - *have);
+    place[*have..*have + bytes.len()].copy_from_slice(bytes);
+    *have += bytes.len();
     *have == place.len()
 }

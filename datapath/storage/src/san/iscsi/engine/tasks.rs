@@ -37,12 +37,12 @@ pub(super) struct CommandTask {
     pub lun: Lun,
     pub cmd_sn: Serial,
     pub data_out: Bytes,
-    /// Octets of `data_out` that were sent or are in the outbox.
+    /// Bytes of `data_out` that were sent or are in the outbox.
     pub sent: u32,
     pub r2t_sn: Serial,
     /// The target knew no such task, though it had yet to ask for data; it has not asked since.
     pub doubted: bool,
-    /// As long as the command has room; the first `received` octets have come.
+    /// As long as the command has room; the first `received` bytes have come.
     pub data_in: Vec<u8>,
     pub received: u32,
     pub data_sn: Serial,

@@ -9,7 +9,7 @@ use sha2::Sha256;
 
 use super::text::{TextError, bad};
 
-/// RFC 7143, 12.1.3: a challenge or a response has at most 1024 octets.
+/// RFC 7143, 12.1.3: a challenge or a response has at most 1024 bytes.
 const LONGEST: usize = 1024;
 
 /// What proves who this initiator is, and, for mutual CHAP, who the target is.
@@ -27,7 +27,7 @@ pub struct TargetProof {
     pub secret: Secret,
 }
 
-/// Octets that no log shows.
+/// Bytes that no log shows.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(Vec<u8>);
 
@@ -35,7 +35,7 @@ pub struct Secret(Vec<u8>);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Challenge {
     pub identifier: u8,
-    pub octets: [u8; 16],
+    pub bytes: [u8; 16],
 }
 
 /// The hash function of a proof.
@@ -62,8 +62,8 @@ impl Algorithm {
 }
 
 impl Secret {
-    pub fn new(octets: impl Into<Vec<u8>>) -> Self {
-        Self(octets.into())
+    pub fn new(bytes: impl Into<Vec<u8>>) -> Self {
+        Self(bytes.into())
     }
 
     /// RFC 1994, 4.1: the hash of identifier, secret and challenge.
@@ -83,19 +83,19 @@ impl fmt::Debug for Secret {
 }
 
 /// A binary value as hexadecimal (RFC 7143, 6.1).
-pub(super) fn to_hex(octets: &[u8]) -> String {
-    octets.iter().fold("0x".to_owned(), |text, octet| text + &format!("{octet:02x}"))
+pub(super) fn to_hex(bytes: &[u8]) -> String {
+    bytes.iter().fold("0x".to_owned(), |text, byte| text + &format!("{byte:02x}"))
 }
 
 /// A binary value: hexadecimal after `0x`, base64 after `0b`.
 pub(super) fn parse_binary(key: &str, value: &str) -> Result<Vec<u8>, TextError> {
-    let octets = match value.get(..2) {
+    let bytes = match value.get(..2) {
         Some("0x" | "0X") => parse_hex(&value[2..]),
         Some("0b" | "0B") => STANDARD.decode(&value[2..]).ok(),
         _ => None,
     };
     let fits = |it: &Vec<u8>| (1..=LONGEST).contains(&it.len());
-    octets.filter(fits).ok_or_else(|| bad(key, value, "a binary value of 1 to 1024 bytes"))
+    bytes.filter(fits).ok_or_else(|| bad(key, value, "a binary value of 1 to 1024 bytes"))
 }
 
 fn parse_hex(digits: &str) -> Option<Vec<u8>> {

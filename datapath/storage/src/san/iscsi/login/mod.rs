@@ -289,11 +289,11 @@ impl Login {
         answer.add("CHAP_N", &chap.name);
         answer.add("CHAP_R", chap::to_hex(&chap.secret.response(self.algorithm, identifier, &challenge)));
         if chap.target.is_some() {
-            if challenge == self.challenge.octets {
+            if challenge == self.challenge.bytes {
                 return Err(LoginError::Reflected);
             }
             answer.add("CHAP_I", self.challenge.identifier.to_string());
-            answer.add("CHAP_C", chap::to_hex(&self.challenge.octets));
+            answer.add("CHAP_C", chap::to_hex(&self.challenge.bytes));
         }
         self.state = State::Proof;
         Ok(Step::Send(self.request(answer, true)))
@@ -318,7 +318,7 @@ impl Login {
             return Err(LoginError::TargetName(name.into()));
         }
         let response = chap::parse_binary("CHAP_R", response)?;
-        if response != expected.secret.response(self.algorithm, self.challenge.identifier, &self.challenge.octets) {
+        if response != expected.secret.response(self.algorithm, self.challenge.identifier, &self.challenge.bytes) {
             return Err(LoginError::TargetSecret);
         }
         Ok(())
@@ -350,7 +350,7 @@ impl Login {
 
     fn request(&mut self, text: Text, transit: bool) -> Request {
         self.asked = transit;
-        Request { stage: self.stage(), transit, text: text.to_octets() }
+        Request { stage: self.stage(), transit, text: text.to_bytes() }
     }
 }
 

@@ -15,7 +15,7 @@ pub enum DigestOffer {
     Require,
 }
 
-/// What this initiator offers. Lengths in octets.
+/// What this initiator offers. Lengths in bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Offer {
     /// CHAP does not offer SHA-256 before MD5.
@@ -33,7 +33,7 @@ pub struct Offer {
     pub max_outstanding_r2t: u16,
 }
 
-/// What was agreed. Lengths in octets.
+/// What was agreed. Lengths in bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Agreement {
     pub header_digest: bool,

@@ -3,7 +3,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::san::iscsi::engine::tests::peer::login_response;
 
-const CHALLENGE: Challenge = Challenge { identifier: 9, octets: [7; 16] };
+const CHALLENGE: Challenge = Challenge { identifier: 9, bytes: [7; 16] };
 
 fn settings(chap: Option<Chap>) -> LoginSettings {
     LoginSettings {
@@ -23,7 +23,7 @@ fn mutual() -> Option<Chap> {
     one_way().map(|chap| Chap { target: Some(target), ..chap })
 }
 
-fn octets(text: &str) -> Vec<u8> {
+fn bytes(text: &str) -> Vec<u8> {
     text.split_whitespace().flat_map(|pair| pair.bytes().chain([0])).collect()
 }
 
@@ -58,7 +58,7 @@ fn give(login: &mut Login, event: Event) -> Result<Step, LoginError> {
     if event.name == "redirect" {
         response.status = [1, 1];
     }
-    login.on_response(&response, &octets(event.text))
+    login.on_response(&response, &bytes(event.text))
 }
 
 fn named(name: &str) -> Event {
@@ -114,10 +114,10 @@ fn the_first_request_says_who_logs_in_where() {
     let (_, request) = Login::start(settings(one_way()), CHALLENGE);
     let text = "InitiatorName=naa.5001438000000001 SessionType=Normal TargetName=iqn.2026-11.example:disks \
                 AuthMethod=CHAP,None";
-    assert_eq!(request, Request { stage: Stage::Security, transit: true, text: octets(text) });
+    assert_eq!(request, Request { stage: Stage::Security, transit: true, text: bytes(text) });
     let (_, request) = Login::start(LoginSettings { target: None, ..settings(None) }, CHALLENGE);
     let text = "InitiatorName=naa.5001438000000001 SessionType=Discovery AuthMethod=None";
-    assert_eq!(request.text, octets(text));
+    assert_eq!(request.text, bytes(text));
     let (_, request) = Login::start(settings(mutual()), CHALLENGE);
     assert!(!request.transit && request.text.ends_with(b"AuthMethod=CHAP\0"));
 }
@@ -128,7 +128,7 @@ fn chap_proves_the_secret() {
     let mut login = at(State::Challenge);
     let Ok(Step::Send(request)) = give(&mut login, named("challenge")) else { panic!("it goes on") };
     assert!(request.transit);
-    assert_eq!(request.text, octets("CHAP_N=me CHAP_R=0x800ecc755f35a4e44ed7c37a42c397cd"));
+    assert_eq!(request.text, bytes("CHAP_N=me CHAP_R=0x800ecc755f35a4e44ed7c37a42c397cd"));
 }
 
 /// The same with sha256sum.
@@ -136,11 +136,11 @@ fn chap_proves_the_secret() {
 fn sha256_is_offered_first_and_used_where_the_target_chooses_it() {
     let mut login = at(State::Method);
     let Ok(Step::Send(request)) = give(&mut login, named("chap-stays")) else { panic!("it goes on") };
-    assert_eq!(request.text, octets("CHAP_A=7,5"));
+    assert_eq!(request.text, bytes("CHAP_A=7,5"));
     let challenge = Event { text: "CHAP_A=7 CHAP_I=1 CHAP_C=0x0102", ..named("challenge") };
     let Ok(Step::Send(request)) = give(&mut login, challenge) else { panic!("it goes on") };
     let proof = "0x4eed3134aa2bc060cc3c2bc7e82a53ef88874e658706e44d97a5513ed9f42d06";
-    assert_eq!(request.text, octets(&format!("CHAP_N=me CHAP_R={proof}")));
+    assert_eq!(request.text, bytes(&format!("CHAP_N=me CHAP_R={proof}")));
 }
 
 #[test]
@@ -158,17 +158,17 @@ fn a_target_must_prove_itself_when_it_is_asked_to() {
         let (mut login, _) = Login::start(settings(mutual()), CHALLENGE);
         give(&mut login, named("chap-stays")).unwrap();
         let Ok(Step::Send(request)) = give(&mut login, named("challenge")) else { panic!("it goes on") };
-        let challenge = format!("CHAP_C={}\0", chap::to_hex(&CHALLENGE.octets));
+        let challenge = format!("CHAP_C={}\0", chap::to_hex(&CHALLENGE.bytes));
         assert!(request.text.ends_with(format!("CHAP_I=9\0{challenge}").as_bytes()));
-        let step = login.on_response(&login_response(Stage::Security, true), &octets(&text));
+        let step = login.on_response(&login_response(Stage::Security, true), &bytes(&text));
         assert_eq!(step.err(), expected, "{text}");
     }
     let (mut login, _) = Login::start(settings(mutual()), CHALLENGE);
     assert_eq!(give(&mut login, named("none-stays")), Err(LoginError::NoMethod));
     let (mut login, _) = Login::start(settings(mutual()), CHALLENGE);
     give(&mut login, named("chap-stays")).unwrap();
-    let echo = format!("CHAP_A=5 CHAP_I=9 CHAP_C={}", chap::to_hex(&CHALLENGE.octets));
-    let step = login.on_response(&login_response(Stage::Security, false), &octets(&echo));
+    let echo = format!("CHAP_A=5 CHAP_I=9 CHAP_C={}", chap::to_hex(&CHALLENGE.bytes));
+    let step = login.on_response(&login_response(Stage::Security, false), &bytes(&echo));
     assert_eq!(step, Err(LoginError::Reflected));
 }
 
@@ -234,7 +234,7 @@ proptest! {
         let mut ended = false;
         for (at, strange, text) in answers {
             let event = EVENTS[at];
-            let text = if strange { octets(&text) } else { octets(event.text) };
+            let text = if strange { bytes(&text) } else { bytes(event.text) };
             match login.on_response(&login_response(event.stage, event.transit), &text) {
                 Ok(Step::Send(_)) => prop_assert!(!ended),
                 _ => ended = true,

@@ -28,8 +28,8 @@ pub struct Text {
 
 impl Text {
     /// Reads a whole text. SendTargets is the one whose keys come again and again: for it see [`Text::parse_list`].
-    pub fn parse(octets: &[u8]) -> Result<Self, TextError> {
-        let text = Self::parse_list(octets)?;
+    pub fn parse(bytes: &[u8]) -> Result<Self, TextError> {
+        let text = Self::parse_list(bytes)?;
         if text.pairs.len() > MOST_KEYS {
             return Err(TextError::TooMany);
         }
@@ -42,8 +42,8 @@ impl Text {
     }
 
     /// Reads pairs whose keys may repeat.
-    pub fn parse_list(octets: &[u8]) -> Result<Self, TextError> {
-        let text = std::str::from_utf8(octets).map_err(|_| TextError::NotUtf8)?;
+    pub fn parse_list(bytes: &[u8]) -> Result<Self, TextError> {
+        let text = std::str::from_utf8(bytes).map_err(|_| TextError::NotUtf8)?;
         let pairs = text.split('\0').filter(|it| !it.is_empty()).map(|pair| match pair.split_once('=') {
             Some((key, value)) if !key.is_empty() && key.len() <= LONGEST_KEY => Ok((key.into(), value.into())),
             _ => Err(TextError::NoPair(pair.into())),
@@ -79,7 +79,7 @@ impl Text {
         self.pairs.iter().map(|(key, value)| (key.as_str(), value.as_str()))
     }
 
-    pub fn to_octets(&self) -> Vec<u8> {
+    pub fn to_bytes(&self) -> Vec<u8> {
         self.pairs.iter().flat_map(|(key, value)| [key, "=", value, "\0"]).flat_map(str::bytes).collect()
     }
 }
@@ -104,14 +104,14 @@ mod tests {
 
     #[test]
     fn pairs_are_read_and_written() {
-        let octets = b"AuthMethod=CHAP,None\0TargetAlias=\0MaxBurstLength=0x40000\0InitialR2T=No\0";
-        let text = Text::parse(octets).unwrap();
+        let bytes = b"AuthMethod=CHAP,None\0TargetAlias=\0MaxBurstLength=0x40000\0InitialR2T=No\0";
+        let text = Text::parse(bytes).unwrap();
         assert_eq!(text.get("AuthMethod"), Some("CHAP,None"));
         assert_eq!(text.get("TargetAlias"), Some(""));
         assert_eq!((text.number("MaxBurstLength"), text.number("None")), (Ok(Some(262_144)), Ok(None)));
         assert_eq!(text.yes("InitialR2T"), Ok(Some(false)));
         assert!(text.number("InitialR2T").is_err() && text.yes("MaxBurstLength").is_err());
-        assert_eq!(text.to_octets(), octets);
+        assert_eq!(text.to_bytes(), bytes);
     }
 
     #[test]
@@ -125,9 +125,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_octets_are_text_or_an_error(octets in proptest::collection::vec(any::<u8>(), 0..200)) {
-            if let Ok(text) = Text::parse(&octets) {
-                prop_assert_eq!(Text::parse(&text.to_octets()), Ok(text));
+        fn any_octets_are_text_or_an_error(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
+            if let Ok(text) = Text::parse(&bytes) {
+                prop_assert_eq!(Text::parse(&text.to_bytes()), Ok(text));
             }
         }
     }

@@ -1,11 +1,11 @@
 //! CRC32C as iSCSI uses it (RFC 7143, 13.1): over the header with its AHS, and over the data with its padding.
 
-/// The octets of a digest on the wire.
+/// The bytes of a digest on the wire.
 pub const DIGEST_LENGTH: usize = 4;
 
-/// The digest of what was counted before and these octets after it; start with 0.
-pub fn append(counted: u32, octets: &[u8]) -> u32 {
-    crc32c::crc32c_append(counted, octets)
+/// The digest of what was counted before and these bytes after it; start with 0.
+pub fn append(counted: u32, bytes: &[u8]) -> u32 {
+    crc32c::crc32c_append(counted, bytes)
 }
 
 /// As it travels.
@@ -13,8 +13,8 @@ pub fn to_wire(digest: u32) -> [u8; DIGEST_LENGTH] {
     digest.to_le_bytes()
 }
 
-pub fn from_wire(octets: [u8; DIGEST_LENGTH]) -> u32 {
-    u32::from_le_bytes(octets)
+pub fn from_wire(bytes: [u8; DIGEST_LENGTH]) -> u32 {
+    u32::from_le_bytes(bytes)
 }
 
 #[cfg(test)]
@@ -44,9 +44,9 @@ mod tests {
             (&falling, [0x5c, 0xdb, 0x3f, 0x11]),
             (&read_10, [0x56, 0x3a, 0x96, 0xd9]),
         ];
-        for (octets, digest) in examples {
-            assert_eq!(to_wire(append(0, octets)), digest);
-            let (head, tail) = octets.split_at(13);
+        for (bytes, digest) in examples {
+            assert_eq!(to_wire(append(0, bytes)), digest);
+            let (head, tail) = bytes.split_at(13);
             assert_eq!(append(append(0, head), tail), from_wire(digest), "in pieces");
         }
     }

@@ -43,7 +43,7 @@ pub struct ScsiCommand {
     pub attribute: u8,
     pub lun: [u8; 8],
     pub task_tag: u32,
-    /// In octets.
+    /// In bytes.
     pub expected_length: u32,
     pub numbers: InitiatorNumbers,
     pub cdb: [u8; 16],
@@ -103,7 +103,7 @@ pub struct DataOut {
     pub transfer_tag: u32,
     pub exp_stat_sn: Serial,
     pub data_sn: Serial,
-    /// In octets.
+    /// In bytes.
     pub offset: u32,
 }
 

@@ -23,7 +23,7 @@ pub struct TargetNumbers {
     pub max_cmd_sn: Serial,
 }
 
-/// How the data that moved differs from what the initiator expected, in octets (RFC 7143, 11.4.5).
+/// How the data that moved differs from what the initiator expected, in bytes (RFC 7143, 11.4.5).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Residual {
     #[default]
@@ -108,7 +108,7 @@ pub struct DataIn {
     /// StatSN counts only with a status.
     pub numbers: TargetNumbers,
     pub data_sn: Serial,
-    /// In octets.
+    /// In bytes.
     pub offset: u32,
     /// Means something with a status only.
     pub residual: Residual,
@@ -123,7 +123,7 @@ pub struct ReadyToTransfer {
     /// StatSN is the next one, and stays it.
     pub numbers: TargetNumbers,
     pub r2t_sn: Serial,
-    /// In octets, as the length.
+    /// In bytes, as the length.
     pub offset: u32,
     pub length: u32,
 }

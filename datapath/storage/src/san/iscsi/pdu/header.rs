@@ -8,9 +8,9 @@ pub const LARGEST_SEGMENT: u32 = (1 << 24) - 1;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Header(pub [u8; HEADER_LENGTH]);
 
-/// In the first octet.
+/// In the first byte.
 const IMMEDIATE: u8 = 0x40;
-/// In the second octet: the F bit (the T bit of a login), and the C bit.
+/// In the second byte: the F bit (the T bit of a login), and the C bit.
 pub(super) const LAST: u8 = 0x80;
 pub(super) const CONTINUES: u8 = 0x40;
 
@@ -25,7 +25,7 @@ impl Header {
         self.0[0] & 0x3f
     }
 
-    /// Octets of additional headers between this one and its digest.
+    /// Bytes of additional headers between this one and its digest.
     pub fn additional_length(&self) -> usize {
         usize::from(self.0[4]) * 4
     }
@@ -36,7 +36,7 @@ impl Header {
 
     /// # Panics
     ///
-    /// With more than [`LARGEST_SEGMENT`] octets.
+    /// With more than [`LARGEST_SEGMENT`] bytes.
     pub fn with_data_length(self, length: u32) -> Self {
         assert!(length <= LARGEST_SEGMENT, "a data segment has at most 24 bits of length");
         let additional = u32::from(self.0[4]) << 24;
@@ -68,8 +68,8 @@ impl Header {
         u32::from_be_bytes(self.array(at))
     }
 
-    pub(super) fn with(mut self, at: usize, octets: &[u8]) -> Self {
-        self.0[at..at + octets.len()].copy_from_slice(octets);
+    pub(super) fn with(mut self, at: usize, bytes: &[u8]) -> Self {
+        self.0[at..at + bytes.len()].copy_from_slice(bytes);
         self
     }
 

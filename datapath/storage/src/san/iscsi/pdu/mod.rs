@@ -3,11 +3,11 @@
 //! ```text
 //!   ┌────────────────┬─────────┬────────────────┬──────────────┬───────────┬─────────────┐
 //!   │ header, 48     │ AHS     │ header digest  │ data segment │ pad to 4  │ data digest │
-//!   │ octets         │ skipped │ if negotiated  │              │ if data   │ if data     │
+//!   │ bytes         │ skipped │ if negotiated  │              │ if data   │ if data     │
 //!   └────────────────┴─────────┴────────────────┴──────────────┴───────────┴─────────────┘
 //! ```
 //!
-//! [`FromInitiator`] and [`FromTarget`] are the decoded headers; [`Header`] is the 48 octets; [`digest`] computes
+//! [`FromInitiator`] and [`FromTarget`] are the decoded headers; [`Header`] is the 48 bytes; [`digest`] computes
 //! CRC32C. The reader decides where the data segment goes. Numbers are big-endian on the wire, digests little-endian.
 
 pub mod digest;
@@ -54,12 +54,12 @@ pub enum PduError {
     DataDigest { said: u32, counted: u32 },
 }
 
-/// The octets after a data segment that fill it to whole words (RFC 7143, 11.2.3).
+/// The bytes after a data segment that fill it to whole words (RFC 7143, 11.2.3).
 pub fn padding(length: usize) -> usize {
     length.wrapping_neg() & 3
 }
 
-/// The second octet of a Login Request and of a Login Response.
+/// The second byte of a Login Request and of a Login Response.
 fn login_flags(transit: bool, continues: bool, stage: Stage, next_stage: Stage) -> u8 {
     bit(transit, LAST | next_stage as u8) | bit(continues, CONTINUES) | (stage as u8) << 2
 }

@@ -2,12 +2,12 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// Octets written by hand from the pictures of RFC 7143, section 11: what each header is on the wire.
+/// Bytes written by hand from the pictures of RFC 7143, section 11: what each header is on the wire.
 fn golden(text: &str) -> Header {
     let digits: String = text.chars().filter(char::is_ascii_hexdigit).collect();
-    let octets: Vec<u8> =
+    let bytes: Vec<u8> =
         (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap()).collect();
-    Header(octets.try_into().unwrap())
+    Header(bytes.try_into().unwrap())
 }
 
 const LUN: [u8; 8] = [0, 3, 0, 0, 0, 0, 0, 0];
@@ -106,9 +106,9 @@ fn what_an_initiator_sends() {
             "46800000 00001000 00000000 00000000 00000007 00010000 01020304 05060708 00000000 00000000 00000000 00000000",
         ),
     ];
-    for (pdu, octets) in table {
-        assert_eq!(pdu.header().with_data_length(4096), golden(octets), "{pdu:?}");
-        assert_eq!(FromInitiator::parse(&golden(octets)), Ok(pdu));
+    for (pdu, bytes) in table {
+        assert_eq!(pdu.header().with_data_length(4096), golden(bytes), "{pdu:?}");
+        assert_eq!(FromInitiator::parse(&golden(bytes)), Ok(pdu));
     }
 }
 
@@ -205,18 +205,18 @@ fn what_a_target_sends() {
             "3f800400 00000000 00000000 00000000 ffffffff 00000000 01020304 05060708 090a0b0c 00000002 00000000 00000000",
         ),
     ];
-    for (pdu, octets) in table {
-        assert_eq!(pdu.header(), golden(octets), "{pdu:?}");
-        assert_eq!(FromTarget::parse(&golden(octets)), Ok(pdu));
+    for (pdu, bytes) in table {
+        assert_eq!(pdu.header(), golden(bytes), "{pdu:?}");
+        assert_eq!(FromTarget::parse(&golden(bytes)), Ok(pdu));
         assert_eq!(pdu.numbers(), TO);
     }
 }
 
 #[test]
 fn what_no_side_may_send_is_refused_by_name() {
-    let parse = |octets: &[(usize, u8)]| {
+    let parse = |bytes: &[(usize, u8)]| {
         let mut header = Header([0; HEADER_LENGTH]);
-        octets.iter().for_each(|&(at, octet)| header.0[at] = octet);
+        bytes.iter().for_each(|&(at, byte)| header.0[at] = byte);
         FromTarget::parse(&header).unwrap_err()
     };
     assert_eq!(parse(&[(0, 0x01)]), PduError::Opcode(0x01));
@@ -236,12 +236,12 @@ fn lengths_have_their_places() {
 }
 
 proptest! {
-    /// What was read from any octets is the same after it was written and read again.
+    /// What was read from any bytes is the same after it was written and read again.
     #[test]
-    fn reading_what_was_written_gives_the_same(octets in proptest::collection::vec(any::<u8>(), HEADER_LENGTH), at in 0usize..17) {
+    fn reading_what_was_written_gives_the_same(bytes in proptest::collection::vec(any::<u8>(), HEADER_LENGTH), at in 0usize..17) {
         const OPCODES: [u8; 17] =
             [0, 1, 2, 3, 4, 5, 6, 0x20, 0x21, 0x22, 0x23, 0x24, 0x25, 0x26, 0x31, 0x32, 0x3f];
-        let mut header = Header(octets.try_into().unwrap());
+        let mut header = Header(bytes.try_into().unwrap());
         header.0[0] = header.0[0] & 0x40 | OPCODES[at];
         if let Ok(FromInitiator::Login(login)) = FromInitiator::parse(&header) {
             prop_assume!(login.transit || login.next_stage == Stage::Security);

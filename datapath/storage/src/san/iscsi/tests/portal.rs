@@ -60,7 +60,7 @@ impl Portal {
             let mut room = [0; 4096];
             while let Ok(count @ 1..) = stream.read(&mut room) {
                 peer.hear(&room[..count]);
-                let _gone = stream.write_all(&peer.take_octets());
+                let _gone = stream.write_all(&peer.take_bytes());
             }
             log.extend(peer.seen.drain(..).filter_map(|pdu| match pdu {
                 FromInitiator::Login(it) if it.stage == Stage::Operational => Some(format!("{} in", self.name)),

@@ -21,7 +21,7 @@ fn engine() -> Engine {
     let offer = Offer { header_digest: DigestOffer::Prefer, data_digest: DigestOffer::Prefer, ..Offer::default() };
     let (initiator, target) = ("naa.5001438000000001".into(), Some("iqn.a".into()));
     let settings = LoginSettings { initiator, target, chap: None, offer };
-    let challenge = Challenge { identifier: 1, octets: [0; 16] };
+    let challenge = Challenge { identifier: 1, bytes: [0; 16] };
     Engine::new(settings, [0x80, 0, 0, 0, 0, 1], challenge, Patience::default(), 0)
 }
 
@@ -63,7 +63,7 @@ fn events(engine: &mut Engine) -> Vec<Event> {
 /// The end of a session after the target has said this.
 fn end_after(engine: &mut Engine, peer: &mut Peer, pdu: FromTarget, data: &[u8]) -> Option<Failure> {
     peer.send(pdu, data);
-    give_to(engine, &peer.take_octets(), 4096);
+    give_to(engine, &peer.take_bytes(), 4096);
     match events(engine).pop() {
         Some(Event::Ended(failure)) => {
             assert!(engine.has_ended() && !engine.wants_write() && engine.next_deadline().is_none());
@@ -218,7 +218,7 @@ fn one_command_is_aborted() {
     assert_eq!(events(&mut engine), [answered(2, TaskAnswer::Complete), answered(3, TaskAnswer::NoSuchTask)]);
 }
 
-/// Each case: what the target says, with one read of 1024 octets in flight, and how the session ends.
+/// Each case: what the target says, with one read of 1024 bytes in flight, and how the session ends.
 #[test]
 fn a_target_that_lies_about_a_read_is_left() {
     const PDU: &str = "SCSI Data-In";
@@ -253,7 +253,7 @@ fn a_target_that_lies_about_a_read_is_left() {
 #[test]
 fn a_target_that_lies_about_a_write_is_left() {
     const PDU: &str = "R2T";
-    // 4096 octets went with the command; 4096 more may be asked for.
+    // 4096 bytes went with the command; 4096 more may be asked for.
     let order = |field, said, expected| Violation::Order { pdu: PDU, field, said, expected };
     let range = |offset, length| Violation::Range { pdu: PDU, offset, length, buffer: 8192 };
     type Lie = fn(ReadyToTransfer) -> ReadyToTransfer;
@@ -320,7 +320,7 @@ fn sense_data_reaches_the_caller() {
     let (numbers, exp_data_sn, residual) = (peer.numbers(true), Serial(0), Residual::Under(1024));
     let response = ScsiResponse { response: 0, status: 2, task_tag, numbers, exp_data_sn, residual };
     peer.send(FromTarget::ScsiResponse(response), &[&[0, 18], &sense.to_fixed()[..]].concat());
-    give_to(&mut engine, &peer.take_octets(), 4096);
+    give_to(&mut engine, &peer.take_bytes(), 4096);
     let [Event::Completed { tag: Tag(1), response }] = &events(&mut engine)[..] else { panic!("it is completed") };
     assert_eq!((response.status, response.sense), (Status::CheckCondition, Some(sense)));
     assert_eq!(response.residual, crate::scsi::Residual::Underflow(1024));
@@ -332,10 +332,10 @@ fn lengths_and_digests_that_lie_end_the_session() {
     let numbers = peer.numbers(true);
     let nop = FromTarget::NopIn(NopIn { lun: [0; 8], task_tag: NO_TAG, transfer_tag: NO_TAG, numbers });
     peer.send(nop, b"ping");
-    let octets = peer.take_octets();
+    let bytes = peer.take_bytes();
     for (at, header) in [(20, true), (48, true), (53, false), (57, false)] {
         let (mut engine, _) = open(CRC);
-        let mut wrong = octets.clone();
+        let mut wrong = bytes.clone();
         wrong[at] ^= 4;
         give_to(&mut engine, &wrong, 4096);
         let Some(Event::Ended(Failure::Violation(Violation::Pdu(error)))) = events(&mut engine).pop() else {
@@ -344,7 +344,7 @@ fn lengths_and_digests_that_lie_end_the_session() {
         assert_eq!(matches!(error, PduError::HeaderDigest { .. }), header, "{error}");
         assert_eq!(matches!(error, PduError::DataDigest { .. }), !header, "{error}");
     }
-    give_to(&mut engine, &octets, 3);
+    give_to(&mut engine, &bytes, 3);
     assert_eq!(events(&mut engine), []);
     let (mut engine, _) = open(PLAIN);
     give_to(&mut engine, &nop.header().with_data_length(262_145).0, 4096);
@@ -357,10 +357,10 @@ fn additional_headers_are_skipped() {
     let (mut engine, mut peer) = open(PLAIN);
     let numbers = peer.numbers(false);
     let nop = FromTarget::NopIn(NopIn { lun: [0; 8], task_tag: NO_TAG, transfer_tag: 8, numbers });
-    let mut octets = nop.header().0.to_vec();
-    octets[4] = 2;
-    octets.extend([0xee; 8]);
-    give_to(&mut engine, &octets, 5);
+    let mut bytes = nop.header().0.to_vec();
+    bytes[4] = 2;
+    bytes.extend([0xee; 8]);
+    give_to(&mut engine, &bytes, 5);
     peer.hear(&take_from(&mut engine));
     let Some(FromInitiator::NopOut(answer)) = peer.seen.last() else { panic!("a ping is answered") };
     assert_eq!((answer.task_tag, answer.transfer_tag, answer.immediate), (NO_TAG, 8, true));
@@ -428,7 +428,7 @@ fn asynchronous_messages_are_obeyed() {
     peer.send(pdu, &[&[0, 18], &sense.to_fixed()[..]].concat());
     let pdu = message(&mut peer, 255);
     peer.send(pdu, &[]);
-    give_to(&mut engine, &peer.take_octets(), 4096);
+    give_to(&mut engine, &peer.take_bytes(), 4096);
     assert_eq!(events(&mut engine), [Event::LunsChanged]);
     let pdu = message(&mut peer, 1);
     peer.send(pdu, &[]);

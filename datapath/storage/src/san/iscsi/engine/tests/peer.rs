@@ -99,19 +99,19 @@ impl Peer {
     }
 
     /// What it has to say.
-    pub fn take_octets(&mut self) -> Vec<u8> {
+    pub fn take_bytes(&mut self) -> Vec<u8> {
         drain(&mut self.outbox, usize::MAX)
     }
 
-    pub fn hear(&mut self, mut octets: &[u8]) {
+    pub fn hear(&mut self, mut bytes: &[u8]) {
         let mut receiver = std::mem::replace(&mut self.receiver, Receiver::new(LARGEST_SEGMENT));
         loop {
-            match receiver.next(&mut octets).expect("the initiator counts its digests right") {
+            match receiver.next(&mut bytes).expect("the initiator counts its digests right") {
                 Found::Nothing => break,
                 Found::Header(header) => {
                     self.incoming = Some(FromInitiator::parse(&header).expect("the initiator speaks the protocol"));
                 }
-                Found::Data(octets) => self.segment.extend_from_slice(octets),
+                Found::Data(bytes) => self.segment.extend_from_slice(bytes),
                 Found::End => {
                     let pdu = self.incoming.take().expect("a PDU has a header");
                     let segment = std::mem::take(&mut self.segment);
@@ -261,7 +261,7 @@ impl Peer {
     }
 }
 
-/// Takes all that is in an outbox, at most `step` octets at a time.
+/// Takes all that is in an outbox, at most `step` bytes at a time.
 pub(in crate::san::iscsi::engine) fn drain(outbox: &mut Outbox, step: usize) -> Vec<u8> {
     let mut taken = Vec::new();
     while !outbox.is_empty() {
@@ -280,9 +280,9 @@ pub fn take_from(engine: &mut Engine) -> Vec<u8> {
     drain(&mut engine.outbox, usize::MAX)
 }
 
-/// Gives octets to the engine, so many at a time.
-pub fn give_to(engine: &mut Engine, octets: &[u8], step: usize) {
-    for piece in octets.chunks(step) {
+/// Gives bytes to the engine, so many at a time.
+pub fn give_to(engine: &mut Engine, bytes: &[u8], step: usize) {
+    for piece in bytes.chunks(step) {
         let mut given = 0;
         for mut place in engine.room() {
             let count = place.len().min(piece.len() - given);
@@ -299,7 +299,7 @@ pub fn converse(engine: &mut Engine, peer: &mut Peer, step: usize) {
     loop {
         let said = take_from(engine);
         said.chunks(step).for_each(|it| peer.hear(it));
-        let answer = peer.take_octets();
+        let answer = peer.take_bytes();
         if said.is_empty() && answer.is_empty() {
             return;
         }

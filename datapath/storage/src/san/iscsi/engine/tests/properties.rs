@@ -56,7 +56,7 @@ proptest! {
         }
     }
 
-    /// Octets that are wrong anywhere, in any phase: no panic, and an end is an end.
+    /// Bytes that are wrong anywhere, in any phase: no panic, and an end is an end.
     #[test]
     fn wrong_octets_never_panic(
         wrong in proptest::collection::vec((0usize..400, any::<u8>()), 1..6), step in 1usize..100, early in any::<bool>(),
@@ -66,12 +66,12 @@ proptest! {
         engine.submit(Tag(2), write(0, vec![1; 8192])).ok();
         engine.ask(b"SendTargets=All\0".to_vec());
         peer.hear(&take_from(&mut engine));
-        let mut octets = peer.take_octets();
-        for (at, octet) in wrong {
-            let at = at % octets.len();
-            octets[at] = octet;
+        let mut bytes = peer.take_bytes();
+        for (at, byte) in wrong {
+            let at = at % bytes.len();
+            bytes[at] = byte;
         }
-        give_to(&mut engine, &octets, step);
+        give_to(&mut engine, &bytes, step);
         let said = events(&mut engine);
         let ends = said.iter().filter(|it| matches!(it, Event::Ended(_) | Event::Redirected(_))).count();
         prop_assert_eq!(ends, usize::from(engine.has_ended()));

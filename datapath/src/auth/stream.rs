@@ -1,0 +1,94 @@
+//! The authentication tags of a command stream.
+//!
+//! ```text
+//!   server ── magic 4 | nonce 16 | tag 16 ──▶ director      the director says nothing before this tag is right
+//!          ◀─ magic 4 | nonce 16 | tag 16 ──                then each direction has a key of both nonces
+//! ```
+//!
+//! The magic names the server's cipher, and the director follows it. Every message after that has a tag, and its number in the stream is the nonce.
+//! A message that is altered, repeated, left out or taken from another stream ends the stream.
+
+use std::net::IpAddr;
+
+use super::key::{Cipher, RailKey, TAG_LENGTH, TagKey};
+use super::keyring::{Demands, Policy};
+
+pub const HANDSHAKE_LENGTH: usize = 36;
+
+/// Their first byte differs from that of a stream without authentication tags.
+const fn magic(cipher: Cipher) -> &'static [u8; 4] {
+    match cipher {
+        Cipher::Aegis => b"STC1",
+        Cipher::AesGcm => b"STG1",
+    }
+}
+
+type Nonce = [u8; 16];
+
+/// One end's part of it.
+pub struct Handshake {
+    key: RailKey,
+    policy: Policy,
+    own: IpAddr,
+    peer: IpAddr,
+    nonce: Nonce,
+}
+
+/// One direction of a stream.
+pub struct StreamAuth {
+    key: TagKey,
+    counter: u64,
+}
+
+impl Handshake {
+    pub const FIRST_BYTE: u8 = magic(Cipher::Aegis)[0];
+
+    pub(super) fn new(key: RailKey, policy: Policy, own: IpAddr, peer: IpAddr) -> Self {
+        Self { key, policy, own, peer, nonce: rand::random() }
+    }
+
+    /// Whether this end must send no data apart from the stream, where no tag would cover them.
+    pub fn demands_authenticated_data(&self) -> bool {
+        self.policy.demands == Demands::Frames
+    }
+
+    /// The director's end answers in the server's cipher: a device daemon may be older than its agent, and know only
+    /// one.
+    pub fn follow(&mut self, message: &[u8; HANDSHAKE_LENGTH]) {
+        let named = [Cipher::Aegis, Cipher::AesGcm].into_iter().find(|it| message.starts_with(magic(*it)));
+        self.policy.cipher = named.unwrap_or(self.policy.cipher);
+    }
+
+    /// What this end sends.
+    pub fn message(&self) -> Vec<u8> {
+        let key = TagKey::new(self.policy.cipher, self.key.derive(self.own, self.peer, &[b"open", &self.nonce]));
+        [&magic(self.policy.cipher)[..], &self.nonce, &key.tag(0, &[])].concat()
+    }
+
+    /// The authentication tags for sending and for receiving. None: the peer does not have the key.
+    pub fn finish(&self, message: &[u8; HANDSHAKE_LENGTH]) -> Option<(StreamAuth, StreamAuth)> {
+        let cipher = self.policy.cipher;
+        let (nonce, tag) = message.strip_prefix(magic(cipher))?.split_first_chunk::<16>()?;
+        let key = TagKey::new(cipher, self.key.derive(self.peer, self.own, &[b"open", nonce]));
+        let auth = |from, to, first: &Nonce, second: &Nonce| StreamAuth {
+            key: TagKey::new(cipher, self.key.derive(from, to, &[b"stream", first, second])),
+            counter: 0,
+        };
+        let is_right = key.verifies(0, &[], tag.try_into().ok()?);
+        is_right.then(|| (auth(self.own, self.peer, &self.nonce, nonce), auth(self.peer, self.own, nonce, &self.nonce)))
+    }
+}
+
+impl StreamAuth {
+    /// The tag of the next message.
+    pub fn sign(&mut self, head: &[u8], data: &[u8]) -> [u8; TAG_LENGTH] {
+        self.counter += 1;
+        self.key.tag(self.counter, &[head, data])
+    }
+
+    /// Whether this is the next message.
+    pub fn verifies(&mut self, head: &[u8], data: &[u8], tag: &[u8; TAG_LENGTH]) -> bool {
+        self.counter += 1;
+        self.key.verifies(self.counter, &[head, data], tag)
+    }
+}

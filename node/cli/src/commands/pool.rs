@@ -1,0 +1,111 @@
+//! `pool`: ranges of identities.
+
+use std::time::{Duration, SystemTime};
+
+use clap::Args;
+use comfy_table::Table;
+use twinrail_proto::grpc::v1;
+use v1::pool::Ranges;
+
+use super::stamp_facts;
+use super::verbs::{Change, Content, ResourceCommands};
+use crate::failure::Failure;
+use crate::ip::IpRange;
+use crate::output::{Readable, table};
+use crate::spec::range;
+use crate::text::{NOTHING, age, rough, short, span};
+
+impl ResourceCommands for v1::Pool {
+    type Create = PoolContent;
+    type Update = Change<PoolContent>;
+    const NOUN: &str = "pool";
+    const ABOUT_LIST: &str = "List pools";
+    const ABOUT_CREATE: &str = "Create a pool of MAC addresses, WWNs or IP addresses";
+    const ABOUT_UPDATE: &str = "Change a pool's ranges or quarantine time\n\n\
+        The given ranges replace all existing ranges. A range with an address in use cannot be removed.";
+    const ABOUT_RENAME: &str = "Rename a pool and update all references to it";
+    const ABOUT_DELETE: &str = "Delete an unused pool";
+}
+
+#[derive(Args, Debug)]
+pub struct PoolContent {
+    /// Inclusive range of MAC addresses (repeatable).
+    #[arg(long, value_name = "FIRST-LAST", value_parser = range, conflicts_with = "wwn_range")]
+    mac_range: Vec<(String, String)>,
+    /// Inclusive range of WWNs (repeatable).
+    #[arg(long, value_name = "FIRST-LAST", value_parser = range)]
+    wwn_range: Vec<(String, String)>,
+    /// Inclusive range of IPv4 or IPv6 addresses, with the prefix length of their subnet (repeatable).
+    #[arg(long, value_name = "FIRST-LAST/LENGTH", conflicts_with_all = ["mac_range", "wwn_range", "quarantine"])]
+    ip_range: Vec<IpRange>,
+    /// Time before a released MAC address or WWN can be allocated again [default for a new pool: 10m]
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    quarantine: Option<Duration>,
+}
+
+impl Content for PoolContent {
+    type Message = v1::Pool;
+
+    fn write_into(self, pool: &mut v1::Pool) -> Result<(), Failure> {
+        let Self { mac_range, wwn_range, ip_range, quarantine } = self;
+        if !mac_range.is_empty() {
+            let ranges = mac_range.into_iter().map(|(first, last)| v1::MacRange { first, last }).collect();
+            pool.ranges = Some(Ranges::Mac(v1::MacRanges { ranges }));
+        }
+        if !wwn_range.is_empty() {
+            let ranges = wwn_range.into_iter().map(|(first, last)| v1::WwnRange { first, last }).collect();
+            pool.ranges = Some(Ranges::Wwn(v1::WwnRanges { ranges }));
+        }
+        if !ip_range.is_empty() {
+            pool.ranges = Some(Ranges::Ip(IpRange::message(&ip_range).map_err(Failure::Usage)?));
+        }
+        if let Some(quarantine) = quarantine {
+            let too_long = |_| Failure::Usage("--quarantine is too long".to_owned());
+            pool.quarantine = Some(quarantine.try_into().map_err(too_long)?);
+        }
+        Ok(())
+    }
+}
+
+/// The pool's address type and ranges.
+fn ranges(pool: &v1::Pool) -> (&'static str, Vec<(&str, &str)>) {
+    match &pool.ranges {
+        None => (NOTHING, Vec::new()),
+        Some(Ranges::Mac(it)) => ("MAC", it.ranges.iter().map(|it| (it.first.as_str(), it.last.as_str())).collect()),
+        Some(Ranges::Wwn(it)) => ("WWN", it.ranges.iter().map(|it| (it.first.as_str(), it.last.as_str())).collect()),
+        Some(Ranges::Ip(it)) => ("IP", it.ranges.iter().map(|it| (it.first.as_str(), it.last.as_str())).collect()),
+    }
+}
+
+/// `/24`, for an IP pool.
+fn prefix(pool: &v1::Pool) -> Option<String> {
+    if let Some(Ranges::Ip(it)) = &pool.ranges { Some(format!("/{}", it.prefix_length)) } else { None }
+}
+
+fn quarantine(pool: &v1::Pool) -> String {
+    span(pool.quarantine.as_ref()).filter(|_| prefix(pool).is_none()).map_or_else(|| NOTHING.to_owned(), rough)
+}
+
+impl Readable for v1::Pool {
+    const HEADINGS: &'static [&'static str] = &["NAME", "HOLDS", "RANGES", "QUARANTINE", "AGE"];
+
+    fn row(&self, now: SystemTime) -> Vec<String> {
+        let ((kind, ranges), prefix) = (ranges(self), prefix(self).unwrap_or_default());
+        let ranges: Vec<String> = ranges.into_iter().map(|(first, last)| format!("{first}-{last}{prefix}")).collect();
+        let age = age(self.create_time.as_ref(), now);
+        vec![short(&self.name), kind.to_owned(), ranges.join("\n"), quarantine(self), age]
+    }
+
+    fn facts(&self, now: SystemTime) -> Vec<(&'static str, String)> {
+        let mut facts =
+            vec![("name", short(&self.name)), ("holds", ranges(self).0.to_owned()), ("quarantine", quarantine(self))];
+        facts.extend(prefix(self).map(|it| ("prefix length", it)));
+        facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
+        facts
+    }
+
+    fn parts(&self, _now: SystemTime) -> Vec<(&'static str, Table)> {
+        let rows = ranges(self).1.into_iter().map(|(first, last)| vec![first.to_owned(), last.to_owned()]);
+        vec![("ranges", table(&["FIRST", "LAST"], rows))]
+    }
+}

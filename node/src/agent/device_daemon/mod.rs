@@ -1,0 +1,159 @@
+//! The device daemon (`twinrail-disks`, `holder` in settings and .proto files): a second process on a server that owns
+//! the vHBAs with their sockets, device nodes and commands, and keeps the TAP devices open. It keeps running while the
+//! agent is killed, restarted or upgraded, so applications are not affected.
+//!
+//! ```text
+//!   agent: run ── DeviceDaemon ── link ══ unix socket ══ process ── hold ── Vhbas ══ rails ══ home
+//!                              orders ──▶            ◀── reports
+//! ```
+//!
+//! * **The agent decides, the daemon carries.** Without an agent it keeps each vHBA's last home. Directors refuse an
+//!   old epoch from it as from anybody.
+//! * **It runs only where there are vHBAs or TAP devices.** The agent starts it for the first one, and it ends when it
+//!   has neither one of them nor an agent.
+//! * Where no second process is wanted or can be had, `hold` runs in the agent.
+
+mod channels;
+mod flush;
+mod hold;
+mod link;
+mod order;
+mod process;
+mod socket;
+mod taps;
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use tokio::sync::{Notify, watch};
+use tokio::task::JoinSet;
+use twinrail_datapath::edge::tap::{OpenTaps, TapDevices};
+use twinrail_proto::domain::{AdapterId, Name, RailAddresses};
+use twinrail_proto::grpc::internal::v1::{HolderOrder, HolderReport, device_report};
+
+use super::vhba::{Common, LunMemory};
+use channels::Channels;
+pub use link::{Launch, remove_abandoned_disks, stop_device_daemons};
+pub use order::{Order, Wanted};
+pub use process::run_device_daemon;
+use socket::Address;
+
+const HANGS: &str =
+    "the server's device daemon `twinrail-disks` does not answer; resume it if it is suspended, otherwise kill it";
+
+/// The agent's end.
+pub struct DeviceDaemon {
+    /// `[vhba] poll`. Each order carries it, so a change needs no new daemon.
+    pub polls: bool,
+    rails: RailAddresses,
+    memory: LunMemory,
+    orders: watch::Sender<HolderOrder>,
+    reports: watch::Receiver<HolderReport>,
+    taps: watch::Sender<OpenTaps>,
+    hangs: Arc<AtomicBool>,
+    _tasks: JoinSet<()>,
+}
+
+impl DeviceDaemon {
+    /// `launch`: None if the vHBAs stay in this process. `news` is told of each new report.
+    pub async fn start(common: Common, launch: Option<Launch>, news: Arc<Notify>) -> Self {
+        let ((orders, ordered), (reported, reports)) = (watch::channel(<_>::default()), watch::channel(<_>::default()));
+        let (taps, hangs, mut tasks) = (watch::Sender::default(), Arc::<AtomicBool>::default(), JoinSet::new());
+        if let Some(address) = launch.as_ref().and_then(|it| Address::of(&it.config.state_dir).ok()) {
+            match taps::inherit(&address.of_taps()).await {
+                Ok(inherited) => _ = taps.send_replace(inherited),
+                Err(error) => {
+                    tracing::warn!(%error, "cannot take over the previous agent's TAP devices from the device daemon")
+                }
+            }
+            tasks.spawn(taps::share(address.of_taps(), taps.subscribe()));
+        }
+        let (polls, rails) = (common.settings.poll, common.rails);
+        let memory = common.memory.clone();
+        let note = note(Arc::clone(&hangs), Arc::clone(&news));
+        let (mut channels, wanted) = (Channels { orders: ordered, reports: reported, news }, taps.subscribe());
+        tasks.spawn(async move {
+            if let Some(launch) = launch
+                && let Err(error) = link::keep(&launch, &common, &mut channels, wanted, note).await
+            {
+                tracing::warn!(%error, "running without a device daemon: disks will be removed when this agent exits");
+            }
+            hold::hold(common, channels).await;
+        });
+        Self { polls, rails, memory, orders, reports, taps, hangs, _tasks: tasks }
+    }
+
+    /// They begin with those that the daemon had.
+    pub fn tap_devices(&self) -> TapDevices {
+        let (inherited, taps) = (self.taps.borrow().clone(), self.taps.clone());
+        TapDevices::new(inherited, move |all| _ = taps.send_replace(all.clone()))
+    }
+
+    pub fn order(&self, order: Order) {
+        self.orders.send_if_modified(|last| {
+            let mut next = order.write(last.number, self.rails);
+            let is_new = last.number == 0 || next != *last;
+            next.number += u64::from(is_new);
+            *last = next;
+            is_new
+        });
+    }
+
+    /// Something of the profile may still be there. That is so until the last order has been followed.
+    pub fn may_have(&self, profile: &Name) -> bool {
+        let (order, report) = (self.orders.borrow().number, self.reports.borrow());
+        order == 0 || report.order != order || report.profiles.iter().any(|it| it == profile.as_str())
+    }
+
+    pub fn reports(&self) -> Vec<device_report::Device> {
+        let mut vhbas = self.reports.borrow().vhbas.clone();
+        // A daemon of release 0.3 does not report the identities of its LUNs, but saves them.
+        for vhba in &mut vhbas {
+            for lun in vhba.luns.iter_mut().filter(|lun| lun.identity.is_empty() && !lun.device.is_empty()) {
+                lun.identity = self.memory.identity(AdapterId(vhba.adapter), lun.lun).unwrap_or_default();
+            }
+        }
+        if let Some(problem) = self.problem() {
+            vhbas.iter_mut().for_each(|it| it.problem.clone_from(&problem));
+        }
+        vhbas
+    }
+
+    pub fn too_old(&self) -> Option<String> {
+        let (has_key, report) = (!self.orders.borrow().rail_key.is_empty(), self.reports.borrow());
+        (has_key && !report.seals && !report.vhbas.is_empty())
+            .then(|| too_old_to("authenticate, so secure directors reject it"))
+    }
+
+    pub fn ignores_qos(&self) -> Option<String> {
+        let is_needed = self.orders.borrow().vhbas.iter().any(|it| it.socket_priority != 0 || it.max_mbps != 0);
+        let report = self.reports.borrow();
+        (is_needed && !report.qos && !report.vhbas.is_empty()).then(|| too_old_to("apply QoS policies to vHBAs"))
+    }
+
+    pub fn ignores_vms(&self) -> Option<String> {
+        let is_needed = self.orders.borrow().vhbas.iter().any(|it| it.vm_user.is_some());
+        let report = self.reports.borrow();
+        (is_needed && !report.vms && !report.vhbas.is_empty()).then(|| too_old_to("serve virtual machines"))
+    }
+
+    pub fn problem(&self) -> Option<String> {
+        self.hangs.load(Ordering::Relaxed).then(|| HANGS.to_owned())
+    }
+}
+
+fn too_old_to(task: &str) -> String {
+    format!(
+        "the server's device daemon `twinrail-disks` is too old to {task}. When the disks can be unmounted, stop the \
+         agent, run `twinrail server leave`, and start the agent"
+    )
+}
+
+fn note(hangs: Arc<AtomicBool>, news: Arc<Notify>) -> impl Fn(bool) {
+    move |now| {
+        if hangs.swap(now, Ordering::Relaxed) != now {
+            tracing::warn!("the device daemon {}", if now { "does not answer" } else { "answers again" });
+            news.notify_one();
+        }
+    }
+}

@@ -1,0 +1,94 @@
+//! The interface from a director to its frame path. In production it is [`DirectorDatapath`]; a simulation has a twin
+//! that carries nothing and records the calls.
+
+use twinrail_datapath::{
+    Counters, DatapathKind, DirectorDatapath, DirectorTable, Grant, PathState, PublishReport, QosClass, QosStatus,
+    Tempo,
+};
+use twinrail_proto::domain::{AdapterId, UplinkState};
+
+pub trait FramePath: Send + Sync + 'static {
+    /// Applies a table. On return, no adapter that the table removes is forwarded any more.
+    fn publish(&self, table: DirectorTable) -> PublishReport;
+
+    /// What the table says may be carried until then.
+    fn extend_lease(&self, grant: Grant);
+
+    /// How fast it says hello and judges others from now on.
+    fn set_tempo(&self, tempo: Tempo);
+
+    /// Whether frames are carried at this moment.
+    fn is_serving(&self) -> bool;
+
+    /// All paths to other machines as they are now.
+    fn paths(&self) -> Vec<PathState>;
+
+    fn counters(&self) -> Counters;
+
+    fn datapath_kind(&self) -> DatapathKind;
+
+    /// Whether it can stand by for the vNICs of other homes.
+    fn stands_by(&self) -> bool;
+
+    /// How this machine's port on a LAN is.
+    fn port_state(&self, device: &str) -> Option<UplinkState>;
+
+    /// The adapter's class according to the last table.
+    fn qos_class(&self, _adapter: AdapterId) -> QosClass {
+        QosClass::default()
+    }
+
+    fn qos_status(&self) -> QosStatus {
+        QosStatus::default()
+    }
+}
+
+impl FramePath for DirectorDatapath {
+    fn publish(&self, table: DirectorTable) -> PublishReport {
+        Self::publish(self, table)
+    }
+
+    fn extend_lease(&self, grant: Grant) {
+        Self::extend_lease(self, grant);
+    }
+
+    fn set_tempo(&self, tempo: Tempo) {
+        Self::set_tempo(self, tempo);
+    }
+
+    fn is_serving(&self) -> bool {
+        Self::is_serving(self)
+    }
+
+    fn paths(&self) -> Vec<PathState> {
+        Self::paths(self)
+    }
+
+    fn counters(&self) -> Counters {
+        Self::counters(self)
+    }
+
+    fn datapath_kind(&self) -> DatapathKind {
+        Self::datapath_kind(self)
+    }
+
+    fn stands_by(&self) -> bool {
+        Self::stands_by(self)
+    }
+
+    fn qos_class(&self, adapter: AdapterId) -> QosClass {
+        Self::qos_class(self, adapter)
+    }
+
+    fn qos_status(&self) -> QosStatus {
+        Self::qos_status(self)
+    }
+
+    fn port_state(&self, device: &str) -> Option<UplinkState> {
+        match twinrail_datapath::port_state(device)? {
+            // Placement avoids a settling port while another one works, also under a leader of release 0.2.
+            UplinkState::Up if self.filters_macs(device) => Some(UplinkState::Settling),
+            state => Some(state),
+        }
+    }
+}
