@@ -37,7 +37,7 @@ twinrail_chaos_tests::named! { Bug "bug" {
     TargetServed "target-served" "directors serve the vNICs of a prepared target",
     PermitUnrecorded "permit-unrecorded" "a director grants permits that the leader does not wait for",
     FailedStopIgnored "failed-stop-ignored" "a director takes a failed stop of a service for a success",
-    InspectionWithoutTimeout "inspection-without-timeout" "a director waits for ever for an agent's answer",
+    FailedStartAwaited "failed-start-awaited" "a director keeps waiting for a service whose start has failed",
 } }
 
 impl harness::Bug for Bug {
@@ -55,8 +55,6 @@ impl harness::Bug for Bug {
             Self::TrafficIgnored => vec![Kind::Kill, Kind::Jump, Kind::SlowArray, Kind::RailOut],
             // Only a server that is cut off keeps its service running.
             Self::PermitUnrecorded => vec![Kind::Isolate],
-            // The question is lost with the agent's stream, and the leader stays.
-            Self::InspectionWithoutTimeout => vec![Kind::Kill],
             _ => Vec::new(),
         }
     }

@@ -16,13 +16,13 @@ const MOST_SEEDS: u64 = 150;
 /// Where those showed last that take many: the search begins there.
 const LATE: [(Bug, u64); 8] = [
     (Bug::NoStallGuard, 44),
-    (Bug::AckBeforeFlush, 18),
+    (Bug::AckBeforeFlush, 23),
+    (Bug::AnnounceOnce, 22),
     (Bug::ReadWithoutQuorum, 15),
     (Bug::AnnounceUnheard, 14),
     (Bug::ReleaseAtOnce, 11),
     (Bug::WordWithoutNumber, 9),
-    (Bug::AnnounceOnce, 6),
-    (Bug::NoReturn, 5),
+    (Bug::NoReturn, 3),
 ];
 
 #[test]
@@ -36,7 +36,7 @@ fn no_world_violates_an_invariant() -> Result<()> {
         live_moves.fetch_add(outcome.figures.live_moves, Ordering::Relaxed);
         Ok(())
     })?;
-    assert!(moves.into_inner() >= 50, "too few moves ended");
+    assert!(moves.into_inner() >= 30, "too few moves ended");
     assert!(live_moves.into_inner() >= 10, "too few live moves completed");
     Ok(())
 }

@@ -65,7 +65,7 @@ impl Director {
                 0
             }
         };
-        self.moves.running.insert(task.ticket, (ctx.now.saturating_add(duration), task));
+        self.moves.running.insert(task.ticket, (ctx.now + duration, task));
     }
 
     pub(super) fn end_move_tasks(&mut self, ctx: &mut Context) {
@@ -80,8 +80,11 @@ impl Director {
     }
 
     pub(super) fn on_inspected(&mut self, ticket: u64, application: Application, ctx: &mut Context) {
+        let binding = self.moves.running.get(&ticket).and_then(|(_, task)| task.profile.value.binding.as_ref());
+        let is_stop = binding.is_some_and(|binding| binding.stopping_since().is_some());
         let application = match application {
-            Application::Failed(steps, _) if ctx.has(Bug::FailedStopIgnored) => Application::Stopped(steps),
+            Application::Failed(steps, _) if is_stop && ctx.has(Bug::FailedStopIgnored) => Application::Stopped(steps),
+            Application::Failed(..) if !is_stop && ctx.has(Bug::FailedStartAwaited) => Application::Busy,
             other => other,
         };
         self.answer_move_task(ticket, Answer::Application(application), ctx);
@@ -121,7 +124,7 @@ impl Director {
         let question =
             Message::Inspect { ticket: *ticket, profile: profile.value.name.clone(), revision: profile.modified };
         ctx.stream(self.node(), Node::Server(server), question);
-        if ctx.has(Bug::InspectionWithoutTimeout) { Nanos::MAX } else { TIMEOUT }
+        TIMEOUT
     }
 
     fn request_switch(&mut self, operation: &Operation, ctx: &mut Context) {
