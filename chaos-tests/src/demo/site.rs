@@ -6,10 +6,10 @@ use anyhow::Result;
 
 use super::narrator::{Narrator, Step};
 use super::story::run;
-use crate::lab::Lab;
 use crate::lab::array::Array;
 use crate::lab::cluster::APPEARS_WITHIN;
 use crate::lab::web::{POOL_LINE, Site};
+use crate::lab::{Cli, Lab};
 use crate::measure::clock::{self, milliseconds};
 
 const PROFILE: &str = "shop";
@@ -20,6 +20,11 @@ const LOST_AFTER: Duration = Duration::from_secs(5);
 /// The promised times, in ms: of a planned move, and of a takeover after [`LOST_AFTER`].
 const MOVES_WITHIN: u64 = 3_000;
 const TAKES_OVER_WITHIN: u64 = 3_000;
+
+/// Runs when the cluster starts, because a takeover waits for the former, longer permits for 20 s after this.
+pub fn shorten_takeovers(cli: &Cli, step: &Step) -> Result<()> {
+    run(cli, step, &format!("cluster update --server-lost-after {LOST_AFTER:?}"))
+}
 
 pub fn tell(lab: &mut Lab, array: &mut Array, narrator: &mut Narrator) -> Result<()> {
     let [first, second, spare] = SERVERS;
@@ -58,7 +63,6 @@ pub fn tell(lab: &mut Lab, array: &mut Array, narrator: &mut Narrator) -> Result
 
 fn deploy(lab: &Lab, array: &mut Array, step: &Step) -> Result<Site> {
     let ([first, _, spare], cli) = (SERVERS, lab.any_cli()?);
-    run(&cli, step, &format!("cluster update --server-lost-after {LOST_AFTER:?}"))?;
     run(&cli, step, &format!("server update {spare} --spare"))?;
     run(&cli, step, POOL_LINE)?;
     Site::lines(array, PROFILE).iter().for_each(|line| step.command(&format!("twinrail {line}")));

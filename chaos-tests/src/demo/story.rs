@@ -62,7 +62,7 @@ impl Story {
         narrator.step(
             "Three directors and four servers start",
             "The directors elect a Raft leader. Each server's agent connects to all of them over both rails.",
-            |_| self.scenario.lab.start_cluster().map(drop),
+            |step| site::shorten_takeovers(&self.scenario.lab.start_cluster()?, step),
         )?;
         narrator.step(
             "A LAN, a MAC pool and a template with two vNICs",
