@@ -2,6 +2,7 @@
 # The lab's application `web`: BusyBox httpd serves the profile's mount `data` on its first address.
 # Each start appends the server's name to the page `starts` on that disk. The files `fail-start` and `fail-stop` in the
 # server's directory make that step fail, and `hold-start` and `hold-stop` delay it until they are removed.
+# With `fail-after-start`, the start fails and leaves httpd running.
 set -eu
 server=${TWINRAIL_MOUNTS%/mnt/*}
 data=$TWINRAIL_MOUNTS/data
@@ -20,6 +21,7 @@ start)
     sync "$data/starts"
     busybox httpd -f -p "${TWINRAIL_ADDRESSES%% *}:80" -h "$data" &
     echo $! > "$pid_file"
+    [ ! -e "$server/fail-after-start" ]
     ;;
 stop)
     if [ ! -e "$pid_file" ]; then exit 0; fi

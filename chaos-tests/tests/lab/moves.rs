@@ -1,14 +1,14 @@
-//! A service moves while the leader loses power at each step.
+//! Moves of a service that meet a fault.
 
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::Value;
 use twinrail_chaos_tests::lab::web::Site;
-use twinrail_chaos_tests::lab::{Cli, Lab};
+use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
 
 use super::applications::is_gone_from;
-use super::harness::for_sites;
+use super::harness::{for_sites, for_sites_in};
 
 const WITHIN: Duration = Duration::from_secs(20);
 
@@ -29,6 +29,22 @@ fn a_move_continues_when_the_leader_loses_power_at_each_step() -> Result<()> {
         cli.run("profile undeploy shop")?;
         site.check_disk()?;
         lab.check_flights().map(drop)
+    })
+}
+
+#[test]
+fn a_return_ends_what_a_failed_start_has_left() -> Result<()> {
+    for_sites_in(Layout::one_director(2), |lab, cli, array| {
+        // `ip netns exec` hides the control groups.
+        lab.script("s2", "mount -t cgroup2 none /sys/fs/cgroup")?;
+        let site = Site::create(cli, array, "shop")?.format()?;
+        cli.run_all(["profile update shop --on-server-loss stay", "profile deploy shop --server s1"])?;
+        create(lab, &["s2/fail-after-start", "s2/fail-stop"])?;
+        cli.must_fail("profile move shop --server s2", "cannot start service")?;
+        site.wait_for_starts(lab, &["s1", "s2", "s1"])?;
+        let listeners = lab.script("s2", "ss --listening --tcp --numeric")?;
+        ensure!(!listeners.contains(":80 "), "the service runs on both servers");
+        is_gone_from(lab, &site, "s2")
     })
 }
 

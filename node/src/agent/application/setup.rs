@@ -38,6 +38,8 @@ pub struct Setup {
     pub service: Option<Service>,
     /// Its last start succeeded, and no stop has been tried since.
     pub started: bool,
+    /// Its last start failed, and may have left processes behind.
+    start_failed: bool,
     /// It was killed, so its script may not have cleaned up.
     #[serde(skip)]
     was_killed: bool,
@@ -172,16 +174,24 @@ impl Setup {
         }
         self.service = Some(service.clone());
         self.save()?;
-        service.start(self.directory()).await?;
-        self.started = true;
-        self.save()
+        let result = service.start(self.directory()).await;
+        self.started = result.is_ok();
+        self.start_failed = result.is_err();
+        result.and(self.save())
     }
 
+    /// After a failed start, a failed stop is followed by a kill: the profile returns to its old server in any case.
     pub async fn stop(&mut self) -> Result<(), Problem> {
         let Some(service) = self.service.clone() else { return Ok(()) };
         self.started = false;
         self.save_or_warn();
-        service.stop(self.directory()).await?;
+        match service.stop(self.directory()).await {
+            Err(problem) if self.start_failed => {
+                tracing::warn!(profile = %service.profile, "{}; killing what its failed start left", problem.text);
+                service.kill(self.directory()).await.map_err(|_| problem)?;
+            }
+            stopped => stopped?,
+        }
         self.service = None;
         self.save_or_warn();
         Ok(())
