@@ -1,4 +1,5 @@
-//! Pending, planned and live moves of profiles between servers.
+//! The moves of profiles that operators request. A move is *pending* while something blocks it, and *live* if it follows
+//! the migration of a virtual machine.
 //!
 //! Each move advances in rounds. In a round, the [table] asks the servers what it needs to know, and then commits a step
 //! or waits. The driver performs each [`Task`], and returns its [`Answer`]. Moves do not wait for each other.

@@ -6,13 +6,13 @@
 //! | | nothing blocks it | `Stop` if there is a service or a mount, otherwise `ReleaseProfile` |
 //! | pending | nothing blocks it | as above |
 //! | stopping | the stop failed, and the move is not forced | `Finish`: the server starts the application again |
-//! | | the stop has ended, or the server is off | check and flush the disks |
+//! | | the stop has ended, or the server is off or before 0.3 | check and flush the disks |
 //! | | the agent does not answer, and the move is forced | the same |
 //! | | that check passes, and a server that was off still is | `Release` |
 //! | | that check finds a disk in use or an unfit target | `Finish`, with that problem |
 //! | starting | the application runs | `Finish` |
 //! | | it failed, the move was planned, and the old server can take it | `Return` |
-//! | | it failed otherwise, or the server is off | `Finish`, with that problem |
+//! | | it failed otherwise, or the server is off or before 0.3 | `Finish`, with that problem |
 //! | prepared | the guest has resumed on the target | `Switch` |
 //!
 //! In all other cases the move waits. The end of a release is decided in `releases`, and a move to a spare in `spares`.
@@ -51,7 +51,7 @@ pub enum Action {
     Request(Box<Operation>, Name),
 }
 
-/// The state of a profile's application on its server. The steps are those that have ended.
+/// The state of a profile's application on its server. Each list has the durations of the agent's completed steps.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Application {
     /// The agent is starting or stopping it, or has not received this revision of the profile.
@@ -110,7 +110,7 @@ impl<'a> Stage<'a> {
     }
 }
 
-/// The operation with which a requested move begins. `to`: `None` for an undeployment.
+/// The operation with which a requested move begins. A release without a target undeploys the profile.
 pub fn begin(profile: &Profile, release: PendingRelease, is_blocked: bool, if_match: Option<Revision>) -> Operation {
     let is_active = profile.binding.as_ref().is_some_and(|binding| binding.phase == BindingPhase::Active);
     let must_stop = is_active && profile.application.needs_stop();
