@@ -42,7 +42,8 @@ fn two_spares_protect_ten_servers() -> Result<()> {
             stays(cli, &site.profile, server, "REASON_TOO_MANY_SERVERS_LOST")?;
         }
         six.iter().try_for_each(|it| lab.reconnect(it))?;
-        sites[4..].iter().zip(six).try_for_each(|(site, server)| site.wait_for_starts(lab, &[server]))?;
+        // Their permits have ended meanwhile, so each starts again in place.
+        sites[4..].iter().zip(six).try_for_each(|(site, server)| site.wait_for_starts(lab, &[server, server]))?;
 
         let begin = Instant::now();
         ["s1", "s2"].iter().try_for_each(|it| lab.cut_off(it).map(drop))?;
