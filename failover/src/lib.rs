@@ -24,6 +24,7 @@
 //! | [`release`] | when a profile that leaves a server may start on another | "Release before activation" |
 //! | [`permit`] | how long a protected service may run, and when it has certainly stopped | "One writer, one service" |
 //! | [`spares`] | when a server is lost, and which spare takes its profiles | "Release before activation" |
+//! | [`recovery`] | when a server restarts a failed service, and when it gives up | none |
 //! | [`agent`] | an adapter's route | "Plan, commit, execute", "Switch without waiting", "Release before activation" |
 //! | [`ahead`] | which director a server uses before a commit | "Switch without waiting" |
 //! | [`takeover`] | what a vHBA's new home does before its first command | "Storage fence" |
@@ -39,6 +40,7 @@ mod health;
 pub mod lease;
 pub mod permit;
 pub mod placement;
+pub mod recovery;
 pub mod release;
 pub mod spares;
 pub mod takeover;

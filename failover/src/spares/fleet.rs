@@ -11,6 +11,7 @@ use super::{Report, Verdict};
 
 /// Names of `twinrail.v1.Reason`.
 pub const NO_SPARE: &str = "REASON_NO_SPARE";
+const MAINTENANCE: &str = "REASON_MAINTENANCE";
 pub const TOO_MANY_SERVERS_LOST: &str = "REASON_TOO_MANY_SERVERS_LOST";
 
 /// The number of spares that a problem's text explains. The others are only counted.
@@ -43,7 +44,8 @@ impl<'a> Fleet<'a> {
     ) -> Self {
         let host = |server: &'a Server| Host {
             server,
-            applications: agents.get(&server.name),
+            is_last_resort: false,
+            offer: agents.get(&server.name),
             occupants: Vec::new(),
             reservable: None,
             guarantees: Arc::default(),
@@ -76,7 +78,14 @@ impl<'a> Fleet<'a> {
         let (mut decisions, mut urgent) = (Vec::new(), Vec::new());
         for (server, loss) in lost {
             match loss.verdict {
-                Verdict::Lost => urgent.push(self.protected_on(server)),
+                Verdict::Lost => {
+                    let mut profiles = self.movable_on(server);
+                    decisions.extend(profiles.iter().filter_map(|profile| self.continue_move(profile)));
+                    profiles.retain(|profile| self.continue_move(profile).is_none());
+                    urgent.push(profiles);
+                    let stay = |(profile, problem)| Decision { profile, target: Err(problem) };
+                    decisions.extend(self.in_maintenance_on(server).map(stay));
+                }
                 Verdict::TooMany { vanished, running } => {
                     let stay = |profile| Decision { profile, target: Err(too_many(vanished, running)) };
                     decisions.extend(self.protected_on(server).into_iter().map(stay));
@@ -84,7 +93,7 @@ impl<'a> Fleet<'a> {
                 Verdict::Unconfirmed => {}
             }
         }
-        let expected = silent.iter().filter(|it| !lost.contains_key(*it)).map(|it| self.protected_on(it));
+        let expected = silent.iter().filter(|it| !lost.contains_key(*it)).map(|it| self.movable_on(it));
         decisions.extend(self.replace(urgent, &expected.collect::<Vec<_>>()));
         decisions
     }
@@ -101,32 +110,61 @@ impl<'a> Fleet<'a> {
         profiles.iter().filter_map(moving).chain(place(self.spares.clone(), vec![others.collect()], &[])).collect()
     }
 
-    /// The profiles that need a spare if the server is lost. An operator's move or undeployment takes precedence.
-    pub(super) fn protected_on(&self, server: &Name) -> Group<'a> {
+    /// The spare for a profile whose application has failed on a running server.
+    pub fn relocate(&self, profile: &'a Profile) -> Result<&'a Name, MoveProblem> {
+        let choose = |spares| place(spares, vec![vec![profile]], &[]).remove(0).target;
+        choose(self.spares.clone()).or_else(|_| choose(unlimited(&self.spares)))
+    }
+
+    pub(super) fn movable_on(&self, server: &Name) -> Group<'a> {
+        self.protected_on(server).into_iter().filter(|profile| !profile.application.recovery.maintenance).collect()
+    }
+
+    pub(super) fn in_maintenance_on(&self, server: &Name) -> impl Iterator<Item = (&'a Profile, MoveProblem)> {
+        let profiles = self.protected_on(server).into_iter().filter(|profile| profile.application.recovery.maintenance);
+        profiles.map(|profile| {
+            let name = &profile.name;
+            let text = format!("it is in maintenance; end that with `twinrail profile update {name} --no-maintenance`");
+            (profile, problem(MAINTENANCE, text))
+        })
+    }
+
+    /// The profiles that need a spare if the server is lost. A release or an undeployment takes precedence.
+    fn protected_on(&self, server: &Name) -> Group<'a> {
         let is_leaving = |profile: &'a Profile| {
             let is_undeploying =
                 profile.binding.as_ref().and_then(|it| it.pending.as_ref()).is_some_and(|it| it.to.is_none());
             let is_releasing = profile.binding.as_ref().is_some_and(|it| it.phase != BindingPhase::Active);
-            is_undeploying || is_releasing || self.running_target(profile).is_some()
+            is_undeploying || is_releasing
         };
         let occupants = self.hosts.get(server).into_iter().flat_map(|it| it.occupants.iter().copied());
         occupants.filter(|it| server_of(it) == Some(server) && is_protected(it) && !is_leaving(it)).collect()
     }
 
-    /// Prefers spares on which the guarantees fit, unless that leaves more profiles without a server.
+    /// Prefers spares on which the guarantees fit and the application has not failed, unless that leaves more profiles
+    /// without a server.
     fn replace(&self, mut urgent: Vec<Group<'a>>, expected: &[Group<'a>]) -> Vec<Decision<'a>> {
         let regardless = place(unlimited(&self.spares), urgent.clone(), expected);
+        let any = unlimited(&self.spares).into_iter().map(|spare| Host { is_last_resort: true, ..spare });
+        let last_resort = place(any.collect(), urgent.clone(), expected);
         let mut spares = self.spares.clone();
         let mut preferred = fill(&mut spares, &mut urgent, expected);
         preferred.extend(place(unlimited(&spares), urgent, expected));
-        std::cmp::min_by_key(preferred, regardless, |it| it.iter().filter(|it| it.target.is_err()).count())
+        let staying = |plan: &Vec<Decision<'a>>| plan.iter().filter(|decision| decision.target.is_err()).count();
+        [preferred, regardless, last_resort].into_iter().min_by_key(staying).expect("there are three plans")
+    }
+
+    /// A move may wait for ever for the disks of a hung server. The takeover replaces it, and keeps a target that fits.
+    fn continue_move(&self, profile: &'a Profile) -> Option<Decision<'a>> {
+        let target = self.running_target(profile)?;
+        self.hosts[target].check(profile).is_ok().then_some(Decision { profile, target: Ok(target) })
     }
 
     /// The target of the profile's move, if that server is running. The target of a live move does not count, because
     /// that move needs a running guest.
     fn running_target(&self, profile: &'a Profile) -> Option<&'a Name> {
         let target = profile.binding.as_ref().filter(|it| it.prepared.is_none())?.target()?;
-        self.hosts.get(target)?.applications.map(|_| target)
+        self.hosts.get(target)?.offer.map(|_| target)
     }
 }
 

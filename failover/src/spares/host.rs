@@ -1,15 +1,40 @@
 //! Whether a server can take a profile.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use twinrail_proto::domain::{Name, Profile, Server};
 
-/// The applications that a server defines. The value is true if only one profile at a time can use the application.
-pub type Applications = BTreeMap<Name, bool>;
-
 /// The servers that are running and have an attached agent.
-pub type Agents = BTreeMap<Name, Applications>;
+pub type Agents = BTreeMap<Name, Offer>;
+
+/// What an agent has found on its server.
+#[derive(Clone, Debug, Default)]
+pub struct Offer {
+    pub applications: BTreeMap<Name, Defined>,
+    /// The network devices that are not vNICs.
+    pub own_devices: BTreeSet<Name>,
+}
+
+/// An application in a server's configuration.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Defined {
+    /// Only one profile at a time can use it.
+    pub is_exclusive: bool,
+    /// Why it cannot start, such as a missing script.
+    pub defect: Option<String>,
+    /// The user who owns its data.
+    pub uid: Option<u32>,
+}
+
+impl Defined {
+    /// Why it could not run with the data of this user. Planned moves use the same check.
+    pub fn obstacle(&self, owner: Option<u32>) -> Option<String> {
+        let differing = self.uid.zip(owner).filter(|(uid, owner)| uid != owner);
+        let describe = |(uid, owner)| format!("its user has uid {uid}, but the profile's data belongs to uid {owner}");
+        self.defect.clone().or(differing.map(describe))
+    }
+}
 
 /// Why a server cannot take a profile. The text follows the server's name.
 #[derive(Debug, thiserror::Error)]
@@ -32,6 +57,12 @@ pub(super) enum Misfit<'a> {
     Bandwidth(u64, u64),
     #[error("already has a device named {0}")]
     DeviceName(Name),
+    #[error("cannot run the application {0}: {1}")]
+    Unusable(&'a Name, String),
+    #[error("has profile {0}, from which it is kept apart")]
+    Apart(&'a Name),
+    #[error("has recently failed to run it")]
+    FailedBefore,
 }
 
 /// A server, with the profiles that are bound to it, moving to it, or planned for it.
@@ -39,12 +70,14 @@ pub(super) enum Misfit<'a> {
 pub(super) struct Host<'a> {
     pub server: &'a Server,
     /// `None`: the server is not in [`Agents`].
-    pub applications: Option<&'a Applications>,
+    pub offer: Option<&'a Offer>,
     pub occupants: Vec<&'a Profile>,
     /// The bandwidth that one rail has for guarantees, in Mb/s. `None`: all guarantees are admitted.
     pub reservable: Option<u64>,
     /// The guarantee of each QoS policy.
     pub guarantees: Arc<BTreeMap<&'a Name, u64>>,
+    /// It may take a profile whose application has recently failed on it.
+    pub is_last_resort: bool,
 }
 
 impl<'a> Host<'a> {
@@ -53,10 +86,15 @@ impl<'a> Host<'a> {
         if server_of(profile) == Some(&self.server.name) {
             return Err(Misfit::SameServer);
         }
-        let applications = self.applications.ok_or(Misfit::Offline)?;
+        let offer = self.offer.ok_or(Misfit::Offline)?;
         if let Some(service) = &profile.application.service {
-            let is_exclusive = *applications.get(service).ok_or(Misfit::UnknownApplication(service))?;
-            let user = self.others(profile).find(|it| is_exclusive && it.application.service.as_ref() == Some(service));
+            let defined = offer.applications.get(service).ok_or(Misfit::UnknownApplication(service))?;
+            if let Some(obstacle) = defined.obstacle(profile.service_uid()) {
+                return Err(Misfit::Unusable(service, obstacle));
+            }
+            let user = self
+                .others(profile)
+                .find(|it| defined.is_exclusive && it.application.service.as_ref() == Some(service));
             user.map_or(Ok(()), |it| Err(Misfit::ApplicationInUse(service, &it.name)))?;
         }
         let needed = self.others(profile).chain([profile]).map(|it| it.vnics.len() + it.vhbas.len()).sum();
@@ -64,7 +102,12 @@ impl<'a> Host<'a> {
             return Err(Misfit::Full(needed, self.server.max_adapters));
         }
         let taken = devices(profile).find(|name| self.others(profile).flat_map(devices).any(|it| it == *name));
+        let taken = taken.or_else(|| profile.devices().find(|name| offer.own_devices.contains(name)));
         taken.map_or(Ok(()), |it| Err(Misfit::DeviceName(it)))?;
+        let recovery = &profile.application.recovery;
+        if let Some(other) = self.others(profile).find(|other| recovery.is_apart_from(&other.application.recovery)) {
+            return Err(Misfit::Apart(&other.name));
+        }
         self.check_bandwidth(profile)
     }
 
@@ -84,7 +127,9 @@ impl<'a> Host<'a> {
         if let Some((key, value)) = labels.find(|(key, value)| self.server.labels.get(*key) != Some(value)) {
             return Err(Misfit::Label(key, value));
         }
-        self.check(profile)
+        self.check(profile)?;
+        let has_failed = profile.service_state.failed_on.contains(&self.server.name);
+        if has_failed && !self.is_last_resort { Err(Misfit::FailedBefore) } else { Ok(()) }
     }
 
     /// Adds those of the profiles that fit on this spare, and returns them.

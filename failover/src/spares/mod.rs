@@ -21,8 +21,8 @@ mod watch;
 
 pub use coverage::Coverage;
 pub use fleet::{Decision, Fleet, NO_SPARE, TOO_MANY_SERVERS_LOST, is_protected};
-pub use host::{Agents, Applications};
-pub use watch::{LONG_GRACE, Loss, Report, Signs, Verdict, Watch};
+pub use host::{Agents, Defined, Offer};
+pub use watch::{HUNG_AFTER, LONG_GRACE, Loss, Report, Signs, Verdict, Wait, Watch};
 
 /// The servers that the cluster has lost. `running` has the report of every director that has not failed, and whether
 /// that director votes.

@@ -49,11 +49,17 @@ pub fn describe(plan: &v1::Outcome, most: usize) -> String {
         true => "It would wait until these are resolved (--force overrides):",
         false => "It would be refused until these are resolved (--force overrides):",
     };
-    let parts =
-        [(false, "This change would disrupt:"), (true, blocked)].into_iter().filter_map(|(blocking, heading)| {
-            let lines = lines(plan.disruptions.iter().filter(|it| it.blocking == blocking), most);
-            (!lines.is_empty()).then(|| format!("{heading}\n  {}", lines.join("\n  ")))
-        });
+    let disrupted = "This change would disrupt:";
+    let warned = "Warning:";
+    let heading_of = |disruption: &v1::Disruption| match disruption.reason() {
+        _ if disruption.blocking => blocked,
+        v1::Reason::NotApart => warned,
+        _ => disrupted,
+    };
+    let parts = [disrupted, warned, blocked].into_iter().filter_map(|heading| {
+        let lines = lines(plan.disruptions.iter().filter(|disruption| heading_of(disruption) == heading), most);
+        (!lines.is_empty()).then(|| format!("{heading}\n  {}", lines.join("\n  ")))
+    });
     parts.collect::<Vec<_>>().join("\n")
 }
 
@@ -79,5 +85,12 @@ mod tests {
             (--force overrides):\n  mount";
         assert_eq!(describe(&plan, 1), expected);
         assert!(!is_refused(&plan) && is_refused(&v1::Outcome { pending: false, ..plan }));
+    }
+
+    #[test]
+    fn sharing_a_server_with_the_apart_group_is_a_warning() {
+        let shared = v1::Disruption { reason: v1::Reason::NotApart.into(), text: "a".into(), ..Default::default() };
+        let plan = v1::Outcome { disruptions: vec![shared], ..Default::default() };
+        assert_eq!(describe(&plan, NAMED), "Warning:\n  a");
     }
 }

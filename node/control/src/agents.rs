@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use twinrail_failover::Moment;
 use twinrail_failover::detector::Detector;
-use twinrail_proto::domain::{Name, Prepared, Rail, Revision};
+use twinrail_failover::recovery::Condition;
+use twinrail_proto::domain::{MoveProblem, Name, Prepared, Rail, Revision};
 
 /// A server's path to a director on a rail, and whether the server reports it as up.
 pub type ServerPath = (Name, Rail, bool);
@@ -21,7 +22,20 @@ pub enum AgentEvent {
     },
     /// All live moves to this server whose guests have resumed, by the revision of their preparation.
     Resumed(BTreeSet<Revision>),
+    /// The applications of the server that have failed or are stable.
+    Applications(Observations),
     Detached,
+}
+
+/// A server's reports on its applications, by the names under which it knows the profiles.
+pub type Observations = BTreeMap<Name, Observed>;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Observed {
+    /// The revision of the profile that the server has applied.
+    pub revision: Revision,
+    pub condition: Condition,
+    pub failure: Option<MoveProblem>,
 }
 
 /// A server that reaches this director, but not the leader.
@@ -39,6 +53,7 @@ pub enum News {
     Nothing,
     Session,
     Paths,
+    Applications,
     Released,
 }
 
@@ -50,6 +65,7 @@ struct Attached {
     session: u64,
     paths: Vec<ServerPath>,
     released: BTreeMap<Name, Revision>,
+    applications: Observations,
     resumed: BTreeSet<Revision>,
 }
 
@@ -80,6 +96,10 @@ impl Agents {
                 let before = agent.released.insert(profile, revision);
                 return if before == Some(revision) { News::Nothing } else { News::Released };
             }
+            (AgentEvent::Applications(applications), Some(agent)) => {
+                agent.applications = applications;
+                return News::Applications;
+            }
             (AgentEvent::Resumed(resumed), Some(agent)) => {
                 agent.resumed = resumed;
                 return News::Nothing;
@@ -102,6 +122,12 @@ impl Agents {
     /// Only the target's own report counts, so a server cannot request the switch of another server's move.
     pub fn has_resumed(&self, target: &Prepared) -> bool {
         self.0.get(&target.server).is_some_and(|agent| agent.resumed.contains(&target.since))
+    }
+
+    /// The servers that report an application as failed or stable.
+    pub fn applications(&self) -> impl Iterator<Item = (&Name, &Observations)> {
+        let all = self.0.iter().map(|(server, agent)| (server, &agent.applications));
+        all.filter(|(_, applications)| !applications.is_empty())
     }
 
     pub fn is_cut_off(&self, server: &Name, director: &Name) -> bool {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use twinrail_failover::detector::PeerState;
 use twinrail_failover::lease::renew_within;
+use twinrail_failover::spares::Wait;
 use twinrail_failover::timing::InForce;
 use twinrail_failover::uplinks::san_lost_after;
 use twinrail_failover::{Health, Moment};
@@ -19,6 +20,7 @@ use crate::liveness::Liveness;
 use crate::moves::{Moves, View};
 use crate::permits::Permits;
 use crate::reconciler::{Reconciler, Stage};
+use crate::recovery::Recoveries;
 use crate::releases::{Heard, ReleaseBook};
 use crate::renewals::{Ask, Renewals};
 use crate::spares::Spares;
@@ -201,7 +203,7 @@ impl Control {
     fn on_agent(&mut self, server: &Name, session: u64, event: AgentEvent, now: Moment) {
         match self.agents.on_event(server, session, event, &mut self.liveness.detector, now) {
             News::Nothing => {}
-            News::Session => self.reconciler.wake(),
+            News::Session | News::Applications => self.reconciler.wake(),
             // No director serves the profile until its release completes.
             News::Released => self.reconciler.hurry(),
             News::Paths => {
@@ -352,6 +354,10 @@ impl Control {
                 Stage::Place => self.place(now),
                 Stage::StepAside => self.better_leader(state).map(Job::HandOver),
                 Stage::ReplaceServers => self.lost_servers(now).map(Job::ReplaceServers),
+                Stage::Recover => {
+                    let reports = self.agents.applications().filter(|(server, _)| self.liveness.hears(server));
+                    Recoveries::due(state, reports).map(Job::Recover)
+                }
                 Stage::EndReleases => self.end_releases(state, now),
             };
             if job.is_some() {
@@ -413,6 +419,11 @@ impl Control {
         let others: Vec<(&Name, bool)> = self.members.iter().filter(runs).map(|(name, it)| (name, it.votes)).collect();
         let voters = self.members.values().filter(|it| it.votes).count();
         self.spares.lost(&others, voters, 2 * renew_within(self.timing.of_others(now).lease()), now)
+    }
+
+    /// The silent servers that this director does not replace yet, each with the reason.
+    pub fn withheld_replacements(&self) -> &BTreeMap<Name, Wait> {
+        self.spares.watch.withheld()
     }
 
     fn failed_directors(&self) -> BTreeSet<Name> {

@@ -7,6 +7,7 @@ use twinrail_failover::release::Complete;
 use twinrail_proto::domain::{Name, Timing};
 
 use crate::moves::Task;
+use crate::recovery::Recoveries;
 use crate::{Lease, LeaseGrant, Losses, LostServers, PortChange, Refusal, Renewal, Serving, World};
 
 #[derive(Debug, PartialEq)]
@@ -51,6 +52,8 @@ pub enum Job {
     HandOver(Name),
     /// Commit [`LostServers::operations`].
     ReplaceServers(LostServers),
+    /// Commit [`Recoveries::next_operation`], if there is one.
+    Recover(Recoveries),
     /// Commit [`World::end_release`] for each of them.
     EndReleases(Vec<Complete>),
 }

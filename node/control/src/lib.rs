@@ -11,7 +11,7 @@
 //!   Paths, Traffic ───────────────▶ spares ──────┼──────────▶ CountTraffic
 //!   Ports ────────────────────────▶ uplinks ─────┼──────────▶ Port
 //!                                                ▼
-//!   Leadership, JobDone ──────────▶ reconciler ─────────────▶ Job: place, hand over, replace servers, end releases
+//!   Leadership, JobDone ──────────▶ reconciler ─────────────▶ Job: place, hand over, replace, recover, end releases
 //!                                                ▲
 //!   LeaseRequested ───────────────▶ grants ──────┴──────────▶ AnswerLease
 //!   Tick, RenewNow, LeaseGranted ─▶ renewals ───────────────▶ RenewLease, ExtendLease
@@ -40,6 +40,7 @@ mod permits;
 mod ports;
 mod receipt;
 mod reconciler;
+pub mod recovery;
 mod relayed_paths;
 mod releases;
 mod renewals;

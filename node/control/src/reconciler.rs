@@ -6,7 +6,7 @@
 //! ```text
 //!                      ┌─ committed ─┐
 //!                      ▼             │
-//!   rest ──▶ wait ──▶ Place ─────────┴──▶ StepAside ──▶ ReplaceServers ──▶ EndReleases ──▶ rest
+//!   rest ──▶ wait ──▶ Place ─────────┴──▶ StepAside ──▶ ReplaceServers ──▶ Recover ──▶ EndReleases ──▶ rest
 //!     │                ▲
 //!     └──── hurry ─────┘
 //! ```
@@ -32,6 +32,7 @@ pub enum Stage {
     Place,
     StepAside,
     ReplaceServers,
+    Recover,
     EndReleases,
 }
 
@@ -114,7 +115,8 @@ impl Reconciler {
             }
             (Some(Stage::Place), None) => Some(Stage::StepAside),
             (Some(Stage::StepAside), _) => Some(Stage::ReplaceServers),
-            (Some(Stage::ReplaceServers), _) => Some(Stage::EndReleases),
+            (Some(Stage::ReplaceServers), _) => Some(Stage::Recover),
+            (Some(Stage::Recover), _) => Some(Stage::EndReleases),
             (Some(Stage::EndReleases) | None, _) => None,
         };
     }
@@ -135,7 +137,7 @@ mod tests {
         assert_eq!(reconciler.next_stage(true, Moment::from_millis(from)), Some(Stage::Place));
         assert_eq!(reconciler.next_stage(true, Moment::from_millis(to)), None, "one job at a time");
         reconciler.on_done(Some(Losses::default()));
-        for stage in [Stage::Place, Stage::StepAside, Stage::ReplaceServers, Stage::EndReleases] {
+        for stage in [Stage::Place, Stage::StepAside, Stage::ReplaceServers, Stage::Recover, Stage::EndReleases] {
             assert_eq!(reconciler.next_stage(true, Moment::from_millis(to)), Some(stage));
             reconciler.on_done(None);
         }

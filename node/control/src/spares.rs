@@ -201,7 +201,7 @@ impl Spares {
         }
         let hellos = self.hellos.get(server).copied().unwrap_or_default();
         let Some(traffic) = self.protected.get(server) else { return hellos };
-        Signs { heard: hellos.heard.max(traffic.grew), observed_since: Some(traffic.observed_since), ..hellos }
+        Signs { traffic: traffic.grew, observed_since: Some(traffic.observed_since), ..hellos }
     }
 }
 

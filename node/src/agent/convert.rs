@@ -146,6 +146,11 @@ fn profile(
     assigned: &mut BTreeMap<AdapterId, AssignedVhba>,
 ) -> Result<AssignedProfile, MessageError> {
     let wire::AssignedProfile {
+        max_restarts: _,
+        maintenance: _,
+        stopped: _,
+        started_at: _,
+        restarted_at: _,
         name,
         revision,
         releasing,

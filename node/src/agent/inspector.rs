@@ -22,6 +22,7 @@ use twinrail_proto::grpc::v1::Reason;
 
 use super::application;
 use super::flushes::Flushes;
+use super::nics::is_vnic;
 use super::vhba::usage::{Use, uses};
 
 /// How long to wait for the device daemon to report a vHBA that has just been assigned.
@@ -56,15 +57,18 @@ impl Inspector {
 
     /// `has`: the adapters that are assigned to this server.
     pub async fn inspect(&self, inspection: Inspection, has: &[HeldAdapter]) -> InspectionResult {
-        let Inspection { number, disks, flush, force, device_names, service, before_stop, taps } = inspection;
+        let Inspection { number, disks, flush, force, device_names, service, uid, before_stop, taps } = inspection;
         let mut findings = taken_names(device_names, has);
         let open = taps.into_iter().filter(|(_, tap)| port_state(tap) == Some(UplinkState::Up));
         let advice = "shut it down, move it with --live, or abort its migration";
         findings.extend(
             open.map(|(id, tap)| finding(id, Reason::VmRunning, format!("a virtual machine is using {tap}; {advice}"))),
         );
-        let unavailable = service.parse().ok().and_then(|it| self.applications.check_arrival(&it).err());
-        findings.extend(unavailable.map(|it| finding(0, it.reason(), it.text)));
+        if let Ok(service) = service.parse()
+            && let Err(problem) = self.applications.check_arrival(&service, uid).await
+        {
+            findings.push(finding(0, problem.reason(), problem.text));
+        }
         let (disks, unreported) = self.find(&disks).await;
         let unknown = "cannot check whether its disks are in use: the device daemon has not reported them";
         findings.extend(unreported.into_iter().map(|it| finding(it, Reason::DiskUseUnknown, unknown.to_owned())));
@@ -140,9 +144,8 @@ impl Disk {
 
 /// Clashes between two vNICs are refused by the replicated state, so only the server's own devices count.
 fn taken_names(names: BTreeMap<u32, String>, has: &[HeldAdapter]) -> Vec<Finding> {
-    let is_vnic = |name: &String| has.iter().any(|it| !it.mac.is_empty() && it.name == *name);
     let exists = |name: &String| port_state(name).is_some_and(|it| it != UplinkState::Missing);
-    let taken = names.into_iter().filter(|(_, name)| exists(name) && !is_vnic(name));
+    let taken = names.into_iter().filter(|(_, name)| exists(name) && !is_vnic(has, name));
     let text = |name| format!("the server has its own device named {name}; rename that device or the vNIC");
     taken.map(|(adapter, name)| finding(adapter, Reason::DeviceNameTaken, text(name))).collect()
 }

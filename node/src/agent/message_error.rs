@@ -5,6 +5,8 @@ use twinrail_proto::domain::{IdentityError, IpError, NameError, NetworkError};
 #[derive(Debug, thiserror::Error)]
 pub enum MessageError {
     #[error(transparent)]
+    MountOption(#[from] twinrail_proto::domain::MountOptionError),
+    #[error(transparent)]
     Name(#[from] NameError),
     #[error(transparent)]
     Identity(#[from] IdentityError),

@@ -3,12 +3,29 @@
 use std::collections::BTreeMap;
 
 use twinrail_datapath::{EdgeError, Problem as DatapathProblem, PublishReport, mac_of, port_state};
-use twinrail_proto::domain::{AdapterId, UplinkState};
+use twinrail_proto::domain::{AdapterId, Name, UplinkState};
+use twinrail_proto::grpc::internal::v1::HeldAdapter;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::convert::Device;
 use crate::reason::problem;
 use crate::telemetry::error_text;
+
+/// Limits the agent's report. A clash with a further device is found only when a profile arrives.
+const MAX_OWN_DEVICES: usize = 1024;
+
+/// The server's own devices whose names a vNIC could have. `has`: the adapters that are assigned to it.
+pub fn own_devices(has: &[HeldAdapter]) -> Vec<String> {
+    let table = std::fs::read("/proc/thread-self/net/dev").unwrap_or_default();
+    let table = String::from_utf8_lossy(&table);
+    let names = table.lines().filter_map(|line| Some(line.split_once(':')?.0.trim()));
+    let own = names.filter(|name| Name::new(*name).is_ok() && !is_vnic(has, name));
+    own.take(MAX_OWN_DEVICES).map(str::to_owned).collect()
+}
+
+pub fn is_vnic(has: &[HeldAdapter], device: &str) -> bool {
+    has.iter().any(|adapter| !adapter.mac.is_empty() && adapter.name == device)
+}
 
 /// The devices that could not be created or configured.
 pub fn failed(report: PublishReport) -> impl Iterator<Item = (AdapterId, Problem)> {

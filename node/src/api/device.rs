@@ -52,7 +52,7 @@ impl Api {
             live.problem = self.cluster.preparation_problem(target);
             live.ready = live.problem.is_none();
         }
-        let status = found.and_then(|it| self.cluster.application_status(it));
+        let status = found.and_then(|it| self.cluster.application_status(state, it));
         profile.application = status.map(|it| if is_current { it } else { Default::default() });
         for vnic in profile.vnics.values_mut() {
             let name = vnic.device.take().unwrap_or_default().name;

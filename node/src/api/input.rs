@@ -19,15 +19,35 @@ pub fn read_profile(message: v1::Profile, at: &Path<'_>, problems: &mut Problems
         on_server_loss,
         spare_labels,
         vm,
+        on_failure,
+        max_restarts,
+        apart,
+        spare_old_server,
+        maintenance,
         binding: _,
         application: _,
         last_move: _,
+        stopped: _,
         etag: _,
         create_time: _,
         update_time: _,
     } = message;
-    let application =
-        read_application(ApplicationFields { mounts, service, on_server_loss, spare_labels, vm }, at, problems);
+    let application = read_application(
+        ApplicationFields {
+            mounts,
+            service,
+            on_server_loss,
+            spare_labels,
+            vm,
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+        },
+        at,
+        problems,
+    );
     let template = parse_optional_reference(ResourceKind::Template, &template, &at.field("template"), problems);
     let vnics = read_map(vnics, &at.field("vnics"), problems, read_vnic);
     let vhbas = read_map(vhbas, &at.field("vhbas"), problems, read_vhba);
@@ -120,6 +140,7 @@ mod tests {
             template: Some(name("web")),
             application: Default::default(),
             last_move: None,
+            service_state: Default::default(),
             vnics: [(name("eth0"), vnic)].into(),
             vhbas: [(name("hba0"), vhba)].into(),
             binding: Some(Binding {

@@ -134,10 +134,37 @@ impl UpdatableResource for Profile {
     type Spec = (Name, Application);
 
     fn read(message: v1::Profile, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<Self::Spec> {
-        let v1::Profile { mounts, service, on_server_loss, spare_labels, vm, .. } = message;
+        let v1::Profile {
+            mounts,
+            service,
+            on_server_loss,
+            spare_labels,
+            vm,
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+            ..
+        } = message;
         Some((
             name,
-            read_application(ApplicationFields { mounts, service, on_server_loss, spare_labels, vm }, at, problems)?,
+            read_application(
+                ApplicationFields {
+                    mounts,
+                    service,
+                    on_server_loss,
+                    spare_labels,
+                    vm,
+                    on_failure,
+                    max_restarts,
+                    apart,
+                    spare_old_server,
+                    maintenance,
+                },
+                at,
+                problems,
+            )?,
         ))
     }
 

@@ -5,7 +5,9 @@ use tonic::Status;
 use twinrail_control::fleet;
 use twinrail_failover::spares::{Coverage, Decision};
 use twinrail_proto::domain::{BindingPhase, MoveProblem, Name, Profile, ResourceKind};
-use twinrail_proto::grpc::convert::{Path, parse_optional_reference, parse_reference, reference, resource_name};
+use twinrail_proto::grpc::convert::{
+    Path, parse_optional_reference, parse_reference, reference, resource_name, write_move_problem,
+};
 use twinrail_proto::grpc::v1::{self, evacuate_server_response::Move};
 use twinrail_raft_store::state::{Operation, Rejection, State};
 
@@ -13,17 +15,16 @@ use super::call::ChangeHead;
 use super::resource::checked;
 use super::{Api, status};
 use crate::director::{CallError, Checked, Intent};
-use crate::reason::problem;
 
 impl Api {
     pub fn spare_coverage(&self, state: &State) -> Option<v1::SpareCoverage> {
         let agents = self.cluster.running_agents(state);
         let Coverage { available_spares, protected_profiles, losses_covered, uncovered } =
-            fleet(state, &agents).coverage()?;
-        let write = |(profile, MoveProblem { reason, text }): (&Profile, MoveProblem)| v1::UncoveredProfile {
+            fleet(state, &agents).coverage(&self.cluster.withheld_replacements())?;
+        let write = |(profile, problem): (&Profile, MoveProblem)| v1::UncoveredProfile {
             profile: resource_name(ResourceKind::Profile, &profile.name),
             server: reference(ResourceKind::Server, profile.binding.as_ref().map(|it| &it.server)),
-            problem: Some(problem(v1::Reason::from_str_name(&reason).unwrap_or(v1::Reason::Unknown), text)),
+            problem: Some(write_move_problem(&problem)),
         };
         Some(v1::SpareCoverage {
             available_spares: available_spares as u32,

@@ -6,11 +6,12 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::Name;
 
-use super::Problem;
+use super::{CheckConfig, Problem};
 
 /// Longer than the 90 s after which systemd kills a unit that does not stop.
 const TIMEOUT_S: u64 = 120;
 
+/// It is also stored with a running service. Release 0.3 must be able to read that record, so newer keys are left out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ApplicationConfig {
@@ -21,6 +22,25 @@ pub struct ApplicationConfig {
     pub script: Option<PathBuf>,
     #[serde(default = "timeout_s")]
     pub timeout_s: u64,
+    /// The user who owns the data. The default is the unit's `User=`.
+    #[serde(default, skip_serializing)]
+    pub user: Option<String>,
+    #[serde(default, skip_serializing)]
+    pub check: Option<CheckConfig>,
+    /// Without a check, a start counts when the service has stayed up for this long.
+    #[serde(default = "min_uptime_s", skip_serializing)]
+    pub min_uptime_s: u64,
+    /// A failed service that has not stopped after this time is killed.
+    #[serde(default = "kill_after_s", skip_serializing)]
+    pub kill_after_s: u64,
+}
+
+fn min_uptime_s() -> u64 {
+    2
+}
+
+fn kill_after_s() -> u64 {
+    10
 }
 
 fn timeout_s() -> u64 {
@@ -49,8 +69,22 @@ impl ApplicationConfig {
             (_, Some(script)) if !script.is_absolute() => {
                 Some(format!("the script {script:?} is not an absolute path"))
             }
-            _ => (!(1..=3600).contains(&self.timeout_s)).then(|| "`timeout_s` must be 1 to 3600".to_owned()),
+            _ => self.out_of_range().or_else(|| self.check.as_ref()?.target(None).err()),
         }
+    }
+
+    fn out_of_range(&self) -> Option<String> {
+        let check = self.check.clone().unwrap_or_default();
+        let numbers = [
+            ("timeout_s", self.timeout_s, 1..=3600),
+            ("min_uptime_s", self.min_uptime_s, 0..=3600),
+            ("kill_after_s", self.kill_after_s, 1..=3600),
+            ("check.interval_s", check.interval_s, 1..=3600),
+            ("check.timeout_s", check.timeout_s, 1..=3600),
+            ("check.failures", check.failures, 1..=100),
+        ];
+        let (key, _, range) = numbers.into_iter().find(|(_, value, range)| !range.contains(value))?;
+        Some(format!("`{key}` must be {} to {}", range.start(), range.end()))
     }
 }
 
@@ -86,6 +120,12 @@ mod tests {
     }
 
     #[test]
+    fn a_record_has_only_the_keys_of_release_0_3() {
+        let record = serde_json::to_string(&parsed("unit = 'a'\nuser = 'b'\ncheck.port = 80")).unwrap();
+        assert_eq!(record, r#"{"name":"web","unit":"a","script":null,"timeout_s":120}"#);
+    }
+
+    #[test]
     fn mistakes_are_named() {
         for (keys, words) in [
             ("", "either"),
@@ -94,6 +134,13 @@ mod tests {
             ("unit = 'web@'", "suffix"),
             ("script = 'web.sh'", "absolute"),
             ("script = '/a'\ntimeout_s = 0", "1 to 3600"),
+            ("unit = 'a'\ncheck = {}", "exactly one"),
+            ("unit = 'a'\ncheck = { port = 80, url = 'http://a' }", "exactly one"),
+            ("unit = 'a'\ncheck = { port = 80, failures = 0 }", "`check.failures` must be"),
+            ("unit = 'a'\ncheck.url = 'https://{address}/'", "curl"),
+            ("unit = 'a'\ncheck.url = 'http://{address}:99999/'", "port"),
+            ("unit = 'a'\ncheck.command = ['pg_isready']", "absolute"),
+            ("unit = 'a'\ncheck.command = []", "absolute"),
         ] {
             assert!(parsed(keys).problem().is_some_and(|it| it.contains(words)), "{keys}");
         }

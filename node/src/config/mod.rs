@@ -2,6 +2,7 @@
 //! an error, so that a typo never passes for a setting.
 
 mod application;
+mod check;
 mod director;
 mod rail;
 mod review;
@@ -21,6 +22,7 @@ use twinrail_datapath::{RailsConfig, Tempo};
 use twinrail_proto::domain::{MAX_DIRECTORS, Name, RailAddresses, Timing};
 
 pub use application::ApplicationConfig;
+pub use check::{CheckConfig, CheckTarget};
 pub use director::{DirectorConfig, DirectorVhba, InitialDirector, Listen};
 pub use rail::{DatapathSetting, RailChoice, Transport, Verbs, VerbsRail, rail_kinds};
 pub use review::review;

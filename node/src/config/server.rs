@@ -40,6 +40,8 @@ pub struct ServerConfig {
     /// A profile's mounts are `PROFILE/NAME` in here.
     #[serde(default = "mount_dir")]
     pub mount_dir: PathBuf,
+    /// How long the I/O of a vHBA with mounts waits for a director or the array. `None`: without a limit.
+    pub mount_timeout_s: Option<u64>,
     /// The watchdog device that resets the server if the agent fails to stop a protected service.
     pub watchdog: Option<PathBuf>,
     #[serde(default)]
@@ -169,6 +171,11 @@ impl Check for ServerConfig {
             check_path("trial.flight_recorder", self.trial.flight_recorder.as_deref()).err(),
             self.mode().check(&self.rails).err(),
             relative("mount_dir", &self.mount_dir),
+            problem_if(
+                self.mount_timeout_s.is_some_and(|seconds| !(1..=86_400).contains(&seconds)),
+                "mount_timeout_s",
+                "must be 1 to 86400 (a day); omit it to wait without a limit",
+            ),
             self.watchdog.as_ref().and_then(|path| relative("watchdog", path)),
             self.timing.check().err(),
             self.telemetry.check().err(),

@@ -122,8 +122,9 @@ fn spares(core: &Core, families: &mut Families<'_>) -> fmt::Result {
         let state = core.state.read();
         let (agents, lost) = (core.running_agents(&state), core.control.read(|it| it.lost_servers(clock::now())));
         stranded = lost.map_or(0, |it| it.stranded(&state, &agents));
+        let withheld = core.control.read(|control| control.withheld_replacements().clone());
         (uncovered, covered) =
-            fleet(&state, &agents).coverage().map_or((0, 0), |it| (it.uncovered.len(), it.losses_covered));
+            fleet(&state, &agents).coverage(&withheld).map_or((0, 0), |it| (it.uncovered.len(), it.losses_covered));
     }
     let what = "Profiles that ask for a spare, but cannot leave their lost server (leader only)";
     families.gauge("profiles_stranded", what, stranded as f64)?;

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     AdapterId, AllowedMacs, Application, Claims, Epoch, HostAddress, IpRoute, LunChoice, MacAddress, Mtu, Name,
-    ProfileMove, Revision, VlanMode, Wwn,
+    ProfileMove, Revision, ServiceState, VlanMode, Wwn,
 };
 
 /// Where a vNIC's MAC comes from.
@@ -228,6 +228,8 @@ pub struct Profile {
     pub application: Application,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_move: Option<Box<ProfileMove>>,
+    #[serde(default, skip_serializing_if = "ServiceState::is_empty")]
+    pub service_state: ServiceState,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -288,6 +290,16 @@ impl Profile {
     /// Whether its server has addresses, mounts or a service to set up.
     pub fn has_application(&self) -> bool {
         self.application.needs_stop() || self.vnics.values().any(|it| !it.addresses.is_empty())
+    }
+
+    /// Whether it has a service that an operator has stopped.
+    pub fn is_stopped(&self) -> bool {
+        self.service_state.stopped && self.application.service.is_some()
+    }
+
+    /// The user ID under which its service last worked, if known.
+    pub fn service_uid(&self) -> Option<u32> {
+        self.binding.as_ref()?.claims.uid
     }
 
     pub fn unfinished_move(&self) -> Option<&ProfileMove> {

@@ -1,11 +1,11 @@
 //! What a profile runs on its server, and the record of its move to another one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{LunNumber, Name, PhaseTime, UnixMillis};
+use super::{LunNumber, MountOption, Name, PhaseTime, Recovery, UnixMillis};
 
 /// Labels of a server, or those that a profile requires of a spare.
 pub type Labels = BTreeMap<String, String>;
@@ -22,6 +22,8 @@ pub struct Application {
     /// The adapters belong to a virtual machine.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub vm: bool,
+    #[serde(skip_serializing_if = "Recovery::is_empty")]
+    pub recovery: Recovery,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,6 +33,8 @@ pub struct Mount {
     /// `None`: the whole LUN.
     pub partition: Option<u8>,
     pub read_only: bool,
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub options: BTreeSet<MountOption>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,11 +57,12 @@ impl Application {
 
     /// These settings, overridden by all that `other` sets.
     pub fn with(mut self, other: &Self) -> Self {
-        let Self { mounts, service, on_server_loss, spare_labels, vm } = other.clone();
+        let Self { mounts, service, on_server_loss, spare_labels, vm, recovery } = other.clone();
         self.mounts.extend(mounts);
         self.spare_labels.extend(spare_labels);
         self.service = service.or(self.service);
         self.vm |= vm;
+        self.recovery = self.recovery.with(recovery);
         if on_server_loss != OnServerLoss::default() {
             self.on_server_loss = on_server_loss;
         }
@@ -66,11 +71,12 @@ impl Application {
 
     /// These settings, without those that `other` sets.
     pub fn without(mut self, other: &Self) -> Self {
-        let Self { mounts, service, on_server_loss, spare_labels, vm } = other;
+        let Self { mounts, service, on_server_loss, spare_labels, vm, recovery } = other;
         self.mounts.retain(|name, _| !mounts.contains_key(name));
         self.spare_labels.retain(|key, _| !spare_labels.contains_key(key));
         self.service.take_if(|_| service.is_some());
         self.vm &= !vm;
+        self.recovery = self.recovery.without(recovery);
         if *on_server_loss != OnServerLoss::default() {
             self.on_server_loss = OnServerLoss::default();
         }
@@ -81,7 +87,8 @@ impl Application {
 impl fmt::Display for Mount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let partition = self.partition.map(|it| format!(" partition {it}")).unwrap_or_default();
-        write!(f, "{} LUN {}{partition}{}", self.vhba, self.lun, if self.read_only { ", read-only" } else { "" })
+        write!(f, "{} LUN {}{partition}{}", self.vhba, self.lun, if self.read_only { ", read-only" } else { "" })?;
+        self.options.iter().try_for_each(|option| write!(f, ", {option}"))
     }
 }
 
@@ -99,6 +106,9 @@ pub struct ProfileMove {
     /// The completed steps, in order.
     pub steps: Vec<PhaseTime>,
     pub problem: Option<MoveProblem>,
+    /// The failure of the application because of which the cluster began the move.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<MoveProblem>,
 }
 
 /// ```text
@@ -125,6 +135,11 @@ pub struct MoveProblem {
 }
 
 impl ProfileMove {
+    /// Whether the cluster began the move, and not an operator.
+    pub fn is_automatic(&self) -> bool {
+        self.server_lost || self.failure.is_some()
+    }
+
     pub fn is_unfinished(&self) -> bool {
         matches!(self.state, MoveState::InProgress | MoveState::Returning)
     }

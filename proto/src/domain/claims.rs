@@ -16,10 +16,13 @@ pub struct Claims {
     pub disks: BTreeSet<String>,
     /// The addresses for which a probe found no other owner on the LAN.
     pub addresses: BTreeSet<(AdapterId, IpAddr)>,
+    /// The user ID under which the service last worked with these disks. Another server must use the same ID.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub uid: Option<u32>,
 }
 
 impl Claims {
     pub fn is_empty(&self) -> bool {
-        self.disks.is_empty() && self.addresses.is_empty()
+        self.disks.is_empty() && self.addresses.is_empty() && self.uid.is_none()
     }
 }

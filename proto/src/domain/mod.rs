@@ -11,9 +11,11 @@ mod cluster;
 mod failover;
 mod identity;
 mod ip;
+mod mount_option;
 mod name;
 mod network;
 mod number;
+mod recovery;
 mod resource;
 mod san;
 mod timing;
@@ -32,9 +34,11 @@ pub use failover::{FailoverCause, FailoverReceipt, HomeMove, PhaseTime, ReceiptM
 pub use identity::{IdentityError, MacAddress, Wwn};
 pub use ip::{HostAddress, IpError, IpRoute, addresses_in};
 pub use ipnet::IpNet;
+pub use mount_option::{MountOption, MountOptionError};
 pub use name::{Name, NameError};
 pub use network::{Mtu, NetworkError, VlanId, VlanMode};
 pub use number::{AdapterId, DirectorId, Epoch, Revision};
+pub use recovery::{DEFAULT_RESTARTS, MAX_RECOVERY_MOVES, MAX_RESTARTS, OnFailure, Recovery, ServiceState};
 pub use resource::{Lan, Pool, PoolRanges, QosPolicy, Resource, ResourceKey, ResourceKind, Template, TemplateMode};
 pub use san::{
     ChapSecret, FcHba, FcPort, IscsiLogin, IscsiPort, LunChoice, LunNumber, MAX_LUNS, MAX_MASKED_WWPNS, MAX_PORTALS,

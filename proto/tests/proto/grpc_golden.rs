@@ -62,6 +62,7 @@ fn profile(phase: BindingPhase) -> Profile {
         template: Some(name("web")),
         application: Application::default(),
         last_move: None,
+        service_state: Default::default(),
         vnics: BTreeMap::from([
             vnic("eth0", VlanMode::Access(VlanId::new(10).unwrap()), MacSource::Pool(name("macs"))),
             vnic("eth1", VlanMode::Trunk(trunk), fixed),

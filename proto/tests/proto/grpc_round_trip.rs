@@ -164,12 +164,35 @@ fn vhba_template() -> impl Strategy<Value = VhbaTemplate> {
     })
 }
 
+fn recovery() -> impl Strategy<Value = Recovery> {
+    let on_failure = prop::sample::select(vec![OnFailure::Nothing, OnFailure::Restart, OnFailure::Move]);
+    (on_failure, prop::option::of(1..=MAX_RESTARTS), prop::option::of(name()), any::<[bool; 2]>()).prop_map(
+        |(on_failure, max_restarts, apart, [spare_old_server, maintenance])| Recovery {
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+        },
+    )
+}
+
 fn application() -> impl Strategy<Value = Application> {
-    let mount = (name(), lun(), prop::option::of(1u8..=128), any::<bool>())
-        .prop_map(|(vhba, lun, partition, read_only)| Mount { vhba, lun, partition, read_only });
+    let options =
+        prop::collection::btree_set("noatime|discard".prop_map(|text| text.parse::<MountOption>().unwrap()), 0..2);
+    let mount = (name(), lun(), prop::option::of(1u8..=128), any::<bool>(), options)
+        .prop_map(|(vhba, lun, partition, read_only, options)| Mount { vhba, lun, partition, read_only, options });
     let on_loss = prop::sample::select(vec![OnServerLoss::Stay, OnServerLoss::Spare]);
-    (prop::collection::btree_map(name(), mount, 0..3), prop::option::of(name()), on_loss, labels(), any::<bool>())
-        .prop_map(|(mounts, service, on_server_loss, spare_labels, vm)| Application {
+    (
+        prop::collection::btree_map(name(), mount, 0..3),
+        prop::option::of(name()),
+        on_loss,
+        labels(),
+        any::<bool>(),
+        recovery(),
+    )
+        .prop_map(|(mounts, service, on_server_loss, spare_labels, vm, recovery)| Application {
+            recovery,
             mounts,
             service,
             on_server_loss,

@@ -11,7 +11,7 @@ use super::draft::{Changes, adapter_path};
 use super::limits::{MAX_AUDIT_ENTRIES, MAX_AUDIT_TEXT, MAX_AUDITED_REFUSALS};
 use super::outcome::{Change, Event};
 use super::record::AuditEntry;
-use super::{Command, MoveStep, Operation, State};
+use super::{Command, MoveStep, Operation, ServiceAction, State};
 
 /// What is corrected.
 const TIME: &str = "the time";
@@ -158,6 +158,7 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
             let (verb, detail) = describe_step(step);
             (verb, format!("profiles/{profile}"), detail)
         }
+        ControlService { profile, action, .. } => on(describe_action(*action), ResourceKind::Profile, profile),
         Claim { profile, .. } => ("record the disks and addresses of", format!("profiles/{profile}"), String::new()),
         KeepBinding { profile, server, .. } => {
             ("keep", format!("profiles/{profile}"), format!(" on {server}, which reports that it runs there"))
@@ -173,6 +174,15 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
     }
 }
 
+fn describe_action(action: ServiceAction) -> &'static str {
+    match action {
+        ServiceAction::Stop => "stop the service of",
+        ServiceAction::Start => "start the service of",
+        ServiceAction::Restart => "restart the service of",
+        ServiceAction::Settle => "record the recovery of",
+    }
+}
+
 fn describe_step(step: &MoveStep) -> (&'static str, String) {
     match step {
         MoveStep::Stop { to: Some(to), .. } => ("stop", format!(" to move it to {to}")),
@@ -184,6 +194,9 @@ fn describe_step(step: &MoveStep) -> (&'static str, String) {
         MoveStep::Finish { problem: None, .. } => ("finish the move of", String::new()),
         MoveStep::Finish { problem: Some(problem), .. } => ("abandon the move of", format!(": {}", cut(&problem.text))),
         MoveStep::Replace { spare, .. } => ("move", format!(" from its lost server to {spare}")),
+        MoveStep::Relocate { spare, failure, .. } => {
+            ("move", format!(" to {spare} after a failure: {}", cut(&failure.text)))
+        }
         MoveStep::Stay { problem, .. } => ("leave", format!(" on its lost server: {}", cut(&problem.text))),
     }
 }

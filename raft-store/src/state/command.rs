@@ -99,6 +99,8 @@ pub enum MoveStep {
     Replace { spare: Name, silent_ms: u64 },
     /// The server has been silent for `silent_ms`, but the profile cannot move: files a receipt.
     Stay { problem: MoveProblem, silent_ms: u64 },
+    /// The application has failed on its server: begins a move to a spare, as `Stop` does.
+    Relocate { spare: Name, failure: MoveProblem, force: bool },
     /// Begins a live move: the target creates its devices, and the binding stays active.
     Prepare { to: Name },
     /// The guest has resumed on the prepared target: begins the release.
@@ -379,6 +381,12 @@ pub enum Operation {
         step: MoveStep,
         if_match: Option<Revision>,
     },
+    /// Changes a profile's [`ServiceState`](twinrail_proto::domain::ServiceState).
+    ControlService {
+        profile: Name,
+        action: ServiceAction,
+        if_match: Option<Revision>,
+    },
     /// Replaces the claims of a deployed profile, as its server requested at the profile's revision `if_match`.
     /// Rejected if another profile has claimed one of the disks.
     Claim {
@@ -431,4 +439,15 @@ pub enum Operation {
 
 impl Command {
     pub const NEWEST_RULES: u8 = rules::NEWEST;
+}
+
+/// Each action also forgets the servers on which the application has failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ServiceAction {
+    Stop,
+    Start,
+    Restart,
+    /// The leader records that the application is stable again.
+    Settle,
 }

@@ -49,7 +49,7 @@ use twinrail_proto::domain::{
 };
 
 pub use bandwidth::{Link, LinkLoad, LinkSpeeds, reservable};
-pub use command::{Command, MoveStep, Operation, ProfileSpec, VhbaSpec, VnicSpec};
+pub use command::{Command, MoveStep, Operation, ProfileSpec, ServiceAction, VhbaSpec, VnicSpec};
 pub use compatibility::{Vocabulary, rules};
 pub use invariants::Violation;
 pub use outcome::{Applied, Audience, Change, Effect, Event, Outcome};

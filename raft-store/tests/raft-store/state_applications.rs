@@ -236,3 +236,14 @@ fn a_deployed_virtual_machine_keeps_the_names_of_its_devices() {
     refused(&mut cluster, "update-vnic b/eth0 prod,macs,address=10.0.0.2/24", "configure the guest");
     refused(&mut cluster, "move c prepare s2", "virtual machine");
 }
+
+#[test]
+fn recovery_settings_follow_an_updating_template() {
+    let mut cluster = site();
+    cluster.run("template site updating service=web restart\nprofile b template=site apart=shops");
+    assert_eq!(profile(&cluster, "b").application.recovery.restart_limit(), Some(3));
+    refused(&mut cluster, "update-profile b service=web", "on_failure");
+    cluster.run("update-template site updating service=web");
+    let recovery = profile(&cluster, "b").application.recovery.clone();
+    assert_eq!((recovery.restart_limit(), recovery.apart), (None, "shops".parse().ok()));
+}

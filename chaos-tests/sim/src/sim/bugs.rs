@@ -38,6 +38,7 @@ twinrail_chaos_tests::named! { Bug "bug" {
     PermitUnrecorded "permit-unrecorded" "a director grants permits that the leader does not wait for",
     FailedStopIgnored "failed-stop-ignored" "a director takes a failed stop of a service for a success",
     FailedStartAwaited "failed-start-awaited" "a director keeps waiting for a service whose start has failed",
+    ExhaustionIgnored "exhaustion-ignored" "a service that has no restart left stays on its server",
 } }
 
 impl harness::Bug for Bug {

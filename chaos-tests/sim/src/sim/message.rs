@@ -156,6 +156,7 @@ pub struct ServicePlan {
     /// The revision at which a move asked for the stop.
     pub stopping_since: Option<Revision>,
     pub needs_permit: bool,
+    pub restart_limit: Option<u32>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

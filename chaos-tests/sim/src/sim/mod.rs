@@ -38,6 +38,7 @@ mod network;
 mod observation;
 pub mod params;
 mod queue;
+mod recovery;
 mod replacement;
 mod rng;
 pub mod run;

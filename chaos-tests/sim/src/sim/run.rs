@@ -13,6 +13,7 @@ use super::judge::Judge;
 use super::network::Node;
 use super::params::{FAILOVER_WITHIN, HEAL_WITHIN, Params, SAFETY, WARM_UP};
 use super::queue::{MILLI, Nanos, SECOND};
+use super::recovery::break_service;
 use super::replacement::{free_spares, lose_server};
 use super::rng::{Rng, Stream};
 use super::server::Server;
@@ -56,6 +57,8 @@ pub struct Figures {
     pub failover: Option<Nanos>,
     /// How long it took until a dead server's protected profiles served from a spare.
     pub replacement: Option<Nanos>,
+    /// How long it took until a service that was broken on its server ran on a spare.
+    pub recovery: Option<Nanos>,
 }
 
 impl Simulator for Sim {
@@ -75,11 +78,12 @@ impl Simulator for Sim {
     fn summary(all: &[Figures]) -> String {
         format!(
             "{} events per seed; recovery time: {}; vNIC failover time: {}; server replacement time: {}; \
-             {} moves ended; {} live moves completed; {} late announcements tolerated",
+             service recovery time: {}; {} moves ended; {} live moves completed; {} late announcements tolerated",
             all.iter().map(|it| it.events).sum::<u64>() / all.len().max(1) as u64,
             spread(all.iter().filter_map(|it| it.healed)),
             spread(all.iter().filter_map(|it| it.failover)),
             spread(all.iter().filter_map(|it| it.replacement)),
+            spread(all.iter().filter_map(|it| it.recovery)),
             all.iter().map(|it| it.moves).sum::<usize>(),
             all.iter().map(|it| it.live_moves).sum::<usize>(),
             all.iter().map(|it| it.tolerated).sum::<u64>(),
@@ -92,6 +96,7 @@ fn run(options: &Options, judge: Judge) -> Outcome {
     let mut world = World::new(options.seed, options.bug, schedule.clone(), judge);
     let mut chance = Rng::new(options.seed ^ 0x5eed, Stream::Faults);
     let (mut healed, mut failover, mut replacement) = (None, None, None);
+    let mut recovery = None;
     if world.run_until(WARM_UP + SAFETY) {
         let dead = chance.permille(DEAD_MINORITY).then(|| director(&mut chance, &world));
         healed = heal(&mut world, dead);
@@ -101,6 +106,10 @@ fn run(options: &Options, judge: Judge) -> Outcome {
         }
         if healed.is_some() && dead.is_none() && world.run_until(world.ctx.now + CALM) {
             failover = fail_over(&mut world, &mut chance);
+        }
+        if healed.is_some() && world.ctx.params.services && world.ctx.params.spare_servers > 0 {
+            free_spares(&mut world);
+            recovery = world.run_until(world.ctx.now + 2 * CALM).then(|| break_service(&mut world)).flatten();
         }
         settle(&mut world);
     }
@@ -120,6 +129,7 @@ fn run(options: &Options, judge: Judge) -> Outcome {
             healed,
             failover,
             replacement,
+            recovery,
         },
     }
 }

@@ -6,7 +6,7 @@ use twinrail_datapath_sys::EventFd;
 use twinrail_proto::domain::{DirectorId, Rail, RailAddresses};
 
 use super::{Completion, limits};
-use crate::commands::initiator::Home;
+use crate::commands::initiator::{Home, Timeouts};
 use crate::commands::rdma::DataPorts;
 use crate::lock;
 use crate::nbd::{Loan, Request, Ticket};
@@ -34,6 +34,7 @@ pub(super) enum Order {
     Mask(BTreeSet<u16>),
     Class(QosClass),
     Prepared(bool),
+    Timeouts(Timeouts),
     Rescan,
     /// Begin nothing any more.
     Close,

@@ -148,6 +148,10 @@ impl Thread {
                     self.engine.set_limit(class.policy.max_mbps);
                 }
                 Order::Prepared(prepared) => self.engine.set_prepared(prepared, now),
+                Order::Timeouts(timeouts) => {
+                    self.rails.initiator().set_timeouts(timeouts);
+                    self.engine.set_timeouts(timeouts);
+                }
                 Order::Rescan => self.engine.rescan(),
                 Order::Close => self.engine.close(now),
                 Order::Stop => goes_on = false,

@@ -11,7 +11,7 @@ use super::passthrough::ScsiDevice;
 use super::status::{Counts, DiskState, Path};
 use super::thread::Thread;
 use super::unit::Unit;
-use crate::commands::initiator::{Home, InitiatorConfig};
+use crate::commands::initiator::{Home, InitiatorConfig, Timeouts};
 use crate::commands::rdma::DataPorts;
 use crate::commands::tcp::AgentAddresses;
 use crate::lock;
@@ -91,6 +91,11 @@ impl Vhba {
     /// Whether this server is the target of a live move, and the guest has not resumed yet.
     pub fn set_prepared(&self, prepared: bool) {
         self.shared.inbound.put(Order::Prepared(prepared));
+    }
+
+    /// Also applies to the requests that are already waiting.
+    pub fn set_timeouts(&self, timeouts: Timeouts) {
+        self.shared.inbound.put(Order::Timeouts(timeouts));
     }
 
     pub fn set_mask(&self, mask: BTreeSet<u16>) {

@@ -83,6 +83,11 @@ impl<T> Translator<T> {
         }
     }
 
+    /// Changes [`Patience::hold`].
+    pub fn set_hold(&mut self, hold: Duration) {
+        self.patience.hold = hold;
+    }
+
     /// The unit has said of itself something else since. Its blocks must be as long as before: requests were cut by that.
     pub fn set_facts(&mut self, facts: UnitFacts) {
         assert_eq!(facts.block_length, self.facts.block_length, "the block size must not change");

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use twinrail_proto::domain::{
     AdapterId, Application, Binding, BindingPhase, MacAddress, MacSource, MoveState, OnServerLoss, PendingRelease,
-    Prepared, Profile, ProfileMove, Server, Vnic, VnicSettings,
+    Prepared, Profile, ProfileMove, Server, ServiceState, Vnic, VnicSettings,
 };
 
-use crate::spares::{Agents, Decision, Fleet, Loss, NO_SPARE, Report, TOO_MANY_SERVERS_LOST, Verdict};
+use crate::spares::{Agents, Decision, Defined, Fleet, Loss, NO_SPARE, Report, TOO_MANY_SERVERS_LOST, Verdict};
 use crate::testing::name;
 
 #[derive(Default)]
@@ -46,12 +46,19 @@ impl Cluster {
             labels,
             rail_mbps: None,
         };
-        let applications = self.agents.entry(name(called)).or_default();
+        let offer = self.agents.entry(name(called)).or_default();
         for (key, value) in options.iter().filter_map(|it| it.split_once('=')) {
             match key {
                 "mbps" => server.rail_mbps = value.parse().ok(),
                 "room" => server.max_adapters = value.parse().unwrap(),
-                "app" | "exclusive" => _ = applications.insert(name(value), key == "exclusive"),
+                "app" | "exclusive" => {
+                    offer
+                        .applications
+                        .insert(name(value), Defined { is_exclusive: key == "exclusive", ..Defined::default() });
+                }
+                "uid" => offer.applications.values_mut().for_each(|defined| defined.uid = value.parse().ok()),
+                "defect" => offer.applications.values_mut().for_each(|defined| defined.defect = Some(value.into())),
+                "device" => _ = offer.own_devices.insert(name(value)),
                 _ => _ = server.labels.insert(key.to_owned(), value.to_owned()),
             }
         }
@@ -82,12 +89,17 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
         prepared: None,
         claims: Default::default(),
     };
+    let mut service_state = ServiceState::default();
     let mut application = Application { on_server_loss: OnServerLoss::Spare, ..Application::default() };
     for (key, value) in options.iter().map(|it| it.split_once('=').unwrap_or((it, ""))) {
         let to = value.parse().ok();
         match key {
             "unprotected" => application.on_server_loss = OnServerLoss::Stay,
             "app" => application.service = to,
+            "uid" => binding.claims.uid = value.parse().ok(),
+            "apart" => application.recovery.apart = to,
+            "maintenance" => application.recovery.maintenance = true,
+            "failed" => service_state.failed_on.extend(to),
             "min50" => vnic.settings.qos = Some(name(key)),
             "device" => vnic.device_name = to,
             "prepared" => binding.prepared = to.map(|server| Prepared { server, since: Default::default() }),
@@ -96,14 +108,32 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
             "from" => {
                 let (from, to, state) = (name(value), Some(name(server)), MoveState::Done);
                 let (server_lost, began, steps, problem) = Default::default();
-                last_move =
-                    Some(Box::new(ProfileMove { from, to, state, server_lost, live: false, began, steps, problem }));
+                last_move = Some(Box::new(ProfileMove {
+                    from,
+                    to,
+                    state,
+                    server_lost,
+                    live: false,
+                    began,
+                    steps,
+                    problem,
+                    failure: None,
+                }));
             }
             _ => _ = application.spare_labels.insert(key.to_owned(), value.to_owned()),
         }
     }
     let (vnics, binding) = ([(name(called), vnic)].into(), Some(binding));
-    Profile { name: name(called), template: None, vnics, vhbas: [].into(), binding, application, last_move }
+    Profile {
+        name: name(called),
+        template: None,
+        vnics,
+        vhbas: [].into(),
+        binding,
+        application,
+        last_move,
+        service_state,
+    }
 }
 
 fn lost(servers: &str, verdict: Verdict) -> Report {
@@ -142,10 +172,18 @@ fn a_profile_goes_only_to_a_spare_that_fits() {
         ("x1, x2, a s1, b s1 releasing=x2", "a x2"),
         ("x1 room=1, x2, a s1, b s1", "a x2, b x2"),
         ("x1 room=1, x2 room=1, a s1, b s1", "a x1, b x2"),
-        ("x1, a s1 unprotected, b s1 pending=s2, c s1 pending, d s1 releasing=s2", ""),
+        ("x1, a s1 unprotected, b s1 pending=s2, c s1 pending, d s1 releasing=s2", "b s2"),
+        ("x1 app=db, a s1 app=db pending=s2", "a x1"),
         ("x1 off, x2, a s1 pending=x1", "a x2"),
         ("x1 mbps=99, x2 mbps=100, a s1 min50, b s1 min50", "a x2, b x2"),
         ("x1 mbps=80, x2 mbps=80, a s1 min50, b s1 min50", "a x1, b x2"),
+        ("x1 device=a, x2, a s1", "a x2"),
+        ("x1 app=db defect=gone, a s1 app=db", "a: x1 cannot run the application db: gone"),
+        ("x1 app=db uid=7, x2 app=db uid=8, a s1 app=db uid=8", "a x2"),
+        ("x1, x2, a s1 apart=g, b s1 apart=g, c s1 apart=h", "a x1, b x2, c x1"),
+        ("x1, a s1 apart=g, b s1 apart=g", "a x1, b: x1 has profile a, from which it is kept apart"),
+        ("x1, x2, a s1 failed=x1", "a x2"),
+        ("x1, a s1 failed=x1", "a x1"),
         ("x1, a s1 prepared=s2", "a x1"),
         ("x1 mbps=80, a s1 min50, b s1 min50", "a x1, b x1"),
     ] {
@@ -229,10 +267,13 @@ fn coverage_counts_the_losses_that_are_certainly_covered() {
         ("x1 app=db, x2, a s1 app=db, b s2 app=db, c s3", Some((2, 3, 1, ""))),
         ("x1 room=1, x2 room=1, a s1, b s1", Some((2, 2, 1, ""))),
         ("x1, a s1, b s2 app=db", Some((1, 2, 0, "b"))),
+        ("x1 device=a, a s1", Some((1, 1, 0, "a"))),
+        ("x1, a s1 failed=x1", Some((1, 1, 0, "a"))),
+        ("x1, a s1, b s2 maintenance", Some((1, 2, 0, "b"))),
         ("x1, a x1 from=s1", Some((0, 1, 0, "a"))),
     ] {
         let parsed = Cluster::parse(cluster);
-        let found = parsed.fleet().coverage().map(|it| {
+        let found = parsed.fleet().coverage(&[].into()).map(|it| {
             let uncovered = it.uncovered.first().map_or("", |(profile, _)| profile.name.as_str());
             (it.available_spares, it.protected_profiles, it.losses_covered, uncovered)
         });
@@ -248,4 +289,14 @@ fn a_guarantee_blocks_an_evacuation_but_never_costs_a_lost_server_its_spare() {
     assert_eq!(evacuate(None), "a x2");
     let slow = &cluster.servers[3].name;
     assert_eq!(evacuate(Some(slow)), "a: x1 would have guarantees of 50 Mb/s, but one rail allows 40 Mb/s");
+}
+
+#[test]
+fn maintenance_stops_a_takeover_but_not_an_evacuation() {
+    let cluster = Cluster::parse("x1, a s1 maintenance apart=g, b s2 apart=g");
+    let takeover = cluster.fleet().decide(&lost("s1", Verdict::Lost), &[].into()).remove(0);
+    assert_eq!(takeover.target.unwrap_err().reason, "REASON_MAINTENANCE");
+    let evacuate = |target| show(cluster.fleet().evacuate(&[&cluster.profiles[0]], target));
+    assert_eq!(evacuate(None), "a x1");
+    assert_eq!(evacuate(Some(&name("s2"))), "a: s2 has profile b, from which it is kept apart");
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use twinrail_proto::domain::Name;
 
-use crate::spares::{Signs, Verdict, Watch};
+use crate::spares::{Signs, Verdict, Wait, Watch};
 use crate::testing::{at, name};
 
 const END: u64 = 1_000;
@@ -19,10 +19,12 @@ enum Fault {
     /// The kernel of s1 refuses hellos.
     Refuses(Range<u64>),
     NoQuorum(Range<u64>),
+    /// The kernels of silent servers keep sending frames.
+    Traffic,
     /// No profile asks for a spare.
     Unprotected(Range<u64>),
 }
-use Fault::{Goodbye, NoQuorum, Off, Refuses, Unprotected};
+use Fault::{Goodbye, NoQuorum, Off, Refuses, Traffic, Unprotected};
 
 /// The changes of the verdict about s1, each with its time.
 fn timeline(faults: &[Fault]) -> String {
@@ -36,6 +38,7 @@ fn timeline(faults: &[Fault]) -> String {
             let refuses = any(&|it| matches!(it, Refuses(time) if number == 1 && time.contains(&second)));
             signs.heard = signs.heard.max((!is_off).then_some(now));
             signs.refused = signs.refused.max(refuses.then_some(now));
+            signs.traffic = any(&|it| matches!(it, Traffic)).then_some(now);
             signs.goodbye = is_off && any(&|it| matches!(it, Goodbye));
             let is_unprotected = any(&|it| matches!(it, Unprotected(time) if time.contains(&second)));
             signs.observed_since = (!is_unprotected).then(|| signs.observed_since.unwrap_or(now));
@@ -110,5 +113,38 @@ fn servers_that_vanish_together_are_held_while_they_are_too_many() {
         ("most do not boot", &[Off(1..=6, 0..END)], "10 unconfirmed, 310 6/10"),
     ] {
         assert_eq!(timeline(faults), expected, "{case}");
+    }
+}
+
+#[test]
+fn traffic_does_not_save_a_server_whose_agent_hangs() {
+    for (case, faults, expected) in [
+        ("hung", &[s1(), Traffic][..], "160 lost"),
+        ("a pause", &[Off(1..=1, 101..159), Traffic], ""),
+        ("no agent", &[s1(), Traffic, Refuses(101..END)], ""),
+        ("orderly stop", &[s1(), Traffic, Goodbye], ""),
+        ("a new agent hangs", &[s1(), Traffic, Refuses(101..201)], "260 lost"),
+        ("many agents hang", &[s1(), Off(2..=6, 105..END), Traffic], "160 6/10"),
+    ] {
+        assert_eq!(timeline(faults), expected, "{case}");
+    }
+}
+
+#[test]
+fn each_withheld_replacement_has_a_reason() {
+    let now = at(30_000);
+    let silent = Signs { heard: Some(at(5_000)), observed_since: Some(at(0)), ..Signs::default() };
+    for (signs, quorum, expected) in [
+        (Signs { heard: Some(at(25_000)), ..silent }, 0..=30, None),
+        (Signs { traffic: Some(now), ..silent }, 0..=30, Some(Wait::SignsOfLife)),
+        (Signs { goodbye: true, ..silent }, 0..=30, Some(Wait::OrderlyStop)),
+        (Signs { refused: Some(now), ..silent }, 0..=30, Some(Wait::NoAgent)),
+        (silent, 10..=30, Some(Wait::Unseen)),
+        (silent, 0..=6, Some(Wait::Quorum)),
+    ] {
+        let mut watch = Watch::default();
+        quorum.for_each(|second| watch.on_quorum(at(second * 1_000)));
+        watch.judge(&[(&name("s1"), signs)], Duration::from_secs(10), now);
+        assert_eq!(watch.withheld().get(&name("s1")).copied(), expected);
     }
 }

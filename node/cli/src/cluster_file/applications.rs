@@ -1,10 +1,10 @@
-//! Plans a profile's mounts, service and spare settings.
+//! Plans a profile's mounts, service, recovery and spare settings.
 //!
 //! * The profile of an updating template has the template's settings plus those of its entry.
 //! * An entry that names a copied template and lists no adapters inherits, and later keeps, the settings that it omits.
 //! * Every other entry is complete, except that mounts which it omits are kept.
 
-use twinrail_proto::domain::{Application, Name, ResourceKind};
+use twinrail_proto::domain::{Application, Name, Recovery, ResourceKind};
 use twinrail_proto::grpc::convert::{resource_name, write_application};
 use twinrail_proto::grpc::v1;
 
@@ -12,6 +12,7 @@ use super::calls::Call;
 use super::context::{Context, Edits};
 use super::entries::{Profile, Template};
 use super::step::differences;
+use super::values::RestartLimit;
 use crate::commands::HasApplication;
 
 /// Runs after the edits of adapters, because a mount needs its vHBA.
@@ -46,8 +47,17 @@ fn after(context: &Context<'_>, before: Application) -> Application {
         None if context.template.is_some() && !context.is_listed_only() => before,
         None => Application { mounts: before.mounts, ..Default::default() },
     };
-    let after = base.with(&context.wanted.application());
-    Application { on_server_loss: context.wanted.on_server_loss.unwrap_or(after.on_server_loss), ..after }
+    let wanted = context.wanted;
+    let after = base.with(&wanted.application());
+    // A default that the entry states, such as `maintenance = false`, overrides an inherited value.
+    let recovery = Recovery {
+        on_failure: wanted.on_failure.unwrap_or(after.recovery.on_failure),
+        max_restarts: wanted.max_restarts.map_or(after.recovery.max_restarts, RestartLimit::get),
+        apart: after.recovery.apart,
+        spare_old_server: wanted.spare_old_server.unwrap_or(after.recovery.spare_old_server),
+        maintenance: wanted.maintenance.unwrap_or(after.recovery.maintenance),
+    };
+    Application { on_server_loss: wanted.on_server_loss.unwrap_or(after.on_server_loss), recovery, ..after }
 }
 
 fn conflicts(template: &Application, profile: &Application) -> Vec<String> {

@@ -1,17 +1,19 @@
 //! The mounts, service and spare settings that profiles and templates share: their options and their display.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use clap::builder::NonEmptyStringValueParser;
 use clap::{Args, ValueEnum};
 use comfy_table::Table;
+use twinrail_proto::domain::MountOption;
 use twinrail_proto::grpc::convert::ApplicationFields;
 use twinrail_proto::grpc::v1;
 
+use super::recovery::{self, RecoveryOptions};
 use crate::failure::Failure;
 use crate::output::table;
 use crate::spec::{Words, edit_map, label};
-use crate::text::{NOTHING, labels, or_none, word};
+use crate::text::{NOTHING, labels, or_none, or_nothing, word};
 
 /// A message with the fields of [`ApplicationFields`].
 pub trait HasApplication {
@@ -20,29 +22,36 @@ pub trait HasApplication {
 }
 
 macro_rules! has_application {
-    ($($Message:ident),*) => {$(
+    ($Message:ident) => {
+        has_application!($Message:
+            mounts, service, on_server_loss, spare_labels, vm,
+            on_failure, max_restarts, apart, spare_old_server, maintenance
+        );
+    };
+    ($Message:ident: $($field:ident),*) => {
         impl HasApplication for v1::$Message {
             fn application_fields(&self) -> ApplicationFields {
-                let Self { mounts, service, on_server_loss, spare_labels, vm, .. } = self.clone();
-                ApplicationFields { mounts, service, on_server_loss, spare_labels, vm }
+                let Self { $($field,)* .. } = self.clone();
+                ApplicationFields { $($field),* }
             }
 
             fn with_application(self, fields: ApplicationFields) -> Self {
-                let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm } = fields;
-                Self { mounts, service, on_server_loss, spare_labels, vm, ..self }
+                Self { $($field: fields.$field,)* ..self }
             }
         }
-    )*};
+    };
 }
 
-has_application!(Profile, Template);
+has_application!(Profile);
+has_application!(Template);
 
 #[derive(Args, Clone, Debug)]
 pub struct ApplicationOptions {
     /// Mount a file system, as NAME,vhba=VHBA,lun=LUN (repeatable).
     ///
     /// The server mounts it on /mnt/twinrail/PROFILE/NAME. It replaces an existing mount with that name. Optional keys:
-    /// partition=NUMBER, read-only. Twinrail never formats a disk.
+    /// partition=NUMBER, read-only, options=OPTION+OPTION. The options are dirsync, discard, lazytime, noatime,
+    /// nodiratime, noexec and sync. Twinrail never formats a disk.
     #[arg(long, value_parser = mount)]
     mount: Vec<(String, v1::Mount)>,
     /// Remove a mount (repeatable). The data on the disk is kept.
@@ -69,6 +78,8 @@ pub struct ApplicationOptions {
     /// The adapters belong to the server (default).
     #[arg(long, conflicts_with = "vm")]
     no_vm: bool,
+    #[command(flatten)]
+    recovery: RecoveryOptions,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
@@ -94,6 +105,7 @@ impl ApplicationOptions {
             Some(OnServerLoss::Spare) => v1::OnServerLoss::Spare.into(),
             None => fields.on_server_loss,
         };
+        self.recovery.apply_to(&mut fields);
         Ok(message.with_application(fields))
     }
 
@@ -101,43 +113,53 @@ impl ApplicationOptions {
     pub fn removes_settings(&self) -> bool {
         self.no_service
             || self.no_vm
+            || self.recovery.removes_settings()
             || self.on_server_loss == Some(OnServerLoss::Stay)
             || !(self.remove_mount.is_empty() && self.remove_spare_label.is_empty())
     }
 }
 
-/// `data,vhba=hba0,lun=1,partition=2,read-only`, for clap.
+/// `data,vhba=hba0,lun=1,partition=2,read-only,options=noatime+discard`, for clap. An option may also stand alone, as
+/// in fstab.
 fn mount(text: &str) -> Result<(String, v1::Mount), String> {
-    const EXPECTED: &str = "expected NAME,vhba=VHBA,lun=LUN[,partition=NUMBER][,read-only]";
+    const EXPECTED: &str = "expected NAME,vhba=VHBA,lun=LUN[,partition=NUMBER][,read-only][,options=OPTION+OPTION]";
     let mut parts = text.split(',').map(str::trim);
     let name = parts.next().filter(|it| !it.is_empty() && !it.contains('=')).ok_or(EXPECTED)?;
-    let (flags, pairs): (Vec<_>, Vec<_>) = parts.partition(|it| *it == "read-only");
-    let words = Words::new(name, pairs.into_iter(), &["vhba", "lun", "partition"]);
+    let read_only = parts.clone().any(|part| part == "read-only");
+    let parts = parts.filter(|part| *part != "read-only");
+    let (pairs, mut options): (Vec<_>, Vec<_>) = parts.partition(|part| part.contains('='));
+    let words = Words::new(name, pairs.into_iter(), &["vhba", "lun", "partition", "options"]);
     let words = words.map_err(|problem| format!("{problem}; {EXPECTED}"))?;
     let (vhba, lun) = words.get("vhba").zip(words.number("lun")?).ok_or(EXPECTED)?;
     let partition = words.number("partition")?.unwrap_or_default();
-    Ok((name.to_owned(), v1::Mount { vhba: vhba.to_owned(), lun, partition, read_only: !flags.is_empty() }))
+    options.extend(words.get("options").unwrap_or_default().split_terminator('+'));
+    let options: Result<BTreeSet<MountOption>, _> = options.into_iter().map(str::parse).collect();
+    let options = options.map_err(|problem| format!("{problem}; {EXPECTED}"))?;
+    let options = options.iter().map(ToString::to_string).collect();
+    Ok((name.to_owned(), v1::Mount { vhba: vhba.to_owned(), lun, partition, read_only, options }))
 }
 
 /// The lines of `show`. A profile or template without an application has none.
 pub fn setting_facts(message: &impl HasApplication) -> Vec<(&'static str, String)> {
-    let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm } = message.application_fields();
+    let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm, .. } = message.application_fields();
     let to_spare = on_server_loss == i32::from(v1::OnServerLoss::Spare);
     let mut facts = Vec::from_iter((!service.is_empty()).then_some(("service", service)));
     if to_spare || !(facts.is_empty() && mounts.is_empty() && spare_labels.is_empty()) {
         facts.push(("on server loss", if to_spare { "spare" } else { "stay" }.to_owned()));
     }
     facts.extend((!spare_labels.is_empty()).then(|| ("spare labels", labels(&spare_labels))));
+    facts.extend(recovery::setting_facts(&message.application_fields()));
     facts.extend(vm.then(|| ("used by", "a virtual machine".to_owned())));
     facts
 }
 
 /// `directory` contains the mounts on the server. It is empty if unknown.
 pub fn mount_part(mounts: &BTreeMap<String, v1::Mount>, directory: &str) -> Option<(&'static str, Table)> {
-    let rows = mounts.iter().map(|(name, v1::Mount { vhba, lun, partition, read_only })| {
+    let rows = mounts.iter().map(|(name, v1::Mount { vhba, lun, partition, read_only, options })| {
         let mode = if *read_only { "read-only" } else { "read-write" };
+        let mode: Vec<&str> = [mode].into_iter().chain(options.iter().map(String::as_str)).collect();
         let path = if directory.is_empty() { NOTHING.to_owned() } else { format!("{directory}/{name}") };
-        vec![name.clone(), vhba.clone(), lun.to_string(), or_none(*partition), mode.to_owned(), path]
+        vec![name.clone(), vhba.clone(), lun.to_string(), or_none(*partition), mode.join(","), path]
     });
     (!mounts.is_empty()).then(|| ("mounts", table(&["NAME", "VHBA", "LUN", "PARTITION", "MODE", "PATH"], rows)))
 }
@@ -157,6 +179,25 @@ pub fn state_text(status: Option<&v1::ApplicationStatus>) -> String {
         state => word(state.as_str_name(), "APPLICATION_STATE_"),
     };
     current_step(status).map_or(state.clone(), |step| format!("{state} ({})", step.name))
+}
+
+/// The cell in `profile list`: `running, 2 restarts, MAINTENANCE`.
+pub fn state_summary(profile: &v1::Profile) -> String {
+    let mut parts = Vec::new();
+    if let Some(status) = &profile.application {
+        parts.push(state_text(Some(status)));
+        match status.restarts {
+            0 => {}
+            1 => parts.push("1 restart".to_owned()),
+            restarts => parts.push(format!("{restarts} restarts")),
+        }
+        parts.extend(status.recovery_problem.as_ref().map(|_| "NO RECOVERY".to_owned()));
+        parts.extend(status.warnings.first().map(|_| "WARNING".to_owned()));
+    } else if profile.stopped {
+        parts.push("stopped".to_owned());
+    }
+    parts.extend(profile.maintenance.then(|| "MAINTENANCE".to_owned()));
+    or_nothing(&parts.join(", "))
 }
 
 pub fn step_part(status: &v1::ApplicationStatus) -> Option<(&'static str, Table)> {
@@ -189,13 +230,14 @@ pub mod tests {
 
     #[test]
     fn a_mount_needs_a_name_a_vhba_and_a_lun() {
-        let expected = v1::Mount { vhba: "hba0".into(), lun: 1, partition: 2, read_only: true };
+        let expected = v1::Mount { vhba: "hba0".into(), lun: 1, partition: 2, read_only: true, options: Vec::new() };
         assert_eq!(mount("data,read-only,vhba=hba0,lun=1,partition=2"), Ok(("data".into(), expected)));
         for (text, part) in [
             ("vhba=hba0,lun=1", "expected NAME"),
             ("data,vhba=hba0", "lun=LUN"),
             ("data,vhba=hba0,lun=x", "lun=x is not a number"),
             ("data,vhba=hba0,lun=1,ro", "[,read-only]"),
+            ("data,vhba=hba0,lun=1,options=noatime+suid", "\"suid\" is not an allowed mount option; use dirsync"),
         ] {
             assert!(mount(text).unwrap_err().contains(part), "{text}");
         }
@@ -213,5 +255,29 @@ pub mod tests {
         let none = "--remove-mount a --remove-mount b --no-service --on-server-loss stay --remove-spare-label r";
         assert_eq!(setting_facts(&after(none).unwrap()), []);
         assert!(matches!(after("--remove-mount c"), Err(Failure::Usage(text)) if text.contains("no such mount")));
+    }
+
+    #[test]
+    fn mount_options_are_listed_or_stand_alone() {
+        for text in ["options=noatime+discard", "noatime,discard", "options=noatime,discard,noatime"] {
+            let (_, mount) = mount(&format!("data,vhba=hba0,lun=1,{text}")).unwrap();
+            assert_eq!(mount.options, ["discard", "noatime"], "{text}");
+            assert!(!mount.read_only);
+        }
+    }
+
+    #[test]
+    fn the_list_shows_what_needs_attention() {
+        assert_eq!(state_summary(&v1::Profile::default()), "-");
+        assert_eq!(state_summary(&v1::Profile { stopped: true, ..Default::default() }), "stopped");
+        let status = v1::ApplicationStatus {
+            state: v1::ApplicationState::Failed.into(),
+            restarts: 3,
+            recovery_problem: Some(v1::Problem::default()),
+            warnings: vec![v1::Problem::default()],
+            ..Default::default()
+        };
+        let profile = v1::Profile { application: Some(status), maintenance: true, ..Default::default() };
+        assert_eq!(state_summary(&profile), "FAILED, 3 restarts, NO RECOVERY, WARNING, MAINTENANCE");
     }
 }

@@ -4,7 +4,7 @@ use clap::Args;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
 
-use super::settle::{Change, Deadline, Goal, get, mark_done, pending_text, settle_until};
+use super::settle::{Change, Deadline, Goal, get, mark_done, pending_text, settle_until, warn_of_risks};
 use crate::Format;
 use crate::failure::Failure;
 use crate::output::{render, say, table};
@@ -102,7 +102,10 @@ async fn wait_for_all(session: &Session, moves: &mut [Move]) -> Result<(), Failu
         let result = settle_until(session, &it.profile, change, &Goal::On(it.target.clone()), &mut deadline).await;
         has_failed |= matches!(result, Err(Failure::Stopped(_)));
         match result {
-            Ok(_) => it.outcome.iter_mut().for_each(mark_done),
+            Ok(profile) => {
+                warn_of_risks(&profile, it.outcome.as_ref());
+                it.outcome.iter_mut().for_each(mark_done);
+            }
             Err(Failure::Stopped(text) | Failure::NotInForce(text)) => {
                 problems.push(format!("\n{}: {text}", short(&it.profile)));
             }

@@ -107,6 +107,7 @@ impl Readable for v1::Failover {
             let mut facts = vec![("name", short(&self.name)), ("cause", cause(self))];
             facts.extend(record.server_lost.then(|| ("last seen", time(start))));
             facts.push(("began", time(record.begin_time.as_ref())));
+            facts.extend(record.failure.as_ref().map(|failure| ("failure", failure.text.clone())));
             facts.extend(record.problem.as_ref().map(|it| ("problem", it.text.clone())));
             return facts;
         }

@@ -84,6 +84,7 @@ fn problem(text: &str) -> Option<v1::Problem> {
 fn failed_move() -> v1::ProfileMove {
     v1::ProfileMove {
         live: false,
+        failure: None,
         profile: "profiles/web-1".into(),
         from: "servers/s1".into(),
         to: "servers/s2".into(),
@@ -104,8 +105,8 @@ fn an_application() {
         problem,
     };
     let options = super::application::tests::options(
-        "--mount data,vhba=hba0,lun=1 --mount static,vhba=hba0,lun=2,partition=1,read-only --service nginx \
-         --on-server-loss spare --spare-label rack=r1",
+        "--mount data,vhba=hba0,lun=1,noatime --mount static,vhba=hba0,lun=2,partition=1,read-only --service nginx \
+         --on-server-loss spare --spare-label rack=r1 --on-failure move --apart web --spare-old-server --maintenance",
     );
     let words: super::vnic::VnicWords =
         "eth0,lan=prod,mac-pool=macs,ip-pool=ips,route=default@10.0.0.1,device-name=web0".parse().unwrap();
@@ -121,7 +122,11 @@ fn an_application() {
                 step("start", v1::StepState::Waiting, 0, None),
             ],
             mount_directory: "/mnt/twinrail/web-1".into(),
+            restarts: 3,
+            recovery_problem: problem("no spare has the label rack=r1"),
+            warnings: Vec::from_iter(problem("profile web-2 of group web is on the same server")),
         }),
+        stopped: true,
         last_move: Some(failed_move()),
         ..Default::default()
     };
@@ -144,6 +149,15 @@ fn the_receipt_of_a_move() {
     let content = Some(v1::event::Content::Failover(failover.clone()));
     let event = v1::Event { revision: 42, change: v1::ChangeType::Created.into(), resource: name, content };
     insta::assert_snapshot!(format!("{}\n\n{}", describe(&failover, now()), super::event::line(&event)));
+}
+
+#[test]
+fn the_receipt_of_an_automatic_move() {
+    let record = v1::ProfileMove { failure: problem("port 80 refuses connections"), ..failed_move() };
+    let failover = v1::Failover { cause: Some(v1::failover::Cause::ProfileMove(record)), ..Default::default() };
+    let text = describe(&failover, now());
+    assert!(text.contains("application failed on s1, automatic move to s2: FAILED"), "{text}");
+    assert!(text.contains("failure  port 80 refuses connections"), "{text}");
 }
 
 #[test]

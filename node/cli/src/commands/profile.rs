@@ -7,13 +7,14 @@ use comfy_table::Table;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
 
-use super::application::{mount_part, setting_facts, state_text, step_part};
+use super::application::{mount_part, setting_facts, state_summary, state_text, step_part};
 use super::profile_edit::{NewProfile, ProfileChange};
 use super::profile_move::{is_unfinished, step_table, summary};
+use super::profile_service::ServiceControl;
 use super::settle::{Change, Goal, binding, get, mark_done, pending_text, settle};
 use super::vhba::vhba_row;
 use super::vnic::vnic_row;
-use super::{libvirt, live_move, server, stamp_facts};
+use super::{libvirt, live_move, recovery, server, stamp_facts};
 use crate::Precondition;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
@@ -35,7 +36,7 @@ pub enum ProfileCommand {
     },
     /// Create a profile and allocate its MAC addresses and WWNs.
     Create(NewProfile),
-    /// Change a profile's mounts, service or spare settings.
+    /// Change a profile's mounts, service, recovery or spare settings.
     ///
     /// Changing the mounts or the service of a deployed profile restarts its service. To change adapters, use
     /// `twinrail vnic` and `twinrail vhba`.
@@ -60,8 +61,9 @@ pub enum ProfileCommand {
     },
     /// Deploy a profile on a server and wait until its adapters and application are ready.
     ///
-    /// If the application fails to start, the command fails, but the profile stays deployed and the agent keeps
-    /// retrying.
+    /// If the application fails to start, the command fails, but the profile stays deployed. The agent retries the
+    /// start, within the limits of the profile's --on-failure setting. A stopped profile is deployed without starting
+    /// its service.
     Deploy {
         /// Name of the profile.
         name: String,
@@ -112,6 +114,20 @@ pub enum ProfileCommand {
         #[command(flatten)]
         how: Binding,
     },
+    /// Stop a profile's service and wait until it has stopped.
+    ///
+    /// The profile keeps its adapters, addresses and mounts. The service stays stopped until you start it, even if the
+    /// profile moves. To fill a new disk before the first start, stop the profile and then deploy it.
+    Stop(ServiceControl),
+    /// Start a profile's stopped or failed service and wait until it is running.
+    ///
+    /// This also resets the limits on automatic restarts and moves. A working service is not affected. The service of
+    /// an undeployed profile starts when the profile is deployed.
+    Start(ServiceControl),
+    /// Restart a deployed profile's service and wait until it is running.
+    ///
+    /// This also resets the limits on automatic restarts and moves. The file systems stay mounted.
+    Restart(ServiceControl),
     /// Print the network interfaces and disks of a virtual machine's profile, for its libvirt domain.
     ///
     /// The profile must be deployed. The XML is the same on every server.
@@ -169,6 +185,9 @@ impl ProfileCommand {
                 );
             }
             Self::Move { name, server, live, how } => move_to(session, &name, &server, live, how).await?,
+            Self::Stop(control) => control.stop(session).await?,
+            Self::Start(control) => control.start(session).await?,
+            Self::Restart(control) => control.restart(session).await?,
             Self::LibvirtXml { name } => libvirt::print(session, &name).await?,
         }
         Ok(())
@@ -181,7 +200,7 @@ async fn deploy(session: &Session, name: &str, server: &str, how: Binding) -> Re
     let mut response =
         send!(session, profiles.deploy_profile(DeployProfileRequest { name: name.clone(), server, etag }));
     if !how.no_wait && !session.dry_run() {
-        response.profile = Some(settle(session, &name, Change::Deployment, &goal).await?);
+        response.profile = Some(settle(session, &name, Change::Deployment, &goal, response.outcome.as_ref()).await?);
     }
     session.print_changed(&response, response.profile.as_ref(), response.outcome.as_ref(), "deployed");
     Ok(())
@@ -231,7 +250,7 @@ async fn follow_release(
         return Ok(!outcome.pending && !profile.last_move.as_ref().is_some_and(is_unfinished));
     }
     blockers().for_each(|it| eprintln!("waiting: {}", it.text));
-    *profile = settle(session, &profile.name, Change::release_of(profile), goal).await?;
+    *profile = settle(session, &profile.name, Change::release_of(profile), goal, Some(outcome)).await?;
     mark_done(outcome);
     Ok(true)
 }
@@ -253,7 +272,7 @@ impl Readable for v1::Profile {
             self.vhbas.len().to_string(),
             age(self.create_time.as_ref(), now),
             server_state(self),
-            state_text(self.application.as_ref()),
+            state_summary(self),
         ]
     }
 
@@ -266,8 +285,13 @@ impl Readable for v1::Profile {
         facts.extend(super::adapter::shared_disks(self).map(|text| ("SHARED", text)));
         facts.extend(setting_facts(self));
         facts.extend(self.application.as_ref().map(|it| ("application", state_text(Some(it)))));
+        if self.stopped {
+            facts.push(("stopped", format!("until you run `twinrail profile start {}`", short(&self.name))));
+        }
+        facts.extend(self.application.iter().flat_map(recovery::status_facts));
         if let Some(record) = &self.last_move {
             facts.push(("last move", format!("{}, began {}", summary(record), time(record.begin_time.as_ref()))));
+            facts.extend(record.failure.as_ref().map(|failure| ("move cause", failure.text.clone())));
             facts.extend(record.problem.as_ref().map(|it| ("move problem", it.text.clone())));
         }
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));

@@ -9,6 +9,7 @@ use twinrail_proto::grpc::v1;
 
 use super::adapter::ATTEMPTS;
 use super::application::{ApplicationOptions, HasApplication};
+use super::recovery;
 use super::settle::{Change, follow, get};
 use super::verbs::present;
 use super::vhba::VhbaWords;
@@ -51,7 +52,7 @@ pub struct ProfileChange {
     application: ApplicationOptions,
     #[command(flatten)]
     precondition: Precondition,
-    /// Wait until the application is running on its server.
+    /// Wait until the change has taken effect on the profile's server.
     #[arg(long)]
     wait: bool,
 }
@@ -91,6 +92,7 @@ fn without_inherited(
     if template.mode() == v1::TemplateMode::Updating {
         let is_complete = template.mounts.keys().all(|it| profile.mounts.contains_key(it))
             && template.spare_labels.keys().all(|it| profile.spare_labels.contains_key(it))
+            && recovery::has_all_settings(&profile, &template)
             && (profile.vm || !template.vm)
             && (template.service.is_empty() || !profile.service.is_empty())
             && [v1::OnServerLoss::Stay, profile.on_server_loss()].contains(&template.on_server_loss());

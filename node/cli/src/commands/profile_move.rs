@@ -10,6 +10,11 @@ pub fn is_unfinished(record: &v1::ProfileMove) -> bool {
     matches!(record.state(), v1::MoveState::InProgress | v1::MoveState::Returning)
 }
 
+/// Whether the cluster began the move, and not an operator.
+pub fn is_automatic(record: &v1::ProfileMove) -> bool {
+    record.server_lost || record.failure.is_some()
+}
+
 /// `move from s1 to s2: done`. States that need attention are in capitals.
 pub fn summary(record: &v1::ProfileMove) -> String {
     let (from, to) = (short(&record.from), short(&record.to));
@@ -19,6 +24,10 @@ pub fn summary(record: &v1::ProfileMove) -> String {
     match (record.server_lost, record.to.is_empty()) {
         (true, true) => format!("server {from} lost: {state}"),
         (true, false) => format!("server {from} lost, move to {to}: {state}"),
+        (false, true) if record.failure.is_some() => format!("application failed on {from}: {state}"),
+        (false, false) if record.failure.is_some() => {
+            format!("application failed on {from}, automatic move to {to}: {state}")
+        }
         (false, true) => format!("undeployment from {from}: {state}"),
         (false, false) if record.live => format!("live move from {from} to {to}: {state}"),
         (false, false) => format!("move from {from} to {to}: {state}"),

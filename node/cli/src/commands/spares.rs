@@ -14,6 +14,7 @@ pub fn coverage_fact(coverage: &v1::SpareCoverage) -> (&'static str, String) {
     let covered = match (protected_profiles, server_losses_covered) {
         (0, _) => "no profile uses --on-server-loss spare".to_owned(),
         (_, 0) => "NOT EVERY SERVER IS COVERED".to_owned(),
+        _ if !coverage.uncovered_profiles.is_empty() => "NOT EVERY PROFILE IS COVERED".to_owned(),
         (_, 1) => "1 server loss is covered".to_owned(),
         (_, losses) => format!("{losses} server losses are covered"),
     };
@@ -28,5 +29,18 @@ pub fn uncovered_part(coverage: &v1::SpareCoverage) -> Option<(&'static str, Tab
     let others = (all.len() > MOST_LISTED)
         .then(|| vec![format!("and {} more", all.len() - MOST_LISTED), String::new(), "see --output json".to_owned()]);
     let headings = ["PROFILE", "SERVER", "REASON"];
-    (!all.is_empty()).then(|| ("profiles that no spare covers", table(&headings, rows.chain(others))))
+    (!all.is_empty()).then(|| ("profiles that are not covered", table(&headings, rows.chain(others))))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_withheld_takeover_is_not_shown_as_covered() {
+        let mut coverage = v1::SpareCoverage { protected_profiles: 2, server_losses_covered: 1, ..Default::default() };
+        assert!(coverage_fact(&coverage).1.starts_with("1 server loss is covered"));
+        coverage.uncovered_profiles.push(v1::UncoveredProfile::default());
+        assert!(coverage_fact(&coverage).1.starts_with("NOT EVERY PROFILE IS COVERED"));
+    }
 }

@@ -10,12 +10,13 @@
 //! | | the agent does not answer, and the move is forced | the same |
 //! | | that check passes, and a server that was off still is | `Release` |
 //! | | that check finds a disk in use or an unfit target | `Finish`, with that problem |
-//! | starting | the application runs | `Finish` |
+//! | starting | the application runs, or an operator has stopped it and it has its mounts | `Finish` |
 //! | | it failed, the move was planned, and the old server can take it | `Return` |
 //! | | it failed otherwise, or the server is off or before 0.3 | `Finish`, with that problem |
 //! | prepared | the guest has resumed on the target | `Switch` |
 //!
-//! In all other cases the move waits. The end of a release is decided in `releases`, and a move to a spare in `spares`.
+//! In all other cases the move waits. The end of a release is decided in `releases`, and the beginning of a move to a
+//! spare in `spares` and `recovery`.
 
 use twinrail_proto::domain::{
     BindingPhase, MoveProblem, MoveState, Name, PendingRelease, PhaseTime, Prepared, Profile, ProfileMove, Revision,
@@ -177,13 +178,14 @@ fn after_start(profile: &Versioned<Profile>, record: &ProfileMove, findings: &Fi
     }
     match findings.application.clone() {
         None => Some(Action::AskApplication),
+        Some(Application::Stopped(steps)) if profile.value.is_stopped() => finish(profile, steps, None),
         Some(Application::Busy | Application::Stopped(_) | Application::Unreachable) => None,
         Some(Application::Running(steps)) => finish(profile, steps, None),
         Some(Application::ServerOff) => cannot_start("REASON_SERVER_OFFLINE", "is offline"),
         Some(Application::Unsupported) => cannot_start("REASON_APPLICATION_UNKNOWN", "runs a version before 0.3"),
         Some(Application::Failed(steps, problem)) => {
             // The state machine rejects a return if the old server has no room any more.
-            let may_return = record.state == MoveState::InProgress && !record.server_lost && !findings.is_rejected;
+            let may_return = record.state == MoveState::InProgress && !record.is_automatic() && !findings.is_rejected;
             match findings.check {
                 None if may_return => Some(Action::CheckReturn(record.from.clone())),
                 Some(Check::Passed) if may_return => commit(profile, MoveStep::Return { steps, problem }),

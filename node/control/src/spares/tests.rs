@@ -105,16 +105,16 @@ fn a_profile_stays_once_for_each_loss_and_moves_when_a_spare_appears() {
         bench.set_up(false);
         assert_eq!(bench.run(30, 0), ["stay 10"]);
     }
-    bench.agents.insert(name("s2"), [].into());
+    bench.agents.insert(name("s2"), Default::default());
     assert_eq!(bench.run(5, 0), ["s2 30"]);
 }
 
 #[test]
 fn a_server_whose_frames_still_pass_is_not_lost() {
     let mut bench = Bench::new(OnServerLoss::Spare);
-    bench.agents.insert(name("s2"), [].into());
+    bench.agents.insert(name("s2"), Default::default());
     bench.set_up(false);
-    assert!(bench.run(400, 1).is_empty() && bench.run(9, 0).is_empty());
+    assert!(bench.run(40, 1).is_empty() && bench.run(9, 0).is_empty());
     assert_eq!(bench.run(1, 0), ["s2 10"]);
 }
 
@@ -122,7 +122,7 @@ fn a_server_whose_frames_still_pass_is_not_lost() {
 fn a_silent_server_is_observed_for_the_full_time_after_its_first_protected_profile() {
     let mut bench = Bench::new(OnServerLoss::Stay);
     bench.deploy("mail", "s3", OnServerLoss::Spare);
-    bench.agents.insert(name("s2"), [].into());
+    bench.agents.insert(name("s2"), Default::default());
     bench.set_up(false);
     bench.run(20, 1);
     bench.deploy("db", "s1", OnServerLoss::Spare);
@@ -133,7 +133,7 @@ fn a_silent_server_is_observed_for_the_full_time_after_its_first_protected_profi
 fn traffic_remains_a_sign_of_life_after_its_adapter_has_left() {
     let mut bench = Bench::new(OnServerLoss::Stay);
     bench.deploy("db", "s1", OnServerLoss::Spare);
-    bench.agents.insert(name("s2"), [].into());
+    bench.agents.insert(name("s2"), Default::default());
     bench.set_up(false);
     bench.run(20, 1);
     bench.apply(Operation::ReleaseProfile { profile: name("web"), to: None, if_match: None });
@@ -174,4 +174,16 @@ fn without_protected_profiles_nothing_is_scheduled_or_reported() {
     bench.set_up(false);
     assert!(bench.run(20, 0).is_empty() && bench.spares.report().is_empty());
     assert_eq!(bench.spares.next_deadline(), None);
+}
+
+#[test]
+fn a_hung_server_is_lost_although_its_frames_still_pass() {
+    let mut bench = Bench::new(OnServerLoss::Spare);
+    bench.agents.insert(name("s2"), Default::default());
+    bench.set_up(false);
+    assert!(bench.run(59, 1).is_empty());
+    let coverage = fleet(&bench.state, &bench.agents).coverage(bench.spares.watch.withheld()).unwrap();
+    assert_eq!(coverage.losses_covered, 0);
+    assert_eq!(coverage.uncovered[0].1.reason, "REASON_REPLACEMENT_WITHHELD");
+    assert_eq!(bench.run(1, 1), ["s2 60"]);
 }

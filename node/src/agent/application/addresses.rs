@@ -4,12 +4,14 @@
 //! server or another profile has its own default route. The main table gets the same routes, and the subnet's route,
 //! with a high metric: they never replace one of the server's.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::time::Duration;
 
+use serde_json::Value;
 use tokio::process::Command;
-use twinrail_datapath::announce_addresses;
-use twinrail_proto::domain::{HostAddress, IpNet, IpRoute};
+use twinrail_datapath::{announce_addresses, port_state};
+use twinrail_proto::domain::{HostAddress, IpNet, IpRoute, UplinkState};
 
 use super::command::{query, tool};
 use super::plan::Nic;
@@ -37,7 +39,11 @@ pub async fn configure(before: Option<&Nic>, after: &Nic) -> Result<(), String> 
     restrict_arp("all")?;
     // A gateway is accepted only while its subnet has a route, which may have yielded to one of the server's.
     for address in before.iter().flat_map(|nic| &nic.addresses).filter(|address| after.addresses.contains(address)) {
-        _ = apply([&subnet_route(after, address.subnet())].into_iter(), |_| "add").await;
+        // It is the same route as the kernel's, so that it does not appear twice when the address is restored.
+        let mut route = subnet_route(after, address.subnet());
+        route.arguments += " proto kernel";
+        route.arguments.extend(route.is_ipv4.then(|| format!(" src {}", address.ip())));
+        _ = apply([&route].into_iter(), |_| "add").await;
     }
     change(after.device.as_str(), &before.map(objects).unwrap_or_default(), &objects(after)).await?;
     for address in &after.addresses {
@@ -48,7 +54,7 @@ pub async fn configure(before: Option<&Nic>, after: &Nic) -> Result<(), String> 
 
 /// By default Linux answers ARP for any of its addresses on every NIC, with that NIC's MAC, and names any of them in
 /// its requests. The setting of the NIC that sends counts, so the server's own NICs need it too. A stricter value stays.
-fn restrict_arp(device: &str) -> Result<(), String> {
+pub fn restrict_arp(device: &str) -> Result<(), String> {
     for (setting, value, sufficient) in [("arp_ignore", "1", &["1", "2", "8"][..]), ("arp_announce", "2", &["2"])] {
         let path = format!("/proc/sys/net/ipv4/conf/{device}/{setting}");
         if !std::fs::read_to_string(&path).is_ok_and(|present| sufficient.contains(&present.trim())) {
@@ -61,18 +67,86 @@ fn restrict_arp(device: &str) -> Result<(), String> {
 /// A metric does not help against a longer prefix. If one of the server's own subnets contains the vNIC's, the vNIC's
 /// route leaves the main table.
 async fn yield_to_wider_subnet(nic: &Nic, subnet: IpNet) -> Result<(), String> {
-    let family = if subnet.addr().is_ipv4() { "-4" } else { "-6" };
-    let routes = query("ip", &[family, "-json", "route", "show", "match", &subnet.to_string()]).await?;
-    let is_own_wider_subnet = |route: &serde_json::Value| {
-        let destination = route["dst"].as_str().and_then(|text| text.parse::<IpNet>().ok());
-        let is_own = route["metric"].as_u64().is_none_or(|metric| metric < PRIORITY.into());
-        is_own && route["gateway"].is_null() && destination.is_some_and(|it| it.prefix_len() < subnet.prefix_len())
-    };
-    if serde_json::from_str::<Vec<_>>(&routes).unwrap_or_default().iter().any(is_own_wider_subnet) {
+    if has_wider_subnet(subnet).await? {
         // It is already gone if another address has the same subnet.
         _ = apply([&subnet_route(nic, subnet)].into_iter(), |_| "delete").await;
     }
     Ok(())
+}
+
+async fn has_wider_subnet(subnet: IpNet) -> Result<bool, String> {
+    let routes = show(subnet.addr().is_ipv4(), &["route", "show", "match", &subnet.to_string()]).await?;
+    let is_own_wider_subnet = |route: &Value| {
+        let destination = route["dst"].as_str().and_then(|text| text.parse::<IpNet>().ok());
+        let is_own = route["metric"].as_u64().is_none_or(|metric| metric < PRIORITY.into());
+        is_own && route["gateway"].is_null() && destination.is_some_and(|it| it.prefix_len() < subnet.prefix_len())
+    };
+    Ok(routes.iter().any(is_own_wider_subnet))
+}
+
+/// Sets the device up, and adds whatever the kernel lacks. Returns what was missing.
+pub async fn restore(nic: &Nic) -> Result<Vec<String>, String> {
+    let device = nic.device.as_str();
+    let mut restored = Vec::new();
+    if port_state(device) == Some(UplinkState::Down) {
+        tool(Command::new("ip").args(["link", "set", "dev", device, "up"]), "", TIMEOUT).await?;
+        restored.push("link up".to_owned());
+    }
+    restored.extend(missing(nic).await?.iter().map(|object| format!("{} {}", object.kind, object.arguments)));
+    if !restored.is_empty() {
+        configure(Some(nic), nic).await?;
+        announce(nic.clone());
+    }
+    Ok(restored)
+}
+
+async fn missing(nic: &Nic) -> Result<Vec<Object>, String> {
+    let mut present = Vec::new();
+    for is_ipv4 in nic.addresses.iter().map(|address| address.ip().is_ipv4()).collect::<BTreeSet<_>>() {
+        present.extend(present_objects(nic.device.as_str(), is_ipv4).await?);
+    }
+    let mut missing: Vec<Object> = objects(nic).into_iter().filter(|object| !present.contains(object)).collect();
+    // The kernel adds no route for the subnet of a single address.
+    let subnets = nic.addresses.iter().map(|address| address.subnet());
+    for subnet in subnets.filter(|subnet| subnet.prefix_len() < subnet.max_prefix_len()) {
+        let route = subnet_route(nic, subnet);
+        missing.retain(|object| *object != route);
+        if !present.contains(&route) && !has_wider_subnet(subnet).await? {
+            missing.push(route);
+        }
+    }
+    Ok(missing)
+}
+
+/// What the kernel has for one IP version, in the same words as [`objects_of`].
+async fn present_objects(device: &str, is_ipv4: bool) -> Result<Vec<Object>, String> {
+    let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+    let mut objects = Vec::new();
+    let mut add = |kind, arguments| objects.push(Object { is_ipv4, kind, arguments });
+    let links = show(is_ipv4, &["address", "show", "dev", device]).await?;
+    for address in links.iter().filter_map(|link| link["addr_info"].as_array()).flatten() {
+        let [ip, length, metric] = ["local", "prefixlen", "metric"].map(|key| text(&address[key]));
+        add("address", format!("{ip}/{length} dev {device} metric {metric}{}", if is_ipv4 { "" } else { " nodad" }));
+    }
+    for route in show(is_ipv4, &["route", "show", "table", "all", "dev", device]).await? {
+        let to = match text(&route["dst"]).as_str() {
+            "default" => if is_ipv4 { "0.0.0.0/0" } else { "::/0" }.to_owned(),
+            to => to.parse::<IpAddr>().map_or(to.to_owned(), |host| IpNet::from(host).to_string()),
+        };
+        let via = route["gateway"].as_str().map(|gateway| format!(" via {gateway}")).unwrap_or_default();
+        let key = if route["table"].is_null() { "metric" } else { "table" };
+        add("route", format!("{to}{via} dev {device} {key} {}", text(&route[key])));
+    }
+    for rule in show(is_ipv4, &["rule", "show"]).await? {
+        let [source, table, priority] = ["src", "table", "priority"].map(|key| text(&rule[key]));
+        add("rule", format!("from {source} lookup {table} priority {priority}"));
+    }
+    Ok(objects)
+}
+
+async fn show(is_ipv4: bool, command: &[&str]) -> Result<Vec<Value>, String> {
+    let output = query("ip", &[&[if is_ipv4 { "-4" } else { "-6" }, "-json"], command].concat()).await?;
+    Ok(serde_json::from_str(&output).unwrap_or_default())
 }
 
 /// Configures a vNIC that is named `device` in the calling thread's namespace. The name must be safe in `ip -batch`.

@@ -27,6 +27,12 @@ impl Cgroup {
         std::fs::read_to_string(self.0.join("cgroup.events")).is_ok_and(|events| events.contains("populated 1"))
     }
 
+    /// A process that has exited and was reaped may populate its group for another moment. It does not count here.
+    pub fn has_live_process(&self) -> bool {
+        let members = std::fs::read_to_string(self.0.join("cgroup.procs")).unwrap_or_default();
+        members.lines().any(|pid| Path::new("/proc").join(pid).exists())
+    }
+
     /// Returns whether there were processes, and all of them got SIGKILL.
     pub fn kill(&self) -> bool {
         self.has_processes() && std::fs::write(self.0.join("cgroup.kill"), "1").is_ok()

@@ -77,7 +77,7 @@ fn holding(text: &str) -> io::Result<Stdio> {
 }
 
 /// The last lines of the file, as one line.
-fn tail(mut file: File) -> String {
+pub fn tail(mut file: File) -> String {
     let (length, mut bytes) = (file.metadata().map_or(0, |it| it.len()), Vec::new());
     _ = file
         .seek(SeekFrom::Start(length.saturating_sub(KEPT_OUTPUT)))

@@ -8,15 +8,19 @@
 //! ```
 //!
 //! * A new agent adopts what the previous one set up. Until it has an assignment, it only enforces [`permits`].
+//! * What is set up is observed, and repaired: see [`address_keeper`], [`monitor`] and the supervisor's `recovery`.
 //! * A profile that is no longer assigned has been fenced. Its service is stopped and its mounts are dropped.
 //! * A new address or a writable disk is used only after the directors have committed the profile's claim on it.
 //! * The cluster supplies only names and numbers. Commands and paths come from this server's configuration.
 
+mod address_keeper;
 pub mod addresses;
 mod cgroup;
+mod check;
 mod command;
 mod contents;
 mod kernel_log;
+mod monitor;
 mod mount_point;
 mod mounts;
 mod permits;
@@ -27,6 +31,8 @@ mod service;
 mod setup;
 pub mod shutdown;
 mod supervisor;
+mod survey;
+mod systemctl;
 mod units;
 mod watchdog;
 mod writers;
@@ -39,6 +45,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
+use twinrail_failover::spares::Defined;
 use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::convert::{write_address_claims, write_disk_claims};
 use twinrail_proto::grpc::internal::v1::{ApplicationReport, DefinedApplication};
@@ -57,11 +64,15 @@ use setup::Setup;
 use shutdown::Shutdown;
 use supervisor::{Situation, Supervisor, Wanted};
 
+/// Ten years stand for no limit, and overflow no deadline.
+const UNLIMITED_S: u64 = 10 * 365 * 86_400;
+
 /// By profile.
 pub type Plans = BTreeMap<Name, Assigned>;
 
 pub struct Applications {
     pub shared: Arc<Shared>,
+    mount_timeout_s: u64,
     plans: Plans,
     supervised: BTreeMap<Name, Supervised>,
     _tasks: JoinSet<()>,
@@ -76,6 +87,8 @@ struct Supervised {
 /// What all supervisors, the inspector and the directors' streams share.
 pub struct Shared {
     defined: Vec<ApplicationConfig>,
+    /// The last [`survey`] of each of them.
+    surveyed: Mutex<BTreeMap<Name, Defined>>,
     mount_dir: PathBuf,
     records: PathBuf,
     /// The rail addresses of this server and its directors.
@@ -96,6 +109,7 @@ impl Applications {
         let inherited = Setup::profiles(&records);
         let shared = Arc::new(Shared {
             defined: config.applications.clone(),
+            surveyed: Mutex::default(),
             mount_dir: config.mount_dir.clone(),
             permits: Permits::load(&records, &inherited, clock::now()),
             records,
@@ -114,22 +128,39 @@ impl Applications {
         if config.applications.iter().any(|application| application.unit.is_some()) {
             tasks.spawn(units::keep_checking(shared.clone()));
         }
+        if !config.applications.is_empty() {
+            tasks.spawn(survey::keep_surveying(shared.clone()));
+        }
         if let Some(path) = &config.watchdog {
             tasks.spawn(watchdog::run(path.clone(), shared.clone()));
         }
-        Self { shared, plans: Plans::new(), supervised, _tasks: tasks }
+        let mount_timeout_s = config.mount_timeout_s.unwrap_or(UNLIMITED_S);
+        Self { shared, mount_timeout_s, plans: Plans::new(), supervised, _tasks: tasks }
     }
 
     pub fn defined(&self) -> Vec<DefinedApplication> {
-        let write =
-            |it: &ApplicationConfig| DefinedApplication { name: it.name.to_string(), exclusive: it.is_exclusive() };
+        let surveyed = self.shared.surveyed.lock();
+        let write = |config: &ApplicationConfig| {
+            let Defined { defect, uid, .. } = surveyed.get(&config.name).cloned().unwrap_or_default();
+            DefinedApplication {
+                name: config.name.to_string(),
+                exclusive: config.is_exclusive(),
+                defect: defect.unwrap_or_default(),
+                uid,
+            }
+        };
         self.shared.defined.iter().map(write).collect()
+    }
+
+    /// The timeout of vHBAs with mounts. `None`: the ordinary ones apply, so that an outage does not block a shutdown.
+    pub fn mount_timeout_s(&self) -> Option<u64> {
+        (!self.is_shutting_down()).then_some(self.mount_timeout_s)
     }
 
     pub fn assign(&mut self, plans: Plans, rails: Vec<IpAddr>) {
         let protected = plans.iter().filter(|(_, assigned)| assigned.plan.needs_permit);
         let protected: Vec<_> = protected.map(|(profile, assigned)| (profile, assigned.plan.bound_since)).collect();
-        self.shared.permits.need(&protected);
+        self.shared.permits.need(&protected, plans.values().any(|assigned| assigned.plan.restart_limit.is_some()));
         *self.shared.rails.lock() = rails;
         self.plans = plans;
     }
@@ -213,7 +244,12 @@ impl Applications {
         let report = |(profile, assigned): (&Name, &Assigned)| {
             let progress = self.progress(profile, assigned);
             let mount_directory = self.shared.mount_dir.join(profile.as_str()).display().to_string();
+            let findings = progress.findings.clone();
             ApplicationReport {
+                uid: findings.uid.filter(|_| !assigned.plan.mounts.is_empty()),
+                is_stable: findings.condition.is_stable,
+                never_started: findings.condition.never_started,
+                is_exhausted: findings.condition.is_exhausted,
                 profile: profile.to_string(),
                 revision: assigned.revision,
                 disks: progress.disks.as_ref().map(write_disk_claims),
@@ -222,6 +258,9 @@ impl Applications {
                     state: progress.state().into(),
                     steps: progress.steps,
                     mount_directory,
+                    restarts: findings.restarts,
+                    recovery_problem: findings.gave_up,
+                    warnings: Vec::from_iter(findings.warning),
                 }),
             }
         };
@@ -246,9 +285,14 @@ fn supervisor(profile: Name, shared: &Arc<Shared>) -> impl FnOnce(Wanted) -> (Na
 }
 
 impl Shared {
-    /// Why a profile with this service could not run here.
-    pub fn check_arrival(&self, service: &Name) -> Result<(), Problem> {
-        self.application(service)?;
+    /// Why a profile with this service could not run here. `uid`: the owner of its data.
+    pub async fn check_arrival(&self, service: &Name, uid: Option<u32>) -> Result<(), Problem> {
+        if let Some(obstacle) = survey::examine(self.application(service)?).await.obstacle(uid) {
+            return Err(problem(
+                Reason::ApplicationUnusable,
+                format!("cannot run application '{service}': {obstacle}"),
+            ));
+        }
         self.users.lock().get(service).map_or(Ok(()), |user| Err(in_use(service, user)))
     }
 

@@ -1,4 +1,5 @@
-//! Mounts of a profile's file systems, with util-linux. No option, type or path comes from the API.
+//! Mounts of a profile's file systems, with util-linux. No type or path comes from the API, and only
+//! options from a fixed list.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -6,22 +7,25 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 use tokio::time::{Instant, sleep};
+use twinrail_proto::domain::MountOption;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_storage::disks::is_worldwide;
 
-use super::command::tool;
+use super::command::{QUERY_TIMEOUT, tool};
 use super::contents::{self, FileSystem};
 use super::kernel_log::KernelLog;
 use super::mount_point;
 use super::plan::{Disk, Node};
-use crate::agent::vhba::is_mount_point;
+use crate::agent::vhba::{is_mount_point, mount_options};
 use crate::reason::problem;
 
-/// Replaying a journal or writing out a large cache takes minutes. I/O without a director fails sooner.
+/// Replaying a journal or writing out a large cache takes minutes.
 const TIMEOUT: Duration = Duration::from_secs(600);
 /// A stop script may return while its process is still exiting.
 const BUSY_FOR: Duration = Duration::from_secs(3);
 const RETRY: Duration = Duration::from_millis(20);
+/// A disk that takes longer for one read has an outage.
+const READS_WITHIN: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mounted {
@@ -41,6 +45,7 @@ impl Mounted {
     /// Reads the disk, and describes its mount on `path`.
     pub async fn examine(disk: Disk, node: &Node, path: PathBuf) -> Result<Self, Problem> {
         let mounted = Self { disk, node: node.path.clone(), path, kind: String::new(), cluster_name: String::new() };
+        let disk = &mounted.disk;
         let device = mounted.device();
         if !device.exists() {
             let label = format!("LUN {} ({})", disk.lun, node.path.display());
@@ -59,15 +64,43 @@ impl Mounted {
         is_mount_point(&self.path)
     }
 
+    /// Why the file system is of no use any more. Nothing is written, so a frozen file system does not block this.
+    pub async fn fault(&self) -> Option<Problem> {
+        let path = self.path.display();
+        let Some(options) = mount_options(&self.path) else {
+            return Some(problem(Reason::MountFailed, format!("{path} was unmounted")));
+        };
+        let has = |option: &str| options.iter().any(|present| present == option);
+        let what = if !self.disk.read_only && (has("ro") || has("emergency_ro")) {
+            "turned read-only"
+        } else if has("shutdown") || self.fails_all_calls().await {
+            "shut down"
+        } else {
+            return None;
+        };
+        Some(problem(Reason::FileSystemFailed, format!("the file system on {path} has {what}; see the kernel's log")))
+    }
+
+    /// After a shutdown, XFS fails `stat`, and ext4 fails to read the security context (`%C`). A child process asks,
+    /// because the agent must never wait for a disk that only it can fail over.
+    async fn fails_all_calls(&self) -> bool {
+        let result = tool(Command::new("stat").arg("--format=%C").arg(&self.path), "", QUERY_TIMEOUT).await;
+        result.is_err_and(|cause| cause.contains("Input/output error"))
+    }
+
     pub async fn mount(&self) -> Result<(), Problem> {
         let (device, path) = (self.device(), self.path.display());
         let failed =
             |cause| problem(Reason::MountFailed, format!("cannot mount {} on {path}: {cause}", device.display()));
         mount_point::prepare(&self.path).map_err(|error| failed(error.to_string()))?;
         let mut mount = Command::new("mount");
-        mount.args(["--internal-only", "--types", &self.kind, "--options", &options(&self.kind, self.disk.read_only)]);
+        mount.args(["--internal-only", "--types", &self.kind, "--options", &options(&self.kind, &self.disk)]);
         let kernel_log = KernelLog::from_now();
-        let Err(cause) = tool(mount.arg(&device).arg(&self.path), "", TIMEOUT).await else { return Ok(()) };
+        let Err(cause) = tool(mount.arg(&device).arg(&self.path), "", TIMEOUT).await else {
+            // While a process uses a failed file system, the kernel mounts that one again instead of reading the disk.
+            let cause = "the disk is write-protected, or a process still uses the file system that failed";
+            return self.fault().await.map_or(Ok(()), |_| Err(failed(cause.to_owned())));
+        };
         Err(failed(match kernel_log.and_then(|log| log.messages_of(&self.kind)) {
             Some(messages) => format!("the kernel reports: {messages}"),
             None => cause,
@@ -77,9 +110,13 @@ impl Mounted {
     /// Writes out the file system and unmounts it. `umount` alone would not report a write error.
     pub async fn unmount(&self) -> Result<(), Problem> {
         let failed = |cause| problem(Reason::UnmountFailed, format!("cannot unmount {}: {cause}", self.path.display()));
-        if self.is_mounted() {
-            self.run("sync", "--file-system").await.map_err(failed)?;
+        let synced = if self.fault().await.is_none() { self.run("sync", "--file-system").await } else { Ok(()) };
+        if let Some(fault) = self.fault().await {
+            tracing::warn!("{}; nothing more can be written to it", fault.text);
+            self.drop_mount().await;
+            return Ok(());
         }
+        synced.map_err(failed)?;
         let until = Instant::now() + BUSY_FOR;
         while self.is_mounted() {
             match self.run("umount", "--internal-only").await {
@@ -123,9 +160,29 @@ impl Mounted {
     }
 }
 
+/// Fails unless each of these block devices can be read promptly.
+pub async fn probe_disks(devices: &[PathBuf]) -> Result<(), Problem> {
+    read_each(devices, READS_WITHIN).await
+}
+
+/// Waits for the disks to answer. A probe that timed out stays blocked, so probes must not be repeated meanwhile.
+pub async fn await_disks(devices: &[PathBuf]) {
+    _ = read_each(devices, TIMEOUT).await;
+}
+
+async fn read_each(devices: &[PathBuf], timeout: Duration) -> Result<(), Problem> {
+    for device in devices.iter().map(|device| device.display()) {
+        let mut read = Command::new("dd");
+        read.arg(format!("if={device}")).args(["of=/dev/null", "iflag=direct", "bs=4096", "count=1", "status=none"]);
+        let unreadable = |cause| problem(Reason::DiskUnreadable, format!("cannot read {device}: {cause}"));
+        tool(&mut read, "", timeout).await.map_err(unreadable)?;
+    }
+    Ok(())
+}
+
 /// A read-only mount goes through a read-only loop device, because `ro` alone lets a file system replay its journal or
 /// delete orphaned files. It then mounts after a crash only if it is told to skip the recovery.
-fn options(kind: &str, read_only: bool) -> String {
+fn options(kind: &str, disk: &Disk) -> String {
     let without_recovery = match kind {
         "ext3" | "ext4" => Some("noload"),
         "xfs" | "f2fs" | "nilfs2" => Some("norecovery"),
@@ -133,7 +190,8 @@ fn options(kind: &str, read_only: bool) -> String {
         _ => None,
     };
     let mut options = vec!["nosuid", "nodev"];
-    if read_only {
+    options.extend(disk.options.iter().map(MountOption::as_str));
+    if disk.read_only {
         options.extend(["ro", "loop"].into_iter().chain(without_recovery));
     }
     // XFS refuses a clone beside its original. Claims already prevent two writers of one disk.

@@ -1,10 +1,10 @@
 //! What the cluster wants of one profile's application on this server.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{Claims, HostAddress, IpRoute, Name};
+use twinrail_proto::domain::{Claims, HostAddress, IpRoute, MountOption, Name};
 use twinrail_proto::grpc::convert::read_address_claims;
 use twinrail_proto::grpc::internal::v1 as wire;
 use twinrail_proto::grpc::v1::{Problem, Reason};
@@ -27,6 +27,14 @@ pub struct Plan {
     pub prepared_elsewhere: bool,
     /// The service may run only under a permit.
     pub needs_permit: bool,
+    /// How often a failed service is restarted. `None`: its failure is only reported.
+    pub restart_limit: Option<u32>,
+    pub maintenance: bool,
+    /// An operator has stopped the service.
+    pub stopped: bool,
+    /// The revision of an operator's last start or restart, and that of the last restart.
+    pub started_at: u64,
+    pub restarted_at: u64,
 }
 
 /// A profile's part of the assignment.
@@ -54,13 +62,15 @@ pub struct Nic {
     pub routes: Vec<IpRoute>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Disk {
     pub adapter: u32,
     pub lun: u32,
     /// 0: the whole LUN.
     pub partition: u32,
     pub read_only: bool,
+    #[serde(default)]
+    pub options: BTreeSet<MountOption>,
 }
 
 /// The state of the devices that a plan needs.
@@ -98,6 +108,7 @@ impl Granted {
         let claims = Claims {
             disks: disks.iter().flat_map(|disks| disks.names.clone()).collect(),
             addresses: addresses.as_ref().map(read_address_claims).unwrap_or_default(),
+            uid: None,
         };
         Self { claims, writers: writers.clone() }
     }
@@ -110,8 +121,9 @@ impl Plan {
             let routes = it.routes.iter().map(|it| it.parse()).collect::<Result<_, _>>()?;
             Ok(Nic { adapter: it.adapter, device: it.name.parse()?, addresses, routes })
         };
-        let mount = |&wire::AssignedMount { ref name, adapter, lun, partition, read_only }| {
-            name.parse().map(|name| (name, Disk { adapter, lun, partition, read_only }))
+        let mount = |&wire::AssignedMount { ref name, adapter, lun, partition, read_only, ref options }| {
+            let options = options.iter().map(|option| option.parse()).collect::<Result<_, _>>()?;
+            Ok::<_, MessageError>((name.parse()?, Disk { adapter, lun, partition, read_only, options }))
         };
         Ok(Self {
             bound_since: profile.bound_since,
@@ -121,7 +133,17 @@ impl Plan {
             service: (!profile.service.is_empty()).then(|| profile.service.parse()).transpose()?,
             prepared_elsewhere: profile.prepared_elsewhere,
             needs_permit: profile.needs_permit,
+            restart_limit: Some(profile.max_restarts).filter(|limit| *limit > 0),
+            maintenance: profile.maintenance,
+            stopped: profile.stopped,
+            started_at: profile.started_at,
+            restarted_at: profile.restarted_at,
         })
+    }
+
+    /// Whether checks and repairs are suspended. In a live move, the guest leaves this server before its profile does.
+    pub fn is_suspended(&self) -> bool {
+        self.maintenance || self.prepared_elsewhere
     }
 
     /// A service may use any adapter of its profile. Without one, only the adapters in the plan matter.

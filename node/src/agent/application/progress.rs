@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use twinrail_failover::recovery::Condition;
 use twinrail_proto::domain::AdapterId;
 use twinrail_proto::grpc::v1::{ApplicationState, ApplicationStep, Problem, StepState};
 
@@ -26,6 +27,19 @@ pub struct Progress {
     pub addresses: Option<BTreeSet<(AdapterId, IpAddr)>>,
     /// When the current step began.
     began: Instant,
+    pub findings: Findings,
+}
+
+/// What the supervisor has observed and tried, beside the steps.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Findings {
+    pub condition: Condition,
+    pub restarts: u32,
+    /// Why no further repair is tried.
+    pub gave_up: Option<Problem>,
+    pub warning: Option<Problem>,
+    /// The user of the working service.
+    pub uid: Option<u32>,
 }
 
 impl Progress {
@@ -33,7 +47,12 @@ impl Progress {
     pub fn new(plan: Plan) -> Self {
         let (nics, mounts, service) = (!plan.nics.is_empty(), !plan.mounts.is_empty(), plan.service.is_some());
         let needed = match plan.stopping_since {
-            0 => vec![(DEVICES, true), (ADDRESSES, nics), (MOUNTS, mounts), (START, service)],
+            0 => vec![
+                (DEVICES, true),
+                (ADDRESSES, nics),
+                (MOUNTS, mounts),
+                (if plan.stopped { STOP } else { START }, service),
+            ],
             _ => vec![(STOP, service), (UNMOUNT, mounts)],
         };
         let waiting = |name: &str| ApplicationStep {
@@ -42,17 +61,30 @@ impl Progress {
             ..Default::default()
         };
         let steps = needed.into_iter().filter(|it| it.1).map(|it| waiting(it.0)).collect();
-        Self { plan, steps, disks: None, addresses: None, began: Instant::now() }
+        Self { plan, steps, disks: None, addresses: None, began: Instant::now(), findings: Findings::default() }
     }
 
     pub fn state(&self) -> ApplicationState {
         let is_done = self.steps.iter().all(|it| it.state() == StepState::Done);
-        match (is_done, self.plan.stopping_since) {
+        match (is_done, self.plan.stopping_since != 0 || self.plan.stopped) {
             _ if self.steps.iter().any(|it| it.state() == StepState::Failed) => ApplicationState::Failed,
-            (false, 0) => ApplicationState::Starting,
-            (true, 0) => ApplicationState::Running,
-            (false, _) => ApplicationState::Stopping,
-            (true, _) => ApplicationState::Stopped,
+            (false, false) => ApplicationState::Starting,
+            (true, false) => ApplicationState::Running,
+            (false, true) => ApplicationState::Stopping,
+            (true, true) => ApplicationState::Stopped,
+        }
+    }
+
+    /// The problem of the first step that has failed.
+    pub fn failure(&self) -> Option<&Problem> {
+        self.steps.iter().find(|step| step.state() == StepState::Failed)?.problem.as_ref()
+    }
+
+    /// Marks a step as not done, because what it set up is not observed just now.
+    pub fn reset(&mut self, name: &str) {
+        if let Some(step) = self.steps.iter_mut().find(|step| step.name == name) {
+            step.set_state(StepState::Waiting);
+            step.problem = None;
         }
     }
 
@@ -78,9 +110,8 @@ impl Progress {
 
     /// Ends the wait of a step that does not run next.
     pub fn postpone(&mut self, name: &str) {
-        if let Some(step) = self.steps.iter_mut().find(|it| it.name == name && it.state() == StepState::InProgress) {
-            step.set_state(StepState::Waiting);
-            step.problem = None;
+        if self.steps.iter().any(|step| step.name == name && step.state() == StepState::InProgress) {
+            self.reset(name);
         }
     }
 

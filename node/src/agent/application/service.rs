@@ -1,9 +1,9 @@
-//! Starts and stops a profile's service: a systemd unit or a script from the server's configuration.
+//! Starts, stops and looks at a profile's service: a systemd unit or a script from the server's configuration.
 
-use std::fs::OpenOptions;
+use std::fs::{File, OpenOptions};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
@@ -13,7 +13,8 @@ use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::cgroup::Cgroup;
-use super::command::{QUERY_TIMEOUT, run, tool};
+use super::command::{QUERY_TIMEOUT, run, tail};
+use super::systemctl::{Properties, control_unit, journal, kill_unit};
 use crate::clock;
 use crate::config::ApplicationConfig;
 use crate::reason::problem;
@@ -50,6 +51,16 @@ pub struct Service {
     pub addresses: String,
 }
 
+#[derive(Debug, PartialEq)]
+pub enum Processes {
+    /// `invocation` changes when systemd restarts a unit.
+    Running { invocation: String },
+    /// The unit is active without a process, or the script's control group is empty.
+    None,
+    /// The unit is not active. The text has its state.
+    Ended(String),
+}
+
 impl Service {
     /// `logs`: the directory for a script's output.
     pub async fn start(&self, logs: &Path) -> Result<(), Problem> {
@@ -66,13 +77,41 @@ impl Service {
     pub async fn stop_by(&self, deadline: Moment, logs: &Path) -> bool {
         let stopped = async {
             self.stop(logs).await.inspect_err(|problem| tracing::warn!("{}", problem.text)).ok()?;
-            while self.cgroup(logs).is_some_and(|cgroup| cgroup.has_processes()) {
-                sleep(POLL_EVERY).await;
-            }
-            self.cgroup(logs).inspect(Cgroup::remove);
+            self.exited(logs).await;
             Some(())
         };
         clock::now() < deadline && timeout_at(clock::deadline(deadline), stopped).await == Ok(Some(()))
+    }
+
+    /// Stops a service that has failed, and kills it if the stop fails, outlasts `grace` or leaves processes behind.
+    pub async fn stop_failed(&self, grace: Duration, logs: &Path) -> Result<(), Problem> {
+        let short = grace.min(Duration::from_secs(self.config.kill_after_s));
+        if timeout(grace, self.stop(logs)).await == Ok(Ok(())) && timeout(short, self.exited(logs)).await.is_ok() {
+            return Ok(());
+        }
+        tracing::warn!(profile = %self.profile, "killing a failed service that did not stop");
+        self.kill(logs).await?;
+        // The next start needs the ports and locks of the old processes, and the script's cleanup.
+        _ = timeout(short, self.exited(logs)).await;
+        _ = timeout(short, self.stop(logs)).await;
+        Ok(())
+    }
+
+    /// Returns when a script's control group is empty.
+    async fn exited(&self, logs: &Path) {
+        while self.script_has_processes(logs) {
+            sleep(POLL_EVERY).await;
+        }
+        self.cgroup(logs).inspect(Cgroup::remove);
+    }
+
+    /// Whether a script that has just returned left a process behind.
+    pub fn script_left_processes(&self, logs: &Path) -> bool {
+        self.cgroup(logs).is_some_and(|cgroup| cgroup.has_live_process())
+    }
+
+    fn script_has_processes(&self, logs: &Path) -> bool {
+        self.cgroup(logs).is_some_and(|cgroup| cgroup.has_processes())
     }
 
     /// Sends SIGKILL to the service's processes. Those that wait for I/O exit later, but run no more code.
@@ -92,13 +131,57 @@ impl Service {
         Cgroup::named(&format!("twinrail{}-{}", logs.file_name()?.display(), self.profile))
     }
 
-    /// Only units are checked. Restarting them is left to systemd.
-    pub async fn check(&self) -> Result<(), Problem> {
-        let Some(unit) = self.config.unit_for(&self.profile) else { return Ok(()) };
-        let active =
-            tool(Command::new("systemctl").args(["is-active", "--quiet", "--", &unit]), "", QUERY_TIMEOUT).await;
-        let text = format!("unit {unit} is not active; see `systemctl status {unit}` on the server");
-        active.map(drop).map_err(|_| problem(Reason::ServiceFailed, text))
+    pub async fn processes(&self, logs: &Path) -> Result<Processes, Problem> {
+        let Some(unit) = self.config.unit_for(&self.profile) else {
+            let running = Processes::Running { invocation: String::new() };
+            return Ok(if self.script_has_processes(logs) { running } else { Processes::None });
+        };
+        let properties = Properties::of(&unit, "ActiveState,SubState,Result,InvocationID").await;
+        let properties = properties.map_err(|text| problem(Reason::ServiceUnmonitored, text))?;
+        Ok(match (properties.get("ActiveState"), properties.get("SubState")) {
+            ("active", "running") | ("reloading" | "refreshing", _) => {
+                Processes::Running { invocation: properties.get("InvocationID").to_owned() }
+            }
+            ("active", _) => Processes::None,
+            (state, _) => {
+                Processes::Ended(format!("unit {unit} is not active ({state}, {})", properties.get("Result")))
+            }
+        })
+    }
+
+    /// The warning for a service without processes.
+    pub fn unmonitored(&self) -> Problem {
+        let text = match self.config.unit_for(&self.profile) {
+            Some(unit) => format!(
+                "unit {unit} has no process, so it cannot be monitored or killed; name the unit that has the processes"
+            ),
+            None => {
+                format!("service '{}' has no known process, so only a check can notice its failure", self.config.name)
+            }
+        };
+        problem(Reason::ServiceUnmonitored, text)
+    }
+
+    /// A sentence to append to an error, with the end of what the service has logged since it was started.
+    pub async fn last_output(&self, logs: &Path, start_time: Option<SystemTime>) -> String {
+        let output = match self.config.unit_for(&self.profile).zip(start_time) {
+            Some((unit, since)) => journal(&unit, since).await,
+            None => File::open(self.log(logs, Action::Start)).map(tail).unwrap_or_default(),
+        };
+        if output.is_empty() { output } else { format!(". Its output ends: {output}") }
+    }
+
+    /// The environment of a script or a check.
+    pub fn variables(&self) -> [(&'static str, String); 3] {
+        [
+            ("TWINRAIL_PROFILE", self.profile.to_string()),
+            ("TWINRAIL_ADDRESSES", self.addresses.clone()),
+            ("TWINRAIL_MOUNTS", self.mount_directory.display().to_string()),
+        ]
+    }
+
+    fn log(&self, logs: &Path, action: Action) -> PathBuf {
+        logs.join(format!("{}.{}.log", self.profile, action.verb()))
     }
 
     async fn run(&self, action: Action, logs: &Path) -> Result<(), String> {
@@ -116,7 +199,7 @@ impl Service {
     async fn run_script(&self, script: &Path, action: Action, logs: &Path, timeout: Duration) -> Result<(), String> {
         let verb = action.verb();
         // A new file each time: a running daemon may still write to the previous one.
-        let log = logs.join(format!("{}.{verb}.log", self.profile));
+        let log = self.log(logs, action);
         _ = std::fs::remove_file(&log);
         let output = OpenOptions::new().read(true).append(true).create(true).mode(0o600).open(&log);
         let output = output.map_err(|error| format!("cannot create {}: {error}", log.display()))?;
@@ -124,29 +207,7 @@ impl Service {
         let cgroup = self.cgroup(logs).filter(|_| action == Action::Start).and_then(|cgroup| cgroup.create());
         command.args(["-c", WRAPPER]).arg(script).arg(verb).arg(cgroup.unwrap_or("/dev/null".into())).current_dir("/");
         command.envs((action == Action::Kill).then_some(("TWINRAIL_KILL", "1")));
-        command.env("TWINRAIL_PROFILE", self.profile.as_str()).env("TWINRAIL_ADDRESSES", &self.addresses);
-        command.env("TWINRAIL_MOUNTS", &self.mount_directory);
+        command.envs(self.variables());
         run(&mut command, "", timeout, output).await.map(drop).map_err(|cause| format!("{} {cause}", script.display()))
-    }
-}
-
-/// The stop job keeps systemd from restarting the unit.
-async fn kill_unit(unit: &str) -> Result<(), String> {
-    let queued = tool(Command::new("systemctl").args(["stop", "--no-block", "--", unit]), "", QUERY_TIMEOUT).await;
-    tool(Command::new("systemctl").args(["kill", "--signal=SIGKILL", "--", unit]), "", QUERY_TIMEOUT).await?;
-    queued.map(drop)
-}
-
-/// systemctl says only that a job failed; the unit's own error is in the journal.
-pub async fn control_unit(verb: &str, unit: &str, timeout: Duration) -> Result<(), String> {
-    let Err(cause) = tool(Command::new("systemctl").args(["--no-ask-password", verb, "--", unit]), "", timeout).await
-    else {
-        return Ok(());
-    };
-    let mut journal = Command::new("journalctl");
-    journal.args(["--quiet", "--no-pager", "--output=cat", "--lines=6", "--since=-5min", &format!("--unit={unit}")]);
-    match tool(&mut journal, "", QUERY_TIMEOUT).await {
-        Ok(lines) if !lines.is_empty() => Err(format!("{cause} Its journal ends: {lines}")),
-        _ => Err(cause),
     }
 }

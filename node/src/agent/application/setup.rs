@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
 
 use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
@@ -14,10 +15,13 @@ use twinrail_failover::Moment;
 use twinrail_proto::domain::Name;
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
+use super::address_keeper::AddressKeeper;
 use super::addresses;
+use super::monitor::Subject;
 use super::mounts::Mounted;
 use super::plan::{Devices, Nic, Plan};
 use super::service::Service;
+use crate::config::ApplicationConfig;
 use crate::reason::problem;
 
 /// The index recorded for a device that is in a container. No device has it, so the device is configured when it returns.
@@ -38,11 +42,29 @@ pub struct Setup {
     pub service: Option<Service>,
     /// Its last start succeeded, and no stop has been tried since.
     pub started: bool,
-    /// Its last start failed, and may have left processes behind.
-    start_failed: bool,
+    start_time: Option<SystemTime>,
+    /// Its script has left processes behind.
+    had_processes: bool,
+    history: History,
+    #[serde(skip)]
+    keeper: Option<AddressKeeper>,
     /// It was killed, so its script may not have cleaned up.
     #[serde(skip)]
     was_killed: bool,
+}
+
+/// What has become of the application since it came to this server. A new agent continues from it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct History {
+    pub has_worked: bool,
+    /// The service has not been seen working since its last start.
+    pub is_starting: bool,
+    /// Set if the service has failed: its next stop ends in a kill if it fails, or takes longer than this.
+    pub kill_after: Option<Duration>,
+    pub restarts: u32,
+    /// The last request of an operator that was carried out: see [`Plan::started_at`].
+    pub started_at: u64,
 }
 
 impl Setup {
@@ -86,12 +108,75 @@ impl Setup {
         self.service.as_ref().is_some_and(other_service) || self.mounts.iter().any(|it| !is_current(it, plan, devices))
     }
 
-    /// The first file system that is recorded but not mounted.
-    pub fn lost_mount(&self) -> Option<&Path> {
-        self.mounts.values().find(|it| !it.is_mounted()).map(|it| it.path.as_path())
+    pub fn history(&self) -> History {
+        self.history
+    }
+
+    pub fn note(&mut self, change: impl FnOnce(&mut History)) {
+        let before = self.history;
+        change(&mut self.history);
+        if before != self.history {
+            self.save_or_warn();
+        }
+    }
+
+    /// Takes the settings for monitoring from the current configuration. The unit or script stays as it was started.
+    pub fn adopt(&mut self, current: &ApplicationConfig) {
+        if let Some(Service { config, .. }) = &mut self.service {
+            *config = ApplicationConfig { unit: config.unit.take(), script: config.script.take(), ..current.clone() };
+        }
+    }
+
+    /// The started service, to be observed. Its check prefers an address that it was started with.
+    pub fn subject(&self, plan: &Plan) -> Option<Subject> {
+        let mut service = self.service.clone().filter(|_| self.started)?;
+        service.config.check.take_if(|_| plan.is_suspended());
+        let addresses = self.nics.values().flat_map(|(nic, _)| &nic.addresses).map(|address| address.ip());
+        let addresses: Vec<IpAddr> = addresses.collect();
+        let original = service.addresses.split(' ').flat_map(str::parse).find(|ip| addresses.contains(ip));
+        Some(Subject {
+            address: original.or(addresses.first().copied()),
+            service,
+            logs: self.directory().to_owned(),
+            disks: self.disks(),
+            start_time: self.start_time,
+            is_starting: self.history.is_starting,
+            had_processes: self.had_processes,
+        })
+    }
+
+    /// The block devices of the mounts.
+    pub fn disks(&self) -> Vec<PathBuf> {
+        self.mounts.values().map(|mounted| mounted.node.clone()).collect()
+    }
+
+    /// The first file system that is unmounted, read-only or shut down.
+    pub async fn mount_fault(&self) -> Option<Problem> {
+        for mounted in self.mounts.values() {
+            if let Some(fault) = mounted.fault().await {
+                return Some(fault);
+            }
+        }
+        None
+    }
+
+    /// Keeps the configured addresses in place from now on. Fails while some cannot be restored.
+    pub fn keep_addresses(&mut self) -> Result<(), Problem> {
+        if self.keeper.is_none() && !self.nics.is_empty() {
+            let configured = self.nics.values().filter_map(|(nic, index)| Some((nic.clone(), (*index)?)));
+            self.keeper = Some(AddressKeeper::start(configured.collect()));
+        }
+        self.keeper.as_ref().and_then(AddressKeeper::problem).map_or(Ok(()), Err)
+    }
+
+    async fn stop_keeper(&mut self) {
+        if let Some(keeper) = self.keeper.take() {
+            keeper.stop().await;
+        }
     }
 
     pub async fn configure_addresses(&mut self, plan: &Plan, rails: &[IpAddr]) -> Result<(), Problem> {
+        self.stop_keeper().await;
         let removed: Vec<_> = self.nics.extract_if(.., |id, _| plan.nics.iter().all(|it| it.adapter != *id)).collect();
         for (_, (nic, _)) in removed {
             addresses::remove(&nic).await;
@@ -112,16 +197,12 @@ impl Setup {
     }
 
     pub async fn remove_addresses(&mut self) {
+        self.stop_keeper().await;
         for (nic, _) in self.nics.values() {
             addresses::remove(nic).await;
         }
         self.nics.clear();
         self.save_or_warn();
-    }
-
-    /// Makes the next arrival configure the addresses again. Linux drops routes when a device goes down.
-    pub fn forget_addresses(&mut self) {
-        self.nics.values_mut().for_each(|it| it.1 = None);
     }
 
     /// Describes the plan's mounts. It reads the disks that are not mounted yet, or that release 0.3 has mounted. A
@@ -133,14 +214,14 @@ impl Setup {
         directory: &Path,
     ) -> Result<BTreeMap<Name, Mounted>, Problem> {
         let mut examined = BTreeMap::new();
-        for (name, &disk) in &plan.mounts {
+        for (name, disk) in &plan.mounts {
             let mounted = match (self.mounts.get_mut(name), devices.nodes.get(name)) {
                 (Some(mounted), _) if !mounted.kind.is_empty() => mounted.clone(),
                 (Some(adopted), Some(node)) if devices.missing.is_none() => {
-                    *adopted = Mounted::examine(disk, node, adopted.path.clone()).await?;
+                    *adopted = Mounted::examine(disk.clone(), node, adopted.path.clone()).await?;
                     adopted.clone()
                 }
-                (None, Some(node)) => Mounted::examine(disk, node, directory.join(name.as_str())).await?,
+                (None, Some(node)) => Mounted::examine(disk.clone(), node, directory.join(name.as_str())).await?,
                 _ => continue,
             };
             examined.insert(name.clone(), mounted);
@@ -172,26 +253,28 @@ impl Setup {
         if std::mem::take(&mut self.was_killed) {
             _ = self.stop().await;
         }
+        self.had_processes &= self.service.is_some();
+        self.start_time = Some(SystemTime::now());
         self.service = Some(service.clone());
         self.save()?;
         let result = service.start(self.directory()).await;
         self.started = result.is_ok();
-        self.start_failed = result.is_err();
+        self.had_processes |= service.script_left_processes(self.directory());
+        self.history.is_starting = true;
+        self.history.kill_after = result.is_err().then_some(Duration::from_secs(service.config.timeout_s));
         result.and(self.save())
     }
 
-    /// After a failed start, a failed stop is followed by a kill: the profile returns to its old server in any case.
+    /// Only a service that has failed is killed if necessary.
     pub async fn stop(&mut self) -> Result<(), Problem> {
         let Some(service) = self.service.clone() else { return Ok(()) };
         self.started = false;
         self.save_or_warn();
-        match service.stop(self.directory()).await {
-            Err(problem) if self.start_failed => {
-                tracing::warn!(profile = %service.profile, "{}; killing what its failed start left", problem.text);
-                service.kill(self.directory()).await.map_err(|_| problem)?;
-            }
-            stopped => stopped?,
+        match self.history.kill_after {
+            Some(grace) => service.stop_failed(grace, self.directory()).await?,
+            None => service.stop(self.directory()).await?,
         }
+        self.history.kill_after = None;
         self.service = None;
         self.save_or_warn();
         Ok(())
@@ -223,17 +306,20 @@ impl Setup {
         Ok(())
     }
 
-    /// Drops the mounts that differ from the plan, or are not mounted any more.
+    /// Drops the mounts that differ from the plan, or have a fault.
     pub async fn drop_outdated_mounts(&mut self, plan: &Plan, devices: &Devices) {
-        let is_outdated = |name: &Name, it: &mut Mounted| !is_current((name, it), plan, devices) || !it.is_mounted();
-        for (_, mounted) in self.mounts.extract_if(.., is_outdated).collect::<Vec<_>>() {
-            mounted.drop_mount().await;
+        for (name, mounted) in self.mounts.clone() {
+            if !is_current((&name, &mounted), plan, devices) || mounted.fault().await.is_some() {
+                mounted.drop_mount().await;
+                self.mounts.remove(&name);
+            }
         }
         self.save_or_warn();
     }
 
     /// Undoes everything, whatever fails. Returns the error of the stop.
     pub async fn remove(&mut self) -> Result<(), Problem> {
+        self.stop_keeper().await;
         let stopped = self.stop().await;
         for mounted in self.mounts.values() {
             mounted.drop_mount().await;

@@ -10,8 +10,8 @@ use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::Shared;
 use super::command::query;
-use super::service::control_unit;
 use super::setup::Setup;
+use super::systemctl::{Properties, control_unit};
 use crate::clock;
 use crate::config::ApplicationConfig;
 use crate::reason::problem;
@@ -94,10 +94,10 @@ async fn states(units: &[String]) -> Vec<UnitState> {
 /// A unit that waits for its automatic restart counts as active.
 fn parse_states(output: &str) -> Vec<UnitState> {
     let parse = |block: &str| {
-        let value = |key: &str| block.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default();
+        let properties = Properties(block.to_owned());
         UnitState {
-            is_active: !matches!(value("ActiveState="), "" | "inactive" | "failed"),
-            is_enabled: value("UnitFileState=").starts_with("enabled"),
+            is_active: !matches!(properties.get("ActiveState"), "" | "inactive" | "failed"),
+            is_enabled: properties.get("UnitFileState").starts_with("enabled"),
         }
     };
     output.split_terminator("\n\n").map(parse).collect()

@@ -31,6 +31,8 @@ pub struct Wanted {
     pub class: QosClass,
     /// See [`Way::source_luns`].
     pub source_luns: Option<BTreeMap<u32, String>>,
+    /// See [`Way::timeout_s`].
+    pub timeout_s: Option<u64>,
 }
 
 impl Order {
@@ -41,26 +43,28 @@ impl Order {
             rail_b: rails.b.to_string(),
             id: id.0,
         });
-        let vhbas = self.vhbas.into_iter().map(|(adapter, Wanted { assigned, home, up, class, source_luns })| {
-            holder_order::Vhba {
-                adapter: adapter.0,
-                profile: assigned.profile.to_string(),
-                name: assigned.name.to_string(),
-                lun_mask: assigned.mask.into_iter().map(u32::from).collect(),
-                home: home.map(|it| it.director.0),
-                epoch: home.map_or(0, |it| it.epoch.0),
-                rail_a_up: up[0],
-                rail_b_up: up[1],
-                bound_since: assigned.bound_since,
-                mounted: assigned.mounted,
-                socket_priority: class.priority,
-                max_mbps: class.policy.max_mbps,
-                burst_kib: class.policy.burst_kib,
-                vm_user: assigned.vm_user,
-                prepared: source_luns.is_some(),
-                source_luns: source_luns.unwrap_or_default(),
-            }
-        });
+        let vhbas =
+            self.vhbas.into_iter().map(|(adapter, Wanted { assigned, home, up, class, source_luns, timeout_s })| {
+                holder_order::Vhba {
+                    adapter: adapter.0,
+                    profile: assigned.profile.to_string(),
+                    name: assigned.name.to_string(),
+                    lun_mask: assigned.mask.into_iter().map(u32::from).collect(),
+                    home: home.map(|it| it.director.0),
+                    epoch: home.map_or(0, |it| it.epoch.0),
+                    rail_a_up: up[0],
+                    rail_b_up: up[1],
+                    bound_since: assigned.bound_since,
+                    mounted: assigned.mounted,
+                    socket_priority: class.priority,
+                    max_mbps: class.policy.max_mbps,
+                    burst_kib: class.policy.burst_kib,
+                    vm_user: assigned.vm_user,
+                    prepared: source_luns.is_some(),
+                    source_luns: source_luns.unwrap_or_default(),
+                    timeout_s,
+                }
+            });
         let rail_key = self.rail_key.map(|it| it.0.to_vec()).unwrap_or_default();
         HolderOrder {
             number,
@@ -118,6 +122,7 @@ impl Order {
                 vm_user,
                 prepared,
                 source_luns,
+                timeout_s,
             } = vhba;
             let assigned = Assigned {
                 profile: Name::new(profile)?,
@@ -138,6 +143,7 @@ impl Order {
                     up: [rail_a_up, rail_b_up],
                     class,
                     source_luns: prepared.then_some(source_luns),
+                    timeout_s,
                 },
             );
         }
@@ -154,6 +160,7 @@ impl Wanted {
             up: [0, 1].map(|rail| self.up[rail].unwrap_or(known[rail])),
             class: self.class,
             source_luns: self.source_luns.clone(),
+            timeout_s: self.timeout_s,
         }
     }
 }
@@ -168,8 +175,14 @@ mod tests {
         let name = || Name::new("x").unwrap();
         let assigned =
             Assigned { profile: name(), name: name(), mask: [].into(), bound_since: 1, mounted: true, vm_user: None };
-        let wanted =
-            Wanted { assigned, home: home(1), up: [None, Some(false)], class: QosClass::default(), source_luns: None };
+        let wanted = Wanted {
+            assigned,
+            home: home(1),
+            up: [None, Some(false)],
+            class: QosClass::default(),
+            source_luns: None,
+            timeout_s: None,
+        };
         assert_eq!(wanted.way(Some(Way { home: home(1), up: [true; 2], ..Way::default() })).up, [true, false]);
         assert_eq!(wanted.way(Some(Way { home: home(2), up: [true; 2], ..Way::default() })).up, [false; 2]);
         assert_eq!(wanted.way(None).up, [false; 2]);

@@ -71,6 +71,8 @@ struct Runner {
     reported: BTreeMap<AdapterId, Option<Problem>>,
     /// The vNICs whose devices were set down or given another MAC.
     disabled: BTreeMap<AdapterId, Problem>,
+    /// The network devices that are not vNICs.
+    own_devices: Vec<String>,
     datapaths: Datapaths,
     qos: Option<QosTable>,
     rail_speeds: RailSpeeds,
@@ -122,6 +124,7 @@ async fn run_until_told(
     let (keeper, mut durable) = Keeper::start(config.state_dir.clone());
     let vhba_news = Arc::new(Notify::new());
     let daemon = DeviceDaemon::start(Common::open(&config, machine_id.clone())?, launch, vhba_news.clone()).await;
+    let uses_kernel_devices = devices.is_none();
     let devices = devices.unwrap_or_else(|| Box::new(daemon.tap_devices()));
     let mut runner = Runner::start(
         &config,
@@ -179,11 +182,17 @@ async fn run_until_told(
             _ = look_at_ways.tick() => {
                 runner.rails = ways::check(config.rails.addresses(), &runner.directors);
                 runner.rail_speeds.update(RailSpeeds::read(config.rails.addresses()));
+                if uses_kernel_devices {
+                    runner.own_devices = nics::own_devices(&runner.learnt.has);
+                }
                 runner.report_network();
             }
             Some(reply) = status_requests.recv() => drop(reply.send(runner.status(&config))),
             () = watchdog.feed() => {}
-            () = applications.news.notified() => runner.look_at_vhbas(),
+            () = applications.news.notified() => {
+                runner.follow_vhbas();
+                runner.look_at_vhbas();
+            }
             () = vhba_news.notified() => runner.look_at_vhbas(),
             () = clock::sleep_until(deadline) => {
                 let effects = runner.agent.tick(clock::now());
@@ -265,6 +274,7 @@ impl Runner {
             devices: BTreeMap::new(),
             released: BTreeMap::new(),
             reported: BTreeMap::new(),
+            own_devices: Vec::new(),
             datapaths: Datapaths::default(),
             qos: None,
             rail_speeds: RailSpeeds::default(),

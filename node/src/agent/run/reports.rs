@@ -62,6 +62,8 @@ impl Runner {
             rails: texts(&problems),
             problems,
             applications: self.applications.reports(),
+            defined: self.applications.defined(),
+            own_devices: self.own_devices.clone(),
             rail_mbps: self.rail_speeds.slower(),
         }
     }

@@ -33,7 +33,15 @@ impl Runner {
             self.up.contains(&it) && !self.path_table.borrow().is_avoided(&Machine::Director(it.0), it.1)
         };
         let up = Rail::ALL.map(|rail| path(rail).map(is_usable));
-        Wanted { assigned, home, up, class: self.datapath.qos_class(id), source_luns: self.arrivals.source_luns(id) }
+        let timeout_s = self.applications.mount_timeout_s().filter(|_| assigned.mounted);
+        Wanted {
+            assigned,
+            home,
+            up,
+            class: self.datapath.qos_class(id),
+            source_luns: self.arrivals.source_luns(id),
+            timeout_s,
+        }
     }
 
     /// Handles a change in a vHBA or an application, and acknowledges the releases that were waiting for it.

@@ -178,7 +178,10 @@ impl Facts<'_> {
 
 fn application(report: &ApplicationReport) -> Option<Application> {
     let status = report.status.as_ref()?;
-    let problem = status.steps.iter().find_map(|it| it.problem.as_ref()).map(|it| problem(it.reason(), &it.text));
+    let mut problem = status.steps.iter().find_map(|it| it.problem.as_ref()).map(|it| problem(it.reason(), &it.text));
+    if let Some((problem, recovery)) = problem.as_mut().zip(status.recovery_problem.as_ref()) {
+        problem.text = format!("{}. {}", problem.text, recovery.text);
+    }
     Some(Application { profile: report.profile.clone(), state: status.state().as_str_name().to_owned(), problem })
 }
 

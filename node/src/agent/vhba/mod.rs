@@ -54,7 +54,7 @@ pub use common::Common;
 use keeper::Keeper;
 use memory::Remembered;
 pub use memory::{LunMemory, LunMemoryError};
-pub use procfs::is_mount_point;
+pub use procfs::{is_mount_point, mount_options};
 
 /// How long a vHBA that is being removed waits for its home to accept the kernel's last writes.
 const LAST_WRITES: Duration = Duration::from_secs(2);
@@ -72,6 +72,8 @@ pub struct Way {
     pub class: QosClass,
     /// On the target of a live move, until the guest resumes: the description of each LUN on the source.
     pub source_luns: Option<BTreeMap<u32, String>>,
+    /// Replaces the timeouts of the server's `[vhba]`.
+    pub timeout_s: Option<u64>,
 }
 
 /// All vHBAs that this server has.
@@ -180,7 +182,9 @@ impl Vhbas {
         self.running.retain(|_, it| !it.keeper.has_ended());
         for (adapter, running) in &mut self.running {
             match self.wanted.get(adapter).filter(|(it, _)| it.same_stay(&running.assigned)) {
-                Some((assigned, way)) if running.released.is_none() => running.adopt(assigned, way.clone()),
+                Some((assigned, way)) if running.released.is_none() => {
+                    running.adopt(assigned, way.clone(), &self.common.settings)
+                }
                 _ => running.release(),
             }
         }
@@ -212,7 +216,7 @@ impl Vhbas {
             adapter,
             // A restarted vHBA numbers its attempts and commands from the beginning.
             incarnation: Incarnation::from_random(rand::random()),
-            timeouts: timeouts(&self.common.settings),
+            timeouts: timeouts(&self.common.settings, None),
         };
         let addresses = AgentAddresses {
             own: self.rails,
@@ -235,7 +239,7 @@ impl Vhbas {
                 let way = Way { up: [true; 2], ..Way::default() };
                 let mut running = Running { assigned, way, vhba, keeper, released: None };
                 if let Some((assigned, way)) = self.wanted.get(&adapter) {
-                    running.adopt(assigned, way.clone());
+                    running.adopt(assigned, way.clone(), &self.common.settings);
                 }
                 self.running.insert(adapter, running);
             }
@@ -276,7 +280,10 @@ impl Running {
         }
     }
 
-    fn adopt(&mut self, assigned: &Assigned, way: Way) {
+    fn adopt(&mut self, assigned: &Assigned, way: Way, settings: &VhbaSettings) {
+        if self.way.timeout_s != way.timeout_s {
+            self.vhba.set_timeouts(timeouts(settings, way.timeout_s));
+        }
         if self.assigned != *assigned {
             self.keeper.assign(assigned.clone());
             self.assigned = assigned.clone();
@@ -303,8 +310,8 @@ pub fn remove_abandoned_disks(machine_id: &str) {
     twinrail_storage::tcmu::remove_abandoned(&nodes::prefix(machine_id));
 }
 
-fn timeouts(settings: &VhbaSettings) -> Timeouts {
-    let [director, array] =
-        [settings.io_timeout_s, settings.array_timeout_s()].map(|seconds| seconds.saturating_mul(1_000_000_000));
+fn timeouts(settings: &VhbaSettings, timeout_s: Option<u64>) -> Timeouts {
+    let seconds = timeout_s.map_or([settings.io_timeout_s, settings.array_timeout_s()], |seconds| [seconds; 2]);
+    let [director, array] = seconds.map(|seconds| seconds.saturating_mul(1_000_000_000));
     Timeouts { director, array }
 }

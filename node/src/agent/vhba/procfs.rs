@@ -41,9 +41,16 @@ pub fn mounts(members: &[Member]) -> Vec<Mount> {
 
 /// Whether something is mounted on the path in the caller's namespace. It does not touch the file system, which may hang.
 pub fn is_mount_point(path: &Path) -> bool {
+    mount_options(path).is_some()
+}
+
+/// The options of what is mounted on the path: those of the mount in field 6, and those of the file system at the end.
+pub fn mount_options(path: &Path) -> Option<Vec<String>> {
     let resolved = path.parent().and_then(|it| Some(it.canonicalize().ok()?.join(path.file_name()?)));
     let table = read(std::process::id(), "mountinfo");
-    table.lines().filter_map(|line| line.split(' ').nth(4)).any(|it| Some(unescape(it)) == resolved)
+    let line = table.lines().rfind(|line| line.split(' ').nth(4).is_some_and(|it| Some(unescape(it)) == resolved))?;
+    let lists = [line.split(' ').nth(5)?, line.rsplit(' ').next()?];
+    Some(lists.into_iter().flat_map(|list| list.split(',')).map(str::to_owned).collect())
 }
 
 pub fn is_swap(members: &[Member]) -> bool {

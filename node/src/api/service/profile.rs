@@ -6,7 +6,7 @@ use twinrail_proto::grpc::convert::{
     Path, parse_etag, parse_name, parse_optional_reference, parse_reference, read_map,
 };
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{MoveStep, Operation, ProfileSpec, Versioned};
+use twinrail_raft_store::state::{MoveStep, Operation, ProfileSpec, ServiceAction, Versioned};
 
 use crate::api::call::{ChangeHead, Head, Reply};
 use crate::api::input::read_profile;
@@ -144,6 +144,27 @@ impl v1::profile_service_server::ProfileService for Api {
         Ok(Response::new(v1::MoveProfileResponse { profile, outcome: Some(outcome) }))
     }
 
+    async fn stop_profile(&self, request: Request<v1::StopProfileRequest>) -> Reply<v1::StopProfileResponse> {
+        let (head, v1::StopProfileRequest { name, etag, request_id, validate_only }) = Head::split(request);
+        let head = head.change(request_id, validate_only);
+        let (profile, outcome) = self.control_service(&head, &name, &etag, ServiceAction::Stop).await?;
+        Ok(Response::new(v1::StopProfileResponse { profile, outcome: Some(outcome) }))
+    }
+
+    async fn start_profile(&self, request: Request<v1::StartProfileRequest>) -> Reply<v1::StartProfileResponse> {
+        let (head, v1::StartProfileRequest { name, etag, request_id, validate_only }) = Head::split(request);
+        let head = head.change(request_id, validate_only);
+        let (profile, outcome) = self.control_service(&head, &name, &etag, ServiceAction::Start).await?;
+        Ok(Response::new(v1::StartProfileResponse { profile, outcome: Some(outcome) }))
+    }
+
+    async fn restart_profile(&self, request: Request<v1::RestartProfileRequest>) -> Reply<v1::RestartProfileResponse> {
+        let (head, v1::RestartProfileRequest { name, etag, request_id, validate_only }) = Head::split(request);
+        let head = head.change(request_id, validate_only);
+        let (profile, outcome) = self.control_service(&head, &name, &etag, ServiceAction::Restart).await?;
+        Ok(Response::new(v1::RestartProfileResponse { profile, outcome: Some(outcome) }))
+    }
+
     async fn cancel_release(&self, request: Request<v1::CancelReleaseRequest>) -> Reply<v1::CancelReleaseResponse> {
         let (head, v1::CancelReleaseRequest { name, etag, request_id, validate_only, force }) = Head::split(request);
         let head = head.change(request_id, validate_only).forced(force);
@@ -183,6 +204,17 @@ impl Api {
             self.change_profile(&head, name, deploy).await?
         };
         Ok((profile, v1::Outcome { effects: [created.effects, deployed.effects].concat(), ..deployed }))
+    }
+
+    async fn control_service(
+        &self,
+        head: &ChangeHead,
+        name: &str,
+        etag: &str,
+        action: ServiceAction,
+    ) -> Result<Changed<v1::Profile>, Status> {
+        let (profile, if_match) = addressed(ResourceKind::Profile, name, etag)?;
+        self.change_profile(head, profile.clone(), Operation::ControlService { profile, action, if_match }).await
     }
 
     async fn change_profile(

@@ -12,6 +12,7 @@ use twinrail_proto::grpc::v1::{Disruption, Reason};
 
 use super::impact::{Impact, Move, OnServer, Stop, deployed};
 use crate::director::calls::cluster::Cluster;
+use crate::director::servers::recovery::not_apart;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Mode {
@@ -35,6 +36,8 @@ impl Cluster {
         if let Some((target, inspection)) = &impact.cancels {
             all.extend(self.assess_cancellation(target, inspection.clone(), mode.deadline).await);
         }
+        let moves = impact.servers.values().flat_map(|server| &server.moves).chain(&impact.prepares);
+        all.extend(moves.filter_map(|planned| self.assess_group(planned)));
         // Even a forced change waits for a flush that is making progress.
         all.iter_mut().for_each(|it| it.blocking &= !mode.force || it.reason() == Reason::DiskFlushing);
         all
@@ -98,9 +101,9 @@ impl Cluster {
 
     /// What keeps the target of a move from taking the profile.
     pub(super) async fn assess_target(&self, planned: &Move, deadline: Instant) -> Vec<Disruption> {
-        let Move { to, device_names, service, has_application } = planned;
+        let Move { profile: _, to, device_names, service, uid, has_application } = planned;
         let service = service.as_ref().map(Name::to_string).unwrap_or_default();
-        let inspection = Inspection { device_names: device_names.clone(), service, ..Inspection::default() };
+        let inspection = Inspection { device_names: device_names.clone(), service, uid: *uid, ..Inspection::default() };
         let answer = self.inspect_until(to, inspection, deadline).await;
         let (reason, cause) = match answer.contact() {
             Contact::OldAgent if *has_application => {
@@ -111,6 +114,14 @@ impl Cluster {
         };
         let (resource, text) = (resource_name(ResourceKind::Server, to), format!("the target, server {to}, {cause}"));
         vec![Disruption { resource, reason: reason.into(), text, blocking: true }]
+    }
+
+    /// An operator may bring two profiles of a group together, and is only warned.
+    fn assess_group(&self, planned: &Move) -> Option<Disruption> {
+        let state = self.core().state.read();
+        let warning = not_apart(&state, &state.profiles().get(&planned.profile)?.value, &planned.to)?;
+        let resource = resource_name(ResourceKind::Profile, &planned.profile);
+        Some(Disruption { resource, reason: warning.reason, text: warning.text, blocking: false })
     }
 
     /// A migration that completes after its move was cancelled would leave the guest without devices.

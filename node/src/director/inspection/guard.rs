@@ -112,12 +112,14 @@ fn can_disrupt(operation: &Operation) -> bool {
         UpdateLan { .. } | UpdateSan { .. } | UpdateProfile { .. } => true,
         UpdateVnic { .. } | DeleteVnic { .. } | UpdateVhba { .. } | DeleteVhba { .. } => true,
         CancelRelease { .. } => true,
+        // The interruption is what the operator asks for, and the disks stay.
+        ControlService { .. } => false,
         AdvanceMove { step, .. } => match step {
             MoveStep::Prepare { .. } => true,
             // Directors take these steps themselves.
             MoveStep::Stop { .. } | MoveStep::Release { .. } | MoveStep::Switch(_) => false,
             MoveStep::Return { .. } | MoveStep::Finish { .. } => false,
-            MoveStep::Replace { .. } | MoveStep::Stay { .. } => false,
+            MoveStep::Replace { .. } | MoveStep::Stay { .. } | MoveStep::Relocate { .. } => false,
         },
         // These only add something.
         CreateDirector(_) | CreateServer(_) | CreateUser(_) | CreateLan(_) | CreateSan(_) | CreatePool(_) => false,

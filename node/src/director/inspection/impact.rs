@@ -51,10 +51,13 @@ pub enum Stop {
 
 #[derive(Debug, PartialEq)]
 pub struct Move {
+    pub profile: Name,
     pub to: Name,
     /// The NICs that the target must create.
     pub device_names: BTreeMap<u32, String>,
     pub service: Option<Name>,
+    /// The user ID that the service must have.
+    pub uid: Option<u32>,
     pub has_application: bool,
 }
 
@@ -65,7 +68,14 @@ impl Move {
         let device_names = named.map(|it| (it.id.0, profile.device_of(it).to_string())).collect();
         let (service, has_application) =
             (profile.application.service.clone(), profile.has_application() || profile.application.vm);
-        Self { to: to.clone(), device_names, service, has_application }
+        Self {
+            profile: profile.name.clone(),
+            uid: profile.service_uid(),
+            to: to.clone(),
+            device_names,
+            service,
+            has_application,
+        }
     }
 }
 
@@ -370,6 +380,7 @@ mod tests {
             template: None,
             application: Default::default(),
             last_move: None,
+            service_state: Default::default(),
             vnics: [(name("eth0"), vnic)].into(),
             vhbas: [(name("hba0"), vhba)].into(),
             binding: Some(Binding {
@@ -423,7 +434,17 @@ mod tests {
         let server = &Impact::of_release(&running(), Some(&name("s2"))).servers[&name("s1")];
         assert_eq!(summary(server), (vec![], vec![vec![]]));
         let device_names = [(1, "eth0".to_owned())].into();
-        assert_eq!(server.moves, Some(Move { to: name("s2"), device_names, service: None, has_application: false }));
+        assert_eq!(
+            server.moves,
+            Some(Move {
+                profile: running().name,
+                uid: None,
+                to: name("s2"),
+                device_names,
+                service: None,
+                has_application: false
+            })
+        );
         assert_eq!(Impact::of_release(&Profile { binding: None, ..running() }, None), Impact::default());
     }
 

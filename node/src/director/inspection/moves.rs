@@ -16,6 +16,7 @@ use super::assess::Mode;
 use super::impact::{Impact, Move};
 use crate::director::calls::cluster::Cluster;
 use crate::director::calls::message::{Answer as CallAnswer, CallError};
+use crate::director::servers::recovery::failure;
 
 /// For one check, through every director if necessary.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -76,6 +77,8 @@ async fn application(cluster: &Cluster, profile: &Versioned<Profile>) -> Applica
     match (status.state(), failure(&status, server)) {
         _ if has_arrived(&status) => Application::Running(steps),
         (ApplicationState::Stopped, _) => Application::Stopped(steps),
+        // The server reaches a director with a quorum again, so its permit is on the way.
+        (_, Some(problem)) if problem.reason == Reason::NoPermit.as_str_name() => Application::Busy,
         (ApplicationState::Failed, Some(problem)) => Application::Failed(steps, problem),
         _ => Application::Busy,
     }
@@ -142,11 +145,6 @@ fn durations(status: &ApplicationStatus) -> Vec<PhaseTime> {
     // The names come from a server, and are replicated.
     let name = |text: &str| text.chars().filter(char::is_ascii_lowercase).take(16).collect();
     ended.map(|it| PhaseTime { phase: name(&it.name), ms: it.ms }).collect()
-}
-
-fn failure(status: &ApplicationStatus, server: &Name) -> Option<MoveProblem> {
-    let cause = status.steps.iter().find(|it| it.state() == StepState::Failed)?.problem.clone().unwrap_or_default();
-    Some(problem(cause.reason(), format!("server {server}: {}", cause.text)))
 }
 
 fn problem(reason: Reason, text: String) -> MoveProblem {

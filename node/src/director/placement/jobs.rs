@@ -7,7 +7,7 @@ use twinrail_proto::domain::FailoverCause;
 use twinrail_raft_store::state::Vocabulary;
 
 use crate::director::core::{Core, SharedCore, unix_millis};
-use crate::director::servers::spares;
+use crate::director::servers::{recovery, spares};
 use crate::telemetry;
 
 pub(crate) async fn run(core: SharedCore, job: Job) {
@@ -16,6 +16,7 @@ pub(crate) async fn run(core: SharedCore, job: Job) {
         Job::Place(world, losses) => left = place(&core, &world, losses).await,
         Job::HandOver(successor) => _ = core.hand_over(&successor).await,
         Job::ReplaceServers(lost) => spares::replace(&core, &lost).await,
+        Job::Recover(due) => recovery::recover(&core, &due).await,
         Job::EndReleases(complete) => end_releases(&core, complete).await,
     }
     core.control.send(Event::JobDone(left)).await;

@@ -10,6 +10,7 @@ use tokio::time::Instant;
 use tokio_stream::StreamExt;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming};
+use twinrail_control::recovery::Observations;
 use twinrail_control::{AgentEvent, Event};
 use twinrail_proto::domain::{KeyId, Name, RailAddresses, Revision};
 use twinrail_proto::grpc::convert::timestamp;
@@ -22,6 +23,7 @@ use super::claims::{ClaimError, known_elsewhere};
 use super::disk_claims::follow_claims;
 use super::held::{REGISTER_TIMEOUT, lay_to_rest};
 use super::live_moves::notify_targets;
+use super::recovery::observations;
 use super::renewal::Renewal;
 use super::reported::settle_bindings;
 use crate::clock;
@@ -252,6 +254,7 @@ async fn listen(
 ) {
     let send = |event| core.control.send(Event::Agent { server: server.clone(), session, event });
     let mut known_resumed = BTreeSet::new();
+    let mut known_applications = Observations::new();
     while let Some(Ok(AgentMessage { message: Some(message) })) = incoming.next().await {
         match message {
             // `push` cannot end the session while the agent reads nothing.
@@ -267,9 +270,14 @@ async fn listen(
             Message::Devices(report) => {
                 let guests = report.prepared.iter().filter(|guest| guest.resumed);
                 let resumed: BTreeSet<Revision> = guests.map(|guest| Revision(guest.bound_since)).collect();
+                let applications = observations(&report.applications, server);
                 core.agents.on_devices(server, session, report);
                 claims_changed.notify_one();
                 notify_targets(core, server);
+                if applications != known_applications {
+                    known_applications.clone_from(&applications);
+                    send(AgentEvent::Applications(applications)).await;
+                }
                 if resumed != known_resumed {
                     known_resumed.clone_from(&resumed);
                     send(AgentEvent::Resumed(resumed)).await;

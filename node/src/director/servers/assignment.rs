@@ -63,6 +63,11 @@ fn profile(core: &Core, state: &State, profile: &Profile) -> AssignedProfile {
         needs_permit: needs_permit(state, profile),
         claims: disk_claims::assigned(core, state, profile),
         vm: profile.application.vm,
+        max_restarts: profile.application.recovery.restart_limit().unwrap_or_default(),
+        maintenance: profile.application.recovery.maintenance,
+        stopped: profile.is_stopped(),
+        started_at: profile.service_state.started_at.unwrap_or_default().0,
+        restarted_at: profile.service_state.restarted_at.unwrap_or_default().0,
         prepared: false,
         prepared_elsewhere: profile.prepared().is_some(),
         bound_since: profile.binding.as_ref().and_then(|it| it.since).map_or(0, |it| it.0),
@@ -88,9 +93,18 @@ fn prepared(core: &Core, state: &State, found: &Profile) -> AssignedProfile {
     AssignedProfile { bound_since, releasing: false, prepared: true, prepared_elsewhere: false, ..assigned }
 }
 
-fn mount(profile: &Profile, name: &Name, Mount { vhba, lun, partition, read_only }: &Mount) -> Option<AssignedMount> {
+fn mount(profile: &Profile, name: &Name, mount: &Mount) -> Option<AssignedMount> {
+    let Mount { vhba, lun, partition, read_only, options } = mount;
+    let options = options.iter().map(ToString::to_string).collect();
     let (adapter, partition) = (profile.vhbas.get(vhba)?.id.0, partition.map_or(0, u32::from));
-    Some(AssignedMount { name: name.to_string(), adapter, lun: lun.get().into(), partition, read_only: *read_only })
+    Some(AssignedMount {
+        name: name.to_string(),
+        adapter,
+        lun: lun.get().into(),
+        partition,
+        read_only: *read_only,
+        options,
+    })
 }
 
 fn vnic(core: &Core, profile: &Profile, vnic: &Vnic) -> AssignedVnic {

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use twinrail_datapath::Machine;
-use twinrail_proto::domain::{Name, Profile, Rail, ResourceKind, Server};
+use twinrail_proto::domain::{Name, Rail, ResourceKind, Server};
 use twinrail_proto::grpc::convert::{resource_name, write_rail};
-use twinrail_proto::grpc::v1::{ApplicationStatus, Problem, Reason, ServerPath, ServerState};
-use twinrail_raft_store::state::Versioned;
+use twinrail_proto::grpc::v1::{Problem, Reason, ServerPath, ServerState};
 
 use crate::clock;
 use crate::director::calls::cluster::Cluster;
@@ -55,21 +54,7 @@ impl Cluster {
     }
 
     pub fn server_applications(&self, server: &Name) -> Vec<String> {
-        self.core().agents.applications(server).unwrap_or_default().into_keys().map(String::from).collect()
-    }
-
-    /// The status of a deployed profile's application. It is empty until the agent has reported on this revision.
-    pub fn application_status(&self, found: &Versioned<Profile>) -> Option<ApplicationStatus> {
-        let (core, profile) = (self.core(), &found.value);
-        let server = &profile.binding.as_ref().filter(|_| profile.has_application())?.server;
-        let report = core.agents.application(server, profile.name_there());
-        let current = report.filter(|it| it.revision >= found.modified.0 && core.hears(server));
-        let mut status = current.and_then(|it| it.status).unwrap_or_default();
-        // A server is not trusted to write to the operator's terminal.
-        let texts =
-            status.steps.iter_mut().flat_map(|it| it.problem.iter_mut().map(|it| &mut it.text).chain([&mut it.name]));
-        texts.chain([&mut status.mount_directory]).for_each(|it| *it = it.replace(char::is_control, "?"));
-        Some(status)
+        self.core().agents.offer(server).unwrap_or_default().applications.into_keys().map(String::from).collect()
     }
 
     pub fn server_paths(&self, server: &Name) -> Vec<ServerPath> {

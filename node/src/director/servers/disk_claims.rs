@@ -9,6 +9,7 @@ use tokio::time::{Instant, sleep, timeout};
 use twinrail_proto::domain::{BindingPhase, Claims, Name, Profile, Revision};
 use twinrail_proto::grpc::convert::{read_address_claims, write_address_claims, write_disk_claims};
 use twinrail_proto::grpc::internal::v1::AssignedClaims;
+use twinrail_proto::grpc::v1::ApplicationState;
 use twinrail_raft_store::state::{Operation, State, Vocabulary};
 
 use super::held::REGISTER_TIMEOUT;
@@ -77,7 +78,9 @@ fn request(core: &Core, state: &State, profile: &Profile) -> Option<Request> {
         return None;
     }
     let committed = &binding.claims;
+    let is_running = report.status.is_some_and(|status| status.state() == ApplicationState::Running);
     let mut claims = Claims {
+        uid: if is_running { report.uid } else { committed.uid },
         disks: report.disks.map_or_else(|| committed.disks.clone(), |disks| disks.names.into_iter().collect()),
         addresses: report.addresses.as_ref().map_or_else(|| committed.addresses.clone(), read_address_claims),
     };

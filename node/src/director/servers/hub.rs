@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, oneshot};
 use tonic::Status;
 use twinrail_control::ServerPath;
+use twinrail_failover::spares::{Defined, Offer};
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Prepared, Revision};
 use twinrail_proto::grpc::internal::v1::device_report::Device;
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
@@ -47,8 +48,7 @@ struct Attached {
     problems: Vec<Problem>,
     version: String,
     rail_mbps: Option<u32>,
-    /// The applications that the server defines, and whether each is exclusive.
-    defined: BTreeMap<Name, bool>,
+    offer: Offer,
     applications: Vec<ApplicationReport>,
     prepared: Vec<PreparedReport>,
     /// None: the agent is of a release that cannot inspect.
@@ -114,13 +114,12 @@ impl AgentHub {
     }
 
     pub(super) fn on_defined(&self, server: &Name, session: u64, defined: &[DefinedApplication]) {
-        let defined = defined.iter().filter_map(|it| Some((it.name.parse().ok()?, it.exclusive)));
-        self.update(server, session, |agent| agent.defined = defined.collect());
+        self.update(server, session, |agent| agent.offer.applications = read_defined(defined));
     }
 
-    /// The applications that the server defines, and whether only one profile can use each. None: it is not attached.
-    pub fn applications(&self, server: &Name) -> Option<BTreeMap<Name, bool>> {
-        self.agents.lock().get(server).map(|agent| agent.defined.clone())
+    /// The server's applications and devices. None: it is not attached.
+    pub fn offer(&self, server: &Name) -> Option<Offer> {
+        self.agents.lock().get(server).map(|agent| agent.offer.clone())
     }
 
     /// The agent's last report on the application of the profile, by the name that the server knows.
@@ -245,6 +244,10 @@ impl AgentHub {
         self.update(server, session, |agent| {
             (agent.devices, agent.vhbas, agent.carriers) = Default::default();
             agent.applications = report.applications;
+            if !report.defined.is_empty() {
+                agent.offer.applications = read_defined(&report.defined);
+            }
+            agent.offer.own_devices = report.own_devices.iter().filter_map(|name| name.parse().ok()).collect();
             agent.prepared = report.prepared;
             agent.rail_mbps = report.rail_mbps.filter(|it| *it > 0);
             agent.problems = match report.problems.is_empty() {
@@ -270,6 +273,14 @@ impl AgentHub {
             change(agent);
         }
     }
+}
+
+fn read_defined(defined: &[DefinedApplication]) -> BTreeMap<Name, Defined> {
+    let read = |DefinedApplication { name, exclusive, defect, uid }: &DefinedApplication| {
+        let defect = (!defect.is_empty()).then(|| defect.replace(char::is_control, "?"));
+        Some((name.parse().ok()?, Defined { is_exclusive: *exclusive, defect, uid: *uid }))
+    };
+    defined.iter().filter_map(read).collect()
 }
 
 #[cfg(test)]

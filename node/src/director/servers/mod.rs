@@ -9,6 +9,7 @@
 //!   reported     profiles that servers run and a restored cluster has elsewhere
 //!   condition    each server's state, paths and problems
 //!   shared_disks the disks that vHBAs of several profiles have
+//!   recovery     the status of applications, and the moves of those that have failed
 //!   spares       the replacement of lost servers
 //! ```
 
@@ -20,6 +21,7 @@ mod disk_claims;
 pub mod held;
 pub mod hub;
 mod live_moves;
+pub mod recovery;
 mod renewal;
 mod reported;
 mod shared_disks;

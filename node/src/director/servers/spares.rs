@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use twinrail_control::{Event, LostServers};
-use twinrail_failover::spares::Agents;
+use twinrail_failover::spares::{Agents, Wait};
 use twinrail_proto::domain::{AdapterId, Name};
 use twinrail_raft_store::state::{MoveStep, Operation, State};
 
@@ -15,11 +15,15 @@ impl Core {
     /// The servers that can take a profile now, with their applications.
     pub(in crate::director) fn running_agents(&self, state: &State) -> Agents {
         let running = state.servers().keys().filter(|it| self.hears(it));
-        running.filter_map(|it| Some((it.clone(), self.agents.applications(it)?))).collect()
+        running.filter_map(|it| Some((it.clone(), self.agents.offer(it)?))).collect()
     }
 }
 
 impl Cluster {
+    pub fn withheld_replacements(&self) -> BTreeMap<Name, Wait> {
+        self.core().control.read(|control| control.withheld_replacements().clone())
+    }
+
     pub fn running_agents(&self, state: &State) -> Agents {
         self.core().running_agents(state)
     }

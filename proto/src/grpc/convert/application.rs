@@ -1,7 +1,8 @@
 use std::collections::BTreeMap;
 
 use crate::domain::{
-    Application, LunNumber, Mount, MoveProblem, MoveState, Name, OnServerLoss, PhaseTime, ProfileMove, ResourceKind,
+    Application, LunNumber, MAX_RESTARTS, Mount, MountOption, MoveProblem, MoveState, Name, OnFailure, OnServerLoss,
+    PhaseTime, ProfileMove, Recovery, ResourceKind,
 };
 use crate::grpc::v1;
 
@@ -18,10 +19,21 @@ pub struct ApplicationFields {
     pub on_server_loss: i32,
     pub spare_labels: BTreeMap<String, String>,
     pub vm: bool,
+    pub on_failure: i32,
+    pub max_restarts: u32,
+    pub apart: String,
+    pub spare_old_server: bool,
+    pub maintenance: bool,
 }
 
 pub fn write_application(application: &Application) -> ApplicationFields {
-    let Application { mounts, service, on_server_loss, spare_labels, vm } = application;
+    let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
+    let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance } = recovery;
+    let on_failure = match on_failure {
+        OnFailure::Nothing => v1::OnFailure::Nothing,
+        OnFailure::Restart => v1::OnFailure::Restart,
+        OnFailure::Move => v1::OnFailure::Move,
+    };
     let on_server_loss = match on_server_loss {
         OnServerLoss::Stay => v1::OnServerLoss::Stay,
         OnServerLoss::Spare => v1::OnServerLoss::Spare,
@@ -32,40 +44,91 @@ pub fn write_application(application: &Application) -> ApplicationFields {
         on_server_loss: on_server_loss.into(),
         spare_labels: spare_labels.clone(),
         vm: *vm,
+        on_failure: on_failure.into(),
+        max_restarts: max_restarts.unwrap_or_default(),
+        apart: apart.as_ref().map(Name::to_string).unwrap_or_default(),
+        spare_old_server: *spare_old_server,
+        maintenance: *maintenance,
     }
 }
 
 pub fn read_application(fields: ApplicationFields, at: &Path<'_>, problems: &mut Problems) -> Option<Application> {
-    let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm } = fields;
+    let ApplicationFields {
+        mounts,
+        service,
+        on_server_loss,
+        spare_labels,
+        vm,
+        on_failure,
+        max_restarts,
+        apart,
+        spare_old_server,
+        maintenance,
+    } = fields;
     let mounts = read_map(mounts, &at.field("mounts"), problems, read_mount);
-    let service =
-        if service.is_empty() { Some(None) } else { parse_name(&service, &at.field("service"), problems).map(Some) };
+    let service = read_optional_name(&service, &at.field("service"), problems);
     let on_server_loss = match v1::OnServerLoss::try_from(on_server_loss) {
         Ok(v1::OnServerLoss::Unspecified | v1::OnServerLoss::Stay) => Ok(OnServerLoss::Stay),
         Ok(v1::OnServerLoss::Spare) => Ok(OnServerLoss::Spare),
         Err(_) => Err("must be ON_SERVER_LOSS_STAY or ON_SERVER_LOSS_SPARE"),
     };
     let on_server_loss = problems.check(&at.field("on_server_loss"), on_server_loss);
-    Some(Application { mounts: mounts?, service: service?, on_server_loss: on_server_loss?, spare_labels, vm })
+    let on_failure = problems.check(&at.field("on_failure"), read_on_failure(on_failure));
+    let max_restarts = problems.check(&at.field("max_restarts"), read_max_restarts(max_restarts));
+    let apart = read_optional_name(&apart, &at.field("apart"), problems);
+    let recovery =
+        Recovery { on_failure: on_failure?, max_restarts: max_restarts?, apart: apart?, spare_old_server, maintenance };
+    Some(Application {
+        mounts: mounts?,
+        service: service?,
+        on_server_loss: on_server_loss?,
+        spare_labels,
+        vm,
+        recovery,
+    })
 }
 
-fn write_mount(Mount { vhba, lun, partition, read_only }: &Mount) -> v1::Mount {
+fn read_optional_name(text: &str, at: &Path<'_>, problems: &mut Problems) -> Option<Option<Name>> {
+    if text.is_empty() { Some(None) } else { parse_name(text, at, problems).map(Some) }
+}
+
+fn read_on_failure(value: i32) -> Result<OnFailure, &'static str> {
+    match v1::OnFailure::try_from(value) {
+        Ok(v1::OnFailure::Unspecified | v1::OnFailure::Nothing) => Ok(OnFailure::Nothing),
+        Ok(v1::OnFailure::Restart) => Ok(OnFailure::Restart),
+        Ok(v1::OnFailure::Move) => Ok(OnFailure::Move),
+        Err(_) => Err("must be ON_FAILURE_NOTHING, ON_FAILURE_RESTART or ON_FAILURE_MOVE"),
+    }
+}
+
+fn read_max_restarts(value: u32) -> Result<Option<u32>, String> {
+    match value {
+        0 => Ok(None),
+        1..=MAX_RESTARTS => Ok(Some(value)),
+        _ => Err(format!("{value} is out of range; use 1 to {MAX_RESTARTS}, or 0 for the default")),
+    }
+}
+
+fn write_mount(Mount { vhba, lun, partition, read_only, options }: &Mount) -> v1::Mount {
+    let options = options.iter().map(ToString::to_string).collect();
     let partition = partition.map_or(0, u32::from);
-    v1::Mount { vhba: vhba.to_string(), lun: lun.get().into(), partition, read_only: *read_only }
+    v1::Mount { vhba: vhba.to_string(), lun: lun.get().into(), partition, read_only: *read_only, options }
 }
 
 fn read_mount(message: v1::Mount, at: &Path<'_>, problems: &mut Problems) -> Option<Mount> {
-    let v1::Mount { vhba, lun, partition, read_only } = message;
+    let v1::Mount { vhba, lun, partition, read_only, options } = message;
+    let options: Result<_, _> = options.iter().map(|option| option.parse::<MountOption>()).collect();
+    let options = problems.check(&at.field("options"), options);
     let vhba = parse_name(&vhba, &at.field("vhba"), problems);
     let lun = problems.check(&at.field("lun"), LunNumber::new(lun));
     let number = u8::try_from(partition).ok().filter(|it| *it <= MAX_PARTITION);
     let out_of_range = || format!("{partition} is out of range; use 1 to {MAX_PARTITION}, or 0 for the whole LUN");
     let number = problems.check(&at.field("partition"), number.ok_or_else(out_of_range));
-    Some(Mount { vhba: vhba?, lun: lun?, partition: Some(number?).filter(|it| *it > 0), read_only })
+    Some(Mount { vhba: vhba?, lun: lun?, partition: Some(number?).filter(|it| *it > 0), read_only, options: options? })
 }
 
 pub fn write_profile_move(profile: &Name, record: &ProfileMove) -> v1::ProfileMove {
-    let ProfileMove { from, to, state, server_lost, live, began, steps, problem } = record;
+    let ProfileMove { from, to, state, server_lost, live, began, steps, problem, failure } = record;
     let state = match state {
         MoveState::InProgress => v1::MoveState::InProgress,
         MoveState::Returning => v1::MoveState::Returning,
@@ -82,9 +145,11 @@ pub fn write_profile_move(profile: &Name, record: &ProfileMove) -> v1::ProfileMo
         live: *live,
         begin_time: Some(timestamp(*began)),
         steps: steps.iter().map(|PhaseTime { phase, ms }| v1::PhaseTime { phase: phase.clone(), ms: *ms }).collect(),
-        problem: problem.as_ref().map(|MoveProblem { reason, text }| v1::Problem {
-            reason: v1::Reason::from_str_name(reason).unwrap_or(v1::Reason::Unknown).into(),
-            text: text.clone(),
-        }),
+        problem: problem.as_ref().map(write_move_problem),
+        failure: failure.as_ref().map(write_move_problem),
     }
+}
+
+pub fn write_move_problem(MoveProblem { reason, text }: &MoveProblem) -> v1::Problem {
+    v1::Problem { reason: v1::Reason::from_str_name(reason).unwrap_or(v1::Reason::Unknown).into(), text: text.clone() }
 }

@@ -32,7 +32,7 @@ pub use adapter::{
     read_each, read_mtu, read_vlan, read_vnic, read_vnic_template, read_wwn_source, vhba_like, vnic_like, write_vhba,
     write_vnic, write_vnic_template,
 };
-pub use application::{ApplicationFields, read_application, write_application, write_profile_move};
+pub use application::{ApplicationFields, read_application, write_application, write_move_problem, write_profile_move};
 pub use claims::{read_address_claims, write_address_claims, write_disk_claims};
 pub use director::{read_director, write_admin_state, write_director, write_director_role};
 pub use failover::write_failover;

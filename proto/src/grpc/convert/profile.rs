@@ -7,8 +7,19 @@ use super::{
 };
 
 pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
-    let Profile { name, template, vnics, vhbas, binding, application, last_move } = profile;
-    let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm } = write_application(application);
+    let Profile { name, template, vnics, vhbas, binding, application, last_move, service_state: _ } = profile;
+    let ApplicationFields {
+        mounts,
+        service,
+        on_server_loss,
+        spare_labels,
+        vm,
+        on_failure,
+        max_restarts,
+        apart,
+        spare_old_server,
+        maintenance,
+    } = write_application(application);
     let modified = stamp.modified;
     let there = |id: &AdapterId| {
         let name = binding.as_ref()?.renamed.adapters.get(id)?.to_string();
@@ -27,6 +38,12 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         on_server_loss,
         spare_labels,
         vm,
+        on_failure,
+        max_restarts,
+        apart,
+        spare_old_server,
+        maintenance,
+        stopped: profile.is_stopped(),
         application: None,
         last_move: last_move.as_ref().map(|it| write_profile_move(name, it)),
         etag: etag(modified),

@@ -11,7 +11,18 @@ use super::{
 
 pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
     let Template { name, mode, vnics, vhbas, application } = template;
-    let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm } = write_application(application);
+    let ApplicationFields {
+        mounts,
+        service,
+        on_server_loss,
+        spare_labels,
+        vm,
+        on_failure,
+        max_restarts,
+        apart,
+        spare_old_server,
+        maintenance,
+    } = write_application(application);
     let mode = match mode {
         TemplateMode::Initial => v1::TemplateMode::Initial,
         TemplateMode::Updating => v1::TemplateMode::Updating,
@@ -26,6 +37,11 @@ pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
         on_server_loss,
         spare_labels,
         vm,
+        on_failure,
+        max_restarts,
+        apart,
+        spare_old_server,
+        maintenance,
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
@@ -43,6 +59,11 @@ pub fn read_template(message: v1::Template, name: Name, at: &Path<'_>, problems:
         on_server_loss,
         spare_labels,
         vm,
+        on_failure,
+        max_restarts,
+        apart,
+        spare_old_server,
+        maintenance,
         etag: _,
         create_time: _,
         update_time: _,
@@ -50,8 +71,22 @@ pub fn read_template(message: v1::Template, name: Name, at: &Path<'_>, problems:
     let mode = read_mode(mode, &at.field("mode"), problems);
     let vnics = read_map(vnics, &at.field("vnics"), problems, read_vnic_template);
     let vhbas = read_map(vhbas, &at.field("vhbas"), problems, read_vhba);
-    let application =
-        read_application(ApplicationFields { mounts, service, on_server_loss, spare_labels, vm }, at, problems);
+    let application = read_application(
+        ApplicationFields {
+            mounts,
+            service,
+            on_server_loss,
+            spare_labels,
+            vm,
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+        },
+        at,
+        problems,
+    );
     Some(Template { name, mode: mode?, vnics: vnics?, vhbas: vhbas?, application: application? })
 }
 

@@ -23,6 +23,7 @@ impl Operation {
             Self::AdvanceMove { step, .. } => matches!(step, MoveStep::Stop { .. } | MoveStep::Prepare { .. }),
             Self::TakeBack { operation, .. } => operation.must_fit(),
             Self::CompleteRelease { .. }
+            | Self::ControlService { .. }
             | Self::Claim { .. }
             | Self::KeepBinding { .. }
             | Self::RecordLinkSpeeds(_)

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
     AdminState, Application, Binding, BindingPhase, Director, DirectorRole, Epoch, FailoverReceipt, Home, Labels, Lan,
-    LunChoice, LunNumber, MacSource, Name, OnServerLoss, Pool, PoolRanges, Profile, QosPolicy, RailAddresses, San,
-    SanDisk, SanFence, SanSpec, Server, Template, TemplateMode, User, Vhba, VhbaTemplate, Vnic, VnicTemplate,
-    WwnSource,
+    LunChoice, LunNumber, MacSource, Name, OnFailure, OnServerLoss, Pool, PoolRanges, Profile, QosPolicy,
+    RailAddresses, Recovery, San, SanDisk, SanFence, SanSpec, Server, Template, TemplateMode, User, Vhba, VhbaTemplate,
+    Vnic, VnicTemplate, WwnSource,
 };
 
 use super::{Described, Effect, Field, compare_each, field, list, optional};
@@ -68,12 +68,18 @@ fn label_fields<'a>(name: &'a str, labels: &'a Labels) -> impl Iterator<Item = F
 
 impl Described for Application {
     fn fields(&self) -> Vec<Field> {
-        let Application { mounts, service, on_server_loss, spare_labels, vm } = self;
+        let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = self;
+        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance } = recovery;
         let mut fields: Vec<Field> = mounts.iter().map(|(name, it)| field(format!("mounts[{name}]"), it)).collect();
         fields.extend(optional("service", service));
         fields.extend((*on_server_loss == OnServerLoss::Spare).then(|| field("on_server_loss", "spare")));
         fields.extend(label_fields("spare_labels", spare_labels));
         fields.extend(vm.then(|| field("vm", true)));
+        fields.extend((*on_failure != OnFailure::Nothing).then(|| field("on_failure", on_failure)));
+        fields.extend(optional("max_restarts", max_restarts));
+        fields.extend(optional("apart", apart));
+        fields.extend(spare_old_server.then(|| field("spare_old_server", true)));
+        fields.extend(maintenance.then(|| field("maintenance", true)));
         fields
     }
 }
@@ -207,7 +213,11 @@ fn luns(LunChoice { mask, boot }: &LunChoice) -> Vec<Field> {
 impl Described for Profile {
     fn fields(&self) -> Vec<Field> {
         let server = self.binding.as_ref().map(|binding| field("server", binding_text(binding)));
-        optional("template", &self.template).into_iter().chain(server).chain(self.application.fields()).collect()
+        let mut fields: Vec<Field> = optional("template", &self.template).into_iter().chain(server).collect();
+        fields.extend(self.application.fields());
+        fields.extend(self.service_state.stopped.then(|| field("stopped", true)));
+        fields.extend(optional("start_requested_at_revision", &self.service_state.started_at));
+        fields
     }
 
     fn compare_adapters(resource: &str, before: Option<&Self>, after: Option<&Self>) -> Vec<Effect> {

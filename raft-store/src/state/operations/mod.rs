@@ -16,6 +16,7 @@ mod pools;
 mod profiles;
 mod qos_policies;
 mod receipts;
+mod recovery;
 mod rename;
 mod servers;
 mod templates;
@@ -137,6 +138,7 @@ fn run_on_profiles(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         DeferRelease { profile, release, if_match } => bindings::defer(draft, profile, release, *if_match),
         CancelRelease { profile, if_match } => bindings::cancel(draft, profile, *if_match),
         AdvanceMove { profile, step, if_match } => moves::advance(draft, profile, step, *if_match),
+        ControlService { profile, action, if_match } => recovery::control(draft, profile, *action, *if_match),
         Claim { profile, claims, if_match } => claims::replace(draft, profile, claims, *if_match),
         KeepBinding { profile, server, since, renamed } => bindings::keep(draft, profile, server, *since, renamed),
         // `State::commit` applies this operation, because the set of awaited servers is not a resource.

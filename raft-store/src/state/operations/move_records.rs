@@ -46,8 +46,8 @@ pub(super) fn on_released(draft: &mut Draft<'_>, profile: &Name) -> Result<(), R
 }
 
 pub(super) fn new(draft: &Draft<'_>, from: Name) -> ProfileMove {
-    let (to, server_lost, live, steps, problem) = Default::default();
-    ProfileMove { from, to, state: MoveState::InProgress, server_lost, live, began: draft.now, steps, problem }
+    let (to, server_lost, live, steps, problem, failure) = Default::default();
+    ProfileMove { from, to, state: MoveState::InProgress, server_lost, live, began: draft.now, steps, problem, failure }
 }
 
 pub(super) fn of_loss(draft: &Draft<'_>, from: Name, silent_ms: u64) -> ProfileMove {

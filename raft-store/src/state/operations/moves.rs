@@ -4,6 +4,7 @@
 //!   planned:      Stop ──▶ Release ──▶ (CompleteRelease) ──▶ Finish
 //!                   └──▶ Finish              └──▶ Return ──▶ Release ──▶ (CompleteRelease) ──▶ Finish
 //!   lost server:  Replace ──▶ (CompleteRelease) ──▶ Finish,  or Stay
+//!   failure:      Relocate ──▶ Release ──▶ (CompleteRelease) ──▶ Finish
 //!   live:         Prepare ──▶ Switch ──▶ (CompleteRelease)
 //! ```
 //!
@@ -12,8 +13,8 @@
 use twinrail_proto::domain::{Binding, BindingPhase, MoveState, Name, PendingRelease, Profile, ProfileMove, Revision};
 
 use super::bindings::releasable;
-use super::move_records::{begin, cut, file, finish, keep, of_loss, supersede, with_steps};
-use super::vms;
+use super::move_records::{begin, cut, file, finish, keep, new, of_loss, supersede, with_steps};
+use super::{recovery, vms};
 use crate::state::draft::Draft;
 use crate::state::{MoveStep, Rejection};
 
@@ -61,6 +62,13 @@ pub(super) fn advance(
         (MoveStep::Stay { problem, silent_ms }, None, BindingPhase::Active) => {
             let (state, problem) = (MoveState::Stayed, Some(cut(problem)));
             file(draft, profile, ProfileMove { state, problem, ..of_loss(draft, binding.server, *silent_ms) })
+        }
+        (MoveStep::Relocate { spare, failure, force }, None, BindingPhase::Active) => {
+            recovery::note_failure(draft, profile, &binding.server)?;
+            stop(draft, profile, Some(spare), *force)?;
+            let record =
+                ProfileMove { to: Some(spare.clone()), failure: Some(cut(failure)), ..new(draft, binding.server) };
+            keep(draft, profile, record)
         }
         (MoveStep::Prepare { to }, None, BindingPhase::Active) => vms::prepare(draft, profile, to),
         (MoveStep::Prepare { .. }, ..) => Err(Rejection::MoveInProgress { profile: profile.clone() }),

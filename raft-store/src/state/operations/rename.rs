@@ -145,6 +145,7 @@ fn visit_profile(profile: &mut Profile, visit: impl Fn(ResourceKind, &mut Name))
         binding.prepared.iter_mut().for_each(|it| visit(ResourceKind::Server, &mut it.server));
         binding.pending.iter_mut().flat_map(|it| &mut it.to).for_each(|it| visit(ResourceKind::Server, it));
     }
+    profile.service_state.failed_on.iter_mut().for_each(|server| visit(ResourceKind::Server, server));
     if let Some(record) = &mut profile.last_move {
         std::iter::once(&mut record.from).chain(&mut record.to).for_each(|it| visit(ResourceKind::Server, it));
     }

@@ -82,6 +82,7 @@ impl Operation {
             DeferRelease { profile: _, release, if_match: _ } => release.level(),
             CancelRelease { profile: _, if_match: _ } | StopAwaiting { server: _ } => Vocabulary::RELEASE_0_3,
             AdvanceMove { profile: _, step, if_match: _ } => step.level(),
+            ControlService { profile: _, action, if_match: _ } => action.level(),
             Claim { profile: _, claims, if_match: _ } => claims.level(),
             KeepBinding { profile: _, server: _, since: _, renamed } => renamed.level(),
 
@@ -104,6 +105,7 @@ impl Level for MoveStep {
             Self::Return { steps, problem } => release_0_3(steps.level().max(problem.level())),
             Self::Finish { steps, problem } => release_0_3(steps.level().max(problem.level())),
             Self::Stay { problem, silent_ms: _ } => release_0_3(problem.level()),
+            Self::Relocate { spare: _, failure, force: _ } => Vocabulary::RELEASE_0_4.max(failure.level()),
             Self::Switch(target) => release_0_3(target.level()),
         }
     }

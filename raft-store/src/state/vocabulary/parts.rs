@@ -4,7 +4,7 @@ use twinrail_proto::domain::*;
 
 use super::level::{Level, highest};
 use crate::state::compatibility::Vocabulary;
-use crate::state::{Former, ProfileSpec, VhbaSpec, VnicSpec};
+use crate::state::{Former, ProfileSpec, ServiceAction, VhbaSpec, VnicSpec};
 
 /// Implements [`Level`] with one `match` on the value.
 macro_rules! levels {
@@ -21,6 +21,7 @@ macro_rules! levels {
 
 const RELEASE_0_1: Vocabulary = Vocabulary::RELEASE_0_1;
 const RELEASE_0_3: Vocabulary = Vocabulary::RELEASE_0_3;
+const RELEASE_0_4: Vocabulary = Vocabulary::RELEASE_0_4;
 
 // Names and identities. The first four are stored as a single text or number, and have no fields.
 levels! {
@@ -160,13 +161,29 @@ levels! {
 // Applications and their moves.
 levels! {
     Application {
-        Self { mounts, service, on_server_loss, spare_labels, vm } => highest([
+        Self { mounts, service, on_server_loss, spare_labels, vm, recovery } => highest([
+            recovery.level(),
             mounts.level(),
             on_server_loss.level(),
             RELEASE_0_3.when(service.is_some() || !spare_labels.is_empty() || *vm),
         ])
     }
-    Mount { Self { vhba: _, lun: _, partition: _, read_only: _ } => RELEASE_0_3 }
+    Mount {
+        Self { vhba: _, lun: _, partition: _, read_only: _, options } => {
+            RELEASE_0_3.max(RELEASE_0_4.when(!options.is_empty()))
+        }
+    }
+    Recovery {
+        Self { on_failure, max_restarts, apart, spare_old_server, maintenance } => highest([
+            on_failure.level(),
+            RELEASE_0_4.when(max_restarts.is_some() || apart.is_some() || *spare_old_server || *maintenance),
+        ])
+    }
+    OnFailure {
+        Self::Nothing => RELEASE_0_1,
+        Self::Restart | Self::Move => RELEASE_0_4,
+    }
+    ServiceAction { Self::Stop | Self::Start | Self::Restart | Self::Settle => RELEASE_0_4 }
     OnServerLoss {
         Self::Stay => RELEASE_0_1,
         Self::Spare => RELEASE_0_3,
@@ -174,10 +191,10 @@ levels! {
     PendingRelease { Self { to: _, force: _, stopping_since: _ } => RELEASE_0_3 }
     Prepared { Self { server: _, since: _ } => RELEASE_0_3 }
     Renamed { Self { profile: _, adapters: _ } => RELEASE_0_3 }
-    Claims { Self { disks: _, addresses: _ } => Vocabulary::RELEASE_0_4 }
+    Claims { Self { disks: _, addresses: _, uid: _ } => RELEASE_0_4 }
     ProfileMove {
-        Self { from: _, to: _, state, server_lost: _, live: _, began: _, steps, problem } => {
-            highest([state.level(), steps.level(), problem.level()])
+        Self { from: _, to: _, state, server_lost: _, live: _, began: _, steps, problem, failure } => {
+            highest([state.level(), steps.level(), problem.level(), RELEASE_0_4.when(failure.is_some())])
         }
     }
     MoveState { Self::InProgress | Self::Returning | Self::Done | Self::Failed | Self::Stayed => RELEASE_0_3 }

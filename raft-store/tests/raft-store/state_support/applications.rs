@@ -1,7 +1,8 @@
 //! Mounts, services and the steps of a move.
 
 use twinrail_proto::domain::{
-    Application, Labels, LunNumber, Mount, MoveProblem, OnServerLoss, PhaseTime, Prepared, Revision,
+    Application, Labels, LunNumber, Mount, MoveProblem, OnFailure, OnServerLoss, PhaseTime, Prepared, Recovery,
+    Revision,
 };
 use twinrail_raft_store::state::MoveStep;
 
@@ -13,7 +14,13 @@ pub fn application(words: &mut Line<'_>) -> Application {
         let [mount, vhba, lun] = text.split(':').collect::<Vec<_>>()[..] else { panic!("name:vhba:lun") };
         (
             name(mount),
-            Mount { vhba: name(vhba), lun: LunNumber::new(parse(lun)).unwrap(), partition: None, read_only: false },
+            Mount {
+                vhba: name(vhba),
+                lun: LunNumber::new(parse(lun)).unwrap(),
+                partition: None,
+                read_only: false,
+                options: [].into(),
+            },
         )
     };
     Application {
@@ -22,6 +29,11 @@ pub fn application(words: &mut Line<'_>) -> Application {
         on_server_loss: if words.flag("spare") { OnServerLoss::Spare } else { OnServerLoss::Stay },
         spare_labels: labels(words),
         vm: words.flag("vm"),
+        recovery: Recovery {
+            on_failure: if words.flag("restart") { OnFailure::Restart } else { OnFailure::Nothing },
+            apart: words.option("apart").map(|group| name(&group)),
+            ..Recovery::default()
+        },
     }
 }
 

@@ -30,7 +30,12 @@ struct Attached {
 }
 
 impl Director {
-    pub(super) fn on_agent(&mut self, server: u8, event: AgentEvent, ctx: &mut Context) {
+    pub(super) fn on_agent(&mut self, server: u8, mut event: AgentEvent, ctx: &mut Context) {
+        if let AgentEvent::Applications(observations) = &mut event
+            && ctx.has(Bug::ExhaustionIgnored)
+        {
+            observations.values_mut().for_each(|observed| observed.condition.is_exhausted = false);
+        }
         if event == AgentEvent::Attached {
             self.agents.sessions += 1;
             let stream = ctx.network.session(Node::Server(server), self.node());
@@ -60,12 +65,9 @@ impl Director {
     }
 
     pub(super) fn running_agents(&self, ctx: &Context) -> spares::Agents {
-        let applications = BTreeMap::from([(SERVICE.parse().expect("a name"), false)]);
-        self.agents
-            .attached
-            .keys()
-            .map(|it| (ctx.names.servers[usize::from(*it)].clone(), applications.clone()))
-            .collect()
+        let applications = BTreeMap::from([(SERVICE.parse().expect("a name"), spares::Defined::default())]);
+        let offer = spares::Offer { applications, own_devices: BTreeSet::new() };
+        self.agents.attached.keys().map(|it| (ctx.names.servers[usize::from(*it)].clone(), offer.clone())).collect()
     }
 
     pub(super) fn on_ask_permits(&mut self, server: u8, asked_at: Moment, ctx: &mut Context) {
@@ -90,6 +92,7 @@ impl Director {
                 bound_since: binding.since?,
                 stopping_since: binding.stopping_since(),
                 needs_permit: needs_permit(&self.state, profile),
+                restart_limit: profile.application.recovery.restart_limit(),
             };
             Some((profile.name.clone(), plan))
         };

@@ -157,6 +157,7 @@ impl Director {
                 (Vec::new(), None)
             }
             Job::ReplaceServers(lost) => (self.replace_servers(&lost, ctx), None),
+            Job::Recover(due) => (Vec::from_iter(due.next_operation(&self.state, &self.running_agents(ctx))), None),
             Job::EndReleases(complete) => {
                 let world = self.driver.core.world(self.now(ctx));
                 (complete.into_iter().map(|it| world.end_release(&self.state, it)).collect(), None)

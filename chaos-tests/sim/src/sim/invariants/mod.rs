@@ -33,6 +33,7 @@ use super::queue::Nanos;
 pub const SERVES: &str = "serves";
 pub const FAILOVER_BOUND: &str = "failover-bound";
 pub const REPLACEMENT_BOUND: &str = "replacement-bound";
+pub const RECOVERY_BOUND: &str = "recovery-bound";
 
 pub trait Invariant {
     fn observe(&mut self, at: Nanos, observation: &Observation<'_>) -> Result<(), String>;
@@ -92,6 +93,6 @@ fn boxed<T: Invariant + Default + 'static>() -> Box<dyn Invariant> {
 
 pub fn named(name: &str) -> anyhow::Result<&'static str> {
     let names: Vec<&'static str> =
-        ALL.iter().map(|it| it.0).chain([SERVES, FAILOVER_BOUND, REPLACEMENT_BOUND]).collect();
+        ALL.iter().map(|it| it.0).chain([SERVES, FAILOVER_BOUND, REPLACEMENT_BOUND, RECOVERY_BOUND]).collect();
     harness::find("invariant", name, &names, |it| it)
 }

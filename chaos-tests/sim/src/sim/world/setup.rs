@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
-    AdminState, Application, Director, DirectorId, DirectorRole, Lan, LunChoice, MacAddress, Name, OnServerLoss, Pool,
-    PoolRanges, RailAddresses, Revision, SanPort, SanSpec, Server, Timing, Wwn, WwnSource,
+    AdminState, Application, Director, DirectorId, DirectorRole, Lan, LunChoice, MacAddress, Name, OnFailure,
+    OnServerLoss, Pool, PoolRanges, RailAddresses, Recovery, Revision, SanPort, SanSpec, Server, Timing, Wwn,
+    WwnSource,
 };
 use twinrail_raft_store::state::{Command, Operation, ProfileSpec, State, VhbaSpec, Vocabulary};
 
@@ -131,7 +132,14 @@ fn profile_spec(number: u8, params: &Params) -> ProfileSpec {
     let vhbas = if number < 2 { BTreeMap::from([(name(&format!("h{number}")), vhba)]) } else { BTreeMap::new() };
     let on_server_loss = if params.spare_servers > 0 && number != 2 { OnServerLoss::Spare } else { OnServerLoss::Stay };
     let service = (params.services && number != 1).then(|| name(SERVICE));
-    let application = Application { on_server_loss, service, vm: number < params.vms, ..Application::default() };
+    let recovery = match number {
+        0 | 2 if params.services => {
+            Recovery { on_failure: OnFailure::Move, max_restarts: Some(1), ..Recovery::default() }
+        }
+        _ => Recovery::default(),
+    };
+    let application =
+        Application { on_server_loss, service, recovery, vm: number < params.vms, ..Application::default() };
     ProfileSpec {
         vnics: BTreeMap::from([(vnic_name(number.into()), vnic_spec())]),
         vhbas,

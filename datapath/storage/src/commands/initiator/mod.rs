@@ -207,6 +207,10 @@ impl Initiator {
         self.tick(now);
     }
 
+    pub fn set_timeouts(&mut self, timeouts: Timeouts) {
+        self.config.timeouts = timeouts;
+    }
+
     /// Limits reads and writes to the policy's maximum each, from the next tick on.
     pub fn pace(&mut self, policy: AdapterQos) {
         self.pacing.set_policy(policy);

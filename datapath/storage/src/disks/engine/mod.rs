@@ -146,6 +146,12 @@ impl<T> Engine<T> {
         }
     }
 
+    pub fn set_timeouts(&mut self, timeouts: Timeouts) {
+        self.away.timeouts = timeouts;
+        self.patience.hold = std::time::Duration::from_nanos(timeouts.longest());
+        self.disks.values_mut().for_each(|disk| disk.translator.set_hold(self.patience.hold));
+    }
+
     /// A migration takes any time, so the timeout for a home starts only when the guest resumes.
     pub fn set_prepared(&mut self, prepared: bool, now: Nanos) {
         if prepared && !self.requested.write {

@@ -1,9 +1,9 @@
-//! `mount.NAME`, `service`, `on_server_loss` and `spare_label.KEY`, in a template or a profile.
+//! `mount.NAME`, `service`, and the recovery and spare settings, in a template or a profile.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{self, Application, LunNumber, Name};
+use twinrail_proto::domain::{self, Application, LunNumber, MountOption, Name};
 use twinrail_proto::grpc::convert::{ApplicationFields, Path, Problems, read_application};
 
 use super::{is_default, strange};
@@ -19,24 +19,28 @@ pub struct Mount {
     pub partition: u8,
     #[serde(default, skip_serializing_if = "is_default")]
     pub read_only: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub options: BTreeSet<MountOption>,
 }
 
 pub fn read_mounts(mounts: &BTreeMap<Name, Mount>) -> BTreeMap<Name, domain::Mount> {
-    let mount = |Mount { vhba, lun, partition, read_only }| domain::Mount {
+    let mount = |Mount { vhba, lun, partition, read_only, options }| domain::Mount {
         vhba,
         lun,
         partition: Some(partition).filter(|it| *it > 0),
         read_only,
+        options,
     };
     mounts.iter().map(|(name, it)| (name.clone(), mount(it.clone()))).collect()
 }
 
 pub fn write_mounts(mounts: BTreeMap<Name, domain::Mount>) -> BTreeMap<Name, Mount> {
-    let mount = |domain::Mount { vhba, lun, partition, read_only }| Mount {
+    let mount = |domain::Mount { vhba, lun, partition, read_only, options }| Mount {
         vhba,
         lun,
         partition: partition.unwrap_or_default(),
         read_only,
+        options,
     };
     mounts.into_iter().map(|(name, it)| (name, mount(it))).collect()
 }

@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::{Application, Labels, Name, OnServerLoss, ResourceKind, TemplateMode};
+use twinrail_proto::domain::{
+    Application, Labels, Name, OnFailure, OnServerLoss, Recovery, ResourceKind, TemplateMode,
+};
 use twinrail_proto::grpc::convert::{ApplicationFields, reference, write_application};
 use twinrail_proto::grpc::v1;
 
 use super::application::{self, Mount, read_mounts, write_mounts};
 use super::{Pool, Vhba, Vnic, each, is_default, own_or_none, read};
+use crate::cluster_file::values::RestartLimit;
 use crate::failure::Failure;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -30,6 +33,16 @@ pub struct Template {
     pub spare_label: Labels,
     #[serde(skip_serializing_if = "is_default")]
     pub vm: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub on_failure: OnFailure,
+    #[serde(skip_serializing_if = "is_default")]
+    pub max_restarts: RestartLimit,
+    #[serde(skip_serializing_if = "is_default")]
+    pub apart: Option<Name>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub spare_old_server: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub maintenance: bool,
 }
 
 fn is_initial(mode: &TemplateMode) -> bool {
@@ -38,20 +51,61 @@ fn is_initial(mode: &TemplateMode) -> bool {
 
 impl Default for Template {
     fn default() -> Self {
-        let (vnic, vhba, mount, service, on_server_loss, spare_label, vm) = Default::default();
-        Self { mode: TemplateMode::Initial, vnic, vhba, mount, service, on_server_loss, spare_label, vm }
+        Self::of_application(Application::default())
     }
 }
 
 impl Template {
+    /// A copied template without adapters.
+    pub fn of_application(application: Application) -> Self {
+        let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
+        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance } = recovery;
+        Self {
+            mode: TemplateMode::Initial,
+            vnic: BTreeMap::new(),
+            vhba: BTreeMap::new(),
+            mount: write_mounts(mounts),
+            service,
+            on_server_loss,
+            spare_label: spare_labels,
+            vm,
+            on_failure,
+            max_restarts: RestartLimit(max_restarts.unwrap_or_default()),
+            apart,
+            spare_old_server,
+            maintenance,
+        }
+    }
+
     pub fn application(&self) -> Application {
-        let Self { mode: _, vnic: _, vhba: _, mount, service, on_server_loss, spare_label, vm } = self;
+        let Self {
+            mode: _,
+            vnic: _,
+            vhba: _,
+            mount,
+            service,
+            on_server_loss,
+            spare_label,
+            vm,
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+        } = self;
         Application {
             mounts: read_mounts(mount),
             service: service.clone(),
             on_server_loss: *on_server_loss,
             spare_labels: spare_label.clone(),
             vm: *vm,
+            recovery: Recovery {
+                on_failure: *on_failure,
+                max_restarts: max_restarts.get(),
+                apart: apart.clone(),
+                spare_old_server: *spare_old_server,
+                maintenance: *maintenance,
+            },
         }
     }
 
@@ -60,8 +114,18 @@ impl Template {
             TemplateMode::Initial => v1::TemplateMode::Initial,
             TemplateMode::Updating => v1::TemplateMode::Updating,
         };
-        let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm } =
-            write_application(&self.application());
+        let ApplicationFields {
+            mounts,
+            service,
+            on_server_loss,
+            spare_labels,
+            vm,
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+        } = write_application(&self.application());
         Ok(v1::Template {
             name: String::new(),
             mode: mode.into(),
@@ -72,6 +136,11 @@ impl Template {
             on_server_loss,
             spare_labels,
             vm,
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
             etag: String::new(),
             create_time: None,
             update_time: None,
@@ -89,6 +158,11 @@ impl Template {
             on_server_loss,
             spare_labels,
             vm,
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
             etag: _,
             create_time: _,
             update_time: _,
@@ -97,17 +171,23 @@ impl Template {
             v1::TemplateMode::Unspecified | v1::TemplateMode::Initial => TemplateMode::Initial,
             v1::TemplateMode::Updating => TemplateMode::Updating,
         };
-        let fields = ApplicationFields { mounts, service, on_server_loss, spare_labels, vm };
-        let Application { mounts, service, on_server_loss, spare_labels, vm } = application::describe(fields)?;
+        let fields = ApplicationFields {
+            mounts,
+            service,
+            on_server_loss,
+            spare_labels,
+            vm,
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+        };
         Ok(Self {
             mode,
             vnic: each(&vnics, |(name, it)| Ok((read(name)?, Vnic::describe_template(it)?)))?,
             vhba: each(&vhbas, |(name, it)| Ok((read(name)?, Vhba::describe_template(it)?)))?,
-            mount: write_mounts(mounts),
-            service,
-            on_server_loss,
-            spare_label: spare_labels,
-            vm,
+            ..Self::of_application(application::describe(fields)?)
         })
     }
 }
@@ -132,22 +212,54 @@ pub struct Profile {
     pub spare_label: Labels,
     #[serde(skip_serializing_if = "is_default")]
     pub vm: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub on_failure: Option<OnFailure>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub max_restarts: Option<RestartLimit>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub apart: Option<Name>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub spare_old_server: Option<bool>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub maintenance: Option<bool>,
 }
 
 impl Profile {
     pub fn application(&self) -> Application {
-        let Self { template: _, vnic: _, vhba: _, mount, service, on_server_loss, spare_label, vm } = self;
+        let Self {
+            template: _,
+            vnic: _,
+            vhba: _,
+            mount,
+            service,
+            on_server_loss,
+            spare_label,
+            vm,
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+        } = self;
         Application {
             mounts: read_mounts(mount),
             service: service.clone(),
             on_server_loss: on_server_loss.unwrap_or_default(),
             spare_labels: spare_label.clone(),
             vm: *vm,
+            recovery: Recovery {
+                on_failure: on_failure.unwrap_or_default(),
+                max_restarts: max_restarts.and_then(RestartLimit::get),
+                apart: apart.clone(),
+                spare_old_server: spare_old_server.unwrap_or_default(),
+                maintenance: maintenance.unwrap_or_default(),
+            },
         }
     }
 
     pub fn with_application(self, application: Application) -> Self {
-        let Application { mounts, service, on_server_loss, spare_labels, vm } = application;
+        let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
+        let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance } = recovery;
         Self {
             template: self.template,
             vnic: self.vnic,
@@ -157,12 +269,27 @@ impl Profile {
             on_server_loss: Some(on_server_loss).filter(|it| !is_default(it)),
             spare_label: spare_labels,
             vm,
+            on_failure: Some(on_failure).filter(|action| !is_default(action)),
+            max_restarts: max_restarts.map(RestartLimit),
+            apart,
+            spare_old_server: spare_old_server.then_some(true),
+            maintenance: maintenance.then_some(true),
         }
     }
 
     pub fn message(&self) -> Result<v1::Profile, String> {
-        let ApplicationFields { mounts, service, on_server_loss, spare_labels, vm } =
-            write_application(&self.application());
+        let ApplicationFields {
+            mounts,
+            service,
+            on_server_loss,
+            spare_labels,
+            vm,
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+        } = write_application(&self.application());
         Ok(v1::Profile {
             name: String::new(),
             template: reference(ResourceKind::Template, self.template.as_ref()),
@@ -173,6 +300,12 @@ impl Profile {
             on_server_loss,
             spare_labels,
             vm,
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+            stopped: false,
             binding: None,
             application: None,
             last_move: None,
@@ -193,6 +326,12 @@ impl Profile {
             on_server_loss,
             spare_labels,
             vm,
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+            stopped: _,
             binding: _,
             application: _,
             last_move: _,
@@ -200,7 +339,18 @@ impl Profile {
             create_time: _,
             update_time: _,
         } = profile.clone();
-        let fields = ApplicationFields { mounts, service, on_server_loss, spare_labels, vm };
+        let fields = ApplicationFields {
+            mounts,
+            service,
+            on_server_loss,
+            spare_labels,
+            vm,
+            on_failure,
+            max_restarts,
+            apart,
+            spare_old_server,
+            maintenance,
+        };
         let mut entry = Self::default().with_application(application::describe(fields)?);
         entry.template = own_or_none(&template)?;
         entry.vnic = Some(each(&vnics, |(name, it)| Ok((read(name)?, Vnic::describe(it, pools)?)))?);

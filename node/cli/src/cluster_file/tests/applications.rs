@@ -57,6 +57,7 @@ fn errors_name_the_key_and_the_cause() {
         mount.data = { vhba = "hba0", lun = 0 }
         [profile.db-1]
         vnic.eth0 = { address = ["10.0.0.9/24"], route = ["default@10.0.0.2"] }
+        on_failure = "nothing"
         service = "mariadb""#,
     );
     let described = fake.present.describe().unwrap();
@@ -66,7 +67,18 @@ fn errors_name_the_key_and_the_cause() {
         "profile.p.vnic.eth0.address = [\"10.0.0.5\"]",
         "profile.p.mount.data = { vhba = \"hba0\" }",
         "profile.p.on_server_loss = \"move\"",
+        "profile.p.max_restarts = 101",
+        "profile.p.mount.data = { vhba = \"hba0\", lun = 0, options = [\"suid\"] }",
     ];
     problems.extend(unreadable.map(|text| parse(text.as_bytes(), "cluster.toml").expect_err(text)));
     insta::assert_snapshot!(problems.join("\n"));
+}
+
+#[test]
+fn a_stopped_profile_still_matches_its_file() {
+    let mut fake = cluster(FILE);
+    let before = exported(&fake, true);
+    fake.present.profiles.values_mut().for_each(|profile| profile.stopped = true);
+    assert_eq!(exported(&fake, true), before);
+    assert_eq!(changes(&planned(&read(FILE), &fake)), []);
 }

@@ -6,7 +6,8 @@ use proptest::collection::{btree_map, btree_set, vec};
 use proptest::option::of;
 use proptest::prelude::*;
 use twinrail_proto::domain::{
-    Application, LunNumber, MacAddress, Mount, Mtu, Name, OnServerLoss, SanFence, TemplateMode, VlanId, Wwn,
+    Application, LunNumber, MacAddress, Mount, Mtu, Name, OnFailure, OnServerLoss, Recovery, SanFence, TemplateMode,
+    VlanId, Wwn,
 };
 
 use crate::bandwidth::Speed;
@@ -57,15 +58,36 @@ fn vnic() -> impl Strategy<Value = Vnic> {
         .prop_map(|(vnic, address, ip_pool, route, device_name)| Vnic { address, ip_pool, route, device_name, ..vnic })
 }
 
+fn recovery() -> impl Strategy<Value = Recovery> {
+    let on_failure = prop_oneof![Just(OnFailure::Nothing), Just(OnFailure::Restart), Just(OnFailure::Move)];
+    let parts = (on_failure, of(1u32..=100), of(name()), any::<bool>(), any::<bool>());
+    parts.prop_map(|(on_failure, max_restarts, apart, spare_old_server, maintenance)| Recovery {
+        on_failure,
+        max_restarts,
+        apart,
+        spare_old_server,
+        maintenance,
+    })
+}
+
 /// A profile without adapters.
 fn application() -> impl Strategy<Value = Profile> {
-    let mount = (name(), lun(), of(1u8..=128), any::<bool>());
-    let mount = mount.prop_map(|(vhba, lun, partition, read_only)| Mount { vhba, lun, partition, read_only });
+    let option = "noatime|discard|sync".prop_map(|text| text.parse().unwrap());
+    let mount = (name(), lun(), of(1u8..=128), any::<bool>(), btree_set(option, 0..2));
+    let mount =
+        mount.prop_map(|(vhba, lun, partition, read_only, options)| Mount { vhba, lun, partition, read_only, options });
     let on_loss = prop_oneof![Just(OnServerLoss::Stay), Just(OnServerLoss::Spare)];
     let labels = btree_map("[a-zA-Z0-9._-]{1,5}", "[a-z0-9.]{1,5}", 0..3);
-    (btree_map(name(), mount, 0..3), of(name()), on_loss, labels, any::<bool>()).prop_map(
-        |(mounts, service, on_server_loss, spare_labels, vm)| {
-            Profile::default().with_application(Application { mounts, service, on_server_loss, spare_labels, vm })
+    (btree_map(name(), mount, 0..3), of(name()), on_loss, labels, any::<bool>(), recovery()).prop_map(
+        |(mounts, service, on_server_loss, spare_labels, vm, recovery)| {
+            Profile::default().with_application(Application {
+                mounts,
+                service,
+                on_server_loss,
+                spare_labels,
+                vm,
+                recovery,
+            })
         },
     )
 }
@@ -136,10 +158,11 @@ pub fn file() -> impl Strategy<Value = ClusterFile> {
     });
     let (vnics, vhbas) = (|| btree_map(name(), vnic(), 0..3), || btree_map(name(), vhba(), 0..3));
     let mode = prop_oneof![Just(TemplateMode::Initial), Just(TemplateMode::Updating)];
-    let template = (mode, vnics(), vhbas(), application()).prop_map(|(mode, vnic, vhba, it)| {
-        let (Profile { mount, service, spare_label, .. }, on_server_loss) =
-            (it.clone(), it.application().on_server_loss);
-        Template { mode, vnic, vhba, mount, service, on_server_loss, spare_label, vm: it.vm }
+    let template = (mode, vnics(), vhbas(), application()).prop_map(|(mode, vnic, vhba, it)| Template {
+        mode,
+        vnic,
+        vhba,
+        ..Template::of_application(it.application())
     });
     let profile = (of(name()), of(vnics()), of(vhbas()), application());
     let profile = profile.prop_map(|(template, vnic, vhba, it)| Profile { template, vnic, vhba, ..it });

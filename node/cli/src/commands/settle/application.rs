@@ -5,7 +5,8 @@ use twinrail_proto::grpc::v1;
 
 use super::{Goal, Progress};
 use crate::commands::application::{current_step, state_text};
-use crate::commands::profile_move::is_unfinished;
+use crate::commands::profile_move::{is_automatic, is_unfinished};
+use crate::commands::recovery::restart_limit;
 use crate::text::short;
 
 /// When the profile's `last_move` began, if that record is older than the release that was just requested. A pending
@@ -21,7 +22,7 @@ pub fn setback(profile: &v1::Profile, goal: &Goal, earlier: Option<Timestamp>) -
         Goal::On(server) => (server.as_str(), format!("move to server {}", short(server))),
         Goal::Nowhere => ("", "undeployment".to_owned()),
     };
-    let record = profile.last_move.as_ref().filter(|it| it.begin_time != earlier && !it.server_lost)?;
+    let record = profile.last_move.as_ref().filter(|it| it.begin_time != earlier && !is_automatic(it))?;
     let problem =
         record.problem.as_ref().filter(|it| record.to == target && it.reason() != v1::Reason::MoveCancelled)?;
     let (name, failed) = (short(&profile.name), format!("the {change} failed: {}", problem.text));
@@ -32,6 +33,18 @@ pub fn setback(profile: &v1::Profile, goal: &Goal, earlier: Option<Timestamp>) -
         v1::MoveState::Failed => Some(Progress::Failed(format!("{failed}\nProfile {name} {}.", location(profile)))),
         _ => None,
     }
+}
+
+/// The result of a command whose profile the cluster is moving elsewhere.
+pub fn automatic_move(profile: &v1::Profile) -> Option<Progress> {
+    let record = profile.last_move.as_ref().filter(|record| is_automatic(record) && is_unfinished(record))?;
+    let from = short(&record.from);
+    let cause = match &record.failure {
+        Some(failure) => format!("the application failed on server {from}: {}", failure.text),
+        None => format!("server {from} is lost"),
+    };
+    let name = short(&profile.name);
+    Some(Progress::Failed(format!("{cause}\nThe cluster is moving profile {name} to server {}.", short(&record.to))))
 }
 
 fn location(profile: &v1::Profile) -> String {
@@ -61,21 +74,46 @@ pub fn failure(profile: &v1::Profile, server: &str) -> Option<String> {
     (!is_moving(profile)).then(|| {
         format!(
             "the application of profile {name} failed on server {server}{}\n\
-             The profile stays deployed, and the agent keeps retrying. See `twinrail profile show {name}`.",
-            step_text(status)
+             The profile stays deployed{}. See `twinrail profile show {name}`.",
+            step_text(status),
+            outlook(profile, status)
         )
     })
+}
+
+/// What follows a failure without an operator, as the end of a sentence.
+fn outlook(profile: &v1::Profile, status: &v1::ApplicationStatus) -> String {
+    if let Some(problem) = &status.recovery_problem {
+        return format!(", but does not recover automatically: {}", problem.text);
+    }
+    if profile.maintenance {
+        return ", but maintenance suspends its recovery".to_owned();
+    }
+    if current_step(status).is_some_and(|step| step.name != "start") {
+        return ", and the agent keeps retrying".to_owned();
+    }
+    let used = format!("{} of {} restarts used", status.restarts, restart_limit(profile.max_restarts));
+    match profile.on_failure() {
+        v1::OnFailure::Unspecified | v1::OnFailure::Nothing => {
+            ". The agent retries a failed start, but does not restart a service that fails later".to_owned()
+        }
+        v1::OnFailure::Restart => format!(", and the agent restarts the service ({used})"),
+        v1::OnFailure::Move => format!(", and moves to a spare if restarts do not help ({used})"),
+    }
 }
 
 /// What the arrival on `server` still lacks.
 pub fn arrival(profile: &v1::Profile, server: &str) -> Option<String> {
     let name = short(&profile.name);
-    match profile.application.as_ref().map(|it| (it.state(), step_text(it))) {
-        None | Some((v1::ApplicationState::Running, _)) => {
-            is_moving(profile).then(|| format!("the move of profile {name} has not finished yet"))
-        }
+    let wanted = if profile.stopped { v1::ApplicationState::Stopped } else { v1::ApplicationState::Running };
+    let unready = profile.application.as_ref().filter(|status| status.state() != wanted);
+    match unready.map(|status| (status.state(), step_text(status))) {
+        None => is_moving(profile).then(|| format!("the move of profile {name} has not finished yet")),
         Some((v1::ApplicationState::Unspecified, _)) => {
             Some(format!("server {server}'s agent has not reported the application of profile {name}"))
+        }
+        Some((_, step)) if profile.stopped => {
+            Some(format!("profile {name} has not reached the stopped state on server {server} yet{step}"))
         }
         Some((_, step)) => {
             Some(format!("the application of profile {name} is not running on server {server} yet{step}"))
@@ -99,7 +137,7 @@ fn step_text(status: &v1::ApplicationStatus) -> String {
 
 #[cfg(test)]
 mod tests {
-    use v1::ApplicationState::{Failed, Running, Starting, Stopping, Unspecified};
+    use v1::ApplicationState::{Failed, Running, Starting, Stopped, Stopping, Unspecified};
     use v1::MoveState;
 
     use super::super::Change;
@@ -194,5 +232,43 @@ mod tests {
         assert_eq!(at(Running), Progress::There);
         let Progress::Failed(text) = at(Failed) else { panic!("{:?}", at(Failed)) };
         assert!(text.contains("(step start): port 80 is in use\nThe profile stays deployed"), "{text}");
+    }
+
+    #[test]
+    fn the_goal_of_a_stopped_profile_is_the_stopped_state() {
+        let at = |state, stopped| to_s2(Change::Settings, &v1::Profile { stopped, ..profile("s2", state, None) });
+        assert_eq!(at(Stopped, true), Progress::There);
+        assert!(matches!(at(Running, true), Progress::Missing(_)));
+        assert!(matches!(at(Stopped, false), Progress::Missing(_)));
+        assert!(matches!(at(Failed, true), Progress::Failed(_)));
+    }
+
+    #[test]
+    fn an_automatic_move_is_not_the_move_of_the_command() {
+        let automatic = |at, state| {
+            let mut profile = profile(at, Running, Some((2, state)));
+            profile.last_move.as_mut().unwrap().failure = Some(v1::Problem::default());
+            profile
+        };
+        let own = to_s2(Change::Release { earlier: None }, &automatic("s1>s2", MoveState::Failed));
+        assert!(matches!(own, Progress::Missing(_)));
+        let leaving = automatic("s1>s2", MoveState::InProgress);
+        let deployment = Change::Deployment.progress(&leaving, &Goal::On("servers/s1".into()));
+        assert!(matches!(deployment, Progress::Failed(text) if text.contains("moving profile web-1 to server s2")));
+    }
+
+    #[test]
+    fn a_failure_says_what_follows() {
+        let mut profile = profile("s2", Failed, None);
+        let text = |profile: &v1::Profile| failure(profile, "s2").unwrap();
+        assert!(text(&profile).contains("retries a failed start"));
+        profile.set_on_failure(v1::OnFailure::Restart);
+        assert!(text(&profile).contains("restarts the service (0 of 3 restarts used)"));
+        profile.set_on_failure(v1::OnFailure::Move);
+        assert!(text(&profile).contains("moves to a spare"));
+        profile.maintenance = true;
+        assert!(text(&profile).contains("maintenance suspends"));
+        profile.application.as_mut().unwrap().recovery_problem = Some(v1::Problem::default());
+        assert!(text(&profile).contains("does not recover automatically"));
     }
 }

@@ -1,5 +1,5 @@
-//! Waits until a profile is ready: every adapter has a home and a device on the server, and the application is running.
-//! The API responds earlier, as soon as the request is committed.
+//! Waits until a profile is ready: every adapter has a home and a device on the server, and the application is running
+//! (or stopped, if an operator has stopped it). The API responds earlier, as soon as the request is committed.
 
 mod application;
 mod deadline;
@@ -107,7 +107,7 @@ pub enum Change<'a> {
     Release {
         earlier: Option<Timestamp>,
     },
-    /// The profile's mounts, service or spare settings.
+    /// The profile's mounts, service, recovery or spare settings, or whether its service runs.
     Settings,
     Adapter(&'a str),
 }
@@ -142,10 +142,22 @@ pub(crate) async fn settle(
     name: &str,
     change: Change<'_>,
     goal: &Goal,
+    outcome: Option<&v1::Outcome>,
 ) -> Result<v1::Profile, Failure> {
     let profile = settle_until(session, name, change, goal, &mut Deadline::new(session)).await?;
     super::adapter::shared_disks(&profile).for_each(|text| eprintln!("warning: {text}"));
+    warn_of_risks(&profile, outcome);
     Ok(profile)
+}
+
+/// Prints the warnings of the application's status, except those that the change's `outcome` has already reported.
+pub fn warn_of_risks(profile: &v1::Profile, outcome: Option<&v1::Outcome>) {
+    let reported = outcome.map(|outcome| outcome.disruptions.as_slice()).unwrap_or_default();
+    for warning in profile.application.iter().flat_map(|status| &status.warnings) {
+        if !reported.iter().any(|disruption| disruption.reason == warning.reason) {
+            eprintln!("warning: {}", warning.text);
+        }
+    }
 }
 
 /// Reads a profile, and omits what the change does not affect.
@@ -242,7 +254,7 @@ pub(crate) async fn follow(session: &Session, profile: &str, change: Change<'_>,
         return Ok(matches!(timeout(2 * MOMENT, say_what_waits(session, profile, change)).await, Ok(Ok(true))));
     }
     match goal(&look(session, profile, change).await?) {
-        Some(goal) => settle(session, profile, change, &goal).await.map(|_| true),
+        Some(goal) => settle(session, profile, change, &goal, None).await.map(|_| true),
         None => Ok(false),
     }
 }
@@ -363,12 +375,16 @@ fn progress(profile: &v1::Profile, goal: &Goal) -> Progress {
             let missing = missing.or_else(|| application::arrival(profile, &server)).map(Progress::Missing);
             application::failure(profile, &server).map(Progress::Failed).or(missing).unwrap_or(Progress::There)
         }
-        _ => Progress::Overtaken(format!(
-            "another command has cancelled or replaced this change; profile {} is now at: {}",
-            short(&profile.name),
-            binding(profile)
-        )),
+        _ => application::automatic_move(profile).unwrap_or_else(|| overtaken(profile)),
     }
+}
+
+fn overtaken(profile: &v1::Profile) -> Progress {
+    Progress::Overtaken(format!(
+        "another command has cancelled or replaced this change; profile {} is now at: {}",
+        short(&profile.name),
+        binding(profile)
+    ))
 }
 
 /// Reports the first adapter without a home. Used when the director gives no more specific reason.

@@ -3,7 +3,9 @@
 //! It is level-triggered. A move that is abandoned only restores the old plan, and the arrival then redoes whatever the
 //! departure had undone.
 
-use std::path::{Path, PathBuf};
+mod recovery;
+
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,13 +22,14 @@ use super::service::Service;
 use super::setup::Setup;
 use super::{Shared, units, writers};
 use crate::reason::problem;
+use recovery::Recovery;
 
 /// Longer than a vHBA's takeover at a slow array.
 const DEVICES_WITHIN: Duration = Duration::from_secs(30);
+/// An outage that lasts longer is more than a failover, and the application does not count as running.
+const OUTAGE_AFTER: Duration = Duration::from_secs(5);
 /// The interval between checks of a running application, and the first pause before a failed step is retried.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
-/// The pause after a failed start doubles up to this.
-const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 /// A permit or a claim takes milliseconds. A step that has waited this long for one has failed.
 const DIRECTORS_WITHIN: Duration = Duration::from_secs(30);
 
@@ -59,6 +62,7 @@ pub struct Supervisor {
     shared: Arc<Shared>,
     setup: Setup,
     probes: Probes,
+    recovery: Recovery,
     progress: watch::Sender<Option<Progress>>,
     /// A failed step is not retried before this time.
     retry_at: Instant,
@@ -69,7 +73,12 @@ pub struct Supervisor {
 
 impl Supervisor {
     pub fn new(profile: Name, shared: Arc<Shared>, progress: watch::Sender<Option<Progress>>) -> Self {
-        let setup = Setup::load(&shared.records, &profile);
+        let mut setup = Setup::load(&shared.records, &profile);
+        if let Some(current) = setup.service.as_ref().and_then(|service| shared.application(&service.config.name).ok())
+        {
+            setup.adopt(current);
+        }
+        let recovery = Recovery::after(setup.history().restarts);
         match &setup.service {
             Some(service) => _ = shared.claim(&service.config, &profile),
             None => shared.permits.end_use(&profile),
@@ -80,6 +89,7 @@ impl Supervisor {
             shared,
             setup,
             probes,
+            recovery,
             progress,
             retry_at: Instant::now(),
             pause: CHECK_EVERY,
@@ -116,6 +126,7 @@ impl Supervisor {
         tokio::select! {
             _ = wanted.changed() => {}
             () = self.shared.permits.granted(&self.profile, situation.plan.bound_since), if lacks_permit => {}
+            () = self.recovery.health_changed() => self.retry_at = Instant::now(),
             () = sleep(CHECK_EVERY) => {}
         }
     }
@@ -126,7 +137,8 @@ impl Supervisor {
         if is_new {
             (self.retry_at, self.pause) = (Instant::now(), CHECK_EVERY);
             self.progress.send_replace(Some(Progress::new(plan.clone())));
-            if self.setup.service.is_none() {
+            self.recovery.forget_observations();
+            if self.setup.service.is_none() && !plan.stopped {
                 self.shared.release(&self.profile);
             }
         }
@@ -140,29 +152,31 @@ impl Supervisor {
         } else if self.setup.started {
             self.shared.permits.begin_use(&self.profile, plan.bound_since);
         }
+        // A failure is reported by the arrival.
+        _ = self.setup.keep_addresses();
+        self.note_outage(&situation.devices);
         let done = match plan.stopping_since {
-            0 if Instant::now() >= self.retry_at => self.arrive(situation, is_new).await,
-            1.. if is_new || std::mem::take(&mut self.is_fenced) => self.depart().await,
-            _ => return,
+            0 if Instant::now() >= self.retry_at => self.arrive(situation).await,
+            1.. if is_new || std::mem::take(&mut self.is_fenced) => self.depart(plan).await,
+            _ => Err(Halt::Waiting),
         };
         if matches!(done, Err(Halt::Failed)) {
             self.retry_at = Instant::now() + self.pause;
         }
+        self.report_condition();
     }
 
-    /// A file system that was unmounted by hand is mounted again only for a new plan or agent.
-    async fn arrive(&mut self, situation: &Situation, is_new: bool) -> Result<(), Halt> {
+    async fn arrive(&mut self, situation: &Situation) -> Result<(), Halt> {
         let Situation { plan, devices, granted } = situation;
-        if self.setup.is_outdated(plan, devices) || is_new && self.setup.lost_mount().is_some() {
+        if self.setup.is_outdated(plan, devices) {
             self.progress.send_replace(Some(Progress::new(plan.clone())));
-            if let Err(problem) = self.stop().await {
-                return self.end(START, Err(problem));
-            }
+            self.take_down(situation).await?;
             self.shared.release(&self.profile);
-            self.setup.drop_outdated_mounts(plan, devices).await;
         }
+        self.follow_requests(situation).await?;
         self.await_permit(plan)?;
         self.await_devices(plan, devices)?;
+        self.repair_mounts(situation).await?;
         self.stop_unmanaged_unit(plan).await?;
         let (usable, refusal) = self.arrive_addresses(plan, granted.as_ref()).await?;
         let arrived = match self.arrive_mounts(situation).await {
@@ -176,15 +190,29 @@ impl Supervisor {
         arrived
     }
 
+    /// Stops the service, and drops the mounts that are outdated or have a fault. The arrival sets both up again.
+    async fn take_down(&mut self, Situation { plan, devices, .. }: &Situation) -> Result<(), Halt> {
+        let step = if plan.stopped { STOP } else { START };
+        self.update(|it| it.begin(step));
+        self.stop(plan).await.map_err(|problem| self.fail(step, problem))?;
+        self.setup.drop_outdated_mounts(plan, devices).await;
+        Ok(())
+    }
+
     fn lacks_permit(&self, plan: &Plan) -> bool {
-        plan.needs_permit && !self.setup.started && !self.shared.permits.allows_start(&self.profile, plan.bound_since)
+        let must_start = !plan.stopped && !self.setup.started;
+        plan.needs_permit && must_start && !self.shared.permits.allows_start(&self.profile, plan.bound_since)
     }
 
     fn await_permit(&mut self, plan: &Plan) -> Result<(), Halt> {
         if !self.lacks_permit(plan) {
-            self.is_fenced = false;
+            if std::mem::take(&mut self.is_fenced) {
+                self.update(|it| it.reset(START));
+            }
             self.shared.set_problems(self.profile.as_str(), Vec::new());
-            self.update(|it| it.postpone(START));
+            if !self.setup.started {
+                self.update(|it| it.postpone(START));
+            }
             return Ok(());
         }
         let (text, timeout) = match self.is_fenced {
@@ -196,28 +224,26 @@ impl Supervisor {
         Err(Halt::Waiting)
     }
 
-    /// An application that is completely set up keeps running while a device is missing.
+    /// An application that is completely set up is left alone during an outage, and is not judged.
     fn await_devices(&mut self, plan: &Plan, devices: &Devices) -> Result<(), Halt> {
-        let is_started = plan.service.is_none() || self.setup.started;
-        let is_set_up = self.setup.has_addresses(plan) && self.setup.has_mounts(plan) && is_started;
-        let Some(missing) = devices.missing.clone() else { return self.end(DEVICES, Ok(())) };
-        let is_link_down = missing.reason() == Reason::LinkDown;
-        if is_link_down {
-            self.setup.forget_addresses();
+        let Some(outage) = self.outage(devices) else { return self.end(DEVICES, Ok(())) };
+        let has_come_up = self.setup.started && !self.setup.history().is_starting;
+        let is_started = plan.service.is_none() || plan.stopped || has_come_up;
+        if !(self.setup.has_addresses(plan) && self.setup.has_mounts(plan) && is_started) {
+            self.update(|it| it.wait(DEVICES, outage, DEVICES_WITHIN));
+        } else if self.recovery.outage_lasts(OUTAGE_AFTER) {
+            self.fail(DEVICES, outage);
+            self.update(|it| it.reset(START));
         }
-        if !is_set_up {
-            self.update(|it| it.wait(DEVICES, missing, DEVICES_WITHIN));
-            return Err(Halt::Waiting);
-        }
-        self.end(DEVICES, Ok(()))?;
-        // Addresses cannot be configured on a device that is down.
-        if is_link_down { Err(Halt::Waiting) } else { Ok(()) }
+        Err(Halt::Waiting)
     }
 
     /// Runs before clients can reach the unit at the profile's addresses, and before it can reach the profile's data.
     async fn stop_unmanaged_unit(&mut self, plan: &Plan) -> Result<(), Halt> {
         let application = plan.service.as_ref().and_then(|name| self.shared.application(name).ok());
         let is_due = self.setup.service.is_none() && !(plan.mounts.is_empty() && plan.nics.is_empty());
+        // In maintenance, an operator may run the unit of a stopped profile by hand.
+        let is_due = is_due && !(plan.stopped && plan.maintenance && self.setup.has_mounts(plan));
         // A unit that another profile uses is reported by the start.
         let Some(application) = application.filter(|it| is_due && self.shared.claim(it, &self.profile).is_ok()) else {
             return Ok(());
@@ -242,6 +268,7 @@ impl Supervisor {
             let rails = self.shared.rails.lock().clone();
             configured = self.setup.configure_addresses(&usable, &rails).await;
         }
+        let configured = configured.and(self.setup.keep_addresses());
         match refusal {
             Some(refusal) if configured.is_ok() && !usable.nics.is_empty() => Ok((usable, Some(refusal))),
             Some(refusal) => Err(self.fail(ADDRESSES, refusal)),
@@ -277,10 +304,8 @@ impl Supervisor {
                 return Err(self.await_claim(MOUNTS));
             }
         }
-        self.setup.mount(&mounts).await.map_err(|problem| self.fail(MOUNTS, problem))?;
-        let text = |path: &Path| format!("{} was unmounted; restart the agent to mount it again", path.display());
-        let lost = self.setup.lost_mount().map(|it| problem(Reason::MountFailed, text(it)));
-        self.end(MOUNTS, lost.map_or(Ok(()), Err))
+        let mounted = self.setup.mount(&mounts).await;
+        self.end(MOUNTS, mounted)
     }
 
     fn await_claim(&self, step: &str) -> Halt {
@@ -290,17 +315,21 @@ impl Supervisor {
     }
 
     async fn arrive_service(&mut self, plan: &Plan) -> Result<(), Halt> {
-        let Some(name) = &plan.service else { return Ok(()) };
-        if let Some(service) = self.setup.service.as_ref().filter(|_| self.setup.started) {
-            let checked = service.check().await;
-            return self.end(START, checked);
+        let Some(name) = plan.service.as_ref().filter(|_| !plan.stopped) else {
+            self.note_working();
+            return self.end(STOP, Ok(()));
+        };
+        if self.needs_start(plan).await? {
+            // The earlier steps may have taken longer than the permit.
+            self.await_permit(plan)?;
+            self.update(|it| it.begin(START));
+            if let Err(problem) = self.start(name, plan).await {
+                return Err(self.note_failed_start(plan, problem).await);
+            }
+            self.observe(plan);
+            return Err(Halt::Waiting);
         }
-        // The earlier steps may have taken longer than the permit.
-        self.await_permit(plan)?;
-        self.update(|it| it.begin(START));
-        let done = self.start(name, plan).await;
-        self.pause = if done.is_ok() { CHECK_EVERY } else { LONGEST_PAUSE.min(self.pause * 2) };
-        self.end(START, done)
+        self.end(START, Ok(()))
     }
 
     async fn start(&mut self, name: &Name, plan: &Plan) -> Result<(), Problem> {
@@ -319,16 +348,10 @@ impl Supervisor {
         self.setup.start(Service { config, profile, mount_directory, addresses: addresses.join(" ") }).await
     }
 
-    async fn stop(&mut self) -> Result<(), Problem> {
-        self.setup.stop().await?;
-        self.shared.permits.end_use(&self.profile);
-        Ok(())
-    }
-
     /// Runs once for each departure. After a failure, the directors abandon the move or force it.
-    async fn depart(&mut self) -> Result<(), Halt> {
+    async fn depart(&mut self, plan: &Plan) -> Result<(), Halt> {
         self.update(|it| it.begin(STOP));
-        let stopped = self.stop().await;
+        let stopped = self.stop(plan).await;
         self.end(STOP, stopped)?;
         self.update(|it| it.begin(UNMOUNT));
         let unmounted = self.setup.unmount().await;
@@ -340,6 +363,8 @@ impl Supervisor {
     async fn fence(&mut self, permit: Permit) {
         tracing::error!(profile = %self.profile, "no director with a quorum has renewed the permit; stopping the service");
         self.is_fenced = true;
+        self.recovery.forget_observations();
+        self.recovery.excuse();
         self.retry_at = Instant::now();
         let plan = self.progress.borrow().as_ref().map(|progress| progress.plan.clone());
         self.progress.send_replace(plan.map(Progress::new));
@@ -371,6 +396,7 @@ impl Supervisor {
     }
 
     async fn remove(&mut self) {
+        self.recovery = Recovery::default();
         if self.setup.service.is_some() {
             tracing::warn!(profile = %self.profile, "stopping the service of a profile that has left this server");
         }
@@ -409,7 +435,10 @@ impl Supervisor {
             let before = progress.clone();
             change(progress);
             is_new_step = before.steps != progress.steps;
-            is_new_step || before.disks != progress.disks || before.addresses != progress.addresses
+            is_new_step
+                || before.disks != progress.disks
+                || before.addresses != progress.addresses
+                || before.findings != progress.findings
         });
         if is_changed {
             self.shared.news.notify_one();

@@ -1,0 +1,155 @@
+//! The recovery settings that profiles and templates share: their options and their display.
+
+use clap::builder::NonEmptyStringValueParser;
+use clap::{Args, ValueEnum};
+use twinrail_proto::domain::{DEFAULT_RESTARTS, MAX_RESTARTS};
+use twinrail_proto::grpc::convert::ApplicationFields;
+use twinrail_proto::grpc::v1;
+
+#[derive(Args, Clone, Debug)]
+pub struct RecoveryOptions {
+    /// What happens when the service exits, fails its check or does not start [default for a new profile or template:
+    /// nothing]
+    #[arg(long, value_enum, value_name = "ACTION")]
+    on_failure: Option<OnFailure>,
+    /// Maximum number of automatic restarts on one server: 1 to 100, or 0 for the default of 3.
+    ///
+    /// The count is reset when the service has worked for 5 minutes.
+    #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u32).range(..=i64::from(MAX_RESTARTS)))]
+    max_restarts: Option<u32>,
+    /// Group whose profiles belong on different servers. Automatic moves and evacuations keep them apart.
+    #[arg(long, value_name = "GROUP", value_parser = NonEmptyStringValueParser::new())]
+    apart: Option<String>,
+    /// Leave the --apart group.
+    #[arg(long, conflicts_with = "apart")]
+    no_apart: bool,
+    /// After an automatic move, make the old server a spare if it has no other profile.
+    #[arg(long)]
+    spare_old_server: bool,
+    /// Do not make the old server a spare after an automatic move (default).
+    #[arg(long, conflicts_with = "spare_old_server")]
+    no_spare_old_server: bool,
+    /// Suspend checks, restarts, remounts and automatic moves, including the takeover of a lost server.
+    #[arg(long)]
+    maintenance: bool,
+    /// End the maintenance.
+    #[arg(long, conflicts_with = "maintenance")]
+    no_maintenance: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, ValueEnum)]
+enum OnFailure {
+    /// Report the failure. Only a failed start is retried.
+    Nothing,
+    /// Restart the service, up to --max-restarts times.
+    Restart,
+    /// Restart the service, and then move the profile to a spare server, up to 3 times.
+    Move,
+}
+
+impl RecoveryOptions {
+    /// Sets the given fields and keeps the others.
+    pub fn apply_to(&self, fields: &mut ApplicationFields) {
+        fields.on_failure = match self.on_failure {
+            Some(OnFailure::Nothing) => v1::OnFailure::Nothing.into(),
+            Some(OnFailure::Restart) => v1::OnFailure::Restart.into(),
+            Some(OnFailure::Move) => v1::OnFailure::Move.into(),
+            None => fields.on_failure,
+        };
+        fields.max_restarts = self.max_restarts.unwrap_or(fields.max_restarts);
+        if self.no_apart || self.apart.is_some() {
+            fields.apart = self.apart.clone().unwrap_or_default();
+        }
+        fields.spare_old_server = (fields.spare_old_server || self.spare_old_server) && !self.no_spare_old_server;
+        fields.maintenance = (fields.maintenance || self.maintenance) && !self.no_maintenance;
+    }
+
+    pub fn removes_settings(&self) -> bool {
+        self.on_failure == Some(OnFailure::Nothing)
+            || self.max_restarts == Some(0)
+            || self.no_apart
+            || self.no_spare_old_server
+            || self.no_maintenance
+    }
+}
+
+/// Whether the profile has a value for each recovery setting of the template.
+pub fn has_all_settings(profile: &v1::Profile, template: &v1::Template) -> bool {
+    (restarts(profile.on_failure()) || !restarts(template.on_failure()))
+        && (profile.max_restarts > 0 || template.max_restarts == 0)
+        && (!profile.apart.is_empty() || template.apart.is_empty())
+        && (profile.spare_old_server || !template.spare_old_server)
+        && (profile.maintenance || !template.maintenance)
+}
+
+fn restarts(on_failure: v1::OnFailure) -> bool {
+    matches!(on_failure, v1::OnFailure::Restart | v1::OnFailure::Move)
+}
+
+pub fn restart_limit(max_restarts: u32) -> u32 {
+    if max_restarts == 0 { DEFAULT_RESTARTS } else { max_restarts }
+}
+
+/// The lines of `show` about the settings.
+pub fn setting_facts(fields: &ApplicationFields) -> Vec<(&'static str, String)> {
+    let on_failure = v1::OnFailure::try_from(fields.on_failure).unwrap_or_default();
+    let action = match on_failure {
+        v1::OnFailure::Unspecified | v1::OnFailure::Nothing => "nothing",
+        v1::OnFailure::Restart => "restart",
+        v1::OnFailure::Move => "restart, then move",
+    };
+    let mut facts = Vec::new();
+    if restarts(on_failure) || !fields.service.is_empty() {
+        facts.push(("on failure", action.to_owned()));
+    }
+    if restarts(on_failure) || fields.max_restarts > 0 {
+        facts.push(("max restarts", restart_limit(fields.max_restarts).to_string()));
+    }
+    if !fields.apart.is_empty() {
+        facts.push(("apart", fields.apart.clone()));
+    }
+    if fields.spare_old_server {
+        facts.push(("old server", "becomes a spare after an automatic move".to_owned()));
+    }
+    if fields.maintenance {
+        facts.push(("MAINTENANCE", "checks, restarts, remounts and automatic moves are suspended".to_owned()));
+    }
+    facts
+}
+
+/// The lines of `profile show` below the application's state.
+pub fn status_facts(status: &v1::ApplicationStatus) -> Vec<(&'static str, String)> {
+    let mut facts = Vec::new();
+    if status.restarts > 0 {
+        facts.push(("restarts", status.restarts.to_string()));
+    }
+    facts.extend(status.recovery_problem.iter().map(|problem| ("NO RECOVERY", problem.text.clone())));
+    facts.extend(status.warnings.iter().map(|warning| ("WARNING", warning.text.clone())));
+    facts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::application::HasApplication;
+    use super::super::application::tests::options;
+    use super::*;
+
+    const ALL: &str = "--on-failure move --max-restarts 5 --apart db --spare-old-server --maintenance";
+    const REMOVALS: [&str; 5] =
+        ["--on-failure nothing", "--max-restarts 0", "--no-apart", "--no-spare-old-server", "--no-maintenance"];
+
+    #[test]
+    fn each_setting_is_kept_until_an_option_removes_it() {
+        let template = options(ALL).apply_to(v1::Template::default()).unwrap();
+        let profile = options(ALL).apply_to(v1::Profile::default()).unwrap();
+        let after = |line: &str| options(line).apply_to(profile.clone()).unwrap();
+        assert_eq!(after(""), profile);
+        assert!(has_all_settings(&profile, &template));
+        assert!(!options(ALL).removes_settings());
+        for line in REMOVALS {
+            assert!(options(line).removes_settings(), "{line}");
+            assert!(!has_all_settings(&after(line), &template), "{line}");
+        }
+        assert_eq!(setting_facts(&after(&REMOVALS.join(" ")).application_fields()), []);
+    }
+}
