@@ -81,6 +81,36 @@ export function cancelRelease(name: string): Change {
   return { title: `Keep ${short(name)} on its server`, verb: "Keep", method, request: { name } };
 }
 
+export function stop(name: string): Change {
+  const intro = "The profile keeps its adapters, addresses and mounts. The service stays stopped until you start it.";
+  const method = ProfileService.method.stopProfile;
+  return { title: `Stop profile ${short(name)}`, verb: "Stop", intro, danger: true, method, request: { name } };
+}
+
+export function start(name: string): Change {
+  const intro = "This also resets the limits on automatic restarts and moves.";
+  const method = ProfileService.method.startProfile;
+  return { title: `Start profile ${short(name)}`, verb: "Start", intro, method, request: { name } };
+}
+
+export function restart(name: string): Change {
+  const intro = "The file systems stay mounted. This also resets the limits on automatic restarts and moves.";
+  const method = ProfileService.method.restartProfile;
+  return { title: `Restart profile ${short(name)}`, verb: "Restart", intro, method, request: { name } };
+}
+
+export function setMaintenance(name: string, maintenance: boolean): Change {
+  const verb = maintenance ? "Begin maintenance" : "End maintenance";
+  const effect = maintenance ? "Suspends" : "Resumes";
+  return {
+    title: `${verb} of profile ${short(name)}`,
+    verb,
+    intro: `${effect} checks, restarts, remounts and automatic moves, including the takeover of a lost server.`,
+    method: ProfileService.method.updateProfile,
+    request: { profile: { name, maintenance }, update_mask: "maintenance" },
+  };
+}
+
 export function addVnic({ name: parent, vnics }: Profile): Change {
   return create(
     KINDS.vnics,

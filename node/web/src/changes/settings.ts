@@ -20,11 +20,13 @@ import {
   integer,
   integers,
   keyValues,
+  keywords,
   phrases,
   prefixLength,
   seconds,
   vlan,
 } from "../forms/notations";
+import { DEFAULT_RESTARTS } from "../model/application";
 import { short } from "../model/format";
 import { all } from "../model/store";
 
@@ -128,6 +130,21 @@ export const application: Field[] = [
   flag("vm", "Virtual machine", { hint: "The server provides the adapters to QEMU, and does not use them itself." }),
   text("service", "Service", { hint: "An application that the server's configuration defines" }),
   choice(
+    "on_failure",
+    "If the service fails",
+    () => [
+      ["ON_FAILURE_NOTHING", "Only report it"],
+      ["ON_FAILURE_RESTART", "Restart"],
+      ["ON_FAILURE_MOVE", "Restart, then move"],
+    ],
+    { none: "Default: only report it" },
+  ),
+  text("max_restarts", "Maximum restarts", {
+    notation: integer,
+    placeholder: String(DEFAULT_RESTARTS),
+    hint: "On each server, 1 to 100",
+  }),
+  choice(
     "on_server_loss",
     "If the server is lost",
     () => [
@@ -137,11 +154,17 @@ export const application: Field[] = [
     { none: "Default: stay" },
   ),
   text("spare_labels", "Labels of the spare", { notation: keyValues, hint: "For example: rack=r1" }),
+  text("apart", "Keep apart in group", { hint: "Profiles of a group belong on different servers." }),
+  flag("spare_old_server", "Make the old server a spare", {
+    hint: "After an automatic move, if it has no other profile",
+  }),
+  flag("maintenance", "Maintenance", { hint: "Suspends checks, restarts, remounts and automatic moves." }),
   rows("mounts", "Mounts", "mount", [
     text(MAP_KEY, "Name", { required, hint: "Mounted as /mnt/twinrail/PROFILE/NAME" }),
     text("vhba", "vHBA", { required, hint: "For example: hba0" }),
     text("lun", "LUN", { notation: integer, placeholder: "0" }),
     text("partition", "Partition", { notation: integer, placeholder: "Whole LUN" }),
+    text("options", "Options", { notation: keywords, hint: "For example: noatime, discard" }),
     flag("read_only", "Read-only"),
   ]),
 ];

@@ -12,9 +12,12 @@ const RETRY_MS = 500;
 /** After these errors, the change may or may not have been made. */
 const UNCERTAIN = [Code.Unavailable, Code.DeadlineExceeded, Code.Unknown, Code.Internal, Code.Canceled];
 
-/** The cluster may choose other homes and addresses at any time, and the texts of disruptions contain counters. */
+/** Homes, addresses and the next revision may change at any time. */
+const VOLATILE_FIELDS = /^(home|leader|mac|wwpn|wwnn|addresses|start_requested_at_revision)$/;
+
+/** Omits the texts of disruptions too, because they contain counters. */
 function essence({ effects, disruptions, pending }: Result): string {
-  const fixed = effects.filter((it) => !/^(home|leader|mac|wwpn|wwnn|addresses)$/.test(it.field));
+  const fixed = effects.filter((it) => !VOLATILE_FIELDS.test(it.field));
   return JSON.stringify([fixed, disruptions.map((it) => [it.resource, it.reason, it.blocking]), pending]);
 }
 

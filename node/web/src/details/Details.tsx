@@ -1,7 +1,9 @@
 // The panel with the details of the selected resource, and what can be done with it.
 
+import { ApplicationState, OnServerLoss } from "@v1/application";
 import { AdminState } from "@v1/director";
 import type { Lan } from "@v1/lan";
+import type { Profile } from "@v1/profile";
 import type { San } from "@v1/san";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
@@ -17,7 +19,11 @@ import {
   loginLink,
   moveHome,
   place,
+  restart,
   resume,
+  setMaintenance,
+  start,
+  stop,
   undeploy,
 } from "../changes/operations";
 import { capital, short } from "../model/format";
@@ -93,6 +99,7 @@ function describe(it?: Resource | Adapter): [JSX.Element, Operations?] {
         [it.binding ? "Move" : "Deploy"]: () => place(it),
         Undeploy: it.binding && (() => undeploy(it.name)),
         "Keep on its server": (it.binding?.pending || it.binding?.liveMove) && (() => cancelRelease(it.name)),
+        ...applicationOperations(it),
       });
     case "twinrail.v1.Vnic":
     case "twinrail.v1.Vhba":
@@ -114,6 +121,20 @@ function describe(it?: Resource | Adapter): [JSX.Element, Operations?] {
     default:
       return view(<p class="muted">It does not exist. It may have been renamed or deleted.</p>);
   }
+}
+
+function applicationOperations(profile: Profile): Operations {
+  const { name, service, stopped, maintenance, binding, application } = profile;
+  const shouldRun = service !== "" && !stopped;
+  const hasFailed = application?.state === ApplicationState.FAILED;
+  const isMonitored = application !== undefined || service !== "" || profile.onServerLoss === OnServerLoss.SPARE;
+  return {
+    Start: (stopped || hasFailed) && (() => start(name)),
+    Stop: shouldRun && (() => stop(name)),
+    Restart: shouldRun && binding && (() => restart(name)),
+    "Begin maintenance": isMonitored && !maintenance && (() => setMaintenance(name, true)),
+    "End maintenance": maintenance && (() => setMaintenance(name, false)),
+  };
 }
 
 function UsedBy({ name }: { name: string }): JSX.Element | null {

@@ -4,7 +4,7 @@ import { call } from "../api/client";
 import { time } from "../model/format";
 import { causeOf, outcomeOf } from "../model/receipt";
 import { get } from "../model/store";
-import { Callout, Facts, Home, Limited, Ref, Section } from "../ui/parts";
+import { Callout, Facts, Home, Limited, Problems, Ref, Section } from "../ui/parts";
 import { useLoad } from "../ui/useLoad";
 import { Timeline } from "./Timeline";
 
@@ -27,7 +27,7 @@ export function FailoverDetails({ name }: { name: string }): JSX.Element {
           Trace: traceId && <code>{traceId}</code>,
         }}
       />
-      {cause.case === "profileMove" && <Callout tone="warn" text={cause.value.problem?.text} />}
+      {cause.case === "profileMove" && <Problems of={[cause.value.failure, cause.value.problem]} />}
       <Section title="Timeline">
         <Timeline failover={failover} />
       </Section>

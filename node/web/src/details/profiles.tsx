@@ -12,6 +12,7 @@ import { Action } from "../changes/Action";
 import { KINDS } from "../changes/kinds";
 import { addVhba, addVnic } from "../changes/operations";
 import { AdapterList } from "../fabric/ProfileCard";
+import { mountText, onFailureText } from "../model/application";
 import { labels, rate, short, size, words } from "../model/format";
 import { adapterCondition, profileCondition, spareCondition } from "../model/health";
 import { type Adapter, all, get, isVnic, profileOf } from "../model/store";
@@ -25,15 +26,20 @@ function ref(name?: string): ComponentChildren {
   return name && <Ref to={name} />;
 }
 
-function applicationFacts({ service, mounts, onServerLoss, spareLabels, vm }: Profile | Template): FactList {
+function applicationFacts(settings: Profile | Template): FactList {
+  const { service, mounts, onServerLoss, spareLabels, vm, apart, spareOldServer, maintenance } = settings;
   return {
     "Used by": vm && "a virtual machine",
     Service: service,
     Mounts: Object.entries(mounts)
-      .map(([name, it]) => `${name} (${it.vhba}, LUN ${it.lun})`)
+      .map(([name, mount]) => mountText(name, mount))
       .join(", "),
+    "On failure": onFailureText(settings),
     "Server loss": onServerLoss === OnServerLoss.SPARE ? "moves to a spare" : "stays",
     "Spare labels": labels(spareLabels),
+    "Apart group": apart,
+    "Old server": spareOldServer && "becomes a spare after an automatic move",
+    Maintenance: maintenance && "checks, restarts, remounts and automatic moves are suspended",
   };
 }
 
@@ -62,15 +68,20 @@ export function ProfileDetails({ profile }: { profile: Profile }): JSX.Element {
   return (
     <>
       <Problems of={[...(value?.binding?.blockers ?? []), ...(application?.steps.map((it) => it.problem) ?? [])]} />
+      <Callout tone="bad" text={application?.recoveryProblem?.text} />
+      <Problems of={application?.warnings ?? []} />
       <Facts
         of={{
           State: <Badge is={profileCondition(profile)} />,
+          Stopped: profile.stopped && "until you start the service",
+          Restarts: application?.restarts,
           Server: ref(binding?.server),
           "Moving to": ref(binding?.target),
           "Live move prepared on": ref(binding?.liveMove?.target),
           Template: ref(profile.template),
           ...applicationFacts(profile),
           Spare: spare && <Badge is={spare} />,
+          "Move cause": lastMove?.failure?.text,
           "Last move": lastMove?.problem?.text,
         }}
       />

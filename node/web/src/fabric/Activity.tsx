@@ -76,6 +76,7 @@ function Spares(): JSX.Element | null {
         {count(availableSpares, "spare")} available for {count(protectedProfiles, "protected profile")}.
         {protectedProfiles > 0 &&
           serverLossesCovered > 0 &&
+          coverage.uncoveredProfiles.length === 0 &&
           ` This covers the loss of ${count(serverLossesCovered, "server")}.`}
       </p>
     </Section>

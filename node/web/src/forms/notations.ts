@@ -66,6 +66,7 @@ function listOf(separator: RegExp, item?: Notation): Notation {
 
 export const integers = listOf(/[\s,;+]+/, integer);
 export const addresses = listOf(/[\s,;+]+/);
+export const keywords = listOf(/[\s,;+]+/);
 export const phrases = listOf(/\s*[,;]\s*/);
 
 export const keyValues: Notation = {

@@ -1,13 +1,14 @@
 // The condition of each resource in a word or two, and the list of what needs attention.
 
 import { computed } from "@preact/signals";
-import { ApplicationState, OnServerLoss } from "@v1/application";
+import { OnServerLoss } from "@v1/application";
 import { type DirectorStatus, UplinkState } from "@v1/cluster";
 import { DeviceState, Rail, ServerState } from "@v1/common";
 import { AdminState, type Director, DirectorRole } from "@v1/director";
 import { BindingState, type Profile } from "@v1/profile";
 import { Reason } from "@v1/reason";
 import type { Server } from "@v1/server";
+import { applicationCondition } from "./application";
 import { count, last, short, words } from "./format";
 import { type Adapter, adaptersOf, all, cluster, get, profileOf, statusOf } from "./store";
 
@@ -86,14 +87,13 @@ export function cached<K extends object, V>(compute: (key: K) => V): (key: K) =>
 }
 
 const deployedCondition = cached((profile: Profile): Condition => {
-  const state = profile.application?.state;
-  if (state === ApplicationState.FAILED) return ["bad", "failed"];
+  const application = applicationCondition(profile);
+  if (application[0] === "bad") return application;
   for (const tone of ["bad", "warn", "busy"] as const) {
     const worst = adaptersOf(profile).find((it) => deviceCondition(it)[0] === tone);
     if (worst) return [tone, `${last(worst.name)} ${deviceCondition(worst)[1]}`];
   }
-  if (state === undefined) return ["good", "ready"];
-  return [state === ApplicationState.RUNNING ? "good" : "busy", words(ApplicationState[state])];
+  return application;
 });
 
 export function profileCondition(profile: Profile): Condition {
@@ -106,7 +106,10 @@ export function profileCondition(profile: Profile): Condition {
 /** Undefined if the profile does not ask for a spare. */
 export function spareCondition(profile: Profile): Condition | undefined {
   if (!profile.binding || profile.onServerLoss !== OnServerLoss.SPARE) return undefined;
-  const uncovered = cluster.value?.spareCoverage?.uncoveredProfiles.some((it) => it.profile === profile.name);
+  const uncovered = cluster.value?.spareCoverage?.uncoveredProfiles.find((it) => it.profile === profile.name);
+  const reason = uncovered?.problem?.reason;
+  if (reason === Reason.MAINTENANCE) return ["warn", "takeover suspended"];
+  if (reason === Reason.REPLACEMENT_WITHHELD) return ["warn", "takeover withheld"];
   return uncovered ? ["warn", "no spare"] : ["good", "covered by a spare"];
 }
 

@@ -22,6 +22,7 @@ export function causeOf({ cause }: Failover): string {
     case "drain":
       return `Director ${short(cause.value)} was drained`;
     case "profileMove":
+      if (cause.value.failure) return `An application failed on ${short(cause.value.from)}`;
       return cause.value.serverLost ? `Server ${short(cause.value.from)} was lost` : "Planned move of a profile";
     case "rebalance":
       return "Rebalance";

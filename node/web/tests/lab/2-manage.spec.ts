@@ -59,6 +59,30 @@ test("resources are created, edited, found, renamed and deleted", async ({ ui })
   await commit(ui);
   expect(await show("vhba list")).toEqual([]);
 
+  await twinrail("profile create db-1 --vhba hba0,san=files,wwpn=5001438000000003,wwnn=5001438000000004");
+  await open(ui, "profiles/profiles/db-1");
+  await press(ui, "Edit");
+  await fill(ui, { Service: "postgres", "If the service fails": "Restart, then move", "Maximum restarts": "101" });
+  await expect(field(ui, "Maximum restarts")).toHaveAccessibleDescription(/out of range/);
+  await press(ui, "Add mount");
+  await fill(field(ui, "Mount 1"), { Name: "data", vHBA: "hba0", Options: "noatime discard" });
+  await commit(ui, { "Maximum restarts": "2", "Keep apart in group": "db" }, "noatime");
+  for (const action of ["Stop", "Begin maintenance"]) {
+    await press(ui, action);
+    await commit(ui);
+  }
+  await expect(ui.getByRole("complementary")).toContainText(/discard, noatime.*up to 2 restarts.*suspended/);
+  expect(await show("profile show db-1")).toMatchObject({ stopped: true, maintenance: true, apart: "db" });
+  await inspect(ui, "stopped-profile");
+  for (const action of ["Start", "End maintenance"]) {
+    await press(ui, action);
+    await commit(ui);
+  }
+  expect(await twinrail("profile show db-1")).not.toMatch(/stopped|MAINTENANCE/);
+  await twinrail("profile stop db-1");
+  await expect(ui.getByRole("complementary")).toContainText("until you start the service");
+  await twinrail("profile start db-1", "profile delete db-1");
+
   await open(ui, "users");
   await press(ui, "New user");
   await commit(ui, { Name: "anna" });

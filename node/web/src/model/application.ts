@@ -1,0 +1,37 @@
+// The settings and the status of a profile's application, in words.
+
+import { ApplicationState, type Mount, OnFailure } from "@v1/application";
+import type { Profile } from "@v1/profile";
+import { Reason } from "@v1/reason";
+import type { Template } from "@v1/template";
+import { count, words } from "./format";
+import type { Condition } from "./health";
+
+export const DEFAULT_RESTARTS = 3;
+
+export function mountText(name: string, { vhba, lun, readOnly, options }: Mount): string {
+  const details = [vhba, `LUN ${lun}`, readOnly && "read-only", ...options];
+  return `${name} (${details.filter(Boolean).join(", ")})`;
+}
+
+export function onFailureText({ onFailure, maxRestarts, service }: Profile | Template): string {
+  const restarts = `up to ${count(maxRestarts || DEFAULT_RESTARTS, "restart")}`;
+  if (onFailure === OnFailure.RESTART) return restarts;
+  if (onFailure === OnFailure.MOVE) return `${restarts}, then moves to a spare`;
+  return service && "only reported";
+}
+
+/** The condition of a deployed profile, without regard to its adapters. */
+export function applicationCondition({ application, stopped, maintenance }: Profile): Condition {
+  if (!application) return maintenance ? ["idle", "in maintenance"] : ["good", "ready"];
+  const {
+    state,
+    recoveryProblem,
+    warnings: [warning],
+  } = application;
+  if (state === ApplicationState.FAILED) return ["bad", recoveryProblem ? "failed, no recovery" : "failed"];
+  if (state === ApplicationState.STOPPED && stopped) return ["idle", "stopped"];
+  if (state !== ApplicationState.RUNNING) return ["busy", words(ApplicationState[state])];
+  if (maintenance) return ["idle", "in maintenance"];
+  return warning ? ["warn", `running, ${words(Reason[warning.reason])}`] : ["good", "running"];
+}
