@@ -28,6 +28,7 @@ help:
 	@echo 'make vhba-check      verify a disk under load during takeovers; SEED=1 TAKEOVERS=50 ARRAY=tgt, istgt or lio'
 	@echo 'make chaos           inject faults into real processes and write a report; MINUTES=10 SEED=1 FAULTS=pause,drain ROUNDS=20'
 	@echo 'make chaos SOAK=1    run for an hour, and check that memory, descriptors, threads and disk use stay flat'
+	@echo 'make chaos POSTGRESQL=1   check that a PostgreSQL database on a profile recovers from each fault'
 	@echo 'make scale           measure a failover with SERVERS=100 servers and a hello interval of HELLO=100 ms'
 	@echo 'make bench           run bench-api, bench-lan, bench-failover, bench-vhba, bench-qos and bench-cpu'
 	@echo 'make bench-cpu       measure idle processes, and how a busy director uses its threads'
@@ -47,6 +48,7 @@ test: deps
 
 test-long: deps deb-packages
 	@chaos-tests/scripts/deps containers
+	@chaos-tests/scripts/deps postgresql
 	@chaos-tests/scripts/test-long
 
 test-share: deps
@@ -115,7 +117,8 @@ vhba-check: release
 
 # MINUTES, SEED, FAULTS, ROUNDS, DIRECTORS, INVARIANTS, SCHEDULE, OLD_BINARY, REPORT: see `target/release/chaos --help`.
 chaos: release
-	@target/release/chaos \
+	@$(if $(POSTGRESQL),chaos-tests/scripts/deps postgresql)
+	@target/release/chaos $(if $(POSTGRESQL),--postgresql) \
 		$(if $(SCHEDULE)$(ROUNDS),,--minutes $(or $(MINUTES),$(if $(SOAK),60,10))) $(if $(ROUNDS),--rounds $(ROUNDS)) \
 		$(if $(SEED),--seed $(SEED)) $(if $(FAULTS),--faults $(FAULTS)) $(if $(INVARIANTS),--invariants $(INVARIANTS)) \
 		$(if $(DIRECTORS),--directors $(DIRECTORS)) $(if $(SOAK),--soak) $(if $(USER_SPACE),--user-space) \

@@ -146,6 +146,8 @@ pub struct Layout {
     pub san: bool,
     /// Servers have the application `web` ([`super::web`]), and keep their mounts while the agent restarts.
     pub applications: bool,
+    /// With `applications`: servers see cgroup v2, which `ip netns exec` hides.
+    pub control_groups: bool,
     /// The machine whose data folder is a disk of its own of so many bytes (a tmpfs): it can be full.
     pub small_disk: Option<(String, u64)>,
     /// Every machine records which frames of which epoch went where (see [`super::flight`]).
@@ -198,6 +200,7 @@ impl Layout {
             verbs: setting().verbs.clone(),
             san: false,
             applications: false,
+            control_groups: false,
             small_disk: None,
             flight_recorder: true,
             secure: std::env::var_os(OPEN_VARIABLE).is_none(),

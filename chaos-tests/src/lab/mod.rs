@@ -45,6 +45,7 @@ pub mod meter;
 pub mod namespace;
 pub mod peer;
 pub mod planned;
+pub mod postgresql;
 pub mod preload;
 pub mod probes;
 pub mod process;

@@ -126,6 +126,20 @@ fn unlock_mount_points(id: &LabId) -> Result<()> {
     Ok(())
 }
 
+/// An agent creates the control group of a script's service below its own, with the machine ID in the name.
+fn remove_control_groups(id: &LabId) {
+    let marks = loop_marks(id);
+    let memberships = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    let Some(own) = memberships.lines().find_map(|line| line.strip_prefix("0::/")) else { return };
+    for root in ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"] {
+        for group in fs::read_dir(Path::new(root).join(own)).into_iter().flatten().flatten() {
+            if marks.iter().any(|mark| group.file_name().to_string_lossy().contains(mark)) {
+                _ = fs::remove_dir(group.path());
+            }
+        }
+    }
+}
+
 /// Kills every process in the lab's namespaces, removes these, and then the note of its owner. Logs stay.
 ///
 /// Namespaces that the owner makes meanwhile are removed, too: it may have been told to end while it was setting up.
@@ -151,6 +165,7 @@ pub fn remove(id: &LabId) -> Result<()> {
         namespaces = self::namespaces(id)?;
     }
     unlock_mount_points(id)?;
+    remove_control_groups(id);
     match fs::remove_file(&owner) {
         Err(error) if error.kind() != ErrorKind::NotFound => {
             Err(error).with_context(|| format!("could not remove {}", owner.display()))

@@ -90,6 +90,9 @@ impl Lab {
         let program = format!("/proc/{}/comm", init.pid());
         wait_until(INIT_WITHIN, "a mount namespace", || Ok(std::fs::read(&program)? == b"sleep\n"))?;
         self.machine_mut(name)?.init = Some(init);
+        if self.layout.control_groups {
+            self.script(name, "mount -t cgroup2 none /sys/fs/cgroup")?;
+        }
         Ok(())
     }
 

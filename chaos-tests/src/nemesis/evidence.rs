@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use twinrail_datapath::FlightRecord;
 
 use super::clients::spoof::Spoofed;
+use super::database::DatabaseSeen;
 use super::faults::Struck;
 use super::history::Operation;
 use super::observation::Observed;
@@ -70,6 +71,8 @@ pub struct Evidence {
     pub cards: Vec<CardSeen>,
     pub blocks: Tally,
     pub spoofed: Spoofed,
+    /// Empty without `--postgresql`.
+    pub database: DatabaseSeen,
     /// At the end of each round.
     pub devices: Vec<Vec<DeviceSeen>>,
     pub resources: Resources,

@@ -14,8 +14,11 @@
 //!
 //! The deciding parts are pure: the schedule, the linearizability checker ([`linear`]), the invariants, the charts. A
 //! run that is interrupted or aborts still judges its observations and writes its report.
+//!
+//! With `--postgresql`, a [`database`] replaces these clients and observers, and has its own faults and invariants.
 
 pub mod clients;
+pub mod database;
 pub mod evidence;
 pub mod faults;
 pub mod gaps;
@@ -30,4 +33,5 @@ pub mod resources;
 pub mod run;
 pub mod schedule;
 mod stage;
+mod workload;
 mod world;

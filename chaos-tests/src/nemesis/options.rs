@@ -54,6 +54,9 @@ pub struct Options {
     /// Use the user-space datapath on all machines.
     #[arg(long)]
     pub user_space: bool,
+    /// Run PostgreSQL on a protected profile, with the faults and invariants of applications.
+    #[arg(long, conflicts_with_all = ["soak", "old_binary"])]
+    pub postgresql: bool,
     /// List the faults and invariants, and exit.
     #[arg(long)]
     pub list: bool,
@@ -67,6 +70,7 @@ pub struct Plan {
     pub directors: u8,
     pub user_space: bool,
     pub soak: bool,
+    pub postgresql: bool,
     /// Of these the steps are drawn.
     pub faults: Vec<Fault>,
     /// In place of drawn ones.
@@ -118,6 +122,7 @@ impl Options {
             length,
             directors,
             soak: self.soak,
+            postgresql: self.postgresql,
             user_space: self.user_space,
             faults,
             steps,
@@ -130,16 +135,18 @@ impl Options {
 
     fn faults(&self) -> Result<Vec<Fault>> {
         if self.faults.is_empty() || self.faults.iter().any(|it| it == "all") {
-            return Ok(faults::ALL.into_iter().filter(|it| self.check(*it).is_ok()).collect());
+            let all = faults::ALL.into_iter().chain(faults::database::ALL);
+            return Ok(all.filter(|it| self.check(*it).is_ok()).collect());
         }
         self.faults.iter().map(|name| self.check(faults::named(name)?)).collect()
     }
 
     fn invariants(&self) -> Result<Vec<Invariant>> {
+        let all: &[Invariant] = if self.postgresql { &invariants::database::ALL } else { &invariants::ALL };
         if self.invariants.is_empty() {
-            return Ok(invariants::ALL.to_vec());
+            return Ok(all.to_vec());
         }
-        self.invariants.iter().map(|name| invariants::named(name)).collect()
+        self.invariants.iter().map(|name| invariants::named(name, all)).collect()
     }
 
     fn read(&self, path: &PathBuf) -> Result<Vec<Step>> {
@@ -151,6 +158,11 @@ impl Options {
 
     /// Refuses a fault that cannot be inflicted with these options.
     fn check(&self, fault: Fault) -> Result<Fault> {
+        if faults::database::ALL.contains(&fault) {
+            ensure!(self.postgresql, "the fault '{}' needs --postgresql", fault.name);
+        } else {
+            ensure!(!self.postgresql, "the fault '{}' cannot be combined with --postgresql", fault.name);
+        }
         let able = fault != faults::OLD_VERSION || self.old_binary.is_some();
         ensure!(able, "the fault '{}' needs an older build: give its path with --old-binary", fault.name);
         let is_new = fault == faults::SERVER_LOSS && self.old_binary.is_some();
@@ -173,4 +185,8 @@ pub fn list() {
     faults::ALL.iter().for_each(|it| println!("  {:<20} {}", it.name, it.means));
     println!("\ninvariants (--invariants):");
     invariants::ALL.iter().for_each(|it| println!("  {:<20} {}", it.name, it.means));
+    println!("\nfaults with --postgresql:");
+    faults::database::ALL.iter().for_each(|it| println!("  {:<20} {}", it.name, it.means));
+    println!("\ninvariants with --postgresql:");
+    invariants::database::ALL.iter().for_each(|it| println!("  {:<20} {}", it.name, it.means));
 }

@@ -5,13 +5,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 
+use super::database::Database;
 use super::evidence::{Evidence, Round};
 use super::faults::Struck;
 use super::invariants::{Finding, Invariant, STOPS_WITHIN, Verdict};
 use super::options::{Length, Plan};
-use super::quiet::{self, Service};
+use super::quiet::Service;
 use super::schedule::{self, Step};
 use super::stage::{Stage, layout};
+use super::workload::Workload;
 use super::world::wait;
 use super::{report, resources};
 use crate::lab::{interrupt, setting};
@@ -48,7 +50,10 @@ pub fn run(plan: &Plan) -> Result<Outcome> {
         plan.faults.len(),
         layout(plan).describe_rails()
     );
-    let mut stage = Stage::set(plan)?;
+    if plan.postgresql { run_on(Database::set(layout(plan))?, plan) } else { run_on(Stage::set(plan)?, plan) }
+}
+
+fn run_on(mut stage: impl Workload, plan: &Plan) -> Result<Outcome> {
     let mut evidence = Evidence::default();
     let broken_off = perform(plan, &mut stage, &mut evidence).err();
     println!("all faults injected; reading back data and checking invariants");
@@ -66,8 +71,8 @@ pub fn run(plan: &Plan) -> Result<Outcome> {
 }
 
 /// All steps.
-fn perform(plan: &Plan, stage: &mut Stage, evidence: &mut Evidence) -> Result<()> {
-    stage.watched.iter_mut().try_for_each(|it| it.wait_for_answers())?;
+fn perform(plan: &Plan, stage: &mut impl Workload, evidence: &mut Evidence) -> Result<()> {
+    stage.wait_for_clients()?;
     evidence.from = clock::now();
     wait(WARM_UP);
     let end = match plan.length {
@@ -87,9 +92,9 @@ fn perform(plan: &Plan, stage: &mut Stage, evidence: &mut Evidence) -> Result<()
         if !served {
             break;
         }
-        evidence.devices.push(quiet::devices(&stage.world)?);
+        stage.observe(evidence)?;
         wait(QUIET);
-        resources::sample(&stage.world.lab, &mut evidence.resources);
+        resources::sample(&stage.world().lab, &mut evidence.resources);
     }
     Ok(())
 }
@@ -102,24 +107,24 @@ fn steps(plan: &Plan) -> Box<dyn Iterator<Item = Step> + '_> {
 }
 
 /// Rest, inflict, hold, heal, and wait until everything serves again.
-fn perform_one(stage: &mut Stage, evidence: &mut Evidence, number: usize, step: Step) -> Result<Round> {
+fn perform_one(stage: &mut impl Workload, evidence: &mut Evidence, number: usize, step: Step) -> Result<Round> {
     wait(step.rest);
     let from = clock::now();
-    let struck = (step.fault.inflict)(&mut stage.world, &step).context("could not inject the fault")?;
+    let mut struck = stage.inflict(&step).context("could not inject the fault")?;
     let inflicted = clock::now();
-    stage.world.set_away(&struck.away);
-    wait(step.hold);
+    stage.world().set_away(&struck.away);
+    stage.hold(&step, &mut struck)?;
     let still_running = still_running(stage, &struck)?;
-    evidence.devices.push(quiet::devices(&stage.world)?);
+    stage.observe(evidence)?;
     let healing = clock::now();
-    if struck.away.len() == stage.world.directors().len() {
+    if struck.away.len() == stage.world().directors().len() {
         // Somebody must be asked by whoever heals.
-        stage.world.set_back();
+        stage.world().set_back();
     }
-    (step.fault.heal)(&mut stage.world, &step, &struck).context("could not end the fault")?;
+    (step.fault.heal)(stage.world(), &step, &struck).context("could not end the fault")?;
     let healed = clock::now();
-    stage.world.set_back();
-    let (served, missing) = match quiet::serves_again(stage, healed)? {
+    stage.world().set_back();
+    let (served, missing) = match stage.serves_again(healed)? {
         Service::Again(at) => (Some(at), String::new()),
         Service::Missing(what) => (None, what),
         Service::Interrupted => (None, String::new()),
@@ -129,12 +134,12 @@ fn perform_one(stage: &mut Stage, evidence: &mut Evidence, number: usize, step: 
 
 /// Waits for directors that must stop by themselves; those that have not in time. Whoever heals starts them again, and must not find
 /// one that is about to end.
-fn still_running(stage: &mut Stage, struck: &Struck) -> Result<Vec<String>> {
+fn still_running(stage: &mut impl Workload, struck: &Struck) -> Result<Vec<String>> {
     let end = Instant::now() + setting::pace(STOPS_WITHIN);
     loop {
         let mut running = Vec::new();
         for name in &struck.must_stop {
-            if stage.world.lab.is_running(name)? {
+            if stage.world().lab.is_running(name)? {
                 running.push(name.clone());
             }
         }

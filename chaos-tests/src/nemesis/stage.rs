@@ -9,10 +9,13 @@ use twinrail_proto::domain::DirectorRole;
 
 use super::clients::api::ApiClients;
 use super::clients::spoof::Spoofer;
+use super::database;
 use super::evidence::{CardSeen, Evidence};
 use super::faults::{SERVER_LOSS, servers};
 use super::observation::Observers;
 use super::options::{Length, Plan};
+use super::quiet::{self, Service};
+use super::workload::Workload;
 use super::world::{SMALL_DISK, SPARE_SERVER, World};
 use crate::consistency::running::RunningLoad;
 use crate::lab::array::Slowness;
@@ -22,7 +25,7 @@ use crate::lab::layout::{IPOIB_MTU, RailFamily};
 use crate::lab::scenario::{DEVICES, Scenario, eventually};
 use crate::lab::storage::{PROFILE, VHBA, add_array};
 use crate::lab::{Lab, Layout, sick};
-use crate::measure::clock;
+use crate::measure::clock::{self, Nanos};
 
 /// Profiles with network cards are on these, the one with the disk on the last.
 const CARD_SERVERS: [&str; 2] = ["s1", "s2"];
@@ -94,9 +97,27 @@ impl Stage {
         let api = ApiClients::start(lab, plan.seed, run)?;
         Ok(Parts { sick, array, watched, blocks, api, observers, spoofer, bootstraps: lab.bootstraps()? })
     }
+}
 
-    /// Ends everybody, and looks once more.
-    pub fn clear(self, evidence: &mut Evidence) -> Result<World> {
+impl Workload for Stage {
+    fn world(&mut self) -> &mut World {
+        &mut self.world
+    }
+
+    fn wait_for_clients(&mut self) -> Result<()> {
+        self.watched.iter_mut().try_for_each(|it| it.wait_for_answers())
+    }
+
+    fn observe(&mut self, evidence: &mut Evidence) -> Result<()> {
+        evidence.devices.push(quiet::devices(&self.world)?);
+        Ok(())
+    }
+
+    fn serves_again(&mut self, healed: Nanos) -> Result<Service> {
+        quiet::serves_again(self, healed)
+    }
+
+    fn clear(self, evidence: &mut Evidence) -> Result<World> {
         let Self { mut world, watched, blocks, api, observers, spoofer, bootstraps } = self;
         evidence.to = clock::now();
         evidence.spoofed = spoofer.finish()?;
@@ -152,6 +173,7 @@ pub(super) fn layout(plan: &Plan) -> Layout {
         2 => jumbo,
         _ => Layout { rail_mtu: IPOIB_MTU, ..jumbo.plain() },
     };
+    let layout = if plan.postgresql { database::layout(layout) } else { layout };
     let layout = if plan.user_space { layout.in_user_space() } else { layout };
     // Release 0.2 loses frames that do not fit an IPv6 rail.
     let ipv6 = plan.seed % 2 == 1 && plan.old_program.is_none();

@@ -53,6 +53,23 @@ fn the_invariants_hold_through_a_short_schedule_and_the_report_says_so() -> Resu
 }
 
 #[test]
+#[ignore = "needs PostgreSQL, and takes two minutes: `make test-long` runs it"]
+fn postgresql_recovers_from_a_crash_a_hang_and_the_loss_of_its_server() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let schedule = folder.path().join("short");
+    std::fs::write(&schedule, "service-crash; service-hang; server-cut-off hold=45000ms")?;
+    let report = Some(folder.path().join("report.html"));
+    let options = Options { postgresql: true, seed: Some(2), schedule: Some(schedule), report, ..Options::default() };
+    let _place = remnants::place()?;
+    let outcome = run(&options.plan()?)?;
+    ensure!(outcome.evidence.broken_off.is_none(), "{:?}", outcome.evidence.broken_off);
+    for (invariant, finding) in &outcome.findings {
+        ensure!(finding.verdict() == Verdict::Held, "{}: {finding:?}", invariant.name);
+    }
+    Ok(())
+}
+
+#[test]
 #[ignore = "tests a test tool: `make test-long` runs it"]
 fn an_interrupted_run_writes_its_report() -> Result<()> {
     let folder = tempfile::tempdir()?;
@@ -91,6 +108,8 @@ fn what_is_wrong_is_named() -> Result<()> {
         (&["--faults", "power-cut,puase"][..], "there is no fault 'puase'; did you mean 'pause'?"),
         (&["--faults", "earthquake"], "there is no fault 'earthquake'; there are: kill, power-cut"),
         (&["--invariants", "one-hom"], "there is no invariant 'one-hom'; did you mean 'one-home'?"),
+        (&["--faults", "service-hang"], "the fault 'service-hang' needs --postgresql"),
+        (&["--postgresql", "--faults", "pause"], "the fault 'pause' cannot be combined with --postgresql"),
         (&["--minutes", "ten"], "'ten' is not a number of minutes"),
         (&["--minutes", "-1"], "-1"),
         (&["--minutes", "0"], "0 is out of range"),

@@ -6,6 +6,7 @@
 //! ```
 
 mod cables;
+pub mod database;
 mod machines;
 mod operator;
 mod partitions;
@@ -49,6 +50,8 @@ pub struct Struck {
     pub must_stop: Vec<String>,
     /// Directors whose port on the LAN has no link: what they send there goes nowhere.
     pub off_lan: Vec<String>,
+    /// The server that a spare must replace.
+    pub server: Option<String>,
     pub interruption: Interruption,
 }
 
@@ -112,7 +115,7 @@ pub const ALL: [Fault; 34] = [
 ];
 
 pub fn named(name: &str) -> Result<Fault> {
-    harness::find("fault", name, &ALL, |it| it.name)
+    harness::find("fault", name, &[&ALL[..], &database::ALL].concat(), |it| it.name)
 }
 
 impl Struck {
@@ -142,7 +145,7 @@ impl Struck {
     }
 
     /// Nobody is away.
-    fn seen(subject: impl Into<String>, interruption: Interruption) -> Self {
+    pub(super) fn seen(subject: impl Into<String>, interruption: Interruption) -> Self {
         Self {
             subject: subject.into(),
             away: Vec::new(),
@@ -150,6 +153,7 @@ impl Struck {
             voteless: Vec::new(),
             must_stop: Vec::new(),
             off_lan: Vec::new(),
+            server: None,
             interruption,
         }
     }

@@ -4,6 +4,7 @@ mod acknowledged_blocks;
 mod acknowledged_writes;
 mod connections;
 mod converged;
+pub mod database;
 mod epochs;
 mod failed_disk_stops;
 mod failover_time;
@@ -107,6 +108,6 @@ pub const ALL: [Invariant; 17] = [
     failed_disk_stops::INVARIANT,
 ];
 
-pub fn named(name: &str) -> Result<Invariant> {
-    harness::find("invariant", name, &ALL, |it| it.name)
+pub fn named(name: &str, among: &[Invariant]) -> Result<Invariant> {
+    harness::find("invariant", name, among, |it| it.name)
 }

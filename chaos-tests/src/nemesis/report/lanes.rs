@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::lab::postgresql::SERVERS;
 use crate::measure::clock::{MILLISECOND, Nanos};
 use crate::nemesis::evidence::Evidence;
 use crate::nemesis::gaps;
@@ -35,6 +36,9 @@ pub struct Lane {
 
 /// The leader, every network card, the disk, the API.
 pub fn lanes(seen: &Evidence) -> Vec<Lane> {
+    if seen.database.has_run() {
+        return database(seen);
+    }
     let homes = homes(seen);
     let home = |name: &str| homes.get(name).cloned().unwrap_or_default();
     let mut lanes = vec![Lane { name: "leader".to_owned(), owners: leaders(seen), gaps: Vec::new() }];
@@ -53,6 +57,18 @@ pub fn lanes(seen: &Evidence) -> Vec<Lane> {
     }
     let calls = |name: &String| Lane { name: format!("API via {name}"), owners: Vec::new(), gaps: calls(seen, name) };
     lanes.extend(seen.directors.iter().map(calls));
+    lanes
+}
+
+/// The database's client, and the instances on each server.
+fn database(seen: &Evidence) -> Vec<Lane> {
+    let gaps = seen.database.gaps().iter().map(|it| gap(it.from, it.to)).collect();
+    let mut lanes = vec![Lane { name: "commits".to_owned(), owners: Vec::new(), gaps }];
+    for server in SERVERS {
+        let instances = seen.database.instances.iter().filter(|instance| instance.server == server);
+        let owners = instances.map(|it| Stretch { from: it.from, to: it.to, what: server.to_owned() }).collect();
+        lanes.push(Lane { name: format!("runs on {server}"), owners, gaps: Vec::new() });
+    }
     lanes
 }
 

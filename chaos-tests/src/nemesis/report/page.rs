@@ -24,6 +24,9 @@ const TIMELINE: &str = "<p>Time runs from left to right. A dark bar is a fault, 
     200 ms on the disk, or an API call that took over 200 ms or had an unknown outcome. API clients use their local \
     director, so those of an isolated director get no answers, and must not get wrong ones.</p>\n";
 
+const DATABASE_TIMELINE: &str = "<p>A dark bar is a fault, and its light end is the recovery time. <b>Red</b> marks a \
+    second or more without a commit. Blue shows where PostgreSQL had processes, including frozen ones.</p>\n";
+
 const HISTOGRAM: &str = "<p>The longest gap between probe replies for each fault and vNIC, not counting stalls of the prober. The \
     dashed line is the limit. Faults that remove the quorum have no limit. Gaps under 3 ms are omitted.</p>\n";
 
@@ -40,12 +43,7 @@ pub fn page(plan: &Plan, outcome: &Outcome, versions: &[(String, String)]) -> St
             key(seen, &[(resources::SERVERS, "servers")]),
             resources::charts(seen)
         ),
-        format!(
-            "<h2>Timeline</h2>\n{TIMELINE}{}{}",
-            key(seen, &[(NOBODY, "none or unknown"), (GAP, "no reply")]),
-            timeline::timeline(seen)
-        ),
-        format!("<h2>vNIC outages by kind of fault</h2>\n{HISTOGRAM}{}", histogram::histograms(seen)),
+        outages(seen),
         format!("<h2>Injected faults</h2>\n{}", rounds(seen)),
         format!("<h2>Fault types</h2>\n{}", kinds(plan, seen)),
         format!("<h2>Executed schedule</h2>\n<pre>{}</pre>\n", escaped(&schedule_text(plan, outcome))),
@@ -56,6 +54,19 @@ pub fn page(plan: &Plan, outcome: &Outcome, versions: &[(String, String)]) -> St
          <style>\n{style}</style></head><body>\n{}</body></html>\n",
         plan.seed,
         parts.concat()
+    )
+}
+
+fn outages(seen: &Evidence) -> String {
+    let timeline = timeline::timeline(seen);
+    if seen.database.has_run() {
+        return format!("<h2>Timeline</h2>\n{DATABASE_TIMELINE}{timeline}");
+    }
+    let key = key(seen, &[(NOBODY, "none or unknown"), (GAP, "no reply")]);
+    let histograms = histogram::histograms(seen);
+    format!(
+        "<h2>Timeline</h2>\n{TIMELINE}{key}{timeline}\
+         <h2>vNIC outages by kind of fault</h2>\n{HISTOGRAM}{histograms}"
     )
 }
 
@@ -148,15 +159,17 @@ fn key(seen: &Evidence, others: &[(&str, &str)]) -> String {
 }
 
 fn rounds(seen: &Evidence) -> String {
-    let heads = ["", "at", "fault", "subject", "duration", "longest vNIC gap", "longest disk gap", "recovery time"];
+    let client_gap = if seen.database.has_run() { "longest commit gap" } else { "longest vNIC gap" };
+    let heads = ["", "at", "fault", "subject", "duration", client_gap, "longest disk gap", "recovery time"];
     let class = |index: usize| if index < 4 { "" } else { " class=\"number\"" };
     let heads: String = heads.iter().enumerate().map(|(index, it)| format!("<th{}>{it}</th>", class(index))).collect();
-    let cards: Vec<Vec<Gap>> = seen.cards.iter().map(|it| gaps::of_prober(&it.events)).collect();
+    let mut cards: Vec<Vec<Gap>> = seen.cards.iter().map(|it| gaps::of_prober(&it.events)).collect();
+    cards.push(seen.database.gaps());
     let rows: String = seen.rounds.iter().map(|it| round(seen, &cards, it)).collect();
     format!("<table>\n<tr>{heads}</tr>\n{rows}</table>\n")
 }
 
-/// `cards`: the gaps of each network card.
+/// `cards`: the gaps of each vNIC, and those of the database's client.
 fn round(seen: &Evidence, cards: &[Vec<Gap>], round: &Round) -> String {
     let ms = |time: Nanos| if time < MILLISECOND { "–".to_owned() } else { format!("{} ms", milliseconds(time)) };
     let cards = cards.iter().map(|it| gaps::longest(it, round.from, round.to()));

@@ -24,6 +24,7 @@ const NARROWEST: f64 = 1.5;
 /// A strip is so long, or longer where there would be too many.
 const STRIP: Nanos = 60 * SECOND;
 const MOST_STRIPS: Nanos = 40;
+const DATABASE: &str = "#336791";
 
 /// All strips.
 pub fn timeline(seen: &Evidence) -> String {
@@ -108,7 +109,8 @@ impl Strip<'_> {
         for owner in lane.owners.iter().filter(|it| self.shows(it.from, it.to) && it.from < self.seen.to) {
             let (x, to) = (self.x(owner.from), self.x(owner.to.min(self.seen.to)));
             let name = if owner.what.is_empty() { "none" } else { &owner.what };
-            drawn += &rect(x, y, to - x, OWNER, colour(&self.seen.directors, &owner.what), name);
+            let fill = if self.seen.database.has_run() { DATABASE } else { colour(&self.seen.directors, &owner.what) };
+            drawn += &rect(x, y, to - x, OWNER, fill, name);
             if to - x > 40.0 {
                 drawn += &text(x + 4.0, y + OWNER - 2.0, "start", "owner", name);
             }

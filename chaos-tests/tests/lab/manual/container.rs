@@ -1,5 +1,6 @@
 //! A machine of the lab as a Debian container with its own systemd.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -8,12 +9,33 @@ use anyhow::{Context, Result};
 use twinrail_chaos_tests::lab::scenario::wait_until;
 use twinrail_chaos_tests::lab::{Lab, Process, shell};
 
+use super::{SOURCE, machines, shell_blocks};
+
 /// Shorter than systemd's default stop timeout, so that a shutdown that hangs fails the test.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// Loop devices are not namespaced, and a container's /dev has none.
 const LOOP_NODES: &str = "c /dev/fuse 0666 - - - 10:229\nc /dev/loop-control 0600 - - - 10:237\n";
 
-pub struct Container {
+/// Boots a container for each director and server, and runs the page's blocks in them.
+pub fn run_page(lab: &Lab, page: &str) -> Result<()> {
+    let image = shell::run(&mut Command::new(format!("{SOURCE}/chaos-tests/scripts/debian-root")))?;
+    let mut containers = BTreeMap::new();
+    for name in lab.layout.directors_and_servers() {
+        containers.insert(name.clone(), Container::create(lab, &name, image.trim().as_ref())?);
+    }
+    for block in shell_blocks(page)? {
+        for machine in machines(block).context("a block names no machine")? {
+            let container = containers.get_mut(machine).context("no such machine")?;
+            match block.ends_with("\nreboot\n") {
+                true => container.reboot(lab)?,
+                false => print!("{}", container.run(block)?),
+            }
+        }
+    }
+    Ok(())
+}
+
+struct Container {
     name: String,
     root: PathBuf,
     nspawn: Process,

@@ -2,6 +2,7 @@
 
 mod container;
 mod packages;
+mod postgresql;
 
 use std::path::Path;
 use std::process::Command;
@@ -24,7 +25,7 @@ const BLOCK_TIMEOUT: &str = "180s";
 fn getting_started_leads_to_a_secure_cluster_a_vnic_and_a_mounted_disk() -> Result<()> {
     let page = read_page("getting-started.md")?;
     in_lab(Layout { san: true, ..Layout::with_servers(1) }, |lab| {
-        let array = array_for(lab, &page)?;
+        let array = array_for(lab, &page, 16)?;
         for block in shell_blocks(&page)? {
             // `machine.sh` sets `N` for each director, as the reader does.
             let script = include_str!("machine.sh").to_owned() + block;
@@ -72,10 +73,10 @@ fn check_api_clients(is_selected: fn(&str) -> bool, lint: &str, expected: &[&str
     })
 }
 
-fn array_for(lab: &Lab, page: &str) -> Result<Array> {
+fn array_for(lab: &Lab, page: &str, mebibytes: u64) -> Result<Array> {
     let initiator = page.split('`').find(|it| it.starts_with("naa.")).context("the page names no initiator")?;
     let mut array = Array::start(lab, None)?;
-    array.add_target(TARGET, &[(1, 16 << 20)])?;
+    array.add_target(TARGET, &[(1, mebibytes << 20)])?;
     array.admit_initiator(TARGET, initiator)?;
     Ok(array)
 }

@@ -1,38 +1,23 @@
 //! The Debian packages on bare machines with a real systemd: the getting-started guide, and then `packages.md`.
 
-use std::collections::BTreeMap;
 use std::process::Command;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use twinrail_chaos_tests::lab::programs::copy_as_other_build;
 use twinrail_chaos_tests::lab::{Lab, Layout, remnants, shell};
 
-use super::container::Container;
-use super::{SOURCE, array_for, machines, read_page, shell_blocks};
+use super::container::run_page;
+use super::{SOURCE, array_for, read_page};
 
 #[test]
 #[ignore = "it downloads Debian and boots four containers: `make test-long` runs it"]
 fn an_application_survives_restarts_package_upgrades_and_reboots() -> Result<()> {
     let _turn = remnants::turn()?;
-    let image = shell::run(&mut Command::new(format!("{SOURCE}/chaos-tests/scripts/debian-root")))?;
     let page = read_page("getting-started.md")? + include_str!("packages.md");
     Lab::with(Layout { san: true, ..Layout::with_servers(1) }, |lab| {
         build_packages(lab)?;
-        let _array = array_for(lab, &page)?;
-        let mut containers = BTreeMap::new();
-        for name in lab.layout.directors_and_servers() {
-            containers.insert(name.clone(), Container::create(lab, &name, image.trim().as_ref())?);
-        }
-        for block in shell_blocks(&page)? {
-            for machine in machines(block).context("a block names no machine")? {
-                let container = containers.get_mut(machine).context("no such machine")?;
-                match block.ends_with("\nreboot\n") {
-                    true => container.reboot(lab)?,
-                    false => print!("{}", container.run(block)?),
-                }
-            }
-        }
-        Ok(())
+        let _array = array_for(lab, &page, 16)?;
+        run_page(lab, &page)
     })
 }
 

@@ -1,0 +1,86 @@
+//! Debian's PostgreSQL on a protected profile, with two spare servers.
+
+mod connection;
+mod processes;
+
+use std::fs;
+use std::net::Ipv4Addr;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::{Context, Result, ensure};
+
+pub use self::connection::Connection;
+pub use self::processes::{DatabaseProcess, ProcessFinder};
+use super::array::Array;
+use super::cluster::last_segment;
+use super::scenario::network_lines;
+use super::storage::{PROFILE, TARGET, add_array};
+use super::{Cli, Lab, shell};
+
+pub const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
+/// Outside the range of the LAN's DHCP server.
+pub const ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 70, 0, 10);
+const PROGRAMS: &str = "/usr/lib/postgresql/15/bin";
+const LUN: u16 = 1;
+const MEBIBYTES: u64 = 256;
+
+/// The settings keep PostgreSQL out of the host's /run and /dev/shm. Durability has its defaults.
+const CREATE_DATABASE: &str = r#"
+install -d -o postgres image/main
+runuser -u postgres -- "$0/initdb" --no-sync --no-locale --data-checksums --auth=trust --wal-segsize=1 image/main
+echo 'host all postgres samenet trust' >> image/main/pg_hba.conf
+cat >> image/main/postgresql.conf << END
+unix_socket_directories = ''
+dynamic_shared_memory_type = sysv
+shared_buffers = 16MB
+recovery_init_sync_method = syncfs
+END
+mkfs.ext4 -q -F -b 4096 -E lazy_itable_init=0 -d image "$1"
+rm -r image
+"#;
+
+/// Starts the cluster and the array, and deploys an empty database on the first server.
+pub fn deploy(lab: &mut Lab) -> Result<Array> {
+    ensure!(Path::new(PROGRAMS).join("postgres").exists(), "the Debian package postgresql-15 is not installed");
+    define_application(lab)?;
+    let cli = lab.start_cluster()?;
+    let array = add_array(lab, &cli, None, &[(LUN, MEBIBYTES)])?;
+    let mut create = Command::new("sh");
+    create.args(["-euc", CREATE_DATABASE, PROGRAMS]).arg(array.medium(TARGET, LUN));
+    shell::run(create.current_dir(lab.run_dir()))?;
+    cli.run_all(network_lines())?;
+    cli.run_all(SERVERS[1..].iter().map(|server| format!("server update {server} --spare")))?;
+    cli.run_all([
+        format!("vnic create {PROFILE}/net0 --lan prod --mac-pool macs --address {ADDRESS}/24"),
+        format!("profile update {PROFILE} --mount data,vhba=hba0,lun={LUN},options=noatime --service postgresql"),
+        format!("profile update {PROFILE} --on-server-loss spare --on-failure move --spare-old-server"),
+        format!("profile deploy {PROFILE} --server {} --timeout 2m", SERVERS[0]),
+    ])?;
+    Ok(array)
+}
+
+/// The server to which the profile is bound.
+pub fn server(cli: &Cli) -> Result<String> {
+    let profile = cli.json(&format!("profile show {PROFILE}"))?;
+    let server = profile["binding"]["server"].as_str().with_context(|| format!("{PROFILE} is not deployed"))?;
+    Ok(last_segment(server).to_owned())
+}
+
+/// A hang during a start or a stop lasts for `timeout_s`, so its default would exceed the time allowed for a recovery.
+fn define_application(lab: &mut Lab) -> Result<()> {
+    let script = lab.run_dir().join("postgresql.sh").display().to_string();
+    fs::write(&script, include_str!("service.sh").replace("PROGRAMS", PROGRAMS))?;
+    fs::set_permissions(&script, PermissionsExt::from_mode(0o755))?;
+    let is_ready = format!("{PROGRAMS}/pg_isready");
+    lab.layout.server_extra.extend(toml::toml! {
+        [[applications]]
+        name = "postgresql"
+        script = script
+        user = "postgres"
+        timeout_s = 30
+        check = { command = [is_ready, "-U", "postgres", "-h", "{address}"] }
+    });
+    Ok(())
+}

@@ -1,0 +1,13 @@
+//! The invariants of `--postgresql`.
+
+mod acknowledged_rows;
+mod answers_again;
+mod one_instance;
+mod spare_takes_over;
+#[cfg(test)]
+mod tests;
+
+use super::Invariant;
+
+pub const ALL: [Invariant; 4] =
+    [acknowledged_rows::INVARIANT, one_instance::INVARIANT, answers_again::INVARIANT, spare_takes_over::INVARIANT];
