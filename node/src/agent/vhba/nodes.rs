@@ -22,6 +22,7 @@ use twinrail_storage::tcmu::ScsiDisk;
 use super::closes::Closes;
 use super::files::{DiskFile, Files};
 use super::pin::Pin;
+use super::procfs::is_mount_point;
 use super::{Common, FLUSH_WITHOUT_DIRECTOR, loops, usage};
 
 /// How often a flush checks whether a director still serves the vHBA.
@@ -270,9 +271,10 @@ fn detach(device: &Path, file: &Path) {
     }
 }
 
-/// Removes links that a killed agent left: their loop devices may be other disks now. Returns whether there were any.
+/// Removes links that a killed agent left: their loop devices may be other disks now. Returns whether anything was left.
 pub fn clear(folder: &Path) -> bool {
-    let mut found = false;
+    // The pins of a killed process remove their links, but its dead FUSE mount stays.
+    let mut found = is_mount_point(&folder.join("disks"));
     for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
         if entry.file_type().is_ok_and(|it| it.is_symlink()) {
             let _gone = std::fs::remove_file(entry.path());
