@@ -194,7 +194,7 @@ impl Observer {
     async fn check(&mut self, warning: Option<Problem>) -> Result<Option<Health>, Problem> {
         let config = &self.subject.service.config;
         let may_still_start = self.subject.is_starting && self.since.elapsed() < Duration::from_secs(config.timeout_s);
-        let Some(check) = config.check.as_ref().filter(|_| may_still_start || Instant::now() >= self.check_at) else {
+        let Some(check) = config.check.as_ref().filter(|_| Instant::now() >= self.check_at) else {
             return Ok(None);
         };
         self.check_at = Instant::now() + Duration::from_secs(check.interval_s);
@@ -204,6 +204,9 @@ impl Observer {
         };
         probe_disks(&self.subject.disks).await?;
         self.failures += 1;
+        if may_still_start {
+            self.check_at = Instant::now();
+        }
         Ok(Some(match *self.health.borrow() {
             _ if self.failures >= check.failures && !may_still_start => Health::Unresponsive(problem),
             Health::Working { uid, .. } => Health::Working { uid, warning: Some(problem) },

@@ -85,8 +85,9 @@ impl Service {
 
     /// Stops a service that has failed, and kills it if the stop fails, outlasts `grace` or leaves processes behind.
     pub async fn stop_failed(&self, grace: Duration, logs: &Path) -> Result<(), Problem> {
-        let short = grace.min(Duration::from_secs(self.config.kill_after_s));
-        if timeout(grace, self.stop(logs)).await == Ok(Ok(())) && timeout(short, self.exited(logs)).await.is_ok() {
+        let short = Duration::from_secs(self.config.kill_after_s);
+        let has_stopped = !grace.is_zero() && timeout(grace, self.stop(logs)).await == Ok(Ok(()));
+        if has_stopped && timeout(short, self.exited(logs)).await.is_ok() {
             return Ok(());
         }
         tracing::warn!(profile = %self.profile, "killing a failed service that did not stop");

@@ -21,6 +21,7 @@ use super::monitor::Subject;
 use super::mounts::Mounted;
 use super::plan::{Devices, Nic, Plan};
 use super::service::Service;
+use crate::agent::vhba::users_of;
 use crate::config::ApplicationConfig;
 use crate::reason::problem;
 
@@ -48,6 +49,9 @@ pub struct Setup {
     history: History,
     #[serde(skip)]
     keeper: Option<AddressKeeper>,
+    /// The processes that were using a mount when it was dropped. They cannot be found by its path afterwards.
+    #[serde(skip)]
+    last_users: BTreeMap<Name, Vec<String>>,
     /// It was killed, so its script may not have cleaned up.
     #[serde(skip)]
     was_killed: bool,
@@ -239,7 +243,10 @@ impl Setup {
                 Ok(()) => mounted.mount().await,
                 failed => failed,
             };
-            if let Err(problem) = done {
+            if let Err(mut problem) = done {
+                if let Some(users) = self.last_users.get(name).filter(|users| !users.is_empty()) {
+                    problem.text += &format!("; end the processes that were using it: {}", users.join(", "));
+                }
                 // A mount that timed out may have succeeded after all.
                 mounted.drop_mount().await;
                 self.mounts.remove(name);
@@ -310,6 +317,7 @@ impl Setup {
     pub async fn drop_outdated_mounts(&mut self, plan: &Plan, devices: &Devices) {
         for (name, mounted) in self.mounts.clone() {
             if !is_current((&name, &mounted), plan, devices) || mounted.fault().await.is_some() {
+                self.last_users.insert(name.clone(), users_of(&mounted.path));
                 mounted.drop_mount().await;
                 self.mounts.remove(&name);
             }

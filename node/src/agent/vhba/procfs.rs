@@ -70,6 +70,17 @@ pub fn openers(members: &[Member]) -> Vec<String> {
     openers.filter_map(|it| Some(format!("{it} ({})", application(it)?))).collect()
 }
 
+/// The processes whose working directory or open files are below a mount point, as `123 (bash)`. Unlike `fuser`, this
+/// works on a file system that fails every call.
+pub fn users_of(mount_point: &Path) -> Vec<String> {
+    let uses = |process: &u32| {
+        let directory = PathBuf::from(format!("/proc/{process}/fd"));
+        let mut links = entries(&directory).map(|name| directory.join(name)).chain([directory.with_file_name("cwd")]);
+        links.any(|link| link.read_link().is_ok_and(|target| target.starts_with(mount_point)))
+    };
+    processes().filter(uses).filter_map(|process| Some(format!("{process} ({})", application(process)?))).collect()
+}
+
 /// The number of connections to an NBD export. The kernel lists a connection in the client's network namespace, under
 /// the temporary name that the socket was bound to: `.NAME.PID`.
 pub fn clients(socket: &Path) -> usize {

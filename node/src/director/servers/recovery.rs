@@ -47,9 +47,8 @@ pub fn not_apart(state: &State, profile: &Profile, server: &Name) -> Option<Prob
 /// `on_server`: why the server has given up, if it has.
 fn why_it_stays(core: &Core, state: &State, profile: &Profile, on_server: Option<Problem>) -> Option<Problem> {
     let mut cause = write_move_problem(&next_spare(state, &core.running_agents(state), profile).err()?);
-    if let Some(on_server) = on_server {
-        cause.text = format!("{}. The profile cannot move: {}", on_server.text, cause.text);
-    }
+    let on_server = on_server.map_or("the server is still trying".to_owned(), |problem| problem.text);
+    cause.text = format!("{on_server}. The profile cannot move: {}", cause.text);
     Some(cause)
 }
 

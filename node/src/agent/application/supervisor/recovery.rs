@@ -15,7 +15,7 @@ use twinrail_failover::recovery::{Attempts, Condition, Next};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 
 use super::{CHECK_EVERY, DEVICES_WITHIN, Halt, Situation, Supervisor};
-use crate::agent::application::monitor::{Health, Monitor, Subject};
+use crate::agent::application::monitor::{Health, Monitor};
 use crate::agent::application::mounts::probe_disks;
 use crate::agent::application::plan::{Devices, Plan};
 use crate::agent::application::progress::{MOUNTS, START};
@@ -270,27 +270,31 @@ impl Supervisor {
     /// and it can also happen during the stop.
     pub(super) async fn stop(&mut self, plan: &Plan) -> Result<(), Problem> {
         self.recovery.forget_observations();
-        let is_unjudged = plan.restart_limit.is_some() && self.setup.history().kill_after.is_none();
-        let subject = self.setup.subject(plan).filter(|_| is_unjudged);
-        self.allow_kill_if_broken(subject.as_ref().filter(|subject| !subject.is_starting)).await;
+        if self.is_broken(plan).await {
+            self.allow_kill(true);
+        }
+        let timeout_s = self.setup.service.as_ref().map_or(0, |service| service.config.timeout_s);
+        let began = Instant::now();
         let mut stopped = self.setup.stop().await;
-        if stopped.is_err() && self.allow_kill_if_broken(subject.as_ref()).await {
-            stopped = self.setup.stop().await;
+        if stopped.is_err() {
+            let has_timed_out = began.elapsed().as_secs() >= timeout_s;
+            let hangs = has_timed_out && plan.restart_limit.is_some() && !plan.is_suspended();
+            if self.setup.mount_fault().await.is_some() || hangs && self.disks_answer().await {
+                self.setup.note(|history| history.kill_after = Some(Duration::ZERO));
+                stopped = self.setup.stop().await;
+            }
         }
         stopped.inspect(|()| self.shared.permits.end_use(&self.profile))
     }
 
-    /// Returns whether the service may now be killed. Its check runs only if there is a `subject`.
-    async fn allow_kill_if_broken(&mut self, subject: Option<&Subject>) -> bool {
-        let is_broken = match subject {
+    /// The check runs only for a service that seemed to work, and that may be restarted.
+    async fn is_broken(&self, plan: &Plan) -> bool {
+        let is_unjudged = plan.restart_limit.is_some() && self.setup.history().kill_after.is_none();
+        match self.setup.subject(plan) {
             _ if self.setup.mount_fault().await.is_some() => true,
-            Some(subject) => subject.is_unresponsive().await,
-            None => false,
-        };
-        if is_broken {
-            self.allow_kill(true);
+            Some(subject) if is_unjudged && !subject.is_starting => subject.is_unresponsive().await,
+            _ => false,
         }
-        is_broken
     }
 
     /// Marks the service as failed. Unless its stop `is_urgent`, that still gets its whole timeout.
@@ -311,8 +315,8 @@ impl Supervisor {
         let is_unproven = !self.setup.history().has_worked && !recovery.is_excused;
         let gave_up = recovery.gave_up();
         self.update(|progress| {
-            if let Some(problem) = gave_up.as_ref().filter(|_| progress.findings.gave_up.is_none()) {
-                tracing::error!(profile = %self.profile, "{}", problem.text);
+            if gave_up.is_some() && progress.findings.gave_up.is_none() {
+                tracing::error!(profile = %self.profile, "the application has used up its repairs on this server");
             }
             let failure = progress.failure().map(Problem::reason);
             progress.findings.condition = Condition {
