@@ -225,7 +225,7 @@ impl Run<'_> {
         let history = self.record.with(|seen| seen.history.clone());
         let evidence = Evidence { history, ..Evidence::default() };
         for name in ["linearizable", "acknowledged-writes"] {
-            let invariant = nemesis::named(name).expect("the nemesis has it");
+            let invariant = nemesis::named(name, &nemesis::ALL).expect("the nemesis has it");
             if let Some(violation) = (invariant.judge)(&evidence).violations.into_iter().next() {
                 return Err(self.broken(name, violation.what));
             }

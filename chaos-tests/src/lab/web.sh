@@ -2,7 +2,8 @@
 # The lab's application `web`: BusyBox httpd serves the profile's mount `data` on its first address.
 # Each start appends the server's name to the page `starts` on that disk. The files `fail-start` and `fail-stop` in the
 # server's directory make that step fail, and `hold-start` and `hold-stop` delay it until they are removed.
-# With `fail-after-start`, the start fails and leaves httpd running.
+# With `fail-after-start`, the start fails and leaves httpd running. With `exit-after-start`, it succeeds, but its
+# only process exits after half a second.
 set -eu
 server=${TWINRAIL_MOUNTS%/mnt/*}
 data=$TWINRAIL_MOUNTS/data
@@ -17,6 +18,10 @@ while [ -e "$server/hold-$1" ]; do sleep 0.05; done
 case $1 in
 start)
     if [ -e "$pid_file" ]; then exit 0; fi
+    if [ -e "$server/exit-after-start" ]; then
+        (sleep 0.5; echo "httpd gives up") &
+        exit 0
+    fi
     basename "$server" >> "$data/starts"
     sync "$data/starts"
     busybox httpd -f -p "${TWINRAIL_ADDRESSES%% *}:80" -h "$data" &

@@ -45,6 +45,8 @@ mod rail_cuts;
 mod rates;
 mod rdma_cluster;
 mod recovered;
+mod recovery;
+mod repairs;
 mod renames;
 mod renumbered;
 mod roles;
