@@ -22,7 +22,8 @@ fn removed_addresses_routes_and_rules_return() -> Result<()> {
         let routes = format!("--route default@{LAN_HOST} --route 192.0.2.7/32 --route default@fd70::1");
         cli.run(&format!("vnic update shop/www --address fd70::99/64 {routes}"))?;
         cli.run("profile deploy shop --server s1")?;
-        let show = "for v in -4 -6; do ip $v -o address; ip $v route show table all; ip $v rule; done | grep -E ' 74[0-9]{2}' | sort";
+        let show = "for v in -4 -6; do ip $v -o address; ip $v route show table all; ip $v rule; done \
+                    | grep -E ' 74[0-9]{2}' | sort";
         let configured = lab.script("s1", show)?;
         let damages = [
             "ip address flush dev shop scope global",

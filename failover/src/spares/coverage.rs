@@ -21,8 +21,8 @@ pub struct Coverage<'a> {
 }
 
 impl<'a> Fleet<'a> {
-    /// `None` if no server is a spare and no profile asks for one. `withheld`: the servers that would have been replaced
-    /// by now after a power cut.
+    /// `None` if no server is a spare and no profile asks for one. `withheld`: the servers that would have been
+    /// replaced by now after a power cut.
     pub fn coverage(&self, withheld: &BTreeMap<Name, Wait>) -> Option<Coverage<'a>> {
         let bound =
             self.hosts.iter().flat_map(|(name, it)| it.occupants.iter().filter(|it| server_of(it) == Some(name)));

@@ -271,7 +271,8 @@ fn detach(device: &Path, file: &Path) {
     }
 }
 
-/// Removes links that a killed agent left: their loop devices may be other disks now. Returns whether anything was left.
+/// Removes links that a killed agent left: their loop devices may be other disks now. Returns whether anything
+/// was left.
 pub fn clear(folder: &Path) -> bool {
     // The pins of a killed process remove their links, but its dead FUSE mount stays.
     let mut found = is_mount_point(&folder.join("disks"));

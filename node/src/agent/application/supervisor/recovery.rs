@@ -223,7 +223,8 @@ impl Supervisor {
         let next = self.recovery.restarts.on_failure(limit, clock::now());
         self.recovery.allow(next, Limit::Restarts)?;
         self.report_condition();
-        tracing::warn!(profile = %self.profile, restarts = self.recovery.restarts.used(), limit, "restarting the service");
+        let restarts = self.recovery.restarts.used();
+        tracing::warn!(profile = %self.profile, restarts, limit, "restarting the service");
         let stopped = self.stop(plan).await;
         self.recovery.failed_start = stopped.clone().err();
         stopped.map_err(|problem| self.fail(START, problem))
