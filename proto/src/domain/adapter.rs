@@ -3,8 +3,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AdapterId, AllowedMacs, Application, Claims, Epoch, HostAddress, IpRoute, LunChoice, MacAddress, Mtu, Name,
-    ProfileMove, Revision, ServiceState, VlanMode, Wwn,
+    AdapterId, AllowedMacs, Application, Claims, Description, Epoch, HostAddress, IpRoute, LunChoice, MacAddress, Mtu,
+    Name, ProfileMove, Revision, ServiceState, VlanMode, Wwn,
 };
 
 /// Where a vNIC's MAC comes from.
@@ -230,6 +230,8 @@ pub struct Profile {
     pub last_move: Option<Box<ProfileMove>>,
     #[serde(default, skip_serializing_if = "ServiceState::is_empty")]
     pub service_state: ServiceState,
+    #[serde(default, skip_serializing_if = "Description::is_empty")]
+    pub description: Description,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

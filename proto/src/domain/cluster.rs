@@ -2,7 +2,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{DirectorId, KeyId, Labels, Name};
+use super::{Description, DirectorId, KeyId, Labels, Name};
 
 /// One of the two independent fabrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -82,6 +82,8 @@ pub struct Director {
     /// Overrides the detected speed of a rail.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rail_mbps: Option<u32>,
+    #[serde(default, skip_serializing_if = "Description::is_empty")]
+    pub description: Description,
 }
 
 /// A machine that uses adapters. `servers/{name}`.
@@ -110,6 +112,8 @@ pub struct Server {
     /// Overrides the detected speed of a rail.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rail_mbps: Option<u32>,
+    #[serde(default, skip_serializing_if = "Description::is_empty")]
+    pub description: Description,
 }
 
 impl Server {

@@ -8,6 +8,7 @@ pub mod api_address;
 mod application;
 mod claims;
 mod cluster;
+mod description;
 mod failover;
 mod identity;
 mod ip;
@@ -15,10 +16,13 @@ mod mount_option;
 mod name;
 mod network;
 mod number;
+mod problem;
 mod recovery;
 mod resource;
 mod san;
+mod task;
 mod timing;
+mod upgrade;
 mod uplink;
 
 pub use access::{KeyId, Role, User};
@@ -30,6 +34,7 @@ pub use allowed_macs::{AllowedMacs, AllowedMacsError};
 pub use application::{Application, Labels, Mount, MoveProblem, MoveState, OnServerLoss, ProfileMove};
 pub use claims::Claims;
 pub use cluster::{AdminState, Director, DirectorRole, Rail, RailAddresses, Server};
+pub use description::{Description, DescriptionError};
 pub use failover::{FailoverCause, FailoverReceipt, HomeMove, PhaseTime, ReceiptMove};
 pub use identity::{IdentityError, MacAddress, Wwn};
 pub use ip::{HostAddress, IpError, IpRoute, addresses_in};
@@ -38,6 +43,7 @@ pub use mount_option::{MountOption, MountOptionError};
 pub use name::{Name, NameError};
 pub use network::{Mtu, NetworkError, VlanId, VlanMode};
 pub use number::{AdapterId, DirectorId, Epoch, Revision};
+pub use problem::{Acknowledgement, ClusterProblem, ProblemKey, Severity};
 pub use recovery::{DEFAULT_RESTARTS, MAX_RECOVERY_MOVES, MAX_RESTARTS, OnFailure, Recovery, ServiceState};
 pub use resource::{Lan, Pool, PoolRanges, QosPolicy, Resource, ResourceKey, ResourceKind, Template, TemplateMode};
 pub use san::{
@@ -45,7 +51,9 @@ pub use san::{
     MAX_SAN_DISKS, San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind, SanMasks, SanPort, SanProblem,
     SanSpec, join_portals, port_with_addresses, portal_with_addresses, read_portal,
 };
+pub use task::{Goal, Task, TaskEnd, TaskResult};
 pub use timing::Timing;
+pub use upgrade::{Upgrade, UpgradeStep};
 pub use uplink::UplinkState;
 
 /// Milliseconds since the Unix epoch, as the director that proposed a command read its wall clock.

@@ -4,8 +4,8 @@ use derive_more::Display;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    Application, Director, FailoverReceipt, HostAddress, MacAddress, Name, Profile, San, Server, User, VhbaTemplate,
-    VnicTemplate, Wwn,
+    Application, Description, Director, FailoverReceipt, HostAddress, MacAddress, Name, Profile, San, Server, User,
+    VhbaTemplate, VnicTemplate, Wwn,
 };
 
 /// A network outside. `lans/{name}`.
@@ -17,6 +17,8 @@ pub struct Lan {
     /// Overrides the detected speed of the ports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub port_mbps: Option<u32>,
+    #[serde(default, skip_serializing_if = "Description::is_empty")]
+    pub description: Description,
 }
 
 /// Ranges from which identities are drawn. `pools/{name}`.
@@ -26,6 +28,8 @@ pub struct Pool {
     pub ranges: PoolRanges,
     /// How long a released identity rests before it may be drawn again, in seconds.
     pub quarantine_seconds: u64,
+    #[serde(default, skip_serializing_if = "Description::is_empty")]
+    pub description: Description,
 }
 
 /// The inclusive ranges of a pool.
@@ -50,6 +54,8 @@ pub struct QosPolicy {
     /// False for a policy from before 0.3, which has no effect until the operator enforces it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub enforced: bool,
+    #[serde(default, skip_serializing_if = "Description::is_empty")]
+    pub description: Description,
 }
 
 impl QosPolicy {
@@ -77,6 +83,8 @@ pub struct Template {
     pub vhbas: BTreeMap<Name, VhbaTemplate>,
     #[serde(default, skip_serializing_if = "Application::is_empty")]
     pub application: Application,
+    #[serde(default, skip_serializing_if = "Description::is_empty")]
+    pub description: Description,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -59,14 +59,14 @@ impl Timing {
         if self.director_lost_after_ms < self.hello_interval_ms * u64::from(self.missed_hellos) {
             return Err((
                 "director_lost_after_ms",
-                "must be at least hello_interval_ms × missed_hellos, the time needed to detect a path failure",
+                "must be at least the hello interval × the missed hellos, the time needed to detect a path failure",
             ));
         }
         // So also what is ten times as much.
         if self.lease_ms > 60_000 || self.lease_ms / 10 < self.director_lost_after_ms {
             return Err((
                 "lease_ms",
-                "must be at least ten times director_lost_after_ms (an election must fit into a lease) and at most 60000",
+                "must be at least ten times the director timeout (an election must fit into a lease) and at most 60 s",
             ));
         }
         Ok(())

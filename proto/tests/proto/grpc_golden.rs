@@ -78,6 +78,7 @@ fn profile(phase: BindingPhase) -> Profile {
             pending: None,
             prepared: None,
         }),
+        description: Default::default(),
     }
 }
 
@@ -97,6 +98,7 @@ fn director() {
             api_address: "192.0.2.1:7400".into(),
             store_id: Some("5f0c".into()),
             rail_mbps: None,
+            description: Default::default(),
         };
         insta::assert_json_snapshot!(to_json(&write_director(&director, STAMP)));
     }
@@ -116,6 +118,7 @@ fn server() {
         renamed_from: None,
         labels: Labels::new(),
         rail_mbps: None,
+        description: Default::default(),
     };
     insta::assert_json_snapshot!(to_json(&write_server(&server, STAMP)));
 }
@@ -123,7 +126,7 @@ fn server() {
 #[test]
 fn networks() {
     let uplinks = BTreeMap::from([(name("d1"), "lan0".to_owned()), (name("d2"), "lan1".to_owned())]);
-    let lan = Lan { name: name("prod"), uplinks: uplinks.clone(), port_mbps: None };
+    let lan = Lan { name: name("prod"), uplinks: uplinks.clone(), port_mbps: None, description: Default::default() };
     insta::assert_json_snapshot!(to_json(&write_lan(&lan, STAMP)));
     let port = |text: &str| text.parse::<SanPort>().unwrap();
     let iscsi = port("iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array");
@@ -146,15 +149,22 @@ fn pools() {
     let macs = PoolRanges::Mac(vec![(mac("02:00:00:00:00:00"), mac("02:00:00:00:ff:ff"))]);
     let wwns = PoolRanges::Wwn(vec![(wwn("5001438000000000"), wwn("500143800000ffff"))]);
     for (key, ranges) in [("macs", macs), ("wwns", wwns)] {
-        let pool = Pool { name: name(key), ranges, quarantine_seconds: 600 };
+        let pool = Pool { name: name(key), ranges, quarantine_seconds: 600, description: Default::default() };
         insta::assert_json_snapshot!(to_json(&write_pool(&pool, STAMP)));
     }
 }
 
 #[test]
 fn qos_policy() {
-    let policy =
-        QosPolicy { name: name("gold"), min_mbps: 100, max_mbps: 1000, burst_kib: 256, priority: 5, enforced: false };
+    let policy = QosPolicy {
+        name: name("gold"),
+        min_mbps: 100,
+        max_mbps: 1000,
+        burst_kib: 256,
+        priority: 5,
+        enforced: false,
+        description: Default::default(),
+    };
     insta::assert_json_snapshot!(to_json(&write_qos_policy(&policy, STAMP)));
 }
 
@@ -166,7 +176,14 @@ fn template() {
     for mode in [TemplateMode::Initial, TemplateMode::Updating] {
         let vnics = BTreeMap::from([(name("eth0"), vnic.clone())]);
         let vhbas = BTreeMap::from([(name("hba0"), vhba.clone())]);
-        let template = Template { name: name("web"), mode, vnics, vhbas, application: Application::default() };
+        let template = Template {
+            name: name("web"),
+            mode,
+            vnics,
+            vhbas,
+            application: Application::default(),
+            description: Default::default(),
+        };
         insta::assert_json_snapshot!(to_json(&write_template(&template, STAMP)));
     }
 }

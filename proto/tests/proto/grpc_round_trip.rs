@@ -11,6 +11,10 @@ fn name() -> impl Strategy<Value = Name> {
     "[a-z]([a-z0-9-]{0,8}[a-z0-9])?".prop_map(|text| Name::new(text).unwrap())
 }
 
+fn description() -> Description {
+    "Rack 7, <b>Zürich</b>".parse().unwrap()
+}
+
 fn mac() -> impl Strategy<Value = MacAddress> {
     (1u64..1 << 48).prop_filter_map("group bit", |number| MacAddress::from_u64(number).ok())
 }
@@ -41,6 +45,7 @@ fn director() -> impl Strategy<Value = Director> {
             api_address,
             store_id: None,
             rail_mbps: None,
+            description: description(),
         },
     )
 }
@@ -63,6 +68,7 @@ fn server() -> impl Strategy<Value = Server> {
             key: None,
             renamed_from: None,
             rail_mbps: None,
+            description: description(),
         },
     )
 }
@@ -80,13 +86,14 @@ fn pool() -> impl Strategy<Value = Pool> {
         name,
         ranges,
         quarantine_seconds,
+        description: description(),
     })
 }
 
 fn qos_policy() -> impl Strategy<Value = QosPolicy> {
     (name(), any::<u32>(), any::<u32>(), any::<u32>(), 0u8..8).prop_map(|(name, a, b, burst_kib, priority)| {
         let (min_mbps, max_mbps) = if b == 0 { (a, 0) } else { (a.min(b), a.max(b)) };
-        QosPolicy { name, min_mbps, max_mbps, burst_kib, priority, enforced: false }
+        QosPolicy { name, min_mbps, max_mbps, burst_kib, priority, enforced: false, description: description() }
     })
 }
 
@@ -150,7 +157,7 @@ fn san() -> impl Strategy<Value = San> {
                 None if ports.is_empty() => SanKind::Unreached { login, files },
                 None => SanKind::Iscsi { ports, login },
             };
-            San { name, fence, kind }
+            San { name, fence, kind, description: description() }
         },
     )
 }
@@ -211,6 +218,7 @@ fn template() -> impl Strategy<Value = Template> {
         vnics,
         vhbas,
         application,
+        description: description(),
     })
 }
 
@@ -255,7 +263,7 @@ proptest! {
 
     #[test]
     fn lans(name in name(), uplinks in uplinks(), stamp in stamp()) {
-        let value = Lan { name: name.clone(), uplinks, port_mbps: None };
+        let value = Lan { name: name.clone(), uplinks, port_mbps: None, description: description() };
         prop_assert_eq!(read!(read_lan, write_lan(&value, stamp), name), Ok(value));
     }
 

@@ -66,6 +66,8 @@ impl State {
         push(&mut record.revoked_keys, changes.extras.revoked_key, MAX_REVOKED_KEYS);
         push(&mut record.spent_tokens, changes.extras.spent_token, MAX_SPENT_TOKENS);
         self.note(command, &changes);
+        self.commit_problems(command);
+        self.commit_tasks(command, &changes.events);
         if changes.extras.cluster.is_some() {
             self.record.cluster = changes.extras.cluster.take();
             self.record.founded_at = Some(changes.at);

@@ -11,7 +11,7 @@ use super::draft::{Changes, adapter_path};
 use super::limits::{MAX_AUDIT_ENTRIES, MAX_AUDIT_TEXT, MAX_AUDITED_REFUSALS};
 use super::outcome::{Change, Event};
 use super::record::AuditEntry;
-use super::{Command, MoveStep, Operation, ServiceAction, State};
+use super::{Command, MoveStep, Operation, ServiceAction, State, TaskChange};
 
 /// What is corrected.
 const TIME: &str = "the time";
@@ -35,6 +35,8 @@ impl State {
         let measured = matches!(command.operation, Operation::CompleteReceipt { .. });
         let refused = matches!(command.operation, Operation::NoteRefusal { .. });
         let unseen = refused
+            || matches!(command.operation, Operation::AcknowledgeProblem { .. })
+            || matches!(&command.operation, Operation::ChangeTask(change) if change.is_requested())
             || matches!(command.operation, Operation::Finalize { level } if self.cluster().is_some() && Some(level) > self.record.level)
             || matches!(
                 command.operation,
@@ -66,7 +68,7 @@ impl State {
     }
 }
 
-fn cut(text: &str) -> String {
+pub(super) fn cut(text: &str) -> String {
     text.chars().take(MAX_AUDIT_TEXT).collect()
 }
 
@@ -171,6 +173,24 @@ fn describe(operation: &Operation) -> (&'static str, String, String) {
             ("change", "homes".to_owned(), format!(" of {} adapters: {}", moves.len(), cut(cause_note)))
         }
         CompleteReceipt { failover, .. } => on("complete", ResourceKind::Failover, failover),
+        RecordProblems(_) => ("record", "problems".to_owned(), String::new()),
+        AcknowledgeProblem { problem, withdraw } => {
+            let verb = if *withdraw { "withdraw the acknowledgement of" } else { "acknowledge" };
+            (verb, format!("problems/{}", problem.name), format!(": {}", cut(&problem.text)))
+        }
+        ChangeTask(change) => describe_task_change(change),
+    }
+}
+
+fn describe_task_change(change: &TaskChange) -> (&'static str, String, String) {
+    match change {
+        TaskChange::BeginEvacuation { server, .. } => ("evacuate", format!("servers/{server}"), String::new()),
+        TaskChange::BeginUpgrade(upgrade) => {
+            ("upgrade", "cluster".to_owned(), format!(" to {}", cut(&upgrade.version)))
+        }
+        TaskChange::CancelUpgrade => ("cancel the upgrade of", "cluster".to_owned(), String::new()),
+        TaskChange::Dismiss(task) => ("dismiss", format!("tasks/t-{task}"), String::new()),
+        TaskChange::AdvanceUpgrade { .. } | TaskChange::Finish(_) => ("update", "tasks".to_owned(), String::new()),
     }
 }
 

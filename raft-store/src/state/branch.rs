@@ -134,6 +134,7 @@ impl State {
     /// above any that a lost store can have had, because machines refuse epochs older than those they have seen.
     /// `ahead` must be greater than for any earlier branch.
     pub(crate) fn branch_off(&mut self, own: &Name, store_id: &str, id: u64, ahead: u64) {
+        self.cancel_tasks();
         let from = self.record.revision;
         self.record.branches.push(Branch { id, from });
         // The revision must advance too, because a deleted adapter that is recreated takes it as its first epoch.
@@ -206,7 +207,17 @@ mod tests {
         let rails = RailAddresses { a: Ipv4Addr::LOCALHOST.into(), b: Ipv4Addr::LOCALHOST.into() };
         let (role, admin_state) = (DirectorRole::Active, AdminState::Enabled);
         let (name, id) = (Name::new("d").unwrap(), DirectorId(1));
-        Director { name, id, role, admin_state, rails, api_address: String::new(), store_id: None, rail_mbps: None }
+        Director {
+            name,
+            id,
+            role,
+            admin_state,
+            rails,
+            api_address: String::new(),
+            store_id: None,
+            rail_mbps: None,
+            description: Default::default(),
+        }
     }
 
     fn by(actor: &str, at: UnixMillis, operation: Operation) -> Command {
@@ -231,7 +242,8 @@ mod tests {
             let first = MacAddress::from_u64(0x0200_0000_0000 + revision).unwrap();
             let ranges = PoolRanges::Mac(vec![(first, first)]);
             let name = Name::new(format!("p{revision}")).unwrap();
-            let operation = Operation::CreatePool(Pool { name, ranges, quarantine_seconds: 1 });
+            let operation =
+                Operation::CreatePool(Pool { name, ranges, quarantine_seconds: 1, description: Default::default() });
             state.apply(Revision(revision), &by(actor, 1, operation)).unwrap();
         }
         state.record.branches = branches.iter().map(|&(id, from)| Branch { id, from: Revision(from) }).collect();

@@ -2,14 +2,14 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
-    AdapterId, AdapterKind, AdminState, Application, Claims, Director, DirectorId, Epoch, FailoverReceipt, HomeMove,
-    HostAddress, KeyId, Lan, LunChoice, MacAddress, MacSource, MoveProblem, Name, PendingRelease, PhaseTime, Pool,
-    Prepared, QosPolicy, RailAddresses, Renamed, ResourceKey, Revision, SanSpec, Server, Template, Timing, UnixMillis,
-    User, VnicSettings, Wwn, WwnSource,
+    AdapterId, AdapterKind, AdminState, Application, Claims, ClusterProblem, Description, Director, DirectorId, Epoch,
+    FailoverReceipt, HomeMove, HostAddress, KeyId, Lan, LunChoice, MacAddress, MacSource, MoveProblem, Name,
+    PendingRelease, PhaseTime, Pool, Prepared, QosPolicy, RailAddresses, Renamed, ResourceKey, Revision, SanSpec,
+    Server, Template, Timing, UnixMillis, User, VnicSettings, Wwn, WwnSource,
 };
 
 use super::compatibility::rules;
-use super::{Former, LinkSpeeds, RequestId};
+use super::{Former, LinkSpeeds, RequestId, TaskChange};
 
 /// One change of the replicated state, as it is stored in the Raft log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -81,6 +81,8 @@ pub struct ProfileSpec {
     /// Merged into the template's application.
     #[serde(default, skip_serializing_if = "Application::is_empty")]
     pub application: Application,
+    #[serde(default, skip_serializing_if = "Description::is_empty")]
+    pub description: Description,
 }
 
 /// A step of a [`ProfileMove`](twinrail_proto::domain::ProfileMove). `steps` are durations to add to its record.
@@ -306,6 +308,8 @@ pub enum Operation {
         name: Name,
         application: Application,
         if_match: Option<Revision>,
+        #[serde(default, skip_serializing_if = "Description::is_empty")]
+        description: Description,
     },
     /// Quarantines all identities of the profile. Rejected while the profile is bound.
     DeleteProfile {
@@ -435,6 +439,15 @@ pub enum Operation {
         phases: Vec<(AdapterId, Vec<PhaseTime>)>,
         committed: Option<UnixMillis>,
     },
+
+    /// Adds problems to the stored history, or replaces those with the same names.
+    RecordProblems(Vec<ClusterProblem>),
+    /// Also records the problem, if it is not stored yet.
+    AcknowledgeProblem {
+        problem: Box<ClusterProblem>,
+        withdraw: bool,
+    },
+    ChangeTask(TaskChange),
 }
 
 impl Command {

@@ -31,6 +31,12 @@ pub const MAX_DIRECTOR_IDS: usize = 4_096;
 
 /// Failover receipts kept; the oldest is dropped.
 pub const MAX_FAILOVERS: usize = 500;
+/// Open problems that are listed; the least severe are omitted.
+pub const MAX_OPEN_PROBLEMS: usize = 1_000;
+/// Cleared problems kept; the one that cleared first is dropped.
+pub const MAX_CLEARED_PROBLEMS: usize = 200;
+/// Finished tasks kept. The oldest is dropped, but failures that are not dismissed are dropped last.
+pub const MAX_FINISHED_TASKS: usize = 200;
 /// Steps that a receipt shows for one vHBA's fence (which has seven) or one profile move. Further ones are omitted.
 pub const MAX_PHASES: usize = 16;
 /// Audit entries kept; the oldest is dropped.

@@ -32,10 +32,13 @@ mod invariants;
 pub mod limits;
 mod operations;
 mod outcome;
+mod pool_usage;
+mod problems;
 mod record;
 mod rejection;
 mod restored;
 mod stored_resource;
+mod tasks;
 mod time;
 mod vocabulary;
 
@@ -53,8 +56,10 @@ pub use command::{Command, MoveStep, Operation, ProfileSpec, ServiceAction, Vhba
 pub use compatibility::{Vocabulary, rules};
 pub use invariants::Violation;
 pub use outcome::{Applied, Audience, Change, Effect, Event, Outcome};
+pub use pool_usage::PoolUsage;
 pub use record::{AuditEntry, Branch, Former, RequestId, Versioned};
 pub use rejection::{Rejection, RejectionKind, Unfitness};
+pub use tasks::TaskChange;
 
 use index::Index;
 use record::Record;

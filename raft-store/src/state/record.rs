@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use serde::{Deserialize, Serialize};
 use twinrail_proto::domain::{
-    AdapterId, Director, DirectorId, FailoverReceipt, KeyId, Lan, MacAddress, Name, Pool, Profile, QosPolicy,
-    ResourceKey, Revision, San, Server, Template, Timing, UnixMillis, User, Wwn,
+    Acknowledgement, AdapterId, ClusterProblem, Director, DirectorId, FailoverReceipt, KeyId, Lan, MacAddress, Name,
+    Pool, Profile, QosPolicy, ResourceKey, Revision, San, Server, Task, Template, Timing, UnixMillis, User, Wwn,
 };
 
 use super::Change;
@@ -100,6 +100,13 @@ pub(super) struct Record {
     pub awaited_servers: BTreeSet<Name>,
     #[serde(skip_serializing_if = "QosRecord::is_empty")]
     pub qos: QosRecord,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub problems: BTreeMap<Name, ClusterProblem>,
+    /// By the name of a stored problem.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub acknowledgements: BTreeMap<Name, Acknowledgement>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub tasks: BTreeMap<Revision, Task>,
     pub answers: BTreeMap<Revision, Answer>,
     pub audit: VecDeque<AuditEntry>,
 }

@@ -128,7 +128,8 @@ mod tests {
         let sizes = [("small", 0, 10), ("large", 100, 10_000)];
         for (name, first, size) in sizes {
             let ranges = PoolRanges::Mac(vec![(mac(first), mac(first + size - 1))]);
-            let pool = Pool { name: Name::new(name).unwrap(), ranges, quarantine_seconds: 1 };
+            let pool =
+                Pool { name: Name::new(name).unwrap(), ranges, quarantine_seconds: 1, description: Default::default() };
             let operation = Operation::CreatePool(pool);
             let command = Command { request_id: None, at: 7, actor: "test".to_owned(), intent: 0, rules: 0, operation };
             state.apply(Revision(first + 1), &command).unwrap();

@@ -22,6 +22,7 @@ impl State {
             timing.changed_at = timing.changed_at.min(now);
         }
         self.record.audit.iter_mut().for_each(|entry| entry.at = entry.at.min(now));
+        self.record.tasks.values_mut().for_each(|task| task.began = task.began.min(now));
         self.index = Index::build(&self.record);
     }
 

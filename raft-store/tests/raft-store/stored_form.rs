@@ -52,7 +52,8 @@ fn names_that_an_older_director_cannot_read_wait_for_its_upgrade() {
     let needed = |wwn: &str| {
         let (name, wwn): (Name, Wwn) = ("wwns".parse().unwrap(), wwn.parse().unwrap());
         let ranges = PoolRanges::Wwn(vec![(wwn, wwn)]);
-        Operation::CreatePool(Pool { name, ranges, quarantine_seconds: 0 }).vocabulary()
+        Operation::CreatePool(Pool { name, ranges, quarantine_seconds: 0, description: Default::default() })
+            .vocabulary()
     };
     assert_eq!(needed("50:01:43:80:00:00:00:01"), Vocabulary::RELEASE_0_1);
     assert_eq!(needed("c0:03:ff:00:00:00:00:01"), Vocabulary::SAN_ADDRESSING);

@@ -20,7 +20,7 @@ pub use lun::{LunChoice, LunNumber, MAX_LUNS};
 pub use port::{IscsiPort, MAX_PORTALS, SanPort, join_portals, read_portal};
 pub use spec::{MAX_MASKED_WWPNS, MAX_SAN_DISKS, SanProblem, SanSpec};
 
-use super::{Name, Wwn};
+use super::{Description, Name, Wwn};
 
 /// A storage network outside. `sans/{name}`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +29,7 @@ pub struct San {
     pub name: Name,
     pub fence: SanFence,
     pub kind: SanKind,
+    pub description: Description,
 }
 
 /// The ports of a SAN decide its kind. A director without a port cannot be a home for the SAN's vHBAs.

@@ -12,7 +12,7 @@ use super::{
     ChapSecret, FcHba, FcPort, IscsiLogin, MAX_LUNS, San, SanDigests, SanDisk, SanError, SanFence, SanFiles, SanKind,
     SanMasks, SanPort,
 };
-use crate::domain::{Name, Wwn};
+use crate::domain::{Description, Name, Wwn};
 
 /// Most disks of one SAN of files: each has a thread and an open file at its director.
 pub const MAX_SAN_DISKS: usize = 256;
@@ -42,6 +42,8 @@ pub struct SanSpec {
     pub digests: SanDigests,
     pub disks: BTreeMap<Name, SanDisk>,
     pub masks: SanMasks,
+    #[serde(default, skip_serializing_if = "Description::is_empty")]
+    pub description: Description,
 }
 
 /// What is wrong with a SAN as a whole, and in which field.
@@ -57,8 +59,19 @@ impl TryFrom<SanSpec> for San {
     type Error = SanProblem;
 
     fn try_from(spec: SanSpec) -> Result<Self, SanProblem> {
-        let SanSpec { name, uplinks, fence, initiator_prefix, chap, target_chap, vhba_chap, digests, disks, masks } =
-            spec;
+        let SanSpec {
+            name,
+            uplinks,
+            fence,
+            initiator_prefix,
+            chap,
+            target_chap,
+            vhba_chap,
+            digests,
+            disks,
+            masks,
+            description,
+        } = spec;
         let (login, files) =
             (IscsiLogin { initiator_prefix, chap, target_chap, vhba_chap, digests }, SanFiles { disks, masks });
         let (directors, mut ports, mut hbas) = (uplinks.len(), BTreeMap::new(), BTreeMap::new());
@@ -77,7 +90,7 @@ impl TryFrom<SanSpec> for San {
                     return Err(wrong("chap", why));
                 }
                 SanPort::File { folder } => {
-                    return Ok(Self { name, fence, kind: SanKind::Files { director, folder, files } });
+                    return Ok(Self { name, description, fence, kind: SanKind::Files { director, folder, files } });
                 }
             };
         }
@@ -95,7 +108,7 @@ impl TryFrom<SanSpec> for San {
         } else {
             return Err(wrong("disks", "only a file SAN can have disks and masks; configure iSCSI LUNs on the array"));
         };
-        Ok(Self { name, fence, kind })
+        Ok(Self { name, description, fence, kind })
     }
 }
 
@@ -114,7 +127,7 @@ fn fc_kind(ports: BTreeMap<Name, FcPort>, fence: SanFence) -> Result<SanKind, Sa
 }
 
 impl From<San> for SanSpec {
-    fn from(San { name, fence, kind }: San) -> Self {
+    fn from(San { name, fence, kind, description }: San) -> Self {
         let (uplinks, login, files) = match kind {
             SanKind::Iscsi { ports, login } => {
                 (ports.into_iter().map(|(at, port)| (at, SanPort::Iscsi(port))).collect(), login, SanFiles::default())
@@ -130,7 +143,19 @@ impl From<San> for SanSpec {
         };
         let (IscsiLogin { initiator_prefix, chap, target_chap, vhba_chap, digests }, SanFiles { disks, masks }) =
             (login, files);
-        Self { name, uplinks, fence, initiator_prefix, chap, target_chap, vhba_chap, digests, disks, masks }
+        Self {
+            name,
+            uplinks,
+            fence,
+            initiator_prefix,
+            chap,
+            target_chap,
+            vhba_chap,
+            digests,
+            disks,
+            masks,
+            description,
+        }
     }
 }
 
@@ -139,7 +164,20 @@ impl SanSpec {
     pub fn plain(name: Name, uplinks: BTreeMap<Name, SanPort>) -> Self {
         let (fence, initiator_prefix, chap, digests) = Default::default();
         let (target_chap, vhba_chap, disks, masks) = Default::default();
-        Self { name, uplinks, fence, initiator_prefix, chap, target_chap, vhba_chap, digests, disks, masks }
+        let description = Description::default();
+        Self {
+            name,
+            uplinks,
+            fence,
+            initiator_prefix,
+            chap,
+            target_chap,
+            vhba_chap,
+            digests,
+            disks,
+            masks,
+            description,
+        }
     }
 
     /// The SAN, if it is of one kind and within the limits.

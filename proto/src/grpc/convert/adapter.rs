@@ -218,7 +218,7 @@ fn read_mac_source(source: Option<v1::vnic::MacSource>, at: &Path<'_>, problems:
             problems.check(&at.field("fixed_mac"), mac.parse()).map(MacSource::Fixed)
         }
         None => {
-            problems.add(&at.field("mac_pool"), "either mac_pool or fixed_mac is required");
+            problems.add(&at.field("mac_pool"), "either a MAC pool or a fixed MAC is required");
             None
         }
     }
@@ -240,7 +240,7 @@ pub fn read_wwn_source(
             Some(WwnSource::Fixed { wwpn: wwpn?, wwnn: wwnn? })
         }
         None => {
-            problems.add(&at.field("wwn_pool"), "either wwn_pool or fixed_wwns is required");
+            problems.add(&at.field("wwn_pool"), "either a WWN pool or fixed WWNs are required");
             None
         }
     }

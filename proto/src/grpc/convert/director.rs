@@ -2,10 +2,12 @@ use crate::domain::api_address;
 use crate::domain::{AdminState, Director, DirectorId, DirectorRole, Name, ResourceKind};
 use crate::grpc::v1;
 
-use super::{Path, Problems, Stamp, etag, read_rail_addresses, resource_name, timestamp, write_rail_addresses};
+use super::{
+    Path, Problems, Stamp, etag, read_description, read_rail_addresses, resource_name, timestamp, write_rail_addresses,
+};
 
 pub fn write_director(director: &Director, stamp: Stamp) -> v1::Director {
-    let Director { name, id, role, admin_state, rails, api_address, store_id, rail_mbps } = director;
+    let Director { name, id, role, admin_state, rails, api_address, store_id, rail_mbps, description } = director;
     v1::Director {
         name: resource_name(ResourceKind::Director, name),
         id: id.0,
@@ -22,6 +24,7 @@ pub fn write_director(director: &Director, stamp: Stamp) -> v1::Director {
         version: String::new(),
         rail_mbps: rail_mbps.unwrap_or(0),
         bandwidth: None,
+        description: description.to_string(),
     }
 }
 
@@ -42,7 +45,9 @@ pub fn read_director(message: v1::Director, name: Name, at: &Path<'_>, problems:
         version: _,
         rail_mbps,
         bandwidth: _,
+        description,
     } = message;
+    let description = read_description(&description, at, problems);
     let id = read_id(id, &at.field("id"), problems);
     let role = read_role(role, &at.field("role"), problems);
     let admin_state = read_admin_state(admin_state, &at.field("admin_state"), problems);
@@ -58,6 +63,7 @@ pub fn read_director(message: v1::Director, name: Name, at: &Path<'_>, problems:
         // The store itself claims it; the state machine keeps what was claimed.
         store_id: None,
         rail_mbps: Some(rail_mbps).filter(|it| *it != 0),
+        description: description?,
     })
 }
 

@@ -13,6 +13,7 @@
 mod adapter;
 mod application;
 mod claims;
+mod description;
 mod director;
 mod failover;
 mod name;
@@ -34,6 +35,7 @@ pub use adapter::{
 };
 pub use application::{ApplicationFields, read_application, write_application, write_move_problem, write_profile_move};
 pub use claims::{read_address_claims, write_address_claims, write_disk_claims};
+pub use description::read_description;
 pub use director::{read_director, write_admin_state, write_director, write_director_role};
 pub use failover::write_failover;
 pub use name::{

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use crate::domain::{Lan, Name, ResourceKind};
 use crate::grpc::v1;
 
-use super::{Path, Problems, Stamp, etag, parse_reference, resource_name, timestamp};
+use super::{Path, Problems, Stamp, etag, parse_reference, read_description, resource_name, timestamp};
 
 /// Most characters of a network device's name (Linux: IFNAMSIZ is 16 and counts the final NUL).
 const MAX_DEVICE: usize = 15;
 
 pub fn write_lan(lan: &Lan, stamp: Stamp) -> v1::Lan {
-    let Lan { name, uplinks, port_mbps } = lan;
+    let Lan { name, uplinks, port_mbps, description } = lan;
     let uplinks = uplinks.iter().map(|(director, port)| v1::LanUplink {
         director: resource_name(ResourceKind::Director, director),
         port: port.clone(),
@@ -24,14 +24,17 @@ pub fn write_lan(lan: &Lan, stamp: Stamp) -> v1::Lan {
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
+        description: description.to_string(),
     }
 }
 
 pub fn read_lan(message: v1::Lan, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<Lan> {
-    let v1::Lan { name: _, uplinks, port_mbps, bandwidth: _, etag: _, create_time: _, update_time: _ } = message;
+    let v1::Lan { name: _, uplinks, port_mbps, bandwidth: _, etag: _, create_time: _, update_time: _, description } =
+        message;
+    let description = read_description(&description, at, problems);
     let pairs = uplinks.into_iter().map(|v1::LanUplink { director, port }| (director, port));
     let uplinks = read_uplinks(pairs, device, &at.field("uplinks"), problems);
-    Some(Lan { name, uplinks: uplinks?, port_mbps: Some(port_mbps).filter(|it| *it != 0) })
+    Some(Lan { name, uplinks: uplinks?, port_mbps: Some(port_mbps).filter(|it| *it != 0), description: description? })
 }
 
 pub(super) fn read_uplinks<P>(

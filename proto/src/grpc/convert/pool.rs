@@ -7,14 +7,14 @@ use prost_types::Duration;
 use crate::domain::{HostAddress, MacAddress, Name, Pool, PoolRanges, ResourceKind, Wwn};
 use crate::grpc::v1;
 
-use super::{Path, Problems, Stamp, etag, resource_name, timestamp};
+use super::{Path, Problems, Stamp, etag, read_description, resource_name, timestamp};
 
 /// How long a released identity rests unless the pool says otherwise: longer than ARP caches, switch tables and DHCP
 /// clients of its last owner remember it.
 pub const DEFAULT_QUARANTINE_SECONDS: u64 = 600;
 
 pub fn write_pool(pool: &Pool, stamp: Stamp) -> v1::Pool {
-    let Pool { name, ranges, quarantine_seconds } = pool;
+    let Pool { name, ranges, quarantine_seconds, description } = pool;
     v1::Pool {
         name: resource_name(ResourceKind::Pool, name),
         ranges: Some(write_ranges(ranges)),
@@ -22,15 +22,19 @@ pub fn write_pool(pool: &Pool, stamp: Stamp) -> v1::Pool {
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
+        description: description.to_string(),
+        usage: None,
     }
 }
 
 pub fn read_pool(message: v1::Pool, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<Pool> {
-    let v1::Pool { name: _, ranges, quarantine, etag: _, create_time: _, update_time: _ } = message;
+    let v1::Pool { name: _, ranges, quarantine, etag: _, create_time: _, update_time: _, description, usage: _ } =
+        message;
+    let description = read_description(&description, at, problems);
     let ranges = read_ranges(ranges, at, problems);
     let quarantine = quarantine.or(matches!(ranges, Some(PoolRanges::Ip(_))).then(Duration::default));
     let quarantine_seconds = read_quarantine(quarantine, &at.field("quarantine"), problems);
-    Some(Pool { name, ranges: ranges?, quarantine_seconds: quarantine_seconds? })
+    Some(Pool { name, ranges: ranges?, quarantine_seconds: quarantine_seconds?, description: description? })
 }
 
 fn write_ranges(ranges: &PoolRanges) -> v1::pool::Ranges {

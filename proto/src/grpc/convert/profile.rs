@@ -7,7 +7,8 @@ use super::{
 };
 
 pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
-    let Profile { name, template, vnics, vhbas, binding, application, last_move, service_state: _ } = profile;
+    let Profile { name, template, vnics, vhbas, binding, application, last_move, service_state: _, description } =
+        profile;
     let ApplicationFields {
         mounts,
         service,
@@ -49,6 +50,8 @@ pub fn write_profile(profile: &Profile, stamp: Stamp) -> v1::Profile {
         etag: etag(modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
+        description: description.to_string(),
+        outage: None,
     }
 }
 

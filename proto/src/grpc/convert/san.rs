@@ -9,15 +9,26 @@ use crate::domain::{
 use crate::grpc::v1;
 
 use super::network::read_uplinks;
-use super::{Path, Problems, Stamp, etag, parse_name, read_map, resource_name, timestamp};
+use super::{Path, Problems, Stamp, etag, parse_name, read_description, read_map, resource_name, timestamp};
 
 /// The default block length of a disk.
 const DEFAULT_BLOCK_LENGTH: u32 = 512;
 
 /// The secrets stay here.
 pub fn write_san(san: &San, stamp: Stamp) -> v1::San {
-    let SanSpec { name, uplinks, fence, initiator_prefix, chap, target_chap, vhba_chap, digests, disks, masks } =
-        &san.clone().into();
+    let SanSpec {
+        name,
+        uplinks,
+        fence,
+        initiator_prefix,
+        chap,
+        target_chap,
+        vhba_chap,
+        digests,
+        disks,
+        masks,
+        description,
+    } = &san.clone().into();
     let uplinks = uplinks.iter().map(|(director, port)| v1::SanUplink {
         director: resource_name(ResourceKind::Director, director),
         port: port.to_string(),
@@ -51,6 +62,7 @@ pub fn write_san(san: &San, stamp: Stamp) -> v1::San {
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
+        description: description.to_string(),
     }
 }
 
@@ -70,7 +82,9 @@ pub fn read_san(message: v1::San, name: Name, at: &Path<'_>, problems: &mut Prob
         etag: _,
         create_time: _,
         update_time: _,
+        description,
     } = message;
+    let description = read_description(&description, at, problems);
     let pairs = uplinks.into_iter().map(|v1::SanUplink { director, port }| (director, port));
     let read_port = |port: String| port.parse().map_err(|error: crate::domain::SanError| error.to_string());
     let uplinks = read_uplinks(pairs, read_port, &at.field("uplinks"), problems);
@@ -93,6 +107,7 @@ pub fn read_san(message: v1::San, name: Name, at: &Path<'_>, problems: &mut Prob
         digests,
         disks: disks?,
         masks: masks?,
+        description: description?,
     })
 }
 

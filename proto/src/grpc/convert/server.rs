@@ -3,7 +3,7 @@ use std::net::IpAddr;
 use crate::domain::{MAX_ADAPTERS_PER_SERVER, Name, Rail, RailAddresses, ResourceKind, Server};
 use crate::grpc::v1;
 
-use super::{Path, Problems, Stamp, etag, resource_name, timestamp};
+use super::{Path, Problems, Stamp, etag, read_description, resource_name, timestamp};
 
 /// Most characters of a machine id. systemd's has 32, a DMI UUID 36: this is room for others, and bounds the state.
 const MAX_MACHINE_ID: usize = 128;
@@ -20,6 +20,7 @@ pub fn write_server(server: &Server, stamp: Stamp) -> v1::Server {
         key,
         labels,
         rail_mbps,
+        description,
     } = server;
     v1::Server {
         name: resource_name(ResourceKind::Server, name),
@@ -40,6 +41,7 @@ pub fn write_server(server: &Server, stamp: Stamp) -> v1::Server {
         rail_mbps: rail_mbps.unwrap_or(0),
         bandwidth: None,
         key: key.map(String::from).unwrap_or_default(),
+        description: description.to_string(),
     }
 }
 
@@ -63,7 +65,9 @@ pub fn read_server(message: v1::Server, name: Name, at: &Path<'_>, problems: &mu
         applications: _,
         rail_mbps,
         bandwidth: _,
+        description,
     } = message;
+    let description = read_description(&description, at, problems);
     let machine_id = read_machine_id(machine_id, &at.field("machine_id"), problems);
     let rails = match rails {
         Some(rails) => read_rail_addresses(rails, &at.field("rails"), problems).map(Some),
@@ -83,6 +87,7 @@ pub fn read_server(message: v1::Server, name: Name, at: &Path<'_>, problems: &mu
         key: None,
         labels,
         rail_mbps: Some(rail_mbps).filter(|it| *it != 0),
+        description: description?,
     })
 }
 

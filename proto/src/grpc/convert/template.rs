@@ -5,12 +5,12 @@ use crate::grpc::v1;
 
 use super::{
     ApplicationFields, Path, Problems, Stamp, etag, parse_name, parse_optional_reference, parse_reference,
-    read_application, read_luns, read_vnic_template, reference, resource_name, timestamp, write_application,
-    write_luns, write_vnic_template,
+    read_application, read_description, read_luns, read_vnic_template, reference, resource_name, timestamp,
+    write_application, write_luns, write_vnic_template,
 };
 
 pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
-    let Template { name, mode, vnics, vhbas, application } = template;
+    let Template { name, mode, vnics, vhbas, application, description } = template;
     let ApplicationFields {
         mounts,
         service,
@@ -45,6 +45,7 @@ pub fn write_template(template: &Template, stamp: Stamp) -> v1::Template {
         etag: etag(stamp.modified),
         create_time: Some(timestamp(stamp.created_at)),
         update_time: Some(timestamp(stamp.modified_at)),
+        description: description.to_string(),
     }
 }
 
@@ -67,7 +68,9 @@ pub fn read_template(message: v1::Template, name: Name, at: &Path<'_>, problems:
         etag: _,
         create_time: _,
         update_time: _,
+        description,
     } = message;
+    let description = read_description(&description, at, problems);
     let mode = read_mode(mode, &at.field("mode"), problems);
     let vnics = read_map(vnics, &at.field("vnics"), problems, read_vnic_template);
     let vhbas = read_map(vhbas, &at.field("vhbas"), problems, read_vhba);
@@ -87,7 +90,14 @@ pub fn read_template(message: v1::Template, name: Name, at: &Path<'_>, problems:
         at,
         problems,
     );
-    Some(Template { name, mode: mode?, vnics: vnics?, vhbas: vhbas?, application: application? })
+    Some(Template {
+        name,
+        mode: mode?,
+        vnics: vnics?,
+        vhbas: vhbas?,
+        application: application?,
+        description: description?,
+    })
 }
 
 fn read_mode(mode: i32, at: &Path<'_>, problems: &mut Problems) -> Option<TemplateMode> {

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use twinrail_proto::domain::{
-    AdminState, Application, Binding, BindingPhase, Director, DirectorRole, Epoch, FailoverReceipt, Home, Labels, Lan,
-    LunChoice, LunNumber, MacSource, Name, OnFailure, OnServerLoss, Pool, PoolRanges, Profile, QosPolicy,
+    AdminState, Application, Binding, BindingPhase, Description, Director, DirectorRole, Epoch, FailoverReceipt, Home,
+    Labels, Lan, LunChoice, LunNumber, MacSource, Name, OnFailure, OnServerLoss, Pool, PoolRanges, Profile, QosPolicy,
     RailAddresses, Recovery, San, SanDisk, SanFence, SanSpec, Server, Template, TemplateMode, User, Vhba, VhbaTemplate,
     Vnic, VnicTemplate, WwnSource,
 };
@@ -13,7 +13,7 @@ use super::{Described, Effect, Field, compare_each, field, list, optional};
 
 impl Described for Director {
     fn fields(&self) -> Vec<Field> {
-        let Director { name: _, id, role, admin_state, rails, api_address, store_id, rail_mbps } = self;
+        let Director { name: _, id, role, admin_state, rails, api_address, store_id, rail_mbps, description } = self;
         let role = match role {
             DirectorRole::Active => "active",
             DirectorRole::Spare => "spare",
@@ -28,8 +28,13 @@ impl Described for Director {
         fields.push(field("api_address", api_address));
         fields.extend(optional("store_id", store_id));
         fields.extend(optional("rail_mbps", rail_mbps));
+        fields.extend(note(description));
         fields
     }
+}
+
+fn note(description: &Description) -> Option<Field> {
+    (!description.is_empty()).then(|| field("description", description))
 }
 
 fn rail_fields(rails: &RailAddresses) -> [Field; 2] {
@@ -49,6 +54,7 @@ impl Described for Server {
             key,
             labels,
             rail_mbps,
+            description,
         } = self;
         let mut fields = Vec::from_iter(optional("machine_id", machine_id));
         fields.extend(rails.iter().flat_map(rail_fields));
@@ -58,6 +64,7 @@ impl Described for Server {
         fields.extend(optional("key", key));
         fields.extend(label_fields("labels", labels));
         fields.extend(optional("rail_mbps", rail_mbps));
+        fields.extend(note(description));
         fields
     }
 }
@@ -93,8 +100,8 @@ impl Described for User {
 
 impl Described for Lan {
     fn fields(&self) -> Vec<Field> {
-        let Lan { name: _, uplinks: ports, port_mbps } = self;
-        uplinks(ports).into_iter().chain(optional("port_mbps", port_mbps)).collect()
+        let Lan { name: _, uplinks: ports, port_mbps, description } = self;
+        uplinks(ports).into_iter().chain(optional("port_mbps", port_mbps)).chain(note(description)).collect()
     }
 }
 
@@ -115,8 +122,10 @@ impl Described for San {
             digests,
             disks,
             masks,
+            description,
         } = &self.clone().into();
         let mut fields = uplinks(ports);
+        fields.extend(note(description));
         if *fence == SanFence::Login {
             fields.push(field("fence", "login"));
         }
@@ -137,13 +146,13 @@ impl Described for San {
 
 impl Described for Pool {
     fn fields(&self) -> Vec<Field> {
-        let Pool { name: _, ranges, quarantine_seconds } = self;
+        let Pool { name: _, ranges, quarantine_seconds, description } = self;
         let ranges = match ranges {
             PoolRanges::Mac(ranges) => field("mac_ranges", range_text(ranges)),
             PoolRanges::Wwn(ranges) => field("wwn_ranges", range_text(ranges)),
             PoolRanges::Ip(ranges) => field("ip_ranges", range_text(ranges)),
         };
-        vec![ranges, field("quarantine_seconds", quarantine_seconds)]
+        [ranges, field("quarantine_seconds", quarantine_seconds)].into_iter().chain(note(description)).collect()
     }
 }
 
@@ -155,7 +164,7 @@ fn range_text(ranges: &[(impl ToString, impl ToString)]) -> String {
 
 impl Described for QosPolicy {
     fn fields(&self) -> Vec<Field> {
-        let QosPolicy { name: _, min_mbps, max_mbps, burst_kib, priority, enforced } = self;
+        let QosPolicy { name: _, min_mbps, max_mbps, burst_kib, priority, enforced, description } = self;
         let mut fields = vec![
             field("min_mbps", min_mbps),
             field("max_mbps", max_mbps),
@@ -163,6 +172,7 @@ impl Described for QosPolicy {
             field("priority", priority),
         ];
         fields.extend(enforced.then(|| field("enforced", true)));
+        fields.extend(note(description));
         fields
     }
 }
@@ -173,7 +183,7 @@ impl Described for Template {
             TemplateMode::Initial => field("mode", "initial"),
             TemplateMode::Updating => field("mode", "updating"),
         };
-        std::iter::once(mode).chain(self.application.fields()).collect()
+        std::iter::once(mode).chain(self.application.fields()).chain(note(&self.description)).collect()
     }
 
     fn compare_adapters(resource: &str, before: Option<&Self>, after: Option<&Self>) -> Vec<Effect> {
@@ -217,6 +227,7 @@ impl Described for Profile {
         fields.extend(self.application.fields());
         fields.extend(self.service_state.stopped.then(|| field("stopped", true)));
         fields.extend(optional("start_requested_at_revision", &self.service_state.started_at));
+        fields.extend(note(&self.description));
         fields
     }
 

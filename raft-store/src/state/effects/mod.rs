@@ -86,7 +86,7 @@ mod tests {
 
     fn lan(uplinks: &[(&str, &str)]) -> Lan {
         let uplinks = uplinks.iter().map(|(director, port)| (director.parse().unwrap(), (*port).to_owned())).collect();
-        Lan { name: "prod".parse().unwrap(), uplinks, port_mbps: None }
+        Lan { name: "prod".parse().unwrap(), uplinks, port_mbps: None, description: Default::default() }
     }
 
     fn effect(change: Change, field: Option<&str>, before: Option<&str>, after: Option<&str>) -> Effect {

@@ -13,6 +13,7 @@ use twinrail_proto::domain::{
 use super::checks::invalid;
 use crate::state::draft::{Draft, adapter_path};
 use crate::state::limits::MAX_IP_ENTRIES;
+use crate::state::stored_resource::Resources;
 use crate::state::{Rejection, rules};
 
 pub(in crate::state) type IpRanges = [(HostAddress, HostAddress)];
@@ -108,9 +109,15 @@ fn check(vnic: &Vnic, path: &str) -> Result<(), Rejection> {
     Ok(())
 }
 
-fn all_gateways(draft: &Draft<'_>) -> BTreeSet<IpAddr> {
-    let of_profiles = draft.all::<Profile>().flat_map(|it| it.vnics.values()).map(|vnic| &vnic.settings);
-    let of_templates = draft.all::<Template>().flat_map(|it| it.vnics.values()).map(|vnic| &vnic.settings);
+/// The addresses that no pool allocates.
+pub(in crate::state) fn reserved_addresses(resources: &impl Resources) -> BTreeSet<IpAddr> {
+    let vnics = resources.all::<Profile>().flat_map(|profile| profile.vnics.values());
+    vnics.flat_map(|vnic| &vnic.addresses).map(|address| address.ip()).chain(all_gateways(resources)).collect()
+}
+
+fn all_gateways(resources: &impl Resources) -> BTreeSet<IpAddr> {
+    let of_profiles = resources.all::<Profile>().flat_map(|it| it.vnics.values()).map(|vnic| &vnic.settings);
+    let of_templates = resources.all::<Template>().flat_map(|it| it.vnics.values()).map(|vnic| &vnic.settings);
     of_profiles.chain(of_templates).flat_map(|settings| &settings.routes).filter_map(|route| route.gateway()).collect()
 }
 

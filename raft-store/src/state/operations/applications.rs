@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use twinrail_proto::domain::{Application, Labels, LunChoice, Name, Profile, Revision, Template, TemplateMode};
+use twinrail_proto::domain::{
+    Application, Description, Labels, LunChoice, Name, Profile, Revision, Template, TemplateMode,
+};
 
 use super::checks::invalid;
 use crate::state::Rejection;
@@ -15,12 +17,15 @@ pub(super) fn update(
     draft: &mut Draft<'_>,
     profile: &Name,
     application: &Application,
+    description: &Description,
     if_match: Option<Revision>,
 ) -> Result<(), Rejection> {
     draft.check_etag::<Profile>(profile, if_match)?;
     let template = draft.require::<Profile>(profile)?.template.as_ref().and_then(|it| draft.get::<Template>(it));
     template.map_or(Ok(()), |it| check_conforms(application, it))?;
-    draft.edit::<Profile>(profile)?.application = application.clone();
+    let updated = draft.edit::<Profile>(profile)?;
+    updated.application = application.clone();
+    updated.description = description.clone();
     Ok(())
 }
 

@@ -211,7 +211,12 @@ mod tests {
         let mut state = State::default();
         apply(
             &mut state,
-            Operation::CreateLan(Lan { name: name("prod"), uplinks: Default::default(), port_mbps: None }),
+            Operation::CreateLan(Lan {
+                name: name("prod"),
+                uplinks: Default::default(),
+                port_mbps: None,
+                description: Default::default(),
+            }),
         );
         for it in 1..=3 {
             let rails = RailAddresses { a: [10, 1, 0, it].into(), b: [10, 2, 0, it].into() };

@@ -87,6 +87,9 @@ fn run_on_machines(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
         UpdateUser { user, if_match } => users::update(draft, user, *if_match),
         SetUserKey { user, key } => users::set_key(draft, user, *key),
         Finalize { .. } | NoteToken { .. } | NoteRefusal { .. } => Ok(()),
+        // `State::commit` applies these operations, because problems and tasks are not resources.
+        RecordProblems(_) | AcknowledgeProblem { .. } => Ok(()),
+        ChangeTask(change) => draft.base.check_task_change(change),
         CreateLan(lan) => networks::create_lan(draft, lan),
         UpdateLan { lan, if_match } => networks::update_lan(draft, lan, *if_match),
         CreateSan(san) => networks::create_san(draft, san),
@@ -115,7 +118,9 @@ fn run_on_profiles(draft: &mut Draft<'_>, operation: &Operation) -> Result<(), R
     use Operation::*;
     match operation {
         CreateProfile { name, spec } => profiles::create(draft, name, spec),
-        UpdateProfile { name, application, if_match } => applications::update(draft, name, application, *if_match),
+        UpdateProfile { name, application, if_match, description } => {
+            applications::update(draft, name, application, description, *if_match)
+        }
         DeleteProfile { name, if_match } => profiles::delete(draft, name, *if_match),
         CreateVnic { profile, name, spec, if_match } => {
             adapters::check_addable(draft, profile, *if_match)?;

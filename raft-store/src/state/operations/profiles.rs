@@ -30,6 +30,7 @@ pub(super) fn create(draft: &mut Draft<'_>, name: &Name, spec: &ProfileSpec) -> 
         application,
         last_move: None,
         service_state: Default::default(),
+        description: spec.description.clone(),
     })?;
     for (adapter, vnic) in template.iter().flat_map(|template| &template.vnics) {
         vnics::add_from_template(draft, name, adapter, vnic, spec.template_macs.get(adapter).copied())?;

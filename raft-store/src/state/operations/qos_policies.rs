@@ -30,7 +30,7 @@ pub(super) fn enforce(draft: &mut Draft<'_>) -> Result<(), Rejection> {
 }
 
 fn check(policy: &QosPolicy) -> Result<(), Rejection> {
-    let &QosPolicy { name: _, min_mbps, max_mbps, burst_kib, priority, enforced: _ } = policy;
+    let &QosPolicy { name: _, min_mbps, max_mbps, burst_kib, priority, enforced: _, description: _ } = policy;
     if priority > HIGHEST_PRIORITY {
         let problem = format!("{priority} is out of range; 0 to {HIGHEST_PRIORITY} are allowed (IEEE 802.1Q)");
         return Err(invalid("qos_policy.priority", problem));
@@ -40,7 +40,7 @@ fn check(policy: &QosPolicy) -> Result<(), Rejection> {
         return Err(invalid("qos_policy.min_mbps", problem));
     }
     if max_mbps == 0 && burst_kib != 0 {
-        return Err(invalid("qos_policy.burst_kib", "a burst size requires a bandwidth limit; set max_mbps too"));
+        return Err(invalid("qos_policy.burst_kib", "a burst size requires a bandwidth limit; set a limit too"));
     }
     Ok(())
 }

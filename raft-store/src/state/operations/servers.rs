@@ -139,7 +139,19 @@ fn find(draft: &Draft<'_>, called: &Name) -> Option<Server> {
 fn unknown(name: Name) -> Server {
     let (machine_id, rails, forgotten_machines, renamed_from, key, labels, rail_mbps) = Default::default();
     let (spare, max_adapters) = (false, MAX_ADAPTERS_PER_SERVER as u32);
-    Server { name, machine_id, rails, spare, max_adapters, forgotten_machines, renamed_from, key, labels, rail_mbps }
+    Server {
+        name,
+        machine_id,
+        rails,
+        spare,
+        max_adapters,
+        forgotten_machines,
+        renamed_from,
+        key,
+        labels,
+        rail_mbps,
+        description: Default::default(),
+    }
 }
 
 /// Checks that the server has no other key, and that the key is neither another server's nor revoked.

@@ -50,6 +50,7 @@ impl Rejection {
             Self::StaleEpoch { .. } => (Aborted, "STALE_EPOCH"),
             Self::StaleRelease { .. } => (Aborted, "STALE_RELEASE"),
             Self::StaleMove { .. } => (Aborted, "STALE_MOVE"),
+            Self::TaskRefused { .. } => (FailedPrecondition, "TASK_REFUSED"),
             Self::MoveInProgress { .. } => (FailedPrecondition, "MOVE_IN_PROGRESS"),
             Self::LiveMovePrepared { .. } => (FailedPrecondition, "LIVE_MOVE_PREPARED"),
             Self::NotVm { .. } => (FailedPrecondition, "NOT_A_VM"),

@@ -102,6 +102,8 @@ pub enum Rejection {
     NothingPending { profile: Name },
     #[error("profile '{profile}' is not at this step of a move; read the current state and retry")]
     StaleMove { profile: Name },
+    #[error("{problem}")]
+    TaskRefused { problem: String },
     #[error("profile '{profile}' is still moving; retry when that move has ended")]
     MoveInProgress { profile: Name },
     #[error(
@@ -125,7 +127,7 @@ pub enum Rejection {
     ServerIsSpare { profile: Name, server: Name },
     #[error(
         "server '{server}' would have {needed} adapters, but its limit is {limit}; choose another server or raise \
-         max_adapters"
+         the limit"
     )]
     ServerFull { server: Name, needed: usize, limit: usize },
     #[error("{load}; lower a guarantee, or move adapters to another machine")]

@@ -67,7 +67,9 @@ impl Operation {
             Delete { key, if_match: _ } => key.level(),
 
             CreateProfile { name: _, spec } => spec.level(),
-            UpdateProfile { name: _, application, if_match: _ } => Vocabulary::RELEASE_0_3.max(application.level()),
+            UpdateProfile { name: _, application, if_match: _, description } => {
+                highest([Vocabulary::RELEASE_0_3, application.level(), description.level()])
+            }
             CreateVnic { profile: _, name: _, spec, if_match: _ }
             | UpdateVnic { profile: _, name: _, spec, if_match: _ } => spec.level(),
             CreateVhba { profile: _, name: _, spec, if_match: _ }
@@ -85,6 +87,10 @@ impl Operation {
             ControlService { profile: _, action, if_match: _ } => action.level(),
             Claim { profile: _, claims, if_match: _ } => claims.level(),
             KeepBinding { profile: _, server: _, since: _, renamed } => renamed.level(),
+
+            RecordProblems(problems) => Vocabulary::RELEASE_0_4.max(problems.level()),
+            AcknowledgeProblem { problem, withdraw: _ } => problem.level(),
+            ChangeTask(change) => change.level(),
 
             ChangeHomes { cause_note: _, moves, receipt } => moves.level().max(receipt.level()),
             CompleteReceipt { failover: _, director: _, carrying: _, announced: _, phases, committed: _ } => {

@@ -4,7 +4,7 @@ use twinrail_proto::domain::*;
 
 use super::level::{Level, highest};
 use crate::state::compatibility::Vocabulary;
-use crate::state::{Former, ProfileSpec, ServiceAction, VhbaSpec, VnicSpec};
+use crate::state::{Former, ProfileSpec, ServiceAction, TaskChange, VhbaSpec, VnicSpec};
 
 /// Implements [`Level`] with one `match` on the value.
 macro_rules! levels {
@@ -23,12 +23,13 @@ const RELEASE_0_1: Vocabulary = Vocabulary::RELEASE_0_1;
 const RELEASE_0_3: Vocabulary = Vocabulary::RELEASE_0_3;
 const RELEASE_0_4: Vocabulary = Vocabulary::RELEASE_0_4;
 
-// Names and identities. The first four are stored as a single text or number, and have no fields.
+// Names and identities. The first five are stored as a single text or number, and have no fields.
 levels! {
     Name { _ => RELEASE_0_1 }
     MacAddress { _ => RELEASE_0_1 }
     LunNumber { _ => RELEASE_0_1 }
     Wwn { wwn => Vocabulary::SAN_ADDRESSING.when(!wwn.is_of_first_release()) }
+    Description { text => RELEASE_0_4.when(!text.is_empty()) }
     ResourceKey { Self { kind, name: _ } => kind.level() }
     ResourceKind {
         Self::Director | Self::Server | Self::Lan | Self::San | Self::Pool | Self::QosPolicy => RELEASE_0_1,
@@ -47,8 +48,9 @@ levels! {
         }
     }
     Director {
-        Self { name: _, id: _, role, admin_state, rails, api_address: _, store_id: _, rail_mbps } => {
-            highest([role.level(), admin_state.level(), rails.level(), RELEASE_0_3.when(rail_mbps.is_some())])
+        Self { name: _, id: _, role, admin_state, rails, api_address: _, store_id: _, rail_mbps, description } => {
+            let speed = RELEASE_0_3.when(rail_mbps.is_some());
+            highest([role.level(), admin_state.level(), rails.level(), speed, description.level()])
         }
     }
     DirectorRole { Self::Active | Self::Spare | Self::Witness => RELEASE_0_1 }
@@ -57,8 +59,9 @@ levels! {
     Server {
         Self {
             name: _, machine_id: _, rails, spare: _, max_adapters: _, forgotten_machines, renamed_from, key, labels,
-            rail_mbps,
+            rail_mbps, description,
         } => highest([
+            description.level(),
             rails.level(),
             Vocabulary::TAKES_BACK.when(!forgotten_machines.is_empty()),
             Vocabulary::CLUSTER_TIMING.when(renamed_from.is_some()),
@@ -76,10 +79,17 @@ levels! {
 
 // Networks, pools and policies.
 levels! {
-    Lan { Self { name: _, uplinks: _, port_mbps } => RELEASE_0_3.when(port_mbps.is_some()) }
+    Lan {
+        Self { name: _, uplinks: _, port_mbps, description } => {
+            RELEASE_0_3.when(port_mbps.is_some()).max(description.level())
+        }
+    }
     SanSpec {
-        Self { name: _, uplinks, fence, initiator_prefix, chap, target_chap, vhba_chap, digests, disks, masks } => {
+        Self {
+            name: _, uplinks, fence, initiator_prefix, chap, target_chap, vhba_chap, digests, disks, masks, description,
+        } => {
             highest([
+                description.level(),
                 uplinks.level(),
                 fence.level(),
                 Vocabulary::SAN_ADDRESSING.when(initiator_prefix.is_some()),
@@ -103,27 +113,32 @@ levels! {
     ChapSecret { Self { user: _, secret: _ } => RELEASE_0_1 }
     SanDigests { Self { header: _, data: _ } => RELEASE_0_1 }
     SanDisk { Self { octets: _, block_length: _ } => RELEASE_0_1 }
-    Pool { Self { name: _, ranges, quarantine_seconds: _ } => ranges.level() }
+    Pool { Self { name: _, ranges, quarantine_seconds: _, description } => ranges.level().max(description.level()) }
     PoolRanges {
         Self::Mac(ranges) => ranges.level(),
         Self::Wwn(ranges) => ranges.level(),
         Self::Ip(_) => RELEASE_0_3,
     }
     QosPolicy {
-        Self { name: _, min_mbps: _, max_mbps: _, burst_kib: _, priority: _, enforced } => RELEASE_0_3.when(*enforced)
+        Self { name: _, min_mbps: _, max_mbps: _, burst_kib: _, priority: _, enforced, description } => {
+            RELEASE_0_3.when(*enforced).max(description.level())
+        }
     }
 }
 
 // Templates, profiles and adapters.
 levels! {
     Template {
-        Self { name: _, mode, vnics, vhbas, application } => {
-            highest([mode.level(), vnics.level(), vhbas.level(), application.level()])
+        Self { name: _, mode, vnics, vhbas, application, description } => {
+            highest([mode.level(), vnics.level(), vhbas.level(), application.level(), description.level()])
         }
     }
     TemplateMode { Self::Initial | Self::Updating => RELEASE_0_1 }
     ProfileSpec {
-        Self { template: _, vnics, vhbas, listed_only, template_macs, template_wwns, application } => highest([
+        Self {
+            template: _, vnics, vhbas, listed_only, template_macs, template_wwns, application, description,
+        } => highest([
+            description.level(),
             vnics.level(),
             vhbas.level(),
             Vocabulary::TAKES_BACK.when(*listed_only || !template_macs.is_empty() || !template_wwns.is_empty()),
@@ -221,4 +236,26 @@ levels! {
         Self { adapter: _, resource: _, from: _, to: _, epoch: _, carrying: _, announced: _, phases } => phases.level()
     }
     PhaseTime { Self { phase: _, ms: _ } => RELEASE_0_1 }
+}
+
+// Problems and tasks.
+levels! {
+    ClusterProblem {
+        Self {
+            name: _, key, profiles: _, adapters: _, text: _, next_step: _, started: _, cleared: _, occurrences: _,
+        } => key.level()
+    }
+    ProblemKey { Self { severity, subject: _, reason: _, part: _ } => severity.level() }
+    Severity { Self::Critical | Self::Warning | Self::Info => RELEASE_0_4 }
+    TaskChange {
+        Self::BeginEvacuation { server: _, to: _, parts: _ } | Self::CancelUpgrade | Self::Dismiss(_) => RELEASE_0_4,
+        Self::BeginUpgrade(upgrade) | Self::AdvanceUpgrade { task: _, upgrade } => upgrade.level(),
+        Self::Finish(results) => RELEASE_0_4.max(highest(results.iter().map(|(_, cause)| cause.level()))),
+    }
+    Upgrade {
+        Self {
+            version: _, remaining: _, done: _, step, step_timeout_ms: _, restart_all: _, force: _, known_faults: _,
+        } => step.level()
+    }
+    UpgradeStep { Self::Drain | Self::Restart { instance: _ } | Self::Check | Self::Resume => RELEASE_0_4 }
 }

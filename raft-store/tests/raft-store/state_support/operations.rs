@@ -146,7 +146,12 @@ fn parse_profiles(verb: &str, words: &mut Line<'_>, state: &State, if_match: Opt
             let release = PendingRelease { to: words.next_plain().map(name), force: false, stopping_since: None };
             Operation::DeferRelease { profile, release, if_match }
         }
-        "update-profile" => Operation::UpdateProfile { name: words.name(), application: application(words), if_match },
+        "update-profile" => Operation::UpdateProfile {
+            name: words.name(),
+            application: application(words),
+            if_match,
+            description: Default::default(),
+        },
         "move" => Operation::AdvanceMove { profile: words.name(), step: move_step(words), if_match },
         "claim" => {
             let profile = words.name();
@@ -251,6 +256,7 @@ fn director(words: &mut Line<'_>) -> Director {
         store_id: words.option("store"),
         name,
         rail_mbps: speed(words),
+        description: Default::default(),
     }
 }
 
@@ -266,6 +272,7 @@ fn server(words: &mut Line<'_>) -> Server {
         renamed_from: None,
         labels: labels(words),
         rail_mbps: speed(words),
+        description: Default::default(),
     }
 }
 
@@ -274,7 +281,7 @@ fn speed(words: &mut Line<'_>) -> Option<u32> {
 }
 
 fn lan(words: &mut Line<'_>) -> Lan {
-    Lan { name: words.name(), port_mbps: speed(words), uplinks: uplinks(words) }
+    Lan { name: words.name(), port_mbps: speed(words), uplinks: uplinks(words), description: Default::default() }
 }
 
 fn uplinks(words: &mut Line<'_>) -> BTreeMap<Name, String> {
@@ -295,7 +302,7 @@ fn pool(words: &mut Line<'_>) -> Pool {
         (None, Some(ranges)) => PoolRanges::Wwn(list(&ranges)),
         _ => PoolRanges::Ip(list(&words.option("ip").expect("mac=, wwn= or ip="))),
     };
-    Pool { name, ranges, quarantine_seconds }
+    Pool { name, ranges, quarantine_seconds, description: Default::default() }
 }
 
 fn list<T: std::str::FromStr<Err: std::fmt::Debug>>(ranges: &str) -> Vec<(T, T)> {
@@ -311,6 +318,7 @@ fn qos(words: &mut Line<'_>) -> QosPolicy {
         burst_kib: words.number("burst").unwrap_or(0) as u32,
         priority: words.number("priority").unwrap_or(0) as u8,
         enforced: words.flag("enforced"),
+        description: Default::default(),
     }
 }
 
@@ -319,7 +327,14 @@ fn template(words: &mut Line<'_>) -> Template {
     let mode = if words.flag("updating") { TemplateMode::Updating } else { TemplateMode::Initial };
     words.flag("initial");
     let application = application(words);
-    let mut template = Template { name, mode, vnics: BTreeMap::new(), vhbas: BTreeMap::new(), application };
+    let mut template = Template {
+        name,
+        mode,
+        vnics: BTreeMap::new(),
+        vhbas: BTreeMap::new(),
+        application,
+        description: Default::default(),
+    };
     for (adapter, text) in words.pairs() {
         match adapter.split_once(':').expect("vnic:name or vhba:name") {
             ("vnic", adapter) => drop(template.vnics.insert(self::name(adapter), vnic_template(text))),

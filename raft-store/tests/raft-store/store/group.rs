@@ -157,6 +157,7 @@ fn create_server(name: &Name) -> Command {
         renamed_from: None,
         labels: Default::default(),
         rail_mbps: None,
+        description: Default::default(),
     };
     let request_id = Some(RequestId(format!("create-{name}")));
     let operation = Operation::CreateServer(server);

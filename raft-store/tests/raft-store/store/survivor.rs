@@ -27,6 +27,7 @@ async fn found(path: &Path) {
         api_address: "d1:7400".to_owned(),
         store_id: Some("gone".to_owned()),
         rail_mbps: None,
+        description: Default::default(),
     };
     let operations = [Operation::CreateDirector(director), Operation::Found { cluster: "blue".to_owned() }];
     let entry = |(index, operation)| {

@@ -1,0 +1,108 @@
+//! A change that the directors follow to its result. See `twinrail.v1.Task`.
+
+use serde::{Deserialize, Serialize};
+
+use super::{MoveProblem, Name, ResourceKey, ResourceKind, Revision, UnixMillis, Upgrade};
+
+/// A task is identified by the revision at which it began.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Task {
+    pub goal: Goal,
+    pub actor: String,
+    pub began: UnixMillis,
+    /// The evacuation or upgrade of which this task is a part.
+    pub parent: Option<Revision>,
+    pub end: Option<TaskEnd>,
+    pub dismissed: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Goal {
+    Deploy { profile: Name, server: Name },
+    Undeploy { profile: Name },
+    Move { profile: Name, to: Name },
+    Evacuate { server: Name, to: Option<Name> },
+    Drain { director: Name },
+    Upgrade(Box<Upgrade>),
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TaskEnd {
+    pub at: UnixMillis,
+    pub result: TaskResult,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TaskResult {
+    Succeeded,
+    Failed(MoveProblem),
+    Cancelled,
+    /// This later task has the same subject.
+    Replaced(Revision),
+}
+
+impl Task {
+    pub fn result(&self) -> Option<&TaskResult> {
+        self.end.as_ref().map(|end| &end.result)
+    }
+
+    pub fn failure(&self) -> Option<&MoveProblem> {
+        if let TaskResult::Failed(cause) = self.result()? { Some(cause) } else { None }
+    }
+
+    /// Whether the task is unfinished, or has failed and is not dismissed.
+    pub fn is_open(&self) -> bool {
+        self.end.is_none() || self.failure().is_some() && !self.dismissed
+    }
+}
+
+impl Goal {
+    /// `None` for the whole cluster. A subject has at most one unfinished task.
+    pub fn subject(&self) -> Option<(ResourceKind, &Name)> {
+        match self {
+            Self::Deploy { profile, .. } | Self::Undeploy { profile } | Self::Move { profile, .. } => {
+                Some((ResourceKind::Profile, profile))
+            }
+            Self::Evacuate { server, .. } => Some((ResourceKind::Server, server)),
+            Self::Drain { director } => Some((ResourceKind::Director, director)),
+            Self::Upgrade(_) => None,
+        }
+    }
+
+    pub fn profile(&self) -> Option<&Name> {
+        self.subject().filter(|(kind, _)| *kind == ResourceKind::Profile).map(|(_, name)| name)
+    }
+
+    /// The server on which the profiles are to run.
+    pub fn target(&self) -> Option<&Name> {
+        match self {
+            Self::Deploy { server: to, .. } | Self::Move { to, .. } => Some(to),
+            Self::Evacuate { to, .. } => to.as_ref(),
+            Self::Undeploy { .. } | Self::Drain { .. } | Self::Upgrade(_) => None,
+        }
+    }
+
+    pub fn follow_rename(&mut self, renamed: &ResourceKey, new_name: &Name) {
+        let follow = |kind, name: &mut Name| {
+            if kind == renamed.kind && *name == renamed.name {
+                name.clone_from(new_name);
+            }
+        };
+        match self {
+            Self::Deploy { profile, server } | Self::Move { profile, to: server } => {
+                follow(ResourceKind::Profile, profile);
+                follow(ResourceKind::Server, server);
+            }
+            Self::Undeploy { profile } => follow(ResourceKind::Profile, profile),
+            Self::Evacuate { server, to } => {
+                to.iter_mut().chain([server]).for_each(|name| follow(ResourceKind::Server, name));
+            }
+            Self::Drain { director } => follow(ResourceKind::Director, director),
+            Self::Upgrade(upgrade) => {
+                upgrade.remaining.iter_mut().for_each(|name| follow(ResourceKind::Director, name));
+            }
+        }
+    }
+}
