@@ -1,4 +1,4 @@
-//! Plans a profile's mounts, service, recovery and spare settings.
+//! Plans a profile's description, mounts, service, recovery and spare settings.
 //!
 //! * The profile of an updating template has the template's settings plus those of its entry.
 //! * An entry that names a copied template and lists no adapters inherits, and later keeps, the settings that it omits.
@@ -21,10 +21,15 @@ pub fn plan(context: &Context<'_>, edits: &mut Edits) {
     let after = after(context, before.clone());
     edits.problems.extend(context.updating().into_iter().flat_map(|it| conflicts(&it.application(), &after)));
     edits.problems.extend(missing_vhbas(context));
-    if before != after {
-        let entry = |it: &Application| Profile::default().with_application(it.clone());
-        edits.differences.extend(differences("", &entry(&before), &entry(&after)));
-        let profile = v1::Profile { name: resource_name(ResourceKind::Profile, context.name), ..Default::default() };
+    let entry = |application: &Application, source: &Profile| {
+        Profile { description: source.description.clone(), ..Default::default() }.with_application(application.clone())
+    };
+    let old = entry(&before, context.before.unwrap_or(context.wanted));
+    let new = entry(&after, context.wanted);
+    if old != new {
+        edits.differences.extend(differences("", &old, &new));
+        let name = resource_name(ResourceKind::Profile, context.name);
+        let profile = v1::Profile { name, description: new.description, ..Default::default() };
         edits.calls.push(Call::UpdateProfile(Box::new(profile.with_application(write_application(&after)))));
     }
 }

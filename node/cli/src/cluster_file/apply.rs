@@ -51,11 +51,11 @@ impl Apply {
         give_ports(&mut file, &present);
         let described = present.describe()?;
         let steps = steps(&file, &present, &described).map_err(|problems| wrong(&source, problems))?;
-        let disruptions = try_all(session, &steps, &referred(&[&described, &file]))
+        let previews = try_all(session, &steps, &referred(&[&described, &file]))
             .await?
             .map_err(|problems| wrong(&source, problems))?;
-        check_disruptions(session, &disruptions, &source)?;
-        let mut report = Report { json: session.format() == Format::Json, disruptions, ..Report::default() };
+        check_disruptions(session, &previews, &source)?;
+        let mut report = Report { json: session.format() == Format::Json, previews, ..Report::default() };
         let done = perform(session, &steps, &mut report).await;
         report.end(session.dry_run(), done.is_ok());
         if !steps.is_empty() {
@@ -66,16 +66,22 @@ impl Apply {
     }
 }
 
-/// What each step disrupts, by the step's resource.
-type Disruptions = BTreeMap<String, Vec<v1::Disruption>>;
+/// The previews of each step's calls, by the step's resource.
+type Previews = BTreeMap<String, Vec<v1::Outcome>>;
 
-fn as_plan(disruptions: &Disruptions) -> v1::Outcome {
-    v1::Outcome { disruptions: disruptions.values().flatten().cloned().collect(), ..Default::default() }
+/// Combines the disruptions and warnings of several calls.
+fn as_plan<'a>(previews: impl Iterator<Item = &'a v1::Outcome>) -> v1::Outcome {
+    let mut plan = v1::Outcome::default();
+    for preview in previews {
+        plan.disruptions.extend_from_slice(&preview.disruptions);
+        plan.warnings.extend_from_slice(&preview.warnings);
+    }
+    plan
 }
 
 /// Prompts once for the whole file, and fails before any change if a step is blocked.
-fn check_disruptions(session: &Session, disruptions: &Disruptions, source: &str) -> Result<(), Failure> {
-    let plan = as_plan(disruptions);
+fn check_disruptions(session: &Session, previews: &Previews, source: &str) -> Result<(), Failure> {
+    let plan = as_plan(previews.values().flatten());
     if is_refused(&plan) && !session.dry_run() {
         let blockers: String =
             plan.disruptions.iter().filter(|it| it.blocking).map(|it| format!("\n  {}", it.text)).collect();
@@ -142,8 +148,9 @@ async fn try_all(
     session: &Session,
     steps: &[Step],
     references: &BTreeMap<String, BTreeSet<String>>,
-) -> Result<Result<Disruptions, Vec<String>>, Failure> {
-    let (mut problems, mut disruptions) = (Vec::new(), Disruptions::new());
+) -> Result<Result<Previews, Vec<String>>, Failure> {
+    let mut problems = Vec::new();
+    let mut previews = Previews::new();
     let mut changed = BTreeSet::new();
     for step in steps {
         let waits = waits(&step.resource, references, &changed);
@@ -155,12 +162,12 @@ async fn try_all(
                     problems.extend(problems_of(&status).into_iter().map(|it| format!("{}: {it}", step.resource)));
                 }
                 Err(failure) => return Err(failure),
-                Ok(plan) => disruptions.entry(step.resource.clone()).or_default().extend(plan.disruptions),
+                Ok(plan) => previews.entry(step.resource.clone()).or_default().push(plan),
             }
         }
         changed.extend((step.change != Change::Unchanged).then(|| step.resource.clone()));
     }
-    Ok(if problems.is_empty() { Ok(disruptions) } else { Err(problems) })
+    Ok(if problems.is_empty() { Ok(previews) } else { Err(problems) })
 }
 
 /// Whether `resource` depends on a changed resource. Pools depend on each other because ranges must not overlap.
@@ -231,7 +238,7 @@ pub fn fields(differences: &[Difference]) -> String {
 #[derive(Default)]
 struct Report {
     json: bool,
-    disruptions: Disruptions,
+    previews: Previews,
     items: Vec<serde_json::Value>,
     /// Created, updated, unchanged.
     counts: [usize; 3],
@@ -249,8 +256,11 @@ impl Report {
             let field = |it: &Difference| json!({ "field": it.field, "before": it.before, "after": it.after });
             let fields: Vec<_> = step.differences.iter().map(field).collect();
             let mut item = json!({ "resource": step.resource, "change": change, "fields": fields });
-            if let Some(disruptions) = self.disruptions.get(&step.resource).filter(|it| !it.is_empty()) {
-                item["disruptions"] = disruptions.iter().map(to_json).collect();
+            let plan = as_plan(self.previews.get(&step.resource).into_iter().flatten());
+            for (key, found) in [("disruptions", plan.disruptions), ("warnings", plan.warnings)] {
+                if !found.is_empty() {
+                    item[key] = found.iter().map(to_json).collect();
+                }
             }
             self.items.push(item);
             return;
@@ -260,9 +270,9 @@ impl Report {
 
     fn end(self, dry_run: bool, whole: bool) {
         let [created, updated, unchanged] = self.counts;
-        let plan = as_plan(&self.disruptions);
-        if dry_run && !self.json && !plan.disruptions.is_empty() {
-            say(format_args!("\n{}", describe(&plan, usize::MAX)));
+        let impact = describe(&as_plan(self.previews.values().flatten()), usize::MAX);
+        if dry_run && !self.json && !impact.is_empty() {
+            say(format_args!("\n{impact}"));
         }
         match (dry_run, created + updated) {
             _ if self.json => print_json(&self.items.into()),

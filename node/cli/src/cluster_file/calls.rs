@@ -22,7 +22,7 @@ pub enum Call {
     CreateTemplate(String, v1::Template),
     UpdateTemplate(v1::Template),
     CreateProfile(Box<v1::CreateProfileRequest>),
-    /// Sets the mounts, the service, and the recovery and spare settings.
+    /// Sets the description, the mounts, the service, and the recovery and spare settings.
     UpdateProfile(Box<v1::Profile>),
     /// `parent` and the adapter's own name.
     CreateVnic(String, String, v1::Vnic),

@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::str::FromStr;
 
-use serde::{Deserialize, Serialize};
-use twinrail_proto::domain::Name;
+use serde::{Deserialize, Deserializer, Serialize};
+use twinrail_proto::domain::{Description, Name};
 
 pub use adapter::{Vhba, Vnic};
 #[cfg(test)]
@@ -40,6 +40,12 @@ pub struct ClusterFile {
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
+}
+
+/// Trims and checks a description as the API does, so that the file can be compared with the cluster.
+fn description<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    let description: Description = String::deserialize(from)?.parse().map_err(serde::de::Error::custom)?;
+    Ok(description.to_string())
 }
 
 fn read<T: FromStr<Err: Display>>(text: &str) -> Result<T, Failure> {

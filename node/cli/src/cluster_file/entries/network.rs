@@ -17,6 +17,8 @@ use crate::failure::Failure;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Lan {
+    #[serde(skip_serializing_if = "is_default", deserialize_with = "super::description")]
+    pub description: String,
     /// The default uplink for non-witness directors that are not listed in `uplink`.
     #[serde(skip_serializing_if = "is_default")]
     pub port: Option<String>,
@@ -28,7 +30,7 @@ pub struct Lan {
 
 impl Lan {
     pub fn message(&self) -> v1::Lan {
-        let Self { port: _, uplink, port_speed } = self;
+        let Self { port: _, uplink, port_speed, description } = self;
         let uplinks = uplink.iter().map(|(director, port)| v1::LanUplink {
             director: resource_name(ResourceKind::Director, director),
             port: port.clone(),
@@ -41,12 +43,23 @@ impl Lan {
             create_time: None,
             update_time: None,
             bandwidth: BTreeMap::new(),
+            description: description.clone(),
         }
     }
 
     pub fn describe(lan: &v1::Lan) -> Result<Self, Failure> {
-        let v1::Lan { name: _, uplinks, port_mbps, etag: _, create_time: _, update_time: _, bandwidth: _ } = lan;
+        let v1::Lan {
+            name: _,
+            uplinks,
+            port_mbps,
+            etag: _,
+            create_time: _,
+            update_time: _,
+            bandwidth: _,
+            description: text,
+        } = lan;
         Ok(Self {
+            description: text.clone(),
             port: None,
             port_speed: Speed(*port_mbps),
             uplink: each(uplinks, |v1::LanUplink { director, port }| Ok((own(director)?, port.clone())))?,
@@ -57,6 +70,8 @@ impl Lan {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct San {
+    #[serde(skip_serializing_if = "is_default", deserialize_with = "super::description")]
+    pub description: String,
     /// The default uplink, as for a LAN.
     #[serde(skip_serializing_if = "is_default", deserialize_with = "port")]
     pub port: Option<SanPort>,
@@ -146,6 +161,7 @@ impl San {
             data_digest,
             disk,
             mask,
+            description,
         } = self;
         let Secrets { common, target, vhbas } = secrets;
         let chap = |Chap { user, secret_file: _ }: &Chap, secret| v1::Chap { user: user.clone(), secret };
@@ -183,6 +199,7 @@ impl San {
             etag: String::new(),
             create_time: None,
             update_time: None,
+            description: description.clone(),
         }
     }
 
@@ -202,12 +219,14 @@ impl San {
             etag: _,
             create_time: _,
             update_time: _,
+            description,
         } = san;
         let fence = match san.fence() {
             v1::SanFence::Unspecified | v1::SanFence::LunReset => SanFence::LunReset,
             v1::SanFence::Login => SanFence::Login,
         };
         Ok(Self {
+            description: description.clone(),
             port: None,
             uplink: each(uplinks, |v1::SanUplink { director, port }| Ok((own(director)?, read(port)?)))?,
             fence,

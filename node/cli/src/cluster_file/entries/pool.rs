@@ -16,6 +16,8 @@ use crate::text::span;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Pool {
+    #[serde(skip_serializing_if = "is_default", deserialize_with = "super::description")]
+    pub description: String,
     #[serde(skip_serializing_if = "is_default")]
     pub mac_range: Vec<Range<MacAddress>>,
     #[serde(skip_serializing_if = "is_default")]
@@ -32,7 +34,7 @@ impl Pool {
     }
 
     pub fn message(&self) -> Result<v1::Pool, String> {
-        let Self { mac_range, wwn_range, ip_range, quarantine } = self;
+        let Self { mac_range, wwn_range, ip_range, quarantine, description } = self;
         let macs = mac_range.iter().map(|it| v1::MacRange { first: it.0.to_string(), last: it.1.to_string() });
         let wwns = wwn_range.iter().map(|it| v1::WwnRange { first: it.0.to_string(), last: it.1.to_string() });
         let (ranges, quarantine) = match (mac_range.is_empty(), wwn_range.is_empty(), ip_range.is_empty()) {
@@ -55,13 +57,22 @@ impl Pool {
             etag: String::new(),
             create_time: None,
             update_time: None,
+            description: description.clone(),
+            usage: None,
         })
     }
 
     pub fn describe(pool: &v1::Pool) -> Result<Self, Failure> {
-        let v1::Pool { name: _, ranges, quarantine, etag: _, create_time: _, update_time: _ } = pool;
+        let v1::Pool { name: _, ranges, quarantine, etag: _, create_time: _, update_time: _, description, usage: _ } =
+            pool;
         let quarantine = span(quarantine.as_ref()).map(Quarantine).unwrap_or_default();
-        let mut entry = Self { mac_range: Vec::new(), wwn_range: Vec::new(), ip_range: Vec::new(), quarantine };
+        let mut entry = Self {
+            mac_range: Vec::new(),
+            wwn_range: Vec::new(),
+            ip_range: Vec::new(),
+            quarantine,
+            description: description.clone(),
+        };
         match ranges {
             Some(Ranges::Mac(v1::MacRanges { ranges })) => {
                 entry.mac_range = each(ranges, |v1::MacRange { first, last }| Ok(Range(read(first)?, read(last)?)))?;
@@ -84,6 +95,8 @@ impl Pool {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Qos {
+    #[serde(skip_serializing_if = "is_default", deserialize_with = "super::description")]
+    pub description: String,
     #[serde(skip_serializing_if = "is_default")]
     pub min_mbps: u32,
     #[serde(skip_serializing_if = "is_default")]
@@ -96,7 +109,7 @@ pub struct Qos {
 
 impl Qos {
     pub fn message(&self) -> v1::QosPolicy {
-        let Self { min_mbps, max_mbps, burst_kib, priority } = *self;
+        let Self { min_mbps, max_mbps, burst_kib, priority, ref description } = *self;
         v1::QosPolicy {
             name: String::new(),
             min_mbps,
@@ -107,6 +120,7 @@ impl Qos {
             etag: String::new(),
             create_time: None,
             update_time: None,
+            description: description.clone(),
         }
     }
 
@@ -121,7 +135,8 @@ impl Qos {
             etag: _,
             create_time: _,
             update_time: _,
-        } = *policy;
-        Self { min_mbps, max_mbps, burst_kib, priority }
+            description,
+        } = policy.clone();
+        Self { min_mbps, max_mbps, burst_kib, priority, description }
     }
 }

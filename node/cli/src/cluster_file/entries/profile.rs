@@ -17,6 +17,8 @@ use crate::failure::Failure;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Template {
+    #[serde(skip_serializing_if = "is_default", deserialize_with = "super::description")]
+    pub description: String,
     #[serde(skip_serializing_if = "is_initial")]
     pub mode: TemplateMode,
     #[serde(skip_serializing_if = "is_default")]
@@ -61,6 +63,7 @@ impl Template {
         let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
         let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance } = recovery;
         Self {
+            description: String::new(),
             mode: TemplateMode::Initial,
             vnic: BTreeMap::new(),
             vhba: BTreeMap::new(),
@@ -79,6 +82,7 @@ impl Template {
 
     pub fn application(&self) -> Application {
         let Self {
+            description: _,
             mode: _,
             vnic: _,
             vhba: _,
@@ -144,6 +148,7 @@ impl Template {
             etag: String::new(),
             create_time: None,
             update_time: None,
+            description: self.description.clone(),
         })
     }
 
@@ -166,6 +171,7 @@ impl Template {
             etag: _,
             create_time: _,
             update_time: _,
+            description,
         } = template.clone();
         let mode = match template.mode() {
             v1::TemplateMode::Unspecified | v1::TemplateMode::Initial => TemplateMode::Initial,
@@ -184,6 +190,7 @@ impl Template {
             maintenance,
         };
         Ok(Self {
+            description,
             mode,
             vnic: each(&vnics, |(name, it)| Ok((read(name)?, Vnic::describe_template(it)?)))?,
             vhba: each(&vhbas, |(name, it)| Ok((read(name)?, Vhba::describe_template(it)?)))?,
@@ -196,6 +203,8 @@ impl Template {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Profile {
+    #[serde(skip_serializing_if = "is_default", deserialize_with = "super::description")]
+    pub description: String,
     #[serde(skip_serializing_if = "is_default")]
     pub template: Option<Name>,
     #[serde(skip_serializing_if = "is_default")]
@@ -227,6 +236,7 @@ pub struct Profile {
 impl Profile {
     pub fn application(&self) -> Application {
         let Self {
+            description: _,
             template: _,
             vnic: _,
             vhba: _,
@@ -261,6 +271,7 @@ impl Profile {
         let Application { mounts, service, on_server_loss, spare_labels, vm, recovery } = application;
         let Recovery { on_failure, max_restarts, apart, spare_old_server, maintenance } = recovery;
         Self {
+            description: self.description,
             template: self.template,
             vnic: self.vnic,
             vhba: self.vhba,
@@ -312,6 +323,8 @@ impl Profile {
             etag: String::new(),
             create_time: None,
             update_time: None,
+            description: self.description.clone(),
+            outage: None,
         })
     }
 
@@ -338,6 +351,8 @@ impl Profile {
             etag: _,
             create_time: _,
             update_time: _,
+            description,
+            outage: _,
         } = profile.clone();
         let fields = ApplicationFields {
             mounts,
@@ -352,6 +367,7 @@ impl Profile {
             maintenance,
         };
         let mut entry = Self::default().with_application(application::describe(fields)?);
+        entry.description = description;
         entry.template = own_or_none(&template)?;
         entry.vnic = Some(each(&vnics, |(name, it)| Ok((read(name)?, Vnic::describe(it, pools)?)))?);
         entry.vhba = Some(each(&vhbas, |(name, it)| Ok((read(name)?, Vhba::describe(it, pools)?)))?);

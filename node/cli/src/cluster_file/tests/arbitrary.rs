@@ -139,7 +139,7 @@ fn pool() -> impl Strategy<Value = Pool> {
     (macs, wwns, any::<u32>()).prop_map(|(mac_range, wwn_range, seconds)| {
         let quarantine = Quarantine(std::time::Duration::from_secs(seconds.into()));
         let ip_range = (0..seconds % 3).map(|it| format!("2001:db8::{it}:1-2001:db8::{it}:ff/64").parse().unwrap());
-        Pool { mac_range, wwn_range, ip_range: ip_range.collect(), quarantine }
+        Pool { mac_range, wwn_range, ip_range: ip_range.collect(), quarantine, description: String::new() }
     })
 }
 
@@ -149,13 +149,16 @@ pub fn file() -> impl Strategy<Value = ClusterFile> {
         port,
         uplink,
         port_speed: Speed(speed * 500),
+        description: String::new(),
     });
-    let qos = any::<[u32; 4]>().prop_map(|[min_mbps, max_mbps, burst_kib, priority]| Qos {
-        min_mbps,
-        max_mbps,
-        burst_kib,
-        priority,
-    });
+    let qos =
+        (any::<[u32; 4]>(), "[!-~äß]{0,9}").prop_map(|([min_mbps, max_mbps, burst_kib, priority], description)| Qos {
+            description,
+            min_mbps,
+            max_mbps,
+            burst_kib,
+            priority,
+        });
     let (vnics, vhbas) = (|| btree_map(name(), vnic(), 0..3), || btree_map(name(), vhba(), 0..3));
     let mode = prop_oneof![Just(TemplateMode::Initial), Just(TemplateMode::Updating)];
     let template = (mode, vnics(), vhbas(), application()).prop_map(|(mode, vnic, vhba, it)| Template {

@@ -58,7 +58,10 @@ impl Fake {
             }
             Call::UpdateTemplate(it) => self.update_template(it),
             Call::CreateProfile(request) => self.create_profile(*request),
-            Call::UpdateProfile(it) => self.set_application(&it.name, &application(&it)),
+            Call::UpdateProfile(it) => {
+                self.set_application(&it.name, &application(&it));
+                self.profile(&it.name).description.clone_from(&it.description);
+            }
             Call::UpdateVnicFields(it, mask) => {
                 let (parent, id) = adapter(&it.name);
                 let scope = Scope::read::<v1::Vnic>(Some(&mask), &mut Problems::default()).expect("a valid mask");
@@ -98,12 +101,12 @@ impl Fake {
         let id = profile_id.as_str();
         let profile = profile.expect("a profile");
         let mut settings = application(&profile);
-        let v1::Profile { template, vnics, vhbas, .. } = profile;
+        let v1::Profile { template, vnics, vhbas, description, .. } = profile;
         let full = format!("profiles/{id}");
         created(
             &mut self.present.profiles,
             id,
-            v1::Profile { name: full.clone(), template: template.clone(), ..Default::default() },
+            v1::Profile { name: full.clone(), template: template.clone(), description, ..Default::default() },
         );
         if !template.is_empty() && !listed_only {
             settings =

@@ -57,6 +57,24 @@ fn a_new_cluster_becomes_what_the_file_says_and_stays_so() {
     insta::assert_snapshot!(exported(&fake, false));
 }
 
+#[test]
+fn descriptions_are_created_changed_and_removed() {
+    let with_description = |text: &str| -> String {
+        let line = |line: &str| match line.starts_with('[') {
+            true => format!("{line}\ndescription = {text:?}\n"),
+            false => format!("{line}\n"),
+        };
+        WHOLE.lines().map(line).collect()
+    };
+    let mut fake = Fake::new(&["d1", "d2"]);
+    for text in [with_description("rack 7"), WHOLE.to_owned(), with_description("Büro")] {
+        fake.run(&planned(&read(&text), &fake));
+        assert_eq!(exported(&fake, true), text);
+    }
+    assert_eq!(changes(&planned(&read(&with_description(" Büro ")), &fake)), []);
+    assert!(parse(with_description("a\nb").as_bytes(), "x").unwrap_err().contains("must be one line"));
+}
+
 /// Editors and shells differ in encodings and line endings.
 #[test]
 fn files_of_all_editors_are_read() {
