@@ -36,9 +36,11 @@ fn a_guarantee_that_does_not_fit_is_refused_and_after_a_loss_suspended() -> Resu
         cli.must_fail(&format!("vnic move {moving} --to {leader}"), &full)?;
         cli.must_fail(&format!("director drain {other}"), &full)?;
         cli.run_all([format!("director drain {other} --force"), format!("director resume {other}")])?;
-        ensure!(cli.run("cluster show")?.contains(&format!("suspended for {moving}")), "the cluster reports it");
+        wait_until(APPEARS_WITHIN, "the problem of the suspended guarantee", || {
+            Ok(cli.run("cluster show")?.contains(&format!("suspended for {moving}")))
+        })?;
         cli.run("cluster rebalance")?;
-        ensure!(!cli.run("cluster show")?.contains("suspended"), "the guarantee is restored");
+        ensure!(cli.json("cluster show")?["guaranteeProblems"].is_null(), "the guarantee is restored");
 
         let moving = if cli.vnic("db", "eth0")?.home() == other { "db/eth0" } else { "db/eth1" };
         lab.kill(&other)?;

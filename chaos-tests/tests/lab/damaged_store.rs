@@ -72,7 +72,9 @@ fn a_director_that_starts_on_a_full_disk_has_its_state_when_there_is_room() -> R
         }
         let told = |cluster: &Value| director_in(cluster, VICTIM)["diskUsedPercent"].as_u64() >= Some(90);
         cli.wait_until("cluster show", DONE_WITHIN, told)?;
-        ensure!(cli.run("cluster show")?.contains("% full"), "people are not told of a disk that is nearly full");
+        wait_until(DONE_WITHIN, "the problem of the full disk", || {
+            Ok(cli.run("cluster show")?.contains("STORE_DISK_FULL"))
+        })?;
         let filled = std::io::copy(&mut std::io::repeat(1), &mut file);
         drop(file);
         ensure!(filled.is_err(), "the disk is not full");

@@ -58,8 +58,8 @@ fn problems_of_lan_ports_and_a_missing_rail_address_are_reported() -> Result<()>
     with_cards(Layout::with_servers(1).calm(), &["s1"], |lab, _| {
         let home = lab.any_cli()?.vnic("web-1", "eth0")?.home().to_owned();
         let cli = lab.cli(&lab.layout.another_director(&home)?)?;
-        let healthy = cli.run("cluster show")?;
-        ensure!(!healthy.contains("NETWORK"), "{healthy}");
+        let healthy = cli.json("cluster show")?.to_string();
+        ensure!(!healthy.contains("networkProblems"), "{healthy}");
         lab.namespace(&home)?.script("ip address add 10.70.0.250/24 dev lan0")?;
         cli.run("vnic update web-1/eth0 --mtu 9000")?;
         lab.namespace("s1")?.script("ip address flush dev railB")?;

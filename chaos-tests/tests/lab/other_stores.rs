@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use twinrail_chaos_tests::lab::cluster::ELECTS_WITHIN;
-use twinrail_chaos_tests::lab::scenario::RETURNS_WITHIN;
+use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, wait_until};
 use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
 use twinrail_proto::domain::Rail;
 use twinrail_proto::rail::{Header, Hello, Incarnation, Message, UDP_RAIL_PORT, parse};
@@ -172,8 +172,10 @@ fn a_vote_that_does_not_count_is_not_shown_as_one() -> Result<()> {
             cluster["lossesTolerated"].as_u64().unwrap_or(0) == 0,
             "with one vote of three lost another one may go: {cluster}"
         );
-        let text = cli.run("cluster show")?;
-        ensure!(text.contains("REFUSED") && text.contains("director remove"), "it does not say what to do: {text}");
+        wait_until(RETURNS_WITHIN, "the refused vote and its remedy", || {
+            let text = cli.run("cluster show")?;
+            Ok(text.contains("VOTE_REFUSED") && text.contains("director remove"))
+        })?;
 
         // Nor does it get adapters, though nobody else may have more: it has no lease.
         for name in lab.layout.other_directors(&anew) {

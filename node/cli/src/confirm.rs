@@ -16,9 +16,11 @@ impl Session {
         !self.options.yes && !self.dry_run() && io::stdin().is_terminal() && io::stderr().is_terminal()
     }
 
-    /// Asks whether to make a previewed change, unless it disrupts nothing or will be refused.
+    /// Asks whether to make a previewed change, unless it disrupts nothing or will be refused. Warnings alone do not
+    /// prompt.
     pub fn confirm(&self, plan: &v1::Outcome) -> Result<(), Failure> {
         if plan.disruptions.is_empty() || is_refused(plan) {
+            print_warnings(plan.warnings.iter());
             return Ok(());
         }
         eprint!("{}\nContinue? [y/N] ", describe(plan, NAMED));
@@ -33,17 +35,21 @@ impl Session {
     /// them.
     pub fn warn(&self, outcome: &v1::Outcome) {
         if !self.dry_run() && !self.is_interactive() {
-            let texts = outcome.disruptions.iter().filter(|it| !it.blocking);
-            lines(texts, NAMED).iter().for_each(|it| eprintln!("warning: {it}"));
+            print_warnings(outcome.disruptions.iter().filter(|it| !it.blocking));
+            print_warnings(outcome.warnings.iter());
         }
     }
+}
+
+fn print_warnings<'a>(warnings: impl Iterator<Item = &'a v1::Disruption>) {
+    lines(warnings, NAMED).iter().for_each(|line| eprintln!("warning: {line}"));
 }
 
 pub fn is_refused(plan: &v1::Outcome) -> bool {
     !plan.pending && plan.disruptions.iter().any(|it| it.blocking)
 }
 
-/// The disruptions of a plan, at most `most` of each kind.
+/// The disruptions and warnings of a plan, at most `most` of each kind.
 pub fn describe(plan: &v1::Outcome, most: usize) -> String {
     let blocked = match plan.pending {
         true => "It would wait until these are resolved (--force overrides):",
@@ -57,7 +63,9 @@ pub fn describe(plan: &v1::Outcome, most: usize) -> String {
         _ => disrupted,
     };
     let parts = [disrupted, warned, blocked].into_iter().filter_map(|heading| {
-        let lines = lines(plan.disruptions.iter().filter(|disruption| heading_of(disruption) == heading), most);
+        let disruptions = plan.disruptions.iter().filter(|disruption| heading_of(disruption) == heading);
+        let warnings = plan.warnings.iter().filter(|_| heading == warned);
+        let lines = lines(disruptions.chain(warnings), most);
         (!lines.is_empty()).then(|| format!("{heading}\n  {}", lines.join("\n  ")))
     });
     parts.collect::<Vec<_>>().join("\n")
@@ -90,7 +98,8 @@ mod tests {
     #[test]
     fn sharing_a_server_with_the_apart_group_is_a_warning() {
         let shared = v1::Disruption { reason: v1::Reason::NotApart.into(), text: "a".into(), ..Default::default() };
-        let plan = v1::Outcome { disruptions: vec![shared], ..Default::default() };
-        assert_eq!(describe(&plan, NAMED), "Warning:\n  a");
+        let warnings = vec![v1::Disruption { text: "b".into(), ..Default::default() }];
+        let plan = v1::Outcome { disruptions: vec![shared], warnings, ..Default::default() };
+        assert_eq!(describe(&plan, NAMED), "Warning:\n  a\n  b");
     }
 }

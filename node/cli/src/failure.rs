@@ -100,7 +100,10 @@ fn refused(status: &Status, meant: Option<&str>, endpoint: &str, again: Option<&
     let meant = meant.map(|meant| format!("; did you mean '{meant}'?")).unwrap_or_default();
     let again = again.map(repeat).unwrap_or_default();
     match (status.get_error_details().error_info().is_some(), status.code()) {
-        // Not from our handlers: the transport failed, or the endpoint does not implement the method.
+        (false, Code::Unimplemented) => {
+            format!("error: the call to {endpoint} failed: {message}; the director may be older than this client")
+        }
+        // Not from our handlers: the transport failed.
         (false, _) => format!("error: the call to {endpoint} failed: {message}{again}"),
         (true, Code::DeadlineExceeded) => format!("error: {message}{again}"),
         (true, _) => format!("error: {message}{meant}"),

@@ -14,6 +14,7 @@
 //!
 //! * `export` and `apply` represent the resources as one file (`cluster_file`).
 //! * `web` serves the web UI and forwards its calls.
+//! * [`survey`] has the checks of an upgrade, which the directors use too.
 //! * Every method of the API has a command.
 //! * Doc comments on clap items are the help texts. `help` adds the examples and lists the exit statuses.
 //! * Standard output has only the result; all other text goes to standard error.
@@ -35,6 +36,7 @@ mod options;
 mod output;
 mod session;
 mod spec;
+pub mod survey;
 mod text;
 mod web;
 
@@ -51,8 +53,8 @@ pub use output::{render, say, table};
 pub use text::read_secret;
 
 use commands::{
-    EventCommand, FailoverCommand, ProfileCommand, SanCommand, TokenCommand, UserCommand, Verb, VhbaCommand,
-    VnicCommand,
+    EventCommand, FailoverCommand, ProblemCommand, ProfileCommand, SanCommand, TaskCommand, TokenCommand, UserCommand,
+    Verb, VhbaCommand, VnicCommand,
 };
 use failure::Failure;
 use session::Session;
@@ -96,6 +98,12 @@ pub enum Client {
     /// Inspect, tune, back up and recover the cluster.
     #[command(subcommand)]
     Cluster(ClusterCommand),
+    /// List, watch and acknowledge the cluster's problems.
+    #[command(subcommand)]
+    Problem(ProblemCommand),
+    /// Follow deployments, moves, evacuations, drains and upgrades to their results.
+    #[command(subcommand)]
+    Task(TaskCommand),
     /// Inspect past failovers and their timing.
     #[command(subcommand)]
     Failover(FailoverCommand),
@@ -107,6 +115,8 @@ pub enum Client {
     /// Rates cover the last second. For adapters and servers, SEND is what the server sends or writes, and RECEIVE is
     /// what it receives or reads. On a terminal, the tables refresh each second; other output is printed once.
     Top(commands::Top),
+    /// Show the rates, disk latency and failovers of the last hour or day.
+    History(commands::History),
     /// Serve the web UI.
     ///
     /// By default, the UI is served on 127.0.0.1 with your identity, and the command prints a one-time login link. With
@@ -175,6 +185,9 @@ async fn dispatch(session: &Session, request: Request) -> Result<(), Failure> {
         Request::Client(Client::Cluster(command)) => command.run(session).await,
         Request::Client(Client::Failover(command)) => command.run(session).await,
         Request::Client(Client::Event(command)) => command.run(session).await,
+        Request::Client(Client::Problem(command)) => command.run(session).await,
+        Request::Client(Client::Task(command)) => command.run(session).await,
+        Request::Client(Client::History(command)) => command.run(session).await,
         Request::Client(Client::Top(command)) => command.run(session).await,
         Request::Client(Client::Web(command)) => command.run(session).await,
         Request::Client(Client::Export(command)) => command.run(session).await,

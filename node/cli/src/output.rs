@@ -117,10 +117,16 @@ pub fn describe<T: Readable>(item: &T, now: SystemTime) -> String {
 
 /// What a change did or would do.
 fn tell(outcome: &v1::Outcome, done: &str) -> String {
-    let v1::Outcome { revision, validate_only, replayed, effects, disruptions, pending: _ } = outcome;
+    let v1::Outcome { revision, validate_only, replayed, effects, disruptions, warnings, pending: _, task: _ } =
+        outcome;
     match (validate_only, replayed) {
-        (true, _) if effects.is_empty() => "nothing would change".to_owned(),
-        (true, _) if disruptions.is_empty() => format!("{}\n\ndry run: nothing was changed", render(&plan(effects))),
+        (true, _) if effects.is_empty() && warnings.is_empty() => "nothing would change".to_owned(),
+        (true, _) if effects.is_empty() => {
+            format!("{}\n\nnothing would change", confirm::describe(outcome, usize::MAX))
+        }
+        (true, _) if disruptions.is_empty() && warnings.is_empty() => {
+            format!("{}\n\ndry run: nothing was changed", render(&plan(effects)))
+        }
         (true, _) => {
             let disruptions = confirm::describe(outcome, usize::MAX);
             format!("{}\n\n{disruptions}\n\ndry run: nothing was changed", render(&plan(effects)))

@@ -52,6 +52,8 @@ clients! {
     vnics: vnic_service_client::VnicServiceClient;
     vhbas: vhba_service_client::VhbaServiceClient;
     failovers: failover_service_client::FailoverServiceClient;
+    problems: problem_service_client::ProblemServiceClient;
+    tasks: task_service_client::TaskServiceClient;
     users: user_service_client::UserServiceClient;
     tokens: token_service_client::TokenServiceClient;
     traffic: traffic_service_client::TrafficServiceClient;

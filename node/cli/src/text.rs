@@ -35,7 +35,10 @@ pub fn or_nothing(text: &str) -> String {
 
 /// Expands `prod` to `lans/prod`. A full name is returned unchanged.
 pub fn full(kind: ResourceKind, name: &str) -> String {
-    let collection = kind.collection();
+    in_collection(kind.collection(), name)
+}
+
+pub fn in_collection(collection: &str, name: &str) -> String {
     match name.strip_prefix(collection).is_some_and(|rest| rest.starts_with('/')) {
         true => name.to_owned(),
         false => format!("{collection}/{name}"),
@@ -45,6 +48,32 @@ pub fn full(kind: ResourceKind, name: &str) -> String {
 /// Like [`full`], but returns an empty string for `None`.
 pub fn full_or_nothing(kind: ResourceKind, name: Option<&str>) -> String {
     name.map(|name| full(kind, name)).unwrap_or_default()
+}
+
+/// Short names, at most `most` of them: `db, web and 3 more`.
+pub fn some_names(names: &[String], most: usize) -> String {
+    let named: Vec<String> = names.iter().take(most).map(|name| short(name)).collect();
+    match names.len() - named.len() {
+        0 => named.join(", "),
+        others => format!("{} and {others} more", named.join(", ")),
+    }
+}
+
+/// Breaks long lines at spaces, and indents their continuations.
+pub fn wrap(text: &str, columns: usize) -> String {
+    let mut lines = Vec::new();
+    for paragraph in text.lines() {
+        let mut line = String::new();
+        for word in paragraph.split_inclusive(' ') {
+            if line.chars().count() + word.trim_end().chars().count() > columns && !line.trim().is_empty() {
+                lines.push(line.trim_end().to_owned());
+                line = "    ".to_owned();
+            }
+            line.push_str(word);
+        }
+        lines.push(line);
+    }
+    lines.join("\n")
 }
 
 pub fn yes(it: bool) -> String {

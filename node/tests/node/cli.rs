@@ -46,6 +46,8 @@ fn a_wrong_command_line_is_refused_before_anything_is_sent() {
         &["--if-match", "7", "lan", "delete", "prod"],
         &["apply", "-f", "/no/such/file"],
         &["apply", "-f", "/dev/null", "--request-id", "7"],
+        &["lan", "create", "prod", "--description", "two\nlines"],
+        &["cluster", "upgrade", "--cancel", "--restart-all"],
         &["nonsense"],
     ] {
         let output = twinrail(arguments);

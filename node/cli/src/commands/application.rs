@@ -181,11 +181,21 @@ pub fn state_text(status: Option<&v1::ApplicationStatus>) -> String {
     current_step(status).map_or(state.clone(), |step| format!("{state} ({})", step.name))
 }
 
+/// A service may be running although its disks or networks do not work.
+pub fn profile_state(profile: &v1::Profile) -> String {
+    match &profile.application {
+        Some(status) if status.state() == v1::ApplicationState::Running && profile.outage.is_some() => {
+            "OUTAGE (service running)".to_owned()
+        }
+        status => state_text(status.as_ref()),
+    }
+}
+
 /// The cell in `profile list`: `running, 2 restarts, MAINTENANCE`.
 pub fn state_summary(profile: &v1::Profile) -> String {
     let mut parts = Vec::new();
     if let Some(status) = &profile.application {
-        parts.push(state_text(Some(status)));
+        parts.push(profile_state(profile));
         match status.restarts {
             0 => {}
             1 => parts.push("1 restart".to_owned()),
@@ -193,6 +203,8 @@ pub fn state_summary(profile: &v1::Profile) -> String {
         }
         parts.extend(status.recovery_problem.as_ref().map(|_| "NO RECOVERY".to_owned()));
         parts.extend(status.warnings.first().map(|_| "WARNING".to_owned()));
+    } else if profile.outage.is_some() {
+        parts.push("OUTAGE".to_owned());
     } else if profile.stopped {
         parts.push("stopped".to_owned());
     }

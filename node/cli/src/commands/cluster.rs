@@ -9,23 +9,21 @@ use prost_types::FieldMask;
 use twinrail_proto::grpc::v1;
 
 use super::drain::{homes, moved};
-use super::{server, spares, upgrade};
-use crate::CaFile;
+use super::{problem, server, spares, upgrade};
 use crate::failure::Failure;
 use crate::output::{Readable, table};
 use crate::session::{Session, act, list_all, send};
 use crate::text::{NOTHING, carrier, millis, or_nothing, rough, short, span, time, word, yes};
+use crate::{CaFile, Format};
 
 /// Maximum number of failed uplinks in a table row. `director show` lists them all.
 const MOST_NAMED: usize = 5;
-/// Disk usage, in percent, at which `cluster show` warns.
-const NEARLY_FULL: u32 = 90;
 
 #[derive(Subcommand, Debug)]
 pub enum ClusterCommand {
-    /// Show the cluster's leader, directors and health.
+    /// Show the cluster's leader, directors and problems.
     ///
-    /// The output is the view of the director that responds. Conditions that need attention appear in capitals.
+    /// The output is the view of the director that responds. The problems are those of `twinrail problem list`.
     Show {
         /// Also show a hash of the replicated state, for comparing directors.
         #[arg(long)]
@@ -40,13 +38,12 @@ pub enum ClusterCommand {
     /// Restart the directors into their installed version, without interrupting traffic.
     ///
     /// Install the new package on all directors first. Each director is drained, restarted, checked and resumed, the
-    /// leader last. The command stops if anything that worked before does not work again within --timeout (default: 2m).
-    /// To roll back, install the previous package and run the command again.
-    Upgrade {
-        /// Also restart directors that run their installed version, for example to apply a changed configuration.
-        #[arg(long)]
-        restart_all: bool,
-    },
+    /// leader last. The upgrade stops if anything that worked before does not work again within --timeout (default:
+    /// 2m). To roll back, install the previous package and run the command again.
+    ///
+    /// The directors continue if the command is interrupted; repeat it to follow the upgrade again. If they run 0.3, or
+    /// the last upgrade is not finalised, the command performs the steps itself and must keep running.
+    Upgrade(upgrade::Upgrade),
     /// Complete an upgrade: enable the new release's features, and give up the rollback.
     #[command(alias = "finalise")]
     Finalize,
@@ -163,7 +160,11 @@ impl ClusterCommand {
         match self {
             Self::Show { state_hash } => {
                 let request = v1::GetClusterRequest { with_state_hash: state_hash };
-                session.print_one(&client.get_cluster(session.ask(request)).await?.into_inner());
+                let cluster = client.get_cluster(session.ask(request)).await?.into_inner();
+                session.print_one(&cluster);
+                if session.format() == Format::Table {
+                    problem::print_overview(&cluster);
+                }
             }
             Self::Update(timing) => {
                 let (cluster, update_mask) = timing.read()?;
@@ -178,7 +179,7 @@ impl ClusterCommand {
                 let done = if moved.is_empty() && !session.dry_run() { "already balanced" } else { "rebalanced" };
                 session.print_done(&response, response.outcome.as_ref(), done);
             }
-            Self::Upgrade { restart_all } => upgrade::run(session, restart_all).await?,
+            Self::Upgrade(upgrade) => upgrade.run(session).await?,
             Self::Finalize => act!(session, cluster.finalize_upgrade(FinalizeUpgradeRequest {}), "finalised"),
             Self::Audit { limit, resource } => {
                 let request = v1::ListAuditEntriesRequest {
@@ -288,22 +289,18 @@ fn carriers(directors: &[v1::DirectorStatus]) -> impl Iterator<Item = String> {
     carriers.into_iter().map(|(carrier, directors)| format!("{}: {carrier}", directors.join(", ")))
 }
 
-/// One line per security mode, with its directors. Insecure modes are in capitals unless explicitly configured.
+/// One line per security mode, with its directors.
 fn security(directors: &[v1::DirectorStatus]) -> impl Iterator<Item = (&'static str, String)> {
     let kinds = [
-        (v1::Security::Secure, "security", "secure"),
-        (v1::Security::OpenOnPurpose, "security", "disabled (`insecure = true`)"),
-        (
-            v1::Security::AcceptsOpen,
-            "INSECURE",
-            "`accept_open` still allows unauthenticated access; remove it when all machines have joined",
-        ),
-        (v1::Security::Open, "INSECURE", "authentication is not configured; see docs/how-to/security.md"),
+        (v1::Security::Secure, "secure"),
+        (v1::Security::OpenOnPurpose, "disabled (`insecure = true`)"),
+        (v1::Security::AcceptsOpen, "INSECURE (`accept_open = true`)"),
+        (v1::Security::Open, "INSECURE (not configured)"),
     ];
-    kinds.into_iter().filter_map(|(kind, label, words)| {
+    kinds.into_iter().filter_map(|(kind, words)| {
         let names: Vec<String> =
             directors.iter().filter(|it| it.security() == kind).map(|it| short(&it.director)).collect();
-        (!names.is_empty()).then(|| (label, format!("{}: {words}", names.join(", "))))
+        (!names.is_empty()).then(|| ("security", format!("{}: {words}", names.join(", "))))
     })
 }
 
@@ -351,45 +348,13 @@ impl Readable for v1::Cluster {
             waits_for => ("WAITS", format!("{} belongs to no cluster: {waits_for}", short(&self.answered_by))),
         };
         facts.insert(5, lost);
-        let unfinalised = "not finalised, so new features are off and a rollback is possible; when all directors are \
-            upgraded, run `twinrail cluster finalize`";
-        facts.extend(self.upgrade_unfinalized.then(|| ("UPGRADE", unfinalised.to_owned())));
         let servers: Vec<String> =
             self.server_counts.iter().map(|it| format!("{} {}", it.servers, server::state(it.state()))).collect();
         facts.extend((!servers.is_empty()).then(|| ("servers", servers.join(", "))));
         facts.extend(span(self.server_lost_after.as_ref()).map(|it| ("server lost", format!("after {it:?}"))));
         facts.extend(self.spare_coverage.as_ref().map(spares::coverage_fact));
-        facts.extend(self.guarantee_problems.iter().map(|it| ("GUARANTEE", it.text.clone())));
         facts.extend(carriers(&self.directors).map(|it| ("carrier", it)));
         facts.extend(security(&self.directors));
-        for director in &self.directors {
-            let line = |it: &v1::Problem| ("NETWORK", format!("{}: {}", short(&director.director), it.text));
-            facts.extend(director.network_problems.iter().map(line));
-        }
-        facts.extend(self.server_qos_problems.iter().map(|it| ("NETWORK", it.text.clone())));
-        let refused = self.directors.iter().filter(|it| !it.vote_problem.is_empty());
-        facts.extend(refused.map(|it| ("REFUSED", format!("{}: {}", short(&it.director), it.vote_problem))));
-        let full = self.directors.iter().filter(|it| it.disk_used_percent >= NEARLY_FULL);
-        facts.extend(full.map(|it| {
-            let (director, used) = (short(&it.director), it.disk_used_percent);
-            ("DISK", format!("{director}: {used} % full; a director stops when it cannot write"))
-        }));
-        let still = self.directors.iter().filter(|it| it.stands_still && it.vote_problem.is_empty());
-        facts.extend(still.map(|it| {
-            let why = "sends hellos but has no lease; check TCP connectivity to and from the leader";
-            ("LEASE", format!("{} {why}", short(&it.director)))
-        }));
-        let own = self.directors.iter().find(|it| it.director == self.answered_by);
-        if own.is_some_and(|it| it.lease_remaining.is_none()) {
-            let director = short(&self.answered_by);
-            facts.push((
-                "LEASE",
-                format!(
-                    "{director} has no lease and serves no adapters; if this persists, check its \
-                    connections to the other directors"
-                ),
-            ));
-        }
         if !self.state_hash.is_empty() {
             facts.push(("state hash", format!("{} at revision {}", self.state_hash, self.state_revision)));
         }
@@ -409,16 +374,7 @@ impl Readable for v1::Cluster {
             "PATHS FROM HERE",
             "UPLINKS",
         ];
-        let mut parts = vec![("directors", table(&headings, self.directors.iter().map(director_row)))];
-        if !self.unhealthy_servers.is_empty() {
-            let row = |it: &v1::ServerStatus| {
-                vec![short(&it.server), server::state(it.state()), server::paths(&it.paths), it.profiles.to_string()]
-            };
-            let rows = self.unhealthy_servers.iter().map(row);
-            parts.push(("unhealthy servers", table(&["SERVER", "STATE", "PATHS", "PROFILES"], rows)));
-        }
-        parts.extend(self.spare_coverage.as_ref().and_then(spares::uncovered_part));
-        parts
+        vec![("directors", table(&headings, self.directors.iter().map(director_row)))]
     }
 }
 

@@ -4,15 +4,17 @@ use std::time::SystemTime;
 
 use clap::{Args, Subcommand, ValueEnum};
 use twinrail_proto::domain::ResourceKind;
+use twinrail_proto::grpc::json::to_json;
 use twinrail_proto::grpc::v1;
 
 use super::cluster::uplink_table;
+use super::description::{DescriptionOption, description_fact};
 use super::drain::{before, until_empty, would_stay};
-use super::stamp_facts;
 use super::verbs::{Change, Content, Create, Resource, ResourceCommands, Spelling, Verb, present};
+use super::{stamp_facts, task};
 use crate::bandwidth::{Speed, rail_facts};
 use crate::failure::Failure;
-use crate::output::{Readable, render, say};
+use crate::output::{Readable, print_json, render, say, table};
 use crate::session::{Session, act, change, send};
 use crate::text::{age, full, full_or_nothing, or_nothing, short, word};
 use crate::{Format, Precondition};
@@ -42,6 +44,11 @@ pub enum DirectorCommand {
         name: String,
         #[command(flatten)]
         precondition: Precondition,
+    },
+    /// List the devices of a director's machine that could be uplinks.
+    Ports {
+        /// Name of the director.
+        name: String,
     },
     /// Transfer the Raft leadership to another director.
     TransferLeadership {
@@ -120,6 +127,8 @@ pub struct DirectorContent {
     /// Speed of one rail for QoS, such as 25Gbps, or `auto` to read it from the devices.
     #[arg(long, value_name = "RATE")]
     rail_speed: Option<Speed>,
+    #[command(flatten)]
+    description: DescriptionOption,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -136,7 +145,8 @@ impl Content for DirectorContent {
     type Message = v1::Director;
 
     fn write_into(self, director: &mut v1::Director) -> Result<(), Failure> {
-        let Self { role, rail_a, rail_b, api, rail_speed } = self;
+        let Self { role, rail_a, rail_b, api, rail_speed, description } = self;
+        description.write_into(&mut director.description);
         director.rail_mbps = rail_speed.map_or(director.rail_mbps, |it| it.0);
         if let Some(role) = role {
             director.set_role(match role {
@@ -162,6 +172,7 @@ impl DirectorCommand {
                 let (name, etag) = (full(ResourceKind::Director, &name), precondition.etag());
                 change!(session, directors.resume_director(ResumeDirectorRequest { name, etag }), director, "resumed");
             }
+            Self::Ports { name } => ports(session, &name).await?,
             Self::TransferLeadership { name } => {
                 let name = full_or_nothing(ResourceKind::Director, name.as_deref());
                 act!(
@@ -175,20 +186,43 @@ impl DirectorCommand {
     }
 }
 
+async fn ports(session: &Session, name: &str) -> Result<(), Failure> {
+    let request = v1::ListDirectorPortsRequest { name: full(ResourceKind::Director, name) };
+    let response = session.directors().list_director_ports(session.ask(request)).await?.into_inner();
+    let row = |network: &str, port: &v1::list_director_ports_response::Port| {
+        vec![port.port.clone(), network.to_owned(), if port.up { "up" } else { "down" }.to_owned()]
+    };
+    let lan_rows = response.lan_ports.iter().map(|port| row("LAN", port));
+    let san_rows = response.san_ports.iter().map(|port| row("SAN", port));
+    match session.format() {
+        Format::Json => print_json(&to_json(&response)),
+        Format::Table => say(render(&table(&["PORT", "FOR", "STATE"], lan_rows.chain(san_rows)))),
+    }
+    Ok(())
+}
+
 async fn drain(session: &Session, name: &str, no_wait: bool, precondition: Precondition) -> Result<(), Failure> {
     let director = full(ResourceKind::Director, name);
     let before = before(session, &director).await?;
     let (etag, force) = (precondition.etag(), session.force());
     let mut response =
         send!(session, directors.drain_director(DrainDirectorRequest { name: director.clone(), etag, force }));
+    let outcome = response.outcome.clone().unwrap_or_default();
     if session.dry_run() {
-        let effects = response.outcome.as_ref().map(|it| it.effects.as_slice()).unwrap_or_default();
-        would_stay(&director, &before.homes, effects).iter().for_each(|stays| eprintln!("{stays}"));
-    } else if !no_wait {
-        until_empty(session, &director, before).await?;
+        // A director of 0.3 does not warn of the adapters that stay.
+        if outcome.warnings.is_empty() {
+            would_stay(&director, &before.homes, &outcome.effects).iter().for_each(|stays| eprintln!("{stays}"));
+        }
+    } else if no_wait {
+        task::mention(Some(&outcome));
+    } else {
+        let task = Some(outcome.task.as_str()).filter(|task| !task.is_empty());
+        let result = until_empty(session, &director, before, task).await;
+        result.map_err(|failure| task::mention_in(failure, Some(&outcome)))?;
         response.director = Some(present(session, name).await?);
     }
-    session.print_changed(&response, response.director.as_ref(), response.outcome.as_ref(), "drained");
+    let done = if no_wait { "drain recorded" } else { "drained" };
+    session.print_changed(&response, response.director.as_ref(), response.outcome.as_ref(), done);
     Ok(())
 }
 
@@ -226,6 +260,7 @@ impl Readable for v1::Director {
         ];
         facts.extend(rail_facts(self.bandwidth, self.rail_mbps));
         facts.extend(self.problems.iter().map(|it| ("problem", it.clone())));
+        facts.extend(description_fact(&self.description));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts
     }

@@ -1,7 +1,7 @@
 //! Waits for a drain to finish, because the API responds as soon as the request is committed.
 //!
-//! The client polls until the director has no adapters and is not the leader, then reports the moves. On timeout it
-//! lists the remaining adapters and whether another director could serve them.
+//! The client follows the drain's task. Without one, it polls until the director has no adapters and is not the leader.
+//! It then reports the moves, or on timeout the remaining adapters and whether another director could serve them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,6 +9,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use twinrail_proto::grpc::v1;
 
+use super::task;
 use crate::failure::Failure;
 use crate::session::{Session, list_all};
 use crate::text::short;
@@ -47,9 +48,20 @@ pub(crate) async fn homes(session: &Session) -> Result<Homes, Failure> {
 }
 
 /// Waits until the director is empty or the timeout expires, and reports progress.
-pub(crate) async fn until_empty(session: &Session, director: &str, before: Before) -> Result<(), Failure> {
+pub(crate) async fn until_empty(
+    session: &Session,
+    director: &str,
+    before: Before,
+    task: Option<&str>,
+) -> Result<(), Failure> {
     let timeout = session.lease_timeout().await;
     let end = Instant::now() + timeout;
+    if let Some(name) = task
+        && let Err(Failure::Stopped(cause)) =
+            task::check_result(&task::follow(session, name, Some(timeout), timeout).await?)
+    {
+        return Err(Failure::NotInForce(cause));
+    }
     let Before { homes: mut had, mut led } = before;
     had.retain(|_, home| home == director);
     loop {

@@ -5,6 +5,7 @@ use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
 
 use super::settle::{Change, Deadline, Goal, get, mark_done, pending_text, settle_until, warn_of_risks};
+use super::task;
 use crate::Format;
 use crate::failure::Failure;
 use crate::output::{render, say, table};
@@ -28,10 +29,20 @@ pub struct Evacuate {
 impl Evacuate {
     pub async fn run(self, session: &Session) -> Result<(), Failure> {
         let mut response = self.send(session).await?;
+        let begun = v1::Outcome { task: response.task.clone(), ..Default::default() };
         match (session.dry_run(), self.no_wait) {
             (true, _) => {}
-            (false, true) => warn_of_pending(session, &response.moves).await,
-            (false, false) => wait_for_all(session, &mut response.moves).await?,
+            (false, true) => {
+                warn_of_pending(session, &response.moves).await;
+                task::mention(Some(&begun));
+            }
+            (false, false) => {
+                if !begun.task.is_empty() {
+                    eprintln!("evacuating as task {}", short(&begun.task));
+                }
+                let result = wait_for_all(session, &mut response.moves).await;
+                result.map_err(|failure| task::mention_in(failure, Some(&begun)))?;
+            }
         }
         if session.format() == Format::Table && !response.moves.is_empty() {
             let rows = response.moves.iter().map(|it| vec![short(&it.profile), short(&it.target)]);
@@ -76,6 +87,8 @@ fn combined(moves: &[Move]) -> v1::Outcome {
         effects: outcomes().flat_map(|it| it.effects.clone()).collect(),
         disruptions: outcomes().flat_map(|it| it.disruptions.clone()).collect(),
         pending: outcomes().any(|it| it.pending),
+        task: String::new(),
+        warnings: outcomes().flat_map(|outcome| outcome.warnings.clone()).collect(),
     }
 }
 

@@ -18,7 +18,7 @@ use crate::session::Session;
 use crate::text::word;
 
 /// Delay before reconnecting.
-const RECONNECT_AFTER: Duration = Duration::from_millis(500);
+pub const RECONNECT_AFTER: Duration = Duration::from_millis(500);
 /// Reported when a director is running but no longer receives changes.
 const CUT_OFF: &str = "the director is cut off from the others";
 
@@ -100,7 +100,7 @@ async fn follow(
 }
 
 /// A watch cannot resume if its events were compacted or the request is invalid.
-fn can_resume(status: &Status) -> bool {
+pub fn can_resume(status: &Status) -> bool {
     matches!(
         status.code(),
         Code::Unavailable | Code::Unknown | Code::Cancelled | Code::ResourceExhausted | Code::Internal

@@ -5,6 +5,7 @@ use std::time::{Duration, SystemTime};
 use prost_types::Timestamp;
 use twinrail_proto::grpc::v1;
 
+use super::application::state_summary;
 use crate::output::describe;
 
 const START: i64 = 1_700_000_000;
@@ -132,7 +133,13 @@ fn an_application() {
     };
     let template = v1::Template { vnics: [words.template().unwrap()].into(), ..Default::default() };
     let ranges = crate::ip::IpRange::message(&["10.0.0.100-10.0.0.199/24".parse().unwrap()]).unwrap();
-    let pool = v1::Pool { ranges: Some(v1::pool::Ranges::Ip(ranges)), ..Default::default() };
+    let usage = Some(v1::PoolUsage { total: 100, used: 3, quarantined: 0, free: 97 });
+    let pool = v1::Pool {
+        usage,
+        description: "web tier".into(),
+        ranges: Some(v1::pool::Ranges::Ip(ranges)),
+        ..Default::default()
+    };
     let shown = [
         describe(&options.apply_to(profile).unwrap(), now()),
         describe(&options.apply_to(template).unwrap(), now()),
@@ -140,6 +147,17 @@ fn an_application() {
         describe(&pool, now()),
     ];
     insta::assert_snapshot!(shown.join("\n\n----\n"));
+}
+
+#[test]
+fn a_profile_with_an_outage_is_not_just_running() {
+    let status = v1::ApplicationStatus { state: v1::ApplicationState::Running.into(), ..Default::default() };
+    let mut profile = v1::Profile { application: Some(status), outage: problem("writes fail"), ..Default::default() };
+    let text = describe(&profile, now());
+    assert!(text.contains("OUTAGE (service running)") && text.contains("writes fail"), "{text}");
+    assert_eq!(state_summary(&profile), "OUTAGE (service running)");
+    profile.application = None;
+    assert_eq!(state_summary(&profile), "OUTAGE");
 }
 
 #[test]
@@ -248,6 +266,7 @@ fn a_cluster() {
         ..own.clone()
     };
     let cluster = v1::Cluster {
+        problem_list: None,
         upgrade_unfinalized: false,
         adapters_without_guarantee: 0,
         guarantee_problems: Vec::new(),
@@ -271,29 +290,17 @@ fn a_cluster() {
         losses_tolerated: 0,
         waits_for: String::new(),
         waits_for_reason: 0,
-        server_qos_problems: vec![v1::Problem {
-            reason: v1::Reason::QosForeignQdisc.into(),
-            text: "server s1: ib0 has another qdisc".into(),
-        }],
+        server_qos_problems: Vec::new(),
         server_counts: [(v1::ServerState::Online, 3), (v1::ServerState::Offline, 1)]
             .map(|(state, servers)| v1::ServerCount { state: state.into(), servers })
             .into(),
-        unhealthy_servers: vec![v1::ServerStatus {
-            server: "servers/s2".into(),
-            state: v1::ServerState::Offline.into(),
-            paths: vec![v1::ServerPath::default(); 2],
-            profiles: 1,
-        }],
+        unhealthy_servers: Vec::new(),
         server_lost_after: Some(prost_types::Duration { seconds: 10, nanos: 0 }),
         spare_coverage: Some(v1::SpareCoverage {
             available_spares: 1,
             protected_profiles: 320,
             server_losses_covered: 0,
-            uncovered_profiles: Vec::from_iter((0..300).map(|number| v1::UncoveredProfile {
-                profile: format!("profiles/web-{number}"),
-                server: "servers/s1".into(),
-                problem: problem("no spare has the label rack=r1"),
-            })),
+            uncovered_profiles: Vec::new(),
         }),
     };
     insta::assert_snapshot!(describe(&cluster, now()));

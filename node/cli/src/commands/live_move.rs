@@ -4,6 +4,7 @@ use tokio::time::{Instant, sleep};
 use twinrail_proto::grpc::v1;
 
 use super::settle::{LOOK_AGAIN, get};
+use super::task;
 use crate::failure::Failure;
 use crate::session::Session;
 use crate::text::short;
@@ -24,6 +25,7 @@ pub async fn follow(session: &Session, mut response: v1::MoveProfileResponse, no
     if let Some(profile) = response.profile.as_mut().filter(|_| !no_wait && !session.dry_run()) {
         *profile = wait(session, profile).await?;
     }
+    task::mention(response.outcome.as_ref());
     session.print_changed(&response, response.profile.as_ref(), response.outcome.as_ref(), "prepared for migration");
     Ok(())
 }

@@ -9,6 +9,7 @@ use comfy_table::Table;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
 
+use super::description::{DescriptionOption, description_fact};
 use super::san::SanSettings;
 use super::settle::follow_all;
 use super::stamp_facts;
@@ -72,12 +73,15 @@ pub struct LanSettings {
     /// Speed of each director's port for QoS, such as 25Gbps, or `auto` to read it from the devices.
     #[arg(long, value_name = "RATE")]
     port_speed: Option<Speed>,
+    #[command(flatten)]
+    description: DescriptionOption,
 }
 
 impl Content for LanSettings {
     type Message = v1::Lan;
 
     fn write_into(self, lan: &mut v1::Lan) -> Result<(), Failure> {
+        self.description.write_into(&mut lan.description);
         lan.port_mbps = self.port_speed.map_or(lan.port_mbps, |it| it.0);
         Ok(())
     }
@@ -185,6 +189,7 @@ impl Readable for v1::Lan {
 
     fn facts(&self, now: SystemTime) -> Vec<(&'static str, String)> {
         let mut facts = vec![("name", short(&self.name))];
+        facts.extend(description_fact(&self.description));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts
     }

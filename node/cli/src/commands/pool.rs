@@ -7,6 +7,7 @@ use comfy_table::Table;
 use twinrail_proto::grpc::v1;
 use v1::pool::Ranges;
 
+use super::description::{DescriptionOption, description_fact};
 use super::stamp_facts;
 use super::verbs::{Change, Content, ResourceCommands};
 use crate::failure::Failure;
@@ -41,13 +42,16 @@ pub struct PoolContent {
     /// Time before a released MAC address or WWN can be allocated again [default for a new pool: 10m]
     #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
     quarantine: Option<Duration>,
+    #[command(flatten)]
+    description: DescriptionOption,
 }
 
 impl Content for PoolContent {
     type Message = v1::Pool;
 
     fn write_into(self, pool: &mut v1::Pool) -> Result<(), Failure> {
-        let Self { mac_range, wwn_range, ip_range, quarantine } = self;
+        let Self { mac_range, wwn_range, ip_range, quarantine, description } = self;
+        description.write_into(&mut pool.description);
         if !mac_range.is_empty() {
             let ranges = mac_range.into_iter().map(|(first, last)| v1::MacRange { first, last }).collect();
             pool.ranges = Some(Ranges::Mac(v1::MacRanges { ranges }));
@@ -87,19 +91,24 @@ fn quarantine(pool: &v1::Pool) -> String {
 }
 
 impl Readable for v1::Pool {
-    const HEADINGS: &'static [&'static str] = &["NAME", "HOLDS", "RANGES", "QUARANTINE", "AGE"];
+    const HEADINGS: &'static [&'static str] = &["NAME", "HOLDS", "RANGES", "QUARANTINE", "AGE", "FREE"];
 
     fn row(&self, now: SystemTime) -> Vec<String> {
         let ((kind, ranges), prefix) = (ranges(self), prefix(self).unwrap_or_default());
         let ranges: Vec<String> = ranges.into_iter().map(|(first, last)| format!("{first}-{last}{prefix}")).collect();
         let age = age(self.create_time.as_ref(), now);
-        vec![short(&self.name), kind.to_owned(), ranges.join("\n"), quarantine(self), age]
+        let free = self.usage.map_or_else(|| NOTHING.to_owned(), |usage| usage.free.to_string());
+        vec![short(&self.name), kind.to_owned(), ranges.join("\n"), quarantine(self), age, free]
     }
 
     fn facts(&self, now: SystemTime) -> Vec<(&'static str, String)> {
         let mut facts =
             vec![("name", short(&self.name)), ("holds", ranges(self).0.to_owned()), ("quarantine", quarantine(self))];
         facts.extend(prefix(self).map(|it| ("prefix length", it)));
+        if let Some(v1::PoolUsage { total, used, quarantined, free }) = self.usage {
+            facts.push(("free", format!("{free} of {total} ({used} used, {quarantined} quarantined)")));
+        }
+        facts.extend(description_fact(&self.description));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts
     }

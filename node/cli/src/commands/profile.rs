@@ -7,14 +7,15 @@ use comfy_table::Table;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::v1;
 
-use super::application::{mount_part, setting_facts, state_summary, state_text, step_part};
+use super::application::{mount_part, profile_state, setting_facts, state_summary, step_part};
+use super::description::description_fact;
 use super::profile_edit::{NewProfile, ProfileChange};
 use super::profile_move::{is_unfinished, step_table, summary};
 use super::profile_service::ServiceControl;
 use super::settle::{Change, Goal, binding, get, mark_done, pending_text, settle};
 use super::vhba::vhba_row;
 use super::vnic::vnic_row;
-use super::{libvirt, live_move, recovery, server, stamp_facts};
+use super::{libvirt, live_move, recovery, server, stamp_facts, task};
 use crate::Precondition;
 use crate::failure::Failure;
 use crate::output::{Readable, table};
@@ -36,7 +37,7 @@ pub enum ProfileCommand {
     },
     /// Create a profile and allocate its MAC addresses and WWNs.
     Create(NewProfile),
-    /// Change a profile's mounts, service, recovery or spare settings.
+    /// Change a profile's description, mounts, service, recovery or spare settings.
     ///
     /// Changing the mounts or the service of a deployed profile restarts its service. To change adapters, use
     /// `twinrail vnic` and `twinrail vhba`.
@@ -199,7 +200,9 @@ async fn deploy(session: &Session, name: &str, server: &str, how: Binding) -> Re
     let (goal, etag) = (Goal::On(server.clone()), how.precondition.etag());
     let mut response =
         send!(session, profiles.deploy_profile(DeployProfileRequest { name: name.clone(), server, etag }));
-    if !how.no_wait && !session.dry_run() {
+    if how.no_wait {
+        task::mention(response.outcome.as_ref());
+    } else if !session.dry_run() {
         response.profile = Some(settle(session, &name, Change::Deployment, &goal, response.outcome.as_ref()).await?);
     }
     session.print_changed(&response, response.profile.as_ref(), response.outcome.as_ref(), "deployed");
@@ -247,6 +250,7 @@ async fn follow_release(
         if outcome.pending {
             eprintln!("warning: {}", pending_text(profile, blockers()));
         }
+        task::mention(Some(outcome));
         return Ok(!outcome.pending && !profile.last_move.as_ref().is_some_and(is_unfinished));
     }
     blockers().for_each(|it| eprintln!("waiting: {}", it.text));
@@ -284,7 +288,8 @@ impl Readable for v1::Profile {
         facts.extend(live_move::of(self).map(|it| ("live move", live_move::state(it))));
         facts.extend(super::adapter::shared_disks(self).map(|text| ("SHARED", text)));
         facts.extend(setting_facts(self));
-        facts.extend(self.application.as_ref().map(|it| ("application", state_text(Some(it)))));
+        facts.extend(self.application.as_ref().map(|_| ("application", profile_state(self))));
+        facts.extend(self.outage.as_ref().map(|outage| ("OUTAGE", outage.text.clone())));
         if self.stopped {
             facts.push(("stopped", format!("until you run `twinrail profile start {}`", short(&self.name))));
         }
@@ -294,6 +299,7 @@ impl Readable for v1::Profile {
             facts.extend(record.failure.as_ref().map(|failure| ("move cause", failure.text.clone())));
             facts.extend(record.problem.as_ref().map(|it| ("move problem", it.text.clone())));
         }
+        facts.extend(description_fact(&self.description));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts
     }

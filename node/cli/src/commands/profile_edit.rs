@@ -9,6 +9,7 @@ use twinrail_proto::grpc::v1;
 
 use super::adapter::ATTEMPTS;
 use super::application::{ApplicationOptions, HasApplication};
+use super::description::DescriptionOption;
 use super::recovery;
 use super::settle::{Change, follow, get};
 use super::verbs::present;
@@ -42,6 +43,8 @@ pub struct NewProfile {
     vhba: Vec<VhbaWords>,
     #[command(flatten)]
     application: ApplicationOptions,
+    #[command(flatten)]
+    description: DescriptionOption,
 }
 
 #[derive(Args, Debug)]
@@ -55,6 +58,8 @@ pub struct ProfileChange {
     /// Wait until the change has taken effect on the profile's server.
     #[arg(long)]
     wait: bool,
+    #[command(flatten)]
+    description: DescriptionOption,
 }
 
 impl NewProfile {
@@ -62,7 +67,8 @@ impl NewProfile {
         let (vnics, vhbas) = (each(&self.vnic, VnicWords::vnic)?, each(&self.vhba, VhbaWords::vhba)?);
         let (vnics, vhbas) = (by_name("--vnic", vnics)?, by_name("--vhba", vhbas)?);
         let template = full_or_nothing(ResourceKind::Template, self.template.as_deref());
-        let profile = v1::Profile { template, vnics, vhbas, ..Default::default() };
+        let mut profile = v1::Profile { template, vnics, vhbas, ..Default::default() };
+        self.description.write_into(&mut profile.description);
         let (profile, listed_only) = match self.template.filter(|_| self.application.removes_settings()) {
             Some(template) => without_inherited(profile, present(session, &template).await?, &self.application)?,
             None => (self.application.apply_to(profile)?, false),
@@ -75,7 +81,7 @@ impl NewProfile {
             validate_only: session.dry_run(),
             ..Default::default()
         };
-        let response = session.profiles().create_profile(session.ask(request)).await?.into_inner();
+        let response = submit!(session, profiles.create_profile(request))?;
         session.print_changed(&response, response.profile.as_ref(), response.outcome.as_ref(), "created");
         Ok(())
     }
@@ -114,7 +120,7 @@ impl ProfileChange {
         let (name, etag) = (full(ResourceKind::Profile, &self.name), self.precondition.etag());
         let mut attempts = 0..ATTEMPTS;
         let mut response = loop {
-            match update(session, &name, &self.application, &etag).await {
+            match update(session, &name, &self.application, &self.description, &etag).await {
                 Err(Failure::Refused(status))
                     if status.code() == Code::Aborted && etag.is_empty() && attempts.next().is_some() => {}
                 result => break result?,
@@ -133,10 +139,12 @@ async fn update(
     session: &Session,
     name: &str,
     options: &ApplicationOptions,
+    description: &DescriptionOption,
     etag: &str,
 ) -> Result<v1::UpdateProfileResponse, Failure> {
     let present = get(session, name, false).await?;
     let mut profile = options.apply_to(present.clone())?;
+    description.write_into(&mut profile.description);
     let update_mask = Some(changes(&present, &profile));
     if !etag.is_empty() {
         profile.etag = etag.to_owned();

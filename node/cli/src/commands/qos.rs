@@ -5,6 +5,7 @@ use std::time::SystemTime;
 use clap::{Args, Subcommand};
 use twinrail_proto::grpc::v1;
 
+use super::description::{DescriptionOption, description_fact};
 use super::stamp_facts;
 use super::verbs::{Change, Content, ResourceCommands, Verb};
 use crate::bandwidth::parse_mbps;
@@ -67,13 +68,16 @@ pub struct QosContent {
     /// IEEE 802.1Q priority of tagged frames to the LAN: 1 to 7, or 0 to keep the priority that the server set.
     #[arg(long)]
     priority: Option<u32>,
+    #[command(flatten)]
+    description: DescriptionOption,
 }
 
 impl Content for QosContent {
     type Message = v1::QosPolicy;
 
     fn write_into(self, policy: &mut v1::QosPolicy) -> Result<(), Failure> {
-        let Self { min, max, min_mbps, max_mbps, burst_kib, priority } = self;
+        let Self { min, max, min_mbps, max_mbps, burst_kib, priority, description } = self;
+        description.write_into(&mut policy.description);
         policy.min_mbps = min.or(min_mbps).unwrap_or(policy.min_mbps);
         policy.max_mbps = max.or(max_mbps).unwrap_or(policy.max_mbps);
         policy.burst_kib = burst_kib.unwrap_or(policy.burst_kib);
@@ -109,6 +113,7 @@ impl Readable for v1::QosPolicy {
             ("priority", self.priority.to_string()),
             ("enforced", enforced(self)),
         ];
+        facts.extend(description_fact(&self.description));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts
     }

@@ -9,6 +9,7 @@ use twinrail_proto::domain::Wwn;
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::list_targets_response::Target;
 
+use super::description::{DescriptionOption, description_fact};
 use super::san_chap::{ChapSettings, read_chap};
 use super::stamp_facts;
 use super::verbs::{Content, Verb};
@@ -104,6 +105,8 @@ pub struct SanSettings {
     /// File-backed SAN: unmap a LUN from a WWPN, such as 50:01:43:80:00:00:00:01,lun=0 (repeatable).
     #[arg(long, value_name = "WWPN,lun=LUN", value_parser = hidden)]
     remove_mask: Vec<(String, u32)>,
+    #[command(flatten)]
+    description: DescriptionOption,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -126,6 +129,7 @@ impl Content for SanSettings {
             });
         }
         san.initiator_prefix = self.initiator_prefix.unwrap_or(std::mem::take(&mut san.initiator_prefix));
+        self.description.write_into(&mut san.description);
         self.chap.write_into(san)?;
         san.header_digest = self.header_digest.unwrap_or(san.header_digest);
         san.data_digest = self.data_digest.unwrap_or(san.data_digest);
@@ -219,6 +223,7 @@ impl Readable for v1::San {
             facts.extend(self.target_chap.as_ref().map(|it| ("array's CHAP user", it.user.clone())));
             facts.extend([("header digest", yes(self.header_digest)), ("data digest", yes(self.data_digest))]);
         }
+        facts.extend(description_fact(&self.description));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts
     }

@@ -9,6 +9,7 @@ use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::update::changes;
 use twinrail_proto::grpc::v1;
 
+use super::description::{DescriptionOption, description_fact};
 use super::evacuate::Evacuate;
 use super::stamp_facts;
 use super::verbs::{self, Content, ResourceCommands, Update, Verb};
@@ -111,13 +112,16 @@ pub struct ServerContent {
     /// Speed of one rail for QoS, such as 25Gbps, or `auto` to read it from the devices.
     #[arg(long, value_name = "RATE")]
     rail_speed: Option<Speed>,
+    #[command(flatten)]
+    description: DescriptionOption,
 }
 
 impl Content for ServerContent {
     type Message = v1::Server;
 
     fn write_into(self, server: &mut v1::Server) -> Result<(), Failure> {
-        let Self { spare, max_adapters, label, remove_label, rail_speed } = self;
+        let Self { spare, max_adapters, label, remove_label, rail_speed, description } = self;
+        description.write_into(&mut server.description);
         server.rail_mbps = rail_speed.map_or(server.rail_mbps, |it| it.0);
         server.spare = spare.unwrap_or(server.spare);
         server.max_adapters = max_adapters.unwrap_or(server.max_adapters);
@@ -233,6 +237,7 @@ impl Readable for v1::Server {
         facts.extend((!self.key.is_empty()).then(|| ("key", self.key.clone())));
         facts.extend(rail_facts(self.bandwidth, self.rail_mbps));
         facts.extend(self.problems.iter().map(|it| ("problem", it.clone())));
+        facts.extend(description_fact(&self.description));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts
     }

@@ -1,13 +1,6 @@
 //! The part of `cluster show` about spare servers.
 
-use comfy_table::Table;
 use twinrail_proto::grpc::v1;
-
-use crate::output::table;
-use crate::text::{NOTHING, short};
-
-/// Maximum number of uncovered profiles in the table. `--output json` lists them all.
-const MOST_LISTED: usize = 10;
 
 pub fn coverage_fact(coverage: &v1::SpareCoverage) -> (&'static str, String) {
     let v1::SpareCoverage { available_spares, protected_profiles, server_losses_covered, .. } = coverage;
@@ -19,17 +12,6 @@ pub fn coverage_fact(coverage: &v1::SpareCoverage) -> (&'static str, String) {
         (_, losses) => format!("{losses} server losses are covered"),
     };
     ("spares", format!("{covered} (available spares: {available_spares}, protected profiles: {protected_profiles})"))
-}
-
-pub fn uncovered_part(coverage: &v1::SpareCoverage) -> Option<(&'static str, Table)> {
-    let all = &coverage.uncovered_profiles;
-    let rows = all.iter().take(MOST_LISTED).map(|it| {
-        vec![short(&it.profile), short(&it.server), it.problem.as_ref().map_or(NOTHING, |it| &it.text).to_owned()]
-    });
-    let others = (all.len() > MOST_LISTED)
-        .then(|| vec![format!("and {} more", all.len() - MOST_LISTED), String::new(), "see --output json".to_owned()]);
-    let headings = ["PROFILE", "SERVER", "REASON"];
-    (!all.is_empty()).then(|| ("profiles that are not covered", table(&headings, rows.chain(others))))
 }
 
 #[cfg(test)]

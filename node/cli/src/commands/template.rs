@@ -10,6 +10,7 @@ use twinrail_proto::grpc::update::{Scope, changes};
 use twinrail_proto::grpc::v1;
 
 use super::application::{ApplicationOptions, mount_part, setting_facts};
+use super::description::{DescriptionOption, description_fact};
 use super::settle::follow_all;
 use super::stamp_facts;
 use super::verbs::{Create, Resource, ResourceCommands, Update, present};
@@ -45,6 +46,8 @@ pub struct NewTemplate {
     adapters: Adapters,
     #[command(flatten)]
     application: ApplicationOptions,
+    #[command(flatten)]
+    description: DescriptionOption,
 }
 
 #[derive(Args, Debug)]
@@ -67,6 +70,8 @@ pub struct TemplateChange {
     /// Wait until all affected deployed profiles are ready.
     #[arg(long)]
     wait: bool,
+    #[command(flatten)]
+    description: DescriptionOption,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -112,19 +117,22 @@ impl Adapters {
 
 impl Create<v1::Template> for NewTemplate {
     async fn build(self, _session: &Session) -> Result<v1::Template, Failure> {
-        self.application
-            .apply_to(v1::Template { mode: v1::TemplateMode::from(self.mode).into(), ..self.adapters.read()? })
+        let mut template = self.adapters.read()?;
+        template.set_mode(self.mode.into());
+        self.description.write_into(&mut template.description);
+        self.application.apply_to(template)
     }
 }
 
 impl Update for TemplateChange {
     async fn run(self, session: &Session, name: &str) -> Result<(), Failure> {
-        let Self { mode, adapters, remove_vnic, remove_vhba, application, precondition, wait } = self;
+        let Self { mode, adapters, remove_vnic, remove_vhba, application, precondition, wait, description } = self;
         let v1::Template { vnics, vhbas, .. } = adapters.read()?;
         not_both("vnic", &vnics, &remove_vnic)?;
         not_both("vhba", &vhbas, &remove_vhba)?;
         let present: v1::Template = present(session, name).await?;
         let mut template = application.apply_to(present.clone())?;
+        description.write_into(&mut template.description);
         if let Some(mode) = mode {
             template.set_mode(mode.into());
         }
@@ -180,6 +188,7 @@ impl Readable for v1::Template {
         let mode = word(self.mode().as_str_name(), "TEMPLATE_MODE_");
         let mut facts = vec![("name", short(&self.name)), ("mode", mode)];
         facts.extend(setting_facts(self));
+        facts.extend(description_fact(&self.description));
         facts.extend(stamp_facts(self.create_time.as_ref(), self.update_time.as_ref(), &self.etag, now));
         facts
     }

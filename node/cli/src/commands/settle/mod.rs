@@ -144,7 +144,8 @@ pub(crate) async fn settle(
     goal: &Goal,
     outcome: Option<&v1::Outcome>,
 ) -> Result<v1::Profile, Failure> {
-    let profile = settle_until(session, name, change, goal, &mut Deadline::new(session)).await?;
+    let result = settle_until(session, name, change, goal, &mut Deadline::new(session)).await;
+    let profile = result.map_err(|failure| super::task::mention_in(failure, outcome))?;
     super::adapter::shared_disks(&profile).for_each(|text| eprintln!("warning: {text}"));
     warn_of_risks(&profile, outcome);
     Ok(profile)

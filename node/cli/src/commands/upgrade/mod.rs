@@ -1,0 +1,112 @@
+//! `cluster upgrade`: restarts the directors into their installed version, one at a time.
+//!
+//! The leader does the work, and the command follows its task. For clusters without tasks, see [`by_client`].
+
+mod by_client;
+
+use std::time::Duration;
+
+use clap::Args;
+use twinrail_proto::grpc::v1;
+
+use super::task;
+use crate::Format;
+use crate::failure::Failure;
+use crate::output::{print_json, say};
+use crate::session::{Session, act, list_all, send};
+use crate::survey::STEP_TIMEOUT;
+use crate::text::short;
+
+#[derive(Args, Debug)]
+pub struct Upgrade {
+    /// Also restart directors that run their installed version, for example to apply a changed configuration.
+    #[arg(long)]
+    restart_all: bool,
+    /// End the running upgrade. The director that it was working on may stay drained.
+    #[arg(long, conflicts_with = "restart_all")]
+    cancel: bool,
+}
+
+impl Upgrade {
+    pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        if self.cancel {
+            return cancel(session).await;
+        }
+        let session = &session.with_all_directors().await;
+        let cluster = cluster(session).await?;
+        let knows_tasks = cluster.problem_list.is_some();
+        let restarted = if knows_tasks && let Some(task) = running_task(session).await? {
+            eprintln!("an upgrade is already running");
+            follow(session, &task.name).await?;
+            task.remaining.iter().map(|director| short(director)).collect()
+        } else if knows_tasks && !cluster.upgrade_unfinalized {
+            start(session, self.restart_all).await?
+        } else {
+            by_client::run(session, self.restart_all).await?
+        };
+        report(session, &restarted).await
+    }
+}
+
+async fn cancel(session: &Session) -> Result<(), Failure> {
+    act!(session, cluster.cancel_upgrade(CancelUpgradeRequest {}), "cancelled");
+    // The change is committed, so a failed status query is not an error.
+    for director in cluster(session).await.unwrap_or_default().directors {
+        if director.admin_state() == v1::AdminState::Drained {
+            eprintln!("director {0} is drained; run `twinrail director resume {0}`", short(&director.director));
+        }
+    }
+    Ok(())
+}
+
+async fn running_task(session: &Session) -> Result<Option<v1::Task>, Failure> {
+    let tasks = list_all!(session, tasks.list_tasks(ListTasksRequest { open_only: true }), tasks);
+    Ok(tasks.into_iter().find(|task| task.kind() == v1::TaskKind::Upgrade && task.end_time.is_none()))
+}
+
+/// Returns the restarted directors.
+async fn start(session: &Session, restart_all: bool) -> Result<Vec<String>, Failure> {
+    let too_long = |_| Failure::Usage("--timeout is too long".to_owned());
+    let step_timeout = Some(step_timeout(session).try_into().map_err(too_long)?);
+    let force = session.force();
+    let response = send!(session, cluster.upgrade_cluster(UpgradeClusterRequest { restart_all, step_timeout, force }));
+    let outcome = response.outcome.unwrap_or_default();
+    let mut directors = Vec::new();
+    for effect in outcome.effects.iter().filter(|effect| effect.field == "version") {
+        eprintln!("{}: {} > {}", short(&effect.resource), effect.before(), effect.after());
+        directors.push(short(&effect.resource));
+    }
+    follow(session, &outcome.task).await?;
+    Ok(directors)
+}
+
+async fn follow(session: &Session, name: &str) -> Result<(), Failure> {
+    if session.dry_run() || name.is_empty() {
+        return Ok(());
+    }
+    eprintln!("following task {}; it continues if this command is interrupted", short(name));
+    task::check_result(&task::follow(session, name, None, step_timeout(session)).await?)
+}
+
+async fn report(session: &Session, done: &[String]) -> Result<(), Failure> {
+    match session.format() {
+        Format::Json => print_json(&serde_json::json!({ "restarted": done, "validateOnly": session.dry_run() })),
+        Format::Table if done.is_empty() => say("all directors already run their installed version"),
+        Format::Table if session.dry_run() => say(format!("would restart {}", done.join(", "))),
+        Format::Table => {
+            say(format!("restarted {}; run `twinrail cluster rebalance` to spread the adapters again", done.join(", ")))
+        }
+    }
+    if cluster(session).await?.upgrade_unfinalized {
+        eprintln!("when you no longer need a rollback, run `twinrail cluster finalize`");
+    }
+    Ok(())
+}
+
+fn step_timeout(session: &Session) -> Duration {
+    if session.has_own_timeout() { session.timeout() } else { STEP_TIMEOUT }
+}
+
+async fn cluster(session: &Session) -> Result<v1::Cluster, Failure> {
+    Ok(session.cluster().get_cluster(session.ask(v1::GetClusterRequest::default())).await?.into_inner())
+}
