@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use anyhow::{Result, anyhow, ensure};
+use anyhow::{Context, Result, anyhow, ensure};
+use serde_json::Value;
 use twinrail_chaos_tests::consistency::running::RunningLoad;
 use twinrail_chaos_tests::lab::programs::{build_release, copy_as_other_build};
 use twinrail_chaos_tests::lab::scenario::{RETURNS_WITHIN, Scenario, flowed_on, longest_gap_ms, wait_until};
@@ -16,10 +17,11 @@ use twinrail_chaos_tests::measure::clock;
 use crate::upgrade::{replace, replace_director};
 
 const DIRECTORS: [&str; 3] = ["d1", "d2", "d3"];
+const STEP_WITHIN: Duration = Duration::from_secs(60);
 const PAUSE: Duration = Duration::from_millis(100);
 
 #[test]
-fn cluster_upgrade_restarts_the_leader_last_and_stops_at_a_surprise() -> Result<()> {
+fn an_upgrade_outlives_its_client_and_the_leader_and_stops_at_a_surprise() -> Result<()> {
     let _place = remnants::place()?;
     let mut lab = Lab::build(layout())?;
     let (current, next) = (lab.programs.twinrail()?.to_owned(), lab.run_dir().join("next"));
@@ -44,11 +46,12 @@ fn cluster_upgrade_restarts_the_leader_last_and_stops_at_a_surprise() -> Result<
         let planned = cli.json("cluster upgrade --dry-run")?;
         ensure!(planned["restarted"][2] == leader || cli.leader()? != leader, "{leader} is not last: {planned}");
         ensure!(!cli.run("director list")?.contains(&version), "the dry run restarted a director");
-        cli.run("cluster upgrade")?;
+        upgrade_with_a_killed_client(lab)?;
         cli.wait_until("director list", RETURNS_WITHIN, |it| {
             [version.as_str(), "ADMIN_STATE_ENABLED"].iter().all(|word| it.to_string().matches(word).count() == 3)
         })?;
         ensure!(cli.run("cluster upgrade")?.contains("already run"), "a second run restarted a director");
+        cancel_an_upgrade(lab)?;
 
         // This version passes the checks, and fails to start.
         let broken = lab.run_dir().join("broken");
@@ -56,8 +59,47 @@ fn cluster_upgrade_restarts_the_leader_last_and_stops_at_a_surprise() -> Result<
         std::fs::set_permissions(&broken, PermissionsExt::from_mode(0o755))?;
         DIRECTORS.iter().try_for_each(|it| install(lab, it, &broken).map(drop))?;
         cli.must_fail("cluster upgrade --timeout 10s", "after 0 of 3 directors: it did not answer after its restart")?;
-        workstation(lab)?.must_fail("cluster upgrade", "nothing was changed").map(drop)
+        let cli = workstation(lab)?;
+        let failed = wait_for_upgrade(&cli, "TASK_STATE_FAILED")?;
+        cli.must_fail(&format!("task wait {failed}"), "twinrail director resume")?;
+        cli.must_fail("cluster upgrade", "nothing was changed").map(drop)
     })
+}
+
+fn upgrade_with_a_killed_client(lab: &Lab) -> Result<()> {
+    let cli = workstation(lab)?;
+    let task = start_and_kill_client(lab, &["cluster", "upgrade"])?;
+    wait_for_upgrade(&cli, "(2 of 3)")?;
+    // The last director is the leader, so another one must take the task over.
+    let remarks = cli.remarks("cluster upgrade")?;
+    ensure!(remarks.contains("already running"), "the command did not follow the task: {remarks}");
+    cli.run(&format!("task wait {task}")).map(drop)
+}
+
+fn cancel_an_upgrade(lab: &Lab) -> Result<()> {
+    let cli = workstation(lab)?;
+    let task = start_and_kill_client(lab, &["cluster", "upgrade", "--restart-all"])?;
+    wait_for_upgrade(&cli, "checking")?;
+    cli.run("cluster upgrade --cancel")?;
+    cli.must_fail(&format!("task wait {task}"), "did not complete")?;
+    cli.must_fail("cluster upgrade --cancel", "no upgrade is running")?;
+    cli.run_all(DIRECTORS.map(|director| format!("director resume {director}")))?;
+    wait_until(STEP_WITHIN, "healthy directors", || Ok(cli.run("cluster upgrade --dry-run").is_ok()))
+}
+
+/// Returns the name of the task.
+fn start_and_kill_client(lab: &Lab, arguments: &[&str]) -> Result<String> {
+    let _killed_when_dropped = lab.spawn("d1", "upgrade", lab.programs.twinrail()?, arguments)?;
+    wait_for_upgrade(&workstation(lab)?, "(1 of 3)")
+}
+
+/// Waits for an open upgrade whose JSON has these words, and returns its name.
+fn wait_for_upgrade(cli: &Cli, words: &str) -> Result<String> {
+    let find = |tasks: &Value| {
+        let upgrade = tasks.as_array()?.iter().find(|task| task["kind"] == "TASK_KIND_UPGRADE")?;
+        upgrade["name"].as_str().filter(|_| upgrade.to_string().contains(words)).map(str::to_owned)
+    };
+    find(&cli.wait_until("task list --open", STEP_WITHIN, |tasks| find(tasks).is_some())?).context("no upgrade")
 }
 
 #[test]
@@ -79,7 +121,7 @@ fn an_upgrade_from_0_2_can_be_rolled_back_until_it_is_finalised() -> Result<()> 
             replace_director(scenario, director, None)?;
         }
         replace(&mut scenario.lab, "s1", None)?;
-        ensure!(cli.run("cluster show")?.contains("cluster finalize"), "`cluster show` has no reminder");
+        wait_until(RETURNS_WITHIN, "the reminder", || Ok(cli.run("cluster show")?.contains("cluster finalize")))?;
         wait_until(RETURNS_WITHIN, "the refusal of a new feature", || {
             Ok(cli.must_fail(new_feature, "cluster finalize").is_ok())
         })?;

@@ -109,6 +109,11 @@ impl Core {
 }
 
 impl Cluster {
+    /// Returns a director's running and installed version, without restarting it.
+    pub(crate) async fn inspect_director(&self, name: &Name) -> Result<RestartDirectorResponse, CallError> {
+        self.restart_director(name, RestartDirectorRequest { validate_only: true, ..Default::default() }).await
+    }
+
     pub(crate) async fn restart_director(
         &self,
         name: &Name,

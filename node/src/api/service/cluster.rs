@@ -1,14 +1,16 @@
 //! The cluster as a whole.
 
+mod upgrade;
+
 use std::sync::OnceLock;
 
 use tonic::{Request, Response};
-use twinrail_proto::domain::{ResourceKind, Revision, Timing};
+use twinrail_proto::domain::{ResourceKind, Revision, Timing, Upgrade};
 use twinrail_proto::grpc::convert::{
     Path, Problems, duration, parse_reference, read_millis, read_timing, resource_name, timestamp, write_timing,
 };
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{AuditEntry, Operation, State, Vocabulary};
+use twinrail_raft_store::state::{AuditEntry, Operation, State, TaskChange, Vocabulary};
 
 use crate::api::call::{Head, Reply};
 use crate::api::overview::{write_cluster, write_path};
@@ -17,6 +19,7 @@ use crate::api::resource::checked;
 use crate::api::update::Update;
 use crate::api::{Api, audit_text};
 use crate::director::{Intent, PathStatus};
+use crate::monitor::tasks::task_name;
 
 #[tonic::async_trait]
 impl v1::cluster_service_server::ClusterService for Api {
@@ -75,6 +78,27 @@ impl v1::cluster_service_server::ClusterService for Api {
         Ok(Response::new(v1::RebalanceResponse { outcome: Some(head.outcome(applied)) }))
     }
 
+    async fn upgrade_cluster(&self, request: Request<v1::UpgradeClusterRequest>) -> Reply<v1::UpgradeClusterResponse> {
+        let (head, v1::UpgradeClusterRequest { restart_all, step_timeout, request_id, validate_only, force }) =
+            Head::split(request);
+        let step_timeout_ms = upgrade::read_step_timeout(step_timeout)?;
+        let options = Upgrade { restart_all, force, step_timeout_ms, ..Default::default() };
+        let outcome = self.begin_upgrade(head.change(request_id, validate_only), options).await?;
+        Ok(Response::new(v1::UpgradeClusterResponse { outcome: Some(outcome) }))
+    }
+
+    async fn cancel_upgrade(&self, request: Request<v1::CancelUpgradeRequest>) -> Reply<v1::CancelUpgradeResponse> {
+        let (head, v1::CancelUpgradeRequest { request_id, validate_only }) = Head::split(request);
+        let running = self.read(&head, false).await?.running_upgrade().map(|(task, _)| task);
+        let head = head.change(request_id, validate_only);
+        let intent = Intent::Apply(Operation::ChangeTask(TaskChange::CancelUpgrade));
+        let mut outcome = head.outcome(self.change(&head, intent).await?);
+        if let Some(task) = running.filter(|_| !outcome.replayed) {
+            outcome.effects = vec![upgrade::updated(task_name(task), "state", "running", "cancelled")];
+        }
+        Ok(Response::new(v1::CancelUpgradeResponse { outcome: Some(outcome) }))
+    }
+
     async fn finalize_upgrade(
         &self,
         request: Request<v1::FinalizeUpgradeRequest>,
@@ -83,13 +107,10 @@ impl v1::cluster_service_server::ClusterService for Api {
         let (before, level) = (self.read(&head, false).await?.level().0, Vocabulary::NEWEST.0);
         let head = head.change(request_id, validate_only);
         let mut outcome = head.outcome(self.change(&head, Intent::Apply(Operation::Finalize { level })).await?);
-        outcome.effects.extend((before < level).then(|| v1::Effect {
-            resource: "cluster".to_owned(),
-            change: v1::ChangeType::Updated.into(),
-            field: "level".to_owned(),
-            before: Some(before.to_string()),
-            after: Some(level.to_string()),
-        }));
+        if before < level {
+            let effect = upgrade::updated("cluster".to_owned(), "level", &before.to_string(), &level.to_string());
+            outcome.effects.push(effect);
+        }
         Ok(Response::new(v1::FinalizeUpgradeResponse { outcome: Some(outcome) }))
     }
 
