@@ -28,6 +28,16 @@ pub fn uplink_state(name: FcHba) -> UplinkState {
     }
 }
 
+/// The machine's HBAs by WWPN, without their NPIV ports, and whether each has a link. This call may block.
+pub fn physical_hbas() -> Vec<(FcHba, bool)> {
+    let hosts = Node(CLASS.into()).children("host").filter(|host| host.text("port_type") != "NPIV VPORT");
+    let describe = |host: Node| {
+        let wwpn = Wwn::new(host.number("port_name")?).ok()?;
+        Some((FcHba::Wwpn(wwpn), host.text("port_state") == "Online"))
+    };
+    hosts.filter_map(describe).collect()
+}
+
 impl Hba {
     /// Finds the HBA, if it can take another NPIV port.
     pub fn with_room(name: FcHba) -> Result<Self, Problem> {

@@ -31,7 +31,7 @@ use twinrail_datapath::Nanos;
 use twinrail_proto::domain::{FcPort, Wwn};
 
 pub use guard::run_guard;
-pub use hba::uplink_state;
+pub use hba::{physical_hbas, uplink_state};
 pub use ports::NpivPorts;
 
 use super::{Character, Identity, LoginStatus, San, Session, SessionEnd, array_named};
