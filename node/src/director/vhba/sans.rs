@@ -255,7 +255,7 @@ fn masks(san: &San) -> Masks {
 
 /// What an object is made of. Masks and the vHBAs' own CHAP change while it is in use, and other directors' ports are nothing to it.
 fn settings(san: &San, own: &Name) -> San {
-    let mut settings = san.clone();
+    let mut settings = San { description: Default::default(), ..san.clone() };
     match &mut settings.kind {
         SanKind::Iscsi { ports, login } => {
             ports.retain(|director, _| director == own);
@@ -279,7 +279,7 @@ mod tests {
         let disks = [("root".parse().unwrap(), SanDisk { octets: 1 << 20, block_length: 512 })].into();
         let files = SanFiles { disks, masks: BTreeMap::new() };
         let kind = SanKind::Files { director: "d1".parse().unwrap(), folder: folder.to_owned(), files };
-        San { name: "store".parse().unwrap(), fence: SanFence::default(), kind }
+        San { name: "store".parse().unwrap(), fence: SanFence::default(), kind, description: Default::default() }
     }
 
     fn files_of(san: &mut San) -> &mut SanFiles {
@@ -315,6 +315,8 @@ mod tests {
         let wwpn = "5001438000000001".parse().unwrap();
         files_of(&mut san).masks.insert(wwpn, [(LunNumber::new(0).unwrap(), "root".parse().unwrap())].into());
         assert_eq!(port(&sans, &san).generation(), first, "masks change while it is open");
+        san.description = "rack 7".parse().unwrap();
+        assert_eq!(port(&sans, &san).generation(), first, "a new description ends no session");
         files_of(&mut san).disks.insert("more".parse().unwrap(), SanDisk { octets: 1 << 20, block_length: 512 });
         let busy = wait_for(&sans, &san, "in use").await;
         assert_eq!(busy.generation(), None, "as long as the former one is not closed");
