@@ -8,12 +8,15 @@ use twinrail_datapath::Nanos;
 use twinrail_proto::domain::AdapterId;
 use twinrail_proto::grpc::v1::PortTraffic;
 
+use super::history::History;
+
 /// This director's latest measurements.
 #[derive(Default)]
 pub struct Rates {
     /// Bits per second from and to the server.
     pub adapters: Mutex<Arc<BTreeMap<AdapterId, [u64; 2]>>>,
     pub ports: Mutex<Vec<PortTraffic>>,
+    pub history: History,
 }
 
 /// The previous readings of pairs of counters.

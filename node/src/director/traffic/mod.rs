@@ -1,5 +1,5 @@
 //! Current rates and bottlenecks. A home counts all bytes of its adapters, so servers report only the state of their
-//! queues. Nothing here is replicated, and directors exchange it only when a client asks.
+//! queues. Nothing here is in Raft. Except for the [`history`], directors exchange it only when a client asks.
 //!
 //! ```text
 //!   counters ── sample, each second ──▶ meter ──▶ home ──▶ gather, from all directors ──▶ ranking ──▶ API
@@ -7,7 +7,9 @@
 //! ```
 
 mod diagnosis;
+pub mod failovers;
 mod gather;
+pub mod history;
 mod home;
 pub mod meter;
 mod ranking;

@@ -8,25 +8,48 @@ use std::time::Duration;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use twinrail_datapath::{Nanos, device_of_address, interface_index, link_speed, link_traffic, monotonic_ns};
-use twinrail_proto::domain::{Rail, ResourceKind};
+use twinrail_proto::domain::{AdapterId, Rail, ResourceKind};
 use twinrail_proto::grpc::convert::{resource_name, write_rail};
 use twinrail_proto::grpc::v1::PortTraffic;
 use twinrail_raft_store::state::Link;
 
+use super::history::{Reading, Recorder};
 use super::meter::Meter;
-use crate::director::core::{Core, SharedCore};
+use crate::director::core::{Core, SharedCore, unix_millis};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) async fn sample_adapters(core: SharedCore) {
     let mut meter = Meter::new();
+    let mut recorder = Recorder::default();
     loop {
-        let (now, vnics) = (monotonic_ns(), core.frames.counters().adapters);
-        let vnics = vnics.into_iter().map(|(id, it)| (id, now, [it.from_server.bytes, it.to_server.bytes]));
-        let rates = meter.update(vnics.chain(core.vhbas.shared.bytes()));
+        let readings = read_adapters(&core);
+        let rates = meter.update(readings.iter().map(|(id, at, reading)| (*id, *at, reading.bytes)));
         *core.rates.adapters.lock() = Arc::new(rates);
-        sleep(INTERVAL).await;
+        let readings = readings.into_iter().map(|(id, _, reading)| (id, reading));
+        if let Some(step) = recorder.update(readings.collect(), unix_millis()) {
+            core.rates.history.publish(step.into_batch(&core.state.read(), &core.own));
+        }
+        // A reading must coincide with the end of each step of the history.
+        sleep(until_next(INTERVAL)).await;
     }
+}
+
+/// The time until the wall clock shows a multiple of `period`.
+pub(super) fn until_next(period: Duration) -> Duration {
+    period - Duration::from_millis(unix_millis() % period.as_millis() as u64)
+}
+
+fn read_adapters(core: &Core) -> Vec<(AdapterId, Nanos, Reading)> {
+    let now = monotonic_ns();
+    let vnics = core.frames.counters().adapters.into_iter().map(|(id, counters)| {
+        (id, now, Reading { bytes: [counters.from_server.bytes, counters.to_server.bytes], ..Reading::default() })
+    });
+    let vhbas = core.vhbas.shared.counters().into_iter().map(|(id, at, counters)| {
+        let bytes = [counters.written_octets, counters.read_octets];
+        (id, at, Reading { bytes, commands: counters.completed, latency_us: counters.latency_us })
+    });
+    vnics.chain(vhbas).collect()
 }
 
 pub(crate) async fn sample_ports(core: SharedCore) {

@@ -101,6 +101,8 @@ pub struct Facts {
     pub logins: u64,
     pub sessions_lost: u64,
     pub held: u64,
+    /// Commands and task management functions that the SAN has not answered yet.
+    pub in_flight: u64,
     pub target: String,
     pub phases: Vec<(Phase, Duration)>,
     pub admitted: bool,
@@ -212,8 +214,9 @@ impl Home {
         let now = place.clock.now();
         let target = place.targets.look_at(self.adapter);
         let held = target.as_ref().map_or(0, |it| it.held().0 as u64);
+        let in_flight = target.as_ref().map_or(0, |target| target.in_flight() as u64);
         let server_connected = target.as_ref().is_some_and(|it| it.link().is_some());
-        let counters = target.map_or(self.counted, |it| sum(self.counted, it.counters()));
+        let counters = target.map_or(self.counted, |target| self.counted + target.counters());
         let status = self.wanted.port.status(self.wanted.wwpn);
         Facts {
             epoch: self.wanted.epoch,
@@ -225,6 +228,7 @@ impl Home {
             logins: self.logins,
             sessions_lost: self.sessions_lost,
             held,
+            in_flight,
             target: status.description,
             phases: self.phases(now),
             admitted: self.admission.is_some(),
@@ -409,7 +413,7 @@ impl Home {
     fn drop_target(&mut self, cause: RefusalCause, place: &mut Place) {
         self.admission = None;
         if let Some(target) = place.targets.target(self.adapter) {
-            self.counted = sum(self.counted, target.counters());
+            self.counted = self.counted + target.counters();
             place.targets.remove(self.adapter, cause);
         }
     }
@@ -485,13 +489,5 @@ impl Home {
         if phase != self.phase.0 {
             self.phase = (phase, place.clock.now());
         }
-    }
-}
-
-fn sum(a: Counters, b: Counters) -> Counters {
-    Counters {
-        commands: a.commands + b.commands,
-        read_octets: a.read_octets + b.read_octets,
-        written_octets: a.written_octets + b.written_octets,
     }
 }

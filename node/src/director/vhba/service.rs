@@ -63,6 +63,7 @@ fn session(adapter: AdapterId, facts: &Facts) -> VhbaSession {
         logins,
         sessions_lost,
         held,
+        in_flight: _,
         target,
         phases,
         admitted: _,

@@ -9,6 +9,7 @@ use tokio::sync::{Notify, watch};
 use twinrail_datapath::{Bell, Grant, Nanos, monotonic_ns};
 use twinrail_failover::Moment;
 use twinrail_proto::domain::{AdapterId, UnixMillis};
+use twinrail_storage::commands::target::Counters;
 
 use super::home::{Admission, Facts};
 use super::table::VhbaTable;
@@ -175,10 +176,9 @@ impl SharedStatus {
         self.facts.lock().iter().map(|(&adapter, (_, it))| (adapter, it.clone())).collect()
     }
 
-    /// The bytes that each vHBA has written and read, and when they were counted.
-    pub fn bytes(&self) -> Vec<(AdapterId, Nanos, [u64; 2])> {
-        let facts = self.facts.lock();
-        facts.iter().map(|(&id, (at, it))| (id, *at, [it.counters.written_octets, it.counters.read_octets])).collect()
+    /// The counters of each vHBA, and when they were read.
+    pub fn counters(&self) -> Vec<(AdapterId, Nanos, Counters)> {
+        self.facts.lock().iter().map(|(&id, (at, facts))| (id, *at, facts.counters)).collect()
     }
 
     /// None: this director is not its home.

@@ -128,6 +128,24 @@ pub struct Counters {
     pub commands: u64,
     pub read_octets: u64,
     pub written_octets: u64,
+    /// Commands that the SAN has answered, with any status.
+    pub completed: u64,
+    /// The sum of their times at the SAN. With deep queues, nanoseconds would overflow within years.
+    pub latency_us: u64,
+}
+
+impl std::ops::Add for Counters {
+    type Output = Self;
+
+    fn add(self, other: Self) -> Self {
+        Self {
+            commands: self.commands + other.commands,
+            read_octets: self.read_octets + other.read_octets,
+            written_octets: self.written_octets + other.written_octets,
+            completed: self.completed + other.completed,
+            latency_us: self.latency_us + other.latency_us,
+        }
+    }
 }
 
 /// Whose a tag at the SAN is.
@@ -437,6 +455,8 @@ impl Target {
         match owner {
             Owner::Command(number) => {
                 self.counters.read_octets += response.data_in.len() as u64;
+                self.counters.completed += 1;
+                self.counters.latency_us += now.saturating_sub(since) / 1000;
                 self.answer(number, response);
             }
             Owner::Home(fence_command) => self.fence_command_completed(fence_command, since, &response, now),

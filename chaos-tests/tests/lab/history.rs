@@ -1,0 +1,77 @@
+//! The history accounts for a disk's traffic, and outlasts the director that measured it.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use tonic::{Code, Status};
+use twinrail_chaos_tests::lab::peer::{nbd, qemu_io};
+use twinrail_chaos_tests::lab::scenario::wait_until;
+use twinrail_chaos_tests::lab::storage::VHBA;
+use twinrail_chaos_tests::lab::{Lab, Layout};
+use twinrail_proto::grpc::v1::traffic_service_client::TrafficServiceClient;
+use twinrail_proto::grpc::v1::{GetHistoryRequest, History, HistorySpan};
+
+use crate::harness::with_disk;
+
+const TIMEOUT: Duration = Duration::from_secs(40);
+const ADAPTER: &str = "profiles/db-1/vhbas/hba0";
+/// Counting begins at an adapter's first reading, and counters are read each second.
+const FIRST_READING: Duration = Duration::from_secs(2);
+
+#[test]
+fn the_history_outlasts_the_home_and_marks_the_failover() -> Result<()> {
+    with_disk(Layout::with_servers(1), |storage| {
+        let cli = storage.cli()?;
+        let lab = &mut storage.lab;
+        std::thread::sleep(FIRST_READING);
+        qemu_io(lab.namespace("s1")?, &nbd(&lab.export(&cli, 1)?), &["write 0 8M", "flush"])?;
+        let home = cli.vhba(VHBA)?.home().to_owned();
+        let survivor = lab.layout.another_director(&home)?;
+        let hour =
+            |lab: &Lab, resource: &str, director: &str| get(lab, &survivor, resource, director, HistorySpan::Hour);
+        wait_until(TIMEOUT, "the write in the history", || Ok(mebibytes(&hour(lab, ADAPTER, "")?) == 8))?;
+        // That answer may have come from the home, before the other directors had fetched the step.
+        std::thread::sleep(Duration::from_secs(1));
+
+        lab.power_cut(&home)?;
+        wait_until(TIMEOUT, "the failover's mark", || Ok(!hour(lab, ADAPTER, "")?.marks.is_empty()))?;
+        let uplink = &*format!("directors/{home}");
+        for (resource, director) in [(ADAPTER, ""), ("servers/s1", ""), ("sans/disks", ""), ("sans/disks", uplink)] {
+            let history = hour(lab, resource, director)?;
+            ensure!(mebibytes(&history) == 8, "{resource} {director}: {history:?}");
+            ensure!(history.points.iter().any(|point| point.latency_us() > 0), "{history:?}");
+            ensure!(history.marks.iter().any(|mark| mark.text.contains(&home)), "{history:?}");
+            ensure!(history.missing_directors.iter().any(|missing| missing.director == uplink), "{history:?}");
+        }
+        let idle = hour(lab, "sans/disks", &format!("directors/{survivor}"))?;
+        ensure!(!idle.points.is_empty() && mebibytes(&idle) == 0, "{idle:?}");
+        let day = get(lab, &survivor, ADAPTER, "", HistorySpan::Day)?;
+        ensure!(day.points.iter().any(|point| point.sent_bits_per_second > 0), "{day:?}");
+        let counts = |line: &str| line.starts_with("twinrail_failovers_total") && !line.ends_with(" 0");
+        ensure!(lab.metrics(&survivor)?.lines().any(counts), "the failover is not counted");
+
+        for (resource, director, code) in [
+            ("", "", Code::InvalidArgument),
+            ("servers/s1", uplink, Code::InvalidArgument),
+            ("lans/disks", "", Code::NotFound),
+            ("sans/disks", "directors/d9", Code::NotFound),
+            ("profiles/db-1/vnics/hba0", "", Code::NotFound),
+        ] {
+            let status: Status = hour(lab, resource, director).unwrap_err().downcast()?;
+            ensure!(status.code() == code, "{resource} {director}: {status}");
+        }
+        Ok(())
+    })
+}
+
+fn get(lab: &Lab, asked: &str, resource: &str, director: &str, span: HistorySpan) -> Result<History> {
+    let request = GetHistoryRequest { resource: resource.into(), director: director.into(), span: span.into() };
+    lab.api(asked)?.run(async |channel| Ok(TrafficServiceClient::new(channel).get_history(request).await?.into_inner()))
+}
+
+/// The amount that was written, rounded.
+fn mebibytes(history: &History) -> u64 {
+    let rates: u64 = history.points.iter().map(|point| point.sent_bits_per_second).sum();
+    let bytes = rates * history.step.unwrap_or_default().seconds as u64 / 8;
+    (bytes + (1 << 19)) >> 20
+}
