@@ -10,8 +10,8 @@ use twinrail_proto::domain::{AdminState, Director, DirectorId, DirectorRole, Nam
 use super::rail::check_rails;
 use super::security::{DirectorSecurity, Mode, folder};
 use super::{
-    Check, DatapathSetting, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, check_cluster,
-    check_directors, check_path, problem_if,
+    Check, DatapathSetting, Problem, RailChoice, Rails, Telemetry, TimingSettings, Trial, Verbs, WebhookConfig,
+    check_cluster, check_directors, check_path, problem_if,
 };
 
 /// `twinrail director --config FILE`.
@@ -49,6 +49,7 @@ pub struct DirectorConfig {
     pub vhba: DirectorVhba,
     #[serde(default)]
     pub telemetry: Telemetry,
+    pub webhook: Option<WebhookConfig>,
     #[serde(default)]
     pub trial: Trial,
     /// This director's name in the file, if it has since been renamed in the cluster.
@@ -94,6 +95,7 @@ impl InitialDirector {
             api_address: self.api.clone(),
             store_id: None,
             rail_mbps: None,
+            description: Default::default(),
         }
     }
 }
@@ -236,6 +238,7 @@ impl Check for DirectorConfig {
         ];
         let mut found = check_directors(self.directors.iter().map(|it| (&it.name, Some(it.id), it.rail_a, it.rail_b)));
         found.extend(check_rails(self.rail, &self.verbs).into_iter().chain(single.into_iter().flatten()));
+        found.extend(self.webhook.iter().flat_map(Check::problems));
         found
     }
 }

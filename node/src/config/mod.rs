@@ -9,6 +9,7 @@ mod review;
 mod security;
 mod server;
 mod vm_user;
+mod webhook;
 
 use std::collections::BTreeSet;
 use std::io::Read;
@@ -29,6 +30,8 @@ pub use review::review;
 pub use security::{CipherSetting, DirectorSecurity, Mode, Protect, ServerSecurity};
 pub use server::{KnownDirector, ServerConfig, SocketMode, VhbaSettings};
 pub use vm_user::VmUser;
+pub use webhook::WebhookConfig;
+use webhook::hide_urls;
 
 /// The TCP port on which directors serve each other and the agents, on both rails.
 pub const INTERNAL_PORT: u16 = 7402;
@@ -41,8 +44,8 @@ const MAX_FILE: usize = 1 << 20;
 pub enum ConfigError {
     #[error("cannot read the configuration {path}: {source}")]
     Read { path: PathBuf, source: std::io::Error },
-    #[error("the configuration {path} is not valid:\n{source}")]
-    Parse { path: PathBuf, source: Box<toml::de::Error> },
+    #[error("the configuration {path} is not valid:\n{problem}")]
+    Parse { path: PathBuf, problem: String },
     #[error("the configuration {path} is not valid: {field}: {problem}")]
     Invalid { path: PathBuf, field: String, problem: String },
 }
@@ -96,7 +99,7 @@ pub fn parse_director(path: &Path, text: &str) -> Result<DirectorConfig, ConfigE
 
 fn parse<T: DeserializeOwned + Check>(path: &Path, text: &str) -> Result<T, ConfigError> {
     let config: T = toml::from_str(text)
-        .map_err(|source| ConfigError::Parse { path: path.to_owned(), source: Box::new(source) })?;
+        .map_err(|error| ConfigError::Parse { path: path.to_owned(), problem: hide_urls(&error.to_string()) })?;
     config
         .problems()
         .into_iter()

@@ -3,7 +3,7 @@
 use serde::de::DeserializeOwned;
 use toml::{Table, Value};
 
-use super::{Check, DirectorConfig, Problem, ServerConfig};
+use super::{Check, DirectorConfig, Problem, ServerConfig, hide_urls};
 
 const DIRECTOR_SAMPLE: &str = include_str!("../../samples/director.toml");
 const SERVER_SAMPLE: &str = concat!(include_str!("../../samples/server.toml"), "\n[[applications]]\nname = 'sample'");
@@ -38,7 +38,7 @@ fn syntax_errors(text: &str) -> Vec<Problem> {
 }
 
 fn mistakes<T: DeserializeOwned + Check>(table: &Table, sample: &str) -> Vec<Problem> {
-    let parse = |it: Table| T::deserialize(it).map_err(|error| error.message().to_owned());
+    let parse = |it: Table| T::deserialize(it).map_err(|error| hide_urls(error.message()));
     let mut review = Review::default();
     let repaired = review.table(table, &sample.parse().expect("the sample is TOML"), "", &|it| parse(it).map(drop));
     let is_related = |field: &str| RELATED.contains(&field.split(['.', '[']).next().unwrap_or_default());

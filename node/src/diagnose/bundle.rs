@@ -30,8 +30,8 @@ const SYSTEM: [(&str, &str); 12] = [
     ("block-devices", "lsblk"),
     ("disk-usage", "df --local"),
 ];
-const LISTS: [&str; 10] =
-    ["director", "server", "lan", "san", "pool", "qos", "template", "profile", "user", "failover"];
+const LISTS: [&str; 11] =
+    ["director", "server", "lan", "san", "pool", "qos", "template", "profile", "user", "failover", "task"];
 const METRICS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A file name, with the file's content or the reason why it is missing.
@@ -82,7 +82,7 @@ fn cluster(options: &Options) -> io::Result<Vec<Entry>> {
     };
     let mut entries = vec![ask("cluster show"), ask("server status")];
     if entries[0].1.is_ok() {
-        entries.extend(["cluster paths", "cluster audit --limit=1000", "top"].map(ask));
+        entries.extend(["cluster paths", "cluster audit --limit=1000", "top", "problem list"].map(ask));
         entries.extend(LISTS.map(|it| ask(&format!("{it} list"))));
     } else {
         eprintln!("note: the cluster's status cannot be read here; also run this command on a director");
@@ -94,7 +94,11 @@ fn cluster(options: &Options) -> io::Result<Vec<Entry>> {
 fn settings(path: &Path) -> Result<String, String> {
     let text = config::read(path).map_err(|it| it.to_string())?;
     let table = text.parse::<toml::Table>().ok().filter(|_| config::review(&text).1.is_empty());
-    table.map(|it| it.to_string()).ok_or_else(|| "the file is not valid: see doctor.txt".to_owned())
+    let mut table = table.ok_or("the file is not valid: see doctor.txt")?;
+    if let Some(url) = table.get_mut("webhook").and_then(|webhook| webhook.get_mut("url")) {
+        *url = "REDACTED".into();
+    }
+    Ok(table.to_string())
 }
 
 fn metrics(address: SocketAddr) -> io::Result<String> {
@@ -117,6 +121,14 @@ fn redact(text: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn the_url_of_the_webhook_is_removed() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let sample = include_str!("../../samples/director.toml");
+        std::fs::write(&file, format!("{sample}[webhook]\nurl = 'https://chat.example/s3cret'")).unwrap();
+        assert!(super::settings(file.path()).unwrap().contains("[webhook]\nurl = \"REDACTED\""));
+    }
+
     #[test]
     fn tokens_and_passwords_in_urls_are_removed() {
         let text = "join twr1.a.b\nurl = \"https://u:p@host\" \"iscsi://host/iqn.a\" cli:anna@host";

@@ -27,8 +27,10 @@ use super::raft::RaftSettings;
 use super::recovery::rejoin::{open_store, with_newest_state};
 use super::restart;
 use super::serving::publish::datapath_events;
+use super::traffic::history;
 use super::traffic::sample::{sample_adapters, sample_ports};
 use super::vhba::{Setting, Vhbas};
+use super::webhook;
 use crate::config::{DirectorConfig, INTERNAL_PORT, rail_kinds, rails_config};
 use crate::link::prioritize;
 use crate::{metrics, stop, systemd};
@@ -91,10 +93,14 @@ async fn run_until_told(mut config: DirectorConfig) -> Result<(), DirectorError>
         stays,
     };
     let mut director = Director::start(config, environment).await?;
-    director.spawn("metrics", metrics::serve(scraped, DirectorMetrics { core: director.core.clone() }));
+    director.spawn("metrics", metrics::serve(scraped, DirectorMetrics::new(director.core.clone())));
     director.spawn("network", watch_network(director.core.clone(), watched));
     director.spawn("adapter rates", sample_adapters(director.core.clone()));
     director.spawn("port rates", sample_ports(director.core.clone()));
+    director.spawn("history", history::collect(director.core.clone()));
+    if let Some(config) = director.core.config.webhook.clone() {
+        director.spawn("webhook", webhook::notify(director.core.clone(), config));
+    }
     for listener in internal {
         director.spawn("the internal port", to_internal.clone().serve_tcp(listener));
     }
