@@ -5,140 +5,138 @@ evaluation_interval: 30s
 tests:
   - interval: 30s
     input_series:
-      # A healthy cluster, with occasional elections and drops.
-      - { series: 'up{job="twinrail", cluster="well", instance="d1"}', values: 1x80 }
-      - { series: 'up{job="twinrail", cluster="well", instance="d2"}', values: 1x80 }
-      - { series: 'up{job="twinrail", cluster="well", instance="d3"}', values: 1x80 }
+      # A healthy cluster: a restart, an election, and problems that are brief, acknowledged or intended.
+      - { series: 'up{job="twinrail", cluster="well", instance="d1"}', values: 1x20 0x2 1x58 }
+      - { series: 'twinrail_problems{cluster="well", instance="d1"}', values: 0x80 }
       - { series: 'twinrail_lease_seconds{cluster="well", instance="d1"}', values: 1.3x80 }
-      - { series: 'twinrail_lease_seconds{cluster="well", instance="d2"}', values: 1.3x80 }
-      - { series: 'twinrail_lease_seconds{cluster="well", instance="d3"}', values: 1.3x80 }
-      - { series: 'twinrail_losses_tolerated{cluster="well", instance="d1"}', values: 0x2 1x78 }
-      - { series: 'twinrail_disk_used_ratio{cluster="well", instance="d1"}', values: 0.89x80 }
-      - { series: 'twinrail_applied_revision{cluster="well", instance="d1"}', values: 0+9x80 }
-      - { series: 'twinrail_applied_revision{cluster="well", instance="d2"}', values: 0+9x80 }
       - { series: 'twinrail_term{cluster="well", instance="d1"}', values: 1x30 2x50 }
-      - { series: 'twinrail_path_up{cluster="well", instance="d1", peer="servers/s1", rail="A"}', values: 1x80 }
-      - { series: 'twinrail_path_up{cluster="well", instance="d1", peer="servers/s1", rail="B"}', values: 1x80 }
-      - { series: 'twinrail_path_up{cluster="well", instance="d1", peer="directors/d2", rail="A"}', values: 1x80 }
-      - { series: 'twinrail_path_up{cluster="well", instance="d1", peer="directors/d2", rail="B"}', values: 1x80 }
-      - { series: 'twinrail_vhba_admitted{cluster="well", instance="d1", adapter="7"}', values: 1x80 }
-      - { series: 'twinrail_frames_dropped_total{cluster="well", instance="d1", cause="unknown_unicast"}', values: 0+5x80 }
-      # A failover and a restart are over within a minute, so no alert fires.
-      - { series: 'up{job="twinrail", cluster="restart", instance="d1"}', values: 1x20 0x2 1x58 }
-      - { series: 'up{job="twinrail", cluster="restart", instance="d2"}', values: 1x80 }
-      - { series: 'up{job="twinrail", cluster="restart", instance="d3"}', values: 1x80 }
-      - { series: 'twinrail_lease_seconds{cluster="restart", instance="d1"}', values: 1.3x20 0x2 1.3x58 }
-      - { series: 'twinrail_lease_seconds{cluster="restart", instance="d2"}', values: 1.3x80 }
-      - { series: 'twinrail_path_up{cluster="restart", instance="d1", peer="servers/s1", rail="A"}', values: 1x20 0x2 1x58 }
-      - { series: 'twinrail_path_up{cluster="restart", instance="d1", peer="servers/s1", rail="B"}', values: 1x20 0x2 1x58 }
-      - { series: 'twinrail_vhba_admitted{cluster="restart", instance="d1", adapter="7"}', values: 1x20 0 1x59 }
-      - { series: 'twinrail_frames_dropped_total{cluster="restart", instance="d1", cause="no_uplink"}', values: 0x20 40x60 }
-      # One of three directors is off, and one of five.
-      - { series: 'up{job="twinrail", cluster="one-off", instance="d1"}', values: 1x80 }
-      - { series: 'up{job="twinrail", cluster="one-off", instance="d2"}', values: 1x80 }
-      - { series: 'up{job="twinrail", cluster="one-off", instance="d3"}', values: 0x80 }
-      - { series: 'twinrail_lease_seconds{cluster="one-off", instance="d1"}', values: 1.3x80 }
-      - { series: 'twinrail_losses_tolerated{cluster="one-off", instance="d1"}', values: 0x80 }
-      - { series: 'twinrail_losses_tolerated{cluster="one-off", instance="d2"}', values: 0x80 }
-      - { series: 'twinrail_path_up{cluster="one-off", instance="d1", peer="directors/d3", rail="A"}', values: 0x80 }
-      - { series: 'twinrail_path_up{cluster="one-off", instance="d1", peer="directors/d3", rail="B"}', values: 0x80 }
-      - { series: 'twinrail_path_up{cluster="one-off", instance="d1", peer="servers/s1", rail="A"}', values: 1x80 }
-      - { series: 'twinrail_path_up{cluster="one-off", instance="d1", peer="servers/s1", rail="B"}', values: 1x80 }
-      - { series: 'up{job="twinrail", cluster="one-of-five", instance="d1"}', values: 1x80 }
-      - { series: 'up{job="twinrail", cluster="one-of-five", instance="d2"}', values: 1x80 }
-      - { series: 'up{job="twinrail", cluster="one-of-five", instance="d3"}', values: 1x80 }
-      - { series: 'up{job="twinrail", cluster="one-of-five", instance="d4"}', values: 1x80 }
-      - { series: 'up{job="twinrail", cluster="one-of-five", instance="d5"}', values: 0x80 }
-      - { series: 'twinrail_lease_seconds{cluster="one-of-five", instance="d1"}', values: 1.3x80 }
-      - { series: 'twinrail_losses_tolerated{cluster="one-of-five", instance="d1"}', values: 1x80 }
-      - { series: 'twinrail_disk_used_ratio{cluster="one-of-five", instance="d2"}', values: 0.9x80 }
-      # All directors are off; all are running, but without a quorum.
+      - series: 'twinrail_problem{cluster="well", acknowledged="false", severity="critical", reason="no_home"}'
+        values: _x10 1 1 stale
+      - series: 'twinrail_problem{cluster="well", acknowledged="true", severity="critical", reason="service_failed"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="well", acknowledged="false", severity="info", reason="cluster_open"}'
+        values: 1x80
+      # All directors are off; none has a quorum; only d2 has none; they are too old; an election every minute.
       - { series: 'up{job="twinrail", cluster="dark", instance="d1"}', values: 0x80 }
-      - { series: 'up{job="twinrail", cluster="dark", instance="d2"}', values: 0x80 }
-      - { series: 'up{job="twinrail", cluster="dark", instance="d3"}', values: 0x80 }
       - { series: 'up{job="twinrail", cluster="split", instance="d1"}', values: 1x80 }
-      - { series: 'up{job="twinrail", cluster="split", instance="d2"}', values: 1x80 }
-      - { series: 'up{job="twinrail", cluster="split", instance="d3"}', values: 1x80 }
       - { series: 'twinrail_lease_seconds{cluster="split", instance="d1"}', values: 0x80 }
-      - { series: 'twinrail_lease_seconds{cluster="split", instance="d2"}', values: 0x80 }
-      - { series: 'twinrail_lease_seconds{cluster="split", instance="d3"}', values: 0x80 }
-      # d2 is cut off from the others; d2 lacks their changes.
       - { series: 'twinrail_lease_seconds{cluster="cut-off", instance="d1"}', values: 1.3x80 }
       - { series: 'twinrail_lease_seconds{cluster="cut-off", instance="d2"}', values: 0x80 }
-      - { series: 'twinrail_applied_revision{cluster="behind", instance="d1"}', values: 100+9x80 }
-      - { series: 'twinrail_applied_revision{cluster="behind", instance="d2"}', values: 100x80 }
-      # An election every minute.
+      - { series: 'twinrail_problems{cluster="cut-off", instance="d1"}', values: 1x80 }
+      - series: 'twinrail_problem{cluster="cut-off", acknowledged="false", severity="warning",
+          reason="director_unreachable"}'
+        values: 1x80
+      - { series: 'twinrail_lease_seconds{cluster="old", instance="d1"}', values: 1.3x80 }
       - { series: 'twinrail_term{cluster="restless", instance="d1"}', values: 1+0.5x80 }
-      # A rail, a server, and one cable of a server.
-      - { series: 'twinrail_path_up{cluster="rail", instance="d1", peer="servers/s1", rail="A"}', values: 1x80 }
-      - { series: 'twinrail_path_up{cluster="rail", instance="d1", peer="servers/s1", rail="B"}', values: 0x80 }
-      - { series: 'twinrail_path_up{cluster="rail", instance="d1", peer="directors/d2", rail="A"}', values: 1x80 }
-      - { series: 'twinrail_path_up{cluster="rail", instance="d1", peer="directors/d2", rail="B"}', values: 0x80 }
-      - { series: 'twinrail_path_up{cluster="server", instance="d1", peer="servers/s1", rail="A"}', values: 0x80 }
-      - { series: 'twinrail_path_up{cluster="server", instance="d1", peer="servers/s1", rail="B"}', values: 0x80 }
-      - { series: 'twinrail_path_up{cluster="server", instance="d1", peer="servers/s2", rail="A"}', values: 1x80 }
-      - { series: 'twinrail_path_up{cluster="server", instance="d1", peer="servers/s2", rail="B"}', values: 1x80 }
-      - { series: 'twinrail_path_up{cluster="cable", instance="d1", peer="servers/s1", rail="A"}', values: 0x80 }
-      - { series: 'twinrail_path_up{cluster="cable", instance="d1", peer="servers/s1", rail="B"}', values: 1x80 }
-      - { series: 'twinrail_path_up{cluster="cable", instance="d1", peer="servers/s2", rail="A"}', values: 1x80 }
-      - { series: 'twinrail_path_up{cluster="cable", instance="d1", peer="servers/s2", rail="B"}', values: 1x80 }
-      # A disk that waits for its SAN, and a LAN that no director reaches.
-      - { series: 'twinrail_vhba_admitted{cluster="disk", instance="d1", adapter="7"}', values: 0x80 }
-      - { series: 'twinrail_frames_dropped_total{cluster="lan", instance="d1", cause="no_uplink"}', values: 0+30x80 }
-      # One port's cable is out.
-      - { series: 'twinrail_uplink_up{cluster="port", instance="d1", lan="prod", port="lan0"}', values: 0x80 }
-      - { series: 'twinrail_uplink_up{cluster="port", instance="d2", lan="prod", port="lan0"}', values: 1x80 }
-      - { series: 'twinrail_uplink_up{cluster="well", instance="d1", lan="prod", port="lan0"}', values: 1x10 0x4 1x65 }
-      - { series: 'twinrail_san_up{cluster="san", instance="d1", san="disks", port="192.0.2.7:3260"}', values: 0x80 }
-      - { series: 'twinrail_san_up{cluster="san", instance="d2", san="disks", port="192.0.2.7:3260"}', values: 1x80 }
-      # Adapters without a home, and adapters that cannot fail over.
-      - { series: 'twinrail_adapters_without_home{cluster="homeless", instance="d1"}', values: 0x80 }
-      - { series: 'twinrail_adapters_without_home{cluster="homeless", instance="d2"}', values: 4x80 }
-      - { series: 'twinrail_adapters_without_successor{cluster="last-home", instance="d2"}', values: 9x80 }
-      - { series: 'twinrail_adapters_without_home{cluster="well", instance="d1"}', values: 0x10 4 0x69 }
-      - { series: 'twinrail_adapters_without_successor{cluster="well", instance="d1"}', values: 0x10 9x4 0x66 }
-      # Profiles on a lost server, and profiles without a spare.
-      - { series: 'twinrail_profiles_stranded{cluster="stranded", instance="d1"}', values: 2x80 }
-      - { series: 'twinrail_profiles_stranded{cluster="stranded", instance="d2"}', values: 0x80 }
-      - { series: 'twinrail_profiles_uncovered{cluster="no-spare", instance="d1"}', values: 1x80 }
-      - { series: 'twinrail_profiles_uncovered{cluster="restart", instance="d2"}', values: 0x20 1x10 0x49 }
-      # Security.
-      - { series: 'twinrail_adapter_qos_not_enforced{cluster="qos", adapter="1", reason="qos_foreign_qdisc"}', values: 1x80 }
-      - { series: 'twinrail_adapter_qos_not_enforced{cluster="well", adapter="1", reason="qos_rdma_rail"}', values: 1x80 }
-      - { series: 'twinrail_insecure{cluster="open", instance="d1", why="no_security_section"}', values: 1x80 }
-      - { series: 'twinrail_insecure{cluster="well", instance="d1", why="on_purpose"}', values: 1x80 }
-      - { series: 'twinrail_certificate_seconds_left{cluster="old-ca", instance="d1", holder="ca"}', values: 86400x80 }
-      - { series: 'twinrail_certificate_seconds_left{cluster="well", instance="d1", holder="servers/s1"}', values: 86400x80 }
+      # An application keeps failing in different ways.
+      - series: 'twinrail_problem{cluster="loop", acknowledged="false", severity="critical", reason="service_failed"}'
+        values: _x67 1 stale 1 stale
+      - series: 'twinrail_problem{cluster="loop", acknowledged="false", severity="critical", reason="check_failed"}'
+        values: _x68 1 stale 1
+      # A problem for each specific rule.
+      - { series: 'up{job="twinrail", cluster="all", instance="d1"}', values: 1x80 }
+      - { series: 'up{job="twinrail", cluster="all", instance="d2"}', values: 1x80 }
+      - { series: 'up{job="twinrail", cluster="all", instance="d3"}', values: 1x80 }
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="critical", reason="no_home"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="critical", reason="server_offline"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="critical",
+          reason="san_session_failed"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="warning", reason="quorum_at_risk"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="warning", reason="no_successor"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="warning", reason="rail_down"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="warning", reason="path_down"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="warning", reason="store_disk_full"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="warning", reason="no_lease"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="warning", reason="director_behind"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="warning", reason="no_spare"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="warning", reason="uplink_down",
+          part="lans/prod"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="warning", reason="uplink_down",
+          subject="sans/fast"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="warning", reason="qos_foreign_qdisc"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="warning", reason="cluster_open"}'
+        values: 1x80
+      - series: 'twinrail_problem{cluster="all", acknowledged="false", severity="warning", reason="ca_expires"}'
+        values: 1x80
     promql_expr_test:
       # Every alert that fires in the end, and how often.
-      - expr: count by (alertname, cluster) (ALERTS{alertstate="firing"})
+      - expr: count by (alertname, cluster, severity) (ALERTS{alertstate="firing"})
         eval_time: 35m
         exp_samples:
-          - { labels: '{alertname="TwinrailClusterDown", cluster="dark"}', value: 1 }
-          - { labels: '{alertname="TwinrailClusterDown", cluster="split"}', value: 1 }
-          - { labels: '{alertname="TwinrailNoDirectorToSpare", cluster="one-off"}', value: 1 }
-          - { labels: '{alertname="TwinrailAdaptersWithoutHome", cluster="homeless"}', value: 1 }
-          - { labels: '{alertname="TwinrailAdaptersWithoutSuccessor", cluster="last-home"}', value: 1 }
-          - { labels: '{alertname="TwinrailStoreDiskNearlyFull", cluster="one-of-five"}', value: 1 }
-          - { labels: '{alertname="TwinrailDirectorDown", cluster="dark"}', value: 3 }
-          - { labels: '{alertname="TwinrailDirectorDown", cluster="one-off"}', value: 1 }
-          - { labels: '{alertname="TwinrailDirectorDown", cluster="one-of-five"}', value: 1 }
-          - { labels: '{alertname="TwinrailDirectorWithoutLease", cluster="cut-off"}', value: 1 }
-          - { labels: '{alertname="TwinrailDirectorBehind", cluster="behind"}', value: 1 }
-          - { labels: '{alertname="TwinrailElections", cluster="restless"}', value: 1 }
-          - { labels: '{alertname="TwinrailRailDown", cluster="rail"}', value: 1 }
-          - { labels: '{alertname="TwinrailServerUnreachable", cluster="server"}', value: 1 }
-          - { labels: '{alertname="TwinrailProfilesStranded", cluster="stranded"}', value: 1 }
-          - { labels: '{alertname="TwinrailProfilesUncovered", cluster="no-spare"}', value: 1 }
-          - { labels: '{alertname="TwinrailOneRailLeft", cluster="cable"}', value: 1 }
-          - { labels: '{alertname="TwinrailDiskHeld", cluster="disk"}', value: 1 }
-          - { labels: '{alertname="TwinrailLanPortUnplugged", cluster="port"}', value: 1 }
-          - { labels: '{alertname="TwinrailSanNotReached", cluster="san"}', value: 1 }
-          - { labels: '{alertname="TwinrailLanPortDown", cluster="lan"}', value: 1 }
-          - { labels: '{alertname="TwinrailQosNotEnforced", cluster="qos"}', value: 1 }
-          - { labels: '{alertname="TwinrailInsecure", cluster="open"}', value: 1 }
-          - { labels: '{alertname="TwinrailCaEnds", cluster="old-ca"}', value: 1 }
+          - { labels: '{alertname="TwinrailClusterDown", cluster="dark", severity="critical"}', value: 1 }
+          - { labels: '{alertname="TwinrailDirectorDown", cluster="dark", severity="warning"}', value: 1 }
+          - { labels: '{alertname="TwinrailClusterDown", cluster="split", severity="critical"}', value: 1 }
+          - { labels: '{alertname="TwinrailProblem", cluster="cut-off", severity="warning"}', value: 1 }
+          - { labels: '{alertname="TwinrailNoProblemList", cluster="old", severity="warning"}', value: 1 }
+          - { labels: '{alertname="TwinrailElections", cluster="restless", severity="warning"}', value: 1 }
+          - { labels: '{alertname="TwinrailOutage", cluster="loop", severity="critical"}', value: 1 }
+          - { labels: '{alertname="TwinrailAdaptersWithoutHome", cluster="all", severity="critical"}', value: 1 }
+          - { labels: '{alertname="TwinrailServerUnreachable", cluster="all", severity="critical"}', value: 1 }
+          - { labels: '{alertname="TwinrailDiskHeld", cluster="all", severity="critical"}', value: 1 }
+          - { labels: '{alertname="TwinrailNoDirectorToSpare", cluster="all", severity="critical"}', value: 1 }
+          - { labels: '{alertname="TwinrailAdaptersWithoutSuccessor", cluster="all", severity="critical"}', value: 1 }
+          - { labels: '{alertname="TwinrailRailDown", cluster="all", severity="critical"}', value: 1 }
+          - { labels: '{alertname="TwinrailOneRailLeft", cluster="all", severity="warning"}', value: 1 }
+          - { labels: '{alertname="TwinrailStoreDiskNearlyFull", cluster="all", severity="warning"}', value: 1 }
+          - { labels: '{alertname="TwinrailDirectorWithoutLease", cluster="all", severity="warning"}', value: 1 }
+          - { labels: '{alertname="TwinrailDirectorBehind", cluster="all", severity="warning"}', value: 1 }
+          - { labels: '{alertname="TwinrailProfilesUncovered", cluster="all", severity="warning"}', value: 1 }
+          - { labels: '{alertname="TwinrailLanPortUnplugged", cluster="all", severity="warning"}', value: 1 }
+          - { labels: '{alertname="TwinrailSanNotReached", cluster="all", severity="warning"}', value: 1 }
+          - { labels: '{alertname="TwinrailQosNotEnforced", cluster="all", severity="warning"}', value: 1 }
+          - { labels: '{alertname="TwinrailInsecure", cluster="all", severity="warning"}', value: 1 }
+          - { labels: '{alertname="TwinrailCaEnds", cluster="all", severity="warning"}', value: 1 }
       # Nothing ever fires here.
-      - expr: max_over_time(ALERTS{alertstate="firing", cluster=~"well|restart"}[35m])
+      - expr: max_over_time(ALERTS{alertstate="firing", cluster="well"}[35m])
         eval_time: 35m
         exp_samples: []
+
+  # No director has the list from 3 to 10 minutes. Then d2 has it, with another adapter, until the problem clears.
+  - interval: 30s
+    input_series:
+      - { series: 'up{job="twinrail", cluster="c", instance="d1"}', values: 1x30 }
+      - { series: 'twinrail_problems{cluster="c", instance="d1"}', values: 1x5 stale }
+      - { series: 'twinrail_problems{cluster="c", instance="d2"}', values: _x20 1x4 0x5 }
+      - series: 'twinrail_problem{cluster="c", instance="d1", acknowledged="false", severity="critical",
+          reason="disk_stalled", subject="sans/fast", affected="db/hba0"}'
+        values: 1x5 stale
+      - series: 'twinrail_problem{cluster="c", instance="d2", acknowledged="false", severity="critical",
+          reason="disk_stalled", subject="sans/fast", affected="db/hba0, web/hba0"}'
+        values: _x20 1x4 stale
+      - series: 'twinrail_problem{cluster="c", instance="d1", acknowledged="false", severity="critical",
+          reason="service_failed", subject="profiles/app", affected="app"}'
+        values: 1x5 stale
+    alert_rule_test:
+      - alertname: TwinrailOutage
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { cluster: c, severity: critical, subject: profiles/app }
+            exp_annotations:
+              summary: "profiles/app: SERVICE_FAILED affects app"
+              description: &advice >-
+                Run `twinrail problem list` for the cause and the next step. Acknowledging it ends this alert.
+      - alertname: TwinrailDiskHeld
+        eval_time: 9m30s
+        exp_alerts:
+          - exp_labels: &stalled { cluster: c, severity: critical, subject: sans/fast, reason: disk_stalled }
+            exp_annotations: { summary: "sans/fast: DISK_STALLED affects db/hba0", description: *advice }
+      - alertname: TwinrailDiskHeld
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: *stalled
+            exp_annotations: { summary: "sans/fast: DISK_STALLED affects db/hba0, web/hba0", description: *advice }
+      - { alertname: TwinrailDiskHeld, eval_time: 12m30s, exp_alerts: [] }

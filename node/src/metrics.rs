@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::http::{StatusCode, header};
@@ -44,6 +45,11 @@ pub struct Families<'a>(pub DescriptorEncoder<'a>);
 impl Families<'_> {
     pub fn counters(&mut self, name: &str, help: &str, rows: impl IntoIterator<Item = (Labels, u64)>) -> fmt::Result {
         self.family(name, help, rows.into_iter().map(|(labels, value)| (labels, ConstCounter::new(value))))
+    }
+
+    /// Counters of time, in seconds.
+    pub fn durations(&mut self, name: &str, help: &str, rows: impl Iterator<Item = (Labels, Duration)>) -> fmt::Result {
+        self.family(name, help, rows.map(|(labels, time)| (labels, ConstCounter::new(time.as_secs_f64()))))
     }
 
     pub fn gauges(&mut self, name: &str, help: &str, rows: impl IntoIterator<Item = (Labels, f64)>) -> fmt::Result {

@@ -14,8 +14,8 @@ use serde_json::Value;
 use twinrail_chaos_tests::lab::scenario::{DEVICES, eventually, network_lines, wait_until};
 use twinrail_chaos_tests::lab::{Layout, shell};
 use twinrail_chaos_tests::nemesis::clients::spoof::Spoofer;
-use twinrail_datapath::Cause;
 use twinrail_proto::domain::MacAddress;
+use twinrail_proto::grpc::v1::Reason;
 
 use crate::harness::with_disk;
 
@@ -64,6 +64,7 @@ fn every_metric_that_they_name_is_exported_and_the_reference_is_current() -> Res
         cli.run_all(network_lines())?;
         cli.run("profile create web-1 --template web")?;
         cli.run("profile deploy web-1 --server s1")?;
+        cli.run("vhba update db-1/hba0 --luns 1,7 --yes")?;
         let names = lab.layout.director_names();
         wait_until(TOLD_WITHIN, "all metrics that alerts and dashboard name", || {
             let told: Result<Vec<String>> = names.iter().map(|name| lab.metrics(name)).collect();
@@ -73,6 +74,8 @@ fn every_metric_that_they_name_is_exported_and_the_reference_is_current() -> Res
             Ok(missing.is_empty())
         })?;
         let told = || names.iter().map(|name| lab.metrics(name)).collect::<Result<String>>();
+        let problem = r#"acknowledged="false",subject="sans/disks",part="",affected="db-1/hba0"} 1"#;
+        wait_until(TOLD_WITHIN, "the missing LUN's problem", || Ok(told()?.contains(problem)))?;
         for cause in ["wrong_mac", "wrong_vlan"] {
             ensure!(told()?.contains(&format!("\",cause=\"{cause}\"}} 0\n")), "no adapter counts {cause} from 0");
         }
@@ -88,8 +91,9 @@ fn every_metric_that_they_name_is_exported_and_the_reference_is_current() -> Res
 
 /// A scrape omits metrics that have no series, so the source code determines how many metrics to wait for.
 fn check_reference(scrape: impl Fn() -> Result<String>) -> Result<()> {
-    let source = read("../src/director/metrics.rs")?;
-    let defined: usize = [".gauge(", ".gauges(", ".counters("].iter().map(|it| source.matches(it).count()).sum();
+    let source = read("../src/director/metrics/mod.rs")? + &read("../src/director/metrics/cluster.rs")?;
+    let defined: usize =
+        [".gauge(", ".gauges(", ".counters(", ".durations("].iter().map(|it| source.matches(it).count()).sum();
     let defined = defined - source.matches(".counters()").count();
     let rows = eventually(TOLD_WITHIN, &format!("a series for each of the {defined} metrics"), || {
         let text = scrape()?;
@@ -109,13 +113,22 @@ fn reference_row(family: &str) -> Option<[String; 4]> {
     Some([format!("`{name}`"), kind.to_owned(), labels.join(", "), help.to_owned()])
 }
 
-/// The datapath knows its causes of drops.
+/// The general rules must exclude exactly the reasons that have a rule of their own.
 #[test]
-fn every_cause_that_they_name_is_counted() -> Result<()> {
+fn each_problem_has_one_alert() -> Result<()> {
     let alerts = read("alerts.yml")?;
-    let named: Vec<&str> = alerts.split("cause=~\"").skip(1).flat_map(|rest| rest.split('"').take(1)).collect();
-    let counted = |cause: &str| Cause::ALL.iter().any(|it| it.name() == cause);
-    ensure!(!named.is_empty() && named.iter().flat_map(|it| it.split('|')).all(counted), "not counted: {named:?}");
+    let exists = |reason: &&str| Reason::from_str_name(&format!("REASON_{}", reason.to_uppercase())).is_some();
+    for severity in ["critical", "warning"] {
+        let start = format!("unacknowledged{{severity=\"{severity}\"");
+        let selectors = alerts.split(&start).skip(1).flat_map(|rest| rest.split('}').next());
+        let reasons = |matcher| -> BTreeSet<&str> {
+            let values = selectors.clone().flat_map(|selector| selector.split(matcher).skip(1));
+            values.flat_map(|rest| rest.split('"').nth(1)).flat_map(|value| value.split('|')).collect()
+        };
+        let named = reasons("reason=");
+        ensure!(!named.is_empty() && named.iter().all(exists), "not all are reasons: {named:?}");
+        assert_eq!(named, reasons("reason!"));
+    }
     Ok(())
 }
 

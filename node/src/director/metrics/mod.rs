@@ -1,8 +1,12 @@
 //! A director's Prometheus metrics: its own, those of its datapath, and those of its vHBAs.
 
+mod cluster;
+
 use std::collections::BTreeMap;
 use std::fmt;
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::DescriptorEncoder;
 use twinrail_control::fleet;
@@ -25,7 +29,14 @@ use crate::qos_status::is_fault;
 const ISOLATION_CAUSES: [Cause; 2] = [Cause::WrongMac, Cause::WrongVlan];
 
 pub struct DirectorMetrics {
-    pub core: SharedCore,
+    core: SharedCore,
+    failovers: Mutex<cluster::FailoverCounts>,
+}
+
+impl DirectorMetrics {
+    pub fn new(core: SharedCore) -> Self {
+        Self { core, failovers: Mutex::new(cluster::FailoverCounts::since(clock::unix_millis())) }
+    }
 }
 
 impl fmt::Debug for DirectorMetrics {
@@ -38,6 +49,9 @@ impl Collector for DirectorMetrics {
     fn encode(&self, encoder: DescriptorEncoder) -> fmt::Result {
         let mut families = Families(encoder);
         director(&self.core, &mut families)?;
+        cluster::problems(&self.core, &mut families)?;
+        cluster::resources(&self.core, &mut families)?;
+        self.failovers.lock().encode(&self.core.state.read(), &mut families)?;
         spares(&self.core, &mut families)?;
         security(&self.core, &mut families)?;
         datapath(&self.core, &mut families)?;
@@ -267,6 +281,10 @@ fn vhbas(core: &Core, families: &mut Families<'_>) -> fmt::Result {
     let facts = core.vhbas.shared.facts();
     let of = |pick: fn(&Facts) -> u64| facts.iter().map(move |(id, it)| (vec![("adapter", id.to_string())], pick(it)));
     families.counters("vhba_commands", "SCSI commands sent to the SAN", of(|it| it.counters.commands))?;
+    let completed = of(|facts| facts.counters.completed);
+    families.counters("vhba_commands_completed", "SCSI commands answered by the SAN", completed)?;
+    let times = of(|facts| facts.counters.latency_us).map(|(labels, time)| (labels, Duration::from_micros(time)));
+    families.durations("vhba_command_seconds", "Total time that the SAN took for the answered commands", times)?;
     families.counters("vhba_read_octets", "Bytes read from the SAN", of(|it| it.counters.read_octets))?;
     families.counters("vhba_written_octets", "Bytes written to the SAN", of(|it| it.counters.written_octets))?;
     families.counters("vhba_logins", "Logins answered by the SAN", of(|it| it.logins))?;
