@@ -18,6 +18,8 @@ const REQUEST_LENGTH: usize = 30;
 
 /// Stands behind the mark, and tells the process that announces from others.
 pub(crate) type Signature = [u8; 4];
+/// In an untagged frame.
+pub(crate) const SIGNATURE_OFFSET: usize = 2 * size_of::<MacBytes>() + REQUEST_LENGTH + MARK.len();
 
 pub(crate) const BROADCAST: MacBytes = [0xff; 6];
 

@@ -20,6 +20,7 @@ pub mod kernel;
 pub mod memory;
 pub mod monitor;
 pub(crate) mod pair;
+pub mod probe_port;
 pub mod tap;
 pub mod vm;
 

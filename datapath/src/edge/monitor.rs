@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Relaxed};
 use twinrail_datapath_sys::{PacketSocket, link_facts, switch_offloads_off};
 use twinrail_proto::rail::{EthernetHeader, MacBytes, VlanTag, is_group};
 
+use super::probe_port::VLAN_PROBE;
 use crate::announcement::{BROADCAST, Signature, port_probe};
 use crate::kernel::lock;
 use crate::rail::Nanos;
@@ -109,7 +110,8 @@ impl PortMonitor {
     /// Handles the frame if it is a probe, and returns whether it was.
     pub(crate) fn on_announcement(&self, by: Signature, frame: &EthernetHeader) -> bool {
         if ![REQUEST, REPLY].contains(&by) {
-            return false;
+            // VLAN probes are read from their own socket.
+            return by == VLAN_PROBE;
         }
         let mut state = lock(&self.state);
         let own = |mac| state.macs().iter().position(|it| *it == mac);

@@ -45,8 +45,21 @@ impl PacketSocket {
         )
     }
 
-    /// Receives the frames for which these classic BPF instructions compute `wanted`.
+    /// Receives the frames that have `signature` at this offset, not counting a VLAN tag. Its own frames have priority
+    /// over data. The device does not become promiscuous.
+    pub fn open_for_signature(index: c_int, offset: u32, signature: [u8; 4]) -> io::Result<Self> {
+        let fd = Self::filtered(&[(LOAD_WORD, offset)], u32::from_be_bytes(signature))?;
+        socket::set_control_priority(&fd)?;
+        bind(&fd, index, libc::ETH_P_ALL)?;
+        Ok(Self { fd })
+    }
+
     fn open_if(index: c_int, computation: &[(u32, u32)], wanted: u32) -> io::Result<Self> {
+        Self::open_with(Self::filtered(computation, wanted)?, index)
+    }
+
+    /// An unbound socket for the frames for which these classic BPF instructions compute `wanted`.
+    fn filtered(computation: &[(u32, u32)], wanted: u32) -> io::Result<OwnedFd> {
         let step = |code: u32, jf, k| libc::sock_filter { code: code as u16, jt: 0, jf, k };
         let mut steps: Vec<_> = computation.iter().map(|&(code, k)| step(code, 0, k)).collect();
         steps.push(step(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, 1, wanted));
@@ -55,7 +68,7 @@ impl PacketSocket {
         // The kernel copies the steps during the call.
         let filter = libc::sock_fprog { len: steps.len() as u16, filter: steps.as_mut_ptr() };
         socket::set_option(&fd, libc::SOL_SOCKET, libc::SO_ATTACH_FILTER, filter)?;
-        Self::open_with(fd, index)
+        Ok(fd)
     }
 
     /// Sends on the device, and receives its frames of one EtherType. The device does not become promiscuous.
@@ -76,6 +89,18 @@ impl PacketSocket {
     /// Receives an offload header and a frame, cut off at the end of the buffer. Does not wait.
     pub fn receive(&self, buffer: &mut [u8]) -> io::Result<usize> {
         Ok(rustix::net::recv(&self.fd, buffer, RecvFlags::DONTWAIT)?.0)
+    }
+
+    /// The number of frames that did not fit into the receive buffer since the last call.
+    pub fn take_drops(&self) -> io::Result<u32> {
+        let mut statistics = libc::tpacket_stats { tp_packets: 0, tp_drops: 0 };
+        let mut length = size_of::<libc::tpacket_stats>() as libc::socklen_t;
+        let value = (&raw mut statistics).cast();
+        // SAFETY: `value` is `length` writable bytes, and both outlive the call.
+        check(unsafe {
+            libc::getsockopt(self.fd.as_raw_fd(), libc::SOL_PACKET, libc::PACKET_STATISTICS, value, &raw mut length)
+        })?;
+        Ok(statistics.tp_drops)
     }
 
     /// Sends an offload header and a frame.
