@@ -29,6 +29,7 @@
 //! | [`ahead`] | which director a server uses before a commit | "Switch without waiting" |
 //! | [`takeover`] | what a vHBA's new home does before its first command | "Storage fence" |
 //! | [`uplinks`] | which of a director's LAN and SAN ports are usable | "Plan, commit, execute" |
+//! | [`vlan_probes`] | which director's LAN port lacks a VLAN, or drops long frames | "Plan, commit, execute" |
 //! | [`timing`] | which timeouts a machine uses while they are being changed | "Serve under a lease" |
 //! | [`election`] | which surviving director stands for election, and when | none: it affects only speed |
 
@@ -47,6 +48,7 @@ pub mod takeover;
 mod time;
 pub mod timing;
 pub mod uplinks;
+pub mod vlan_probes;
 
 pub use health::Health;
 pub use time::Moment;

@@ -43,7 +43,7 @@ pub struct Request {
 pub enum GrantError {
     #[error("the lease grant is for request {0}, which is unknown or was already answered")]
     Unknown(u64),
-    #[error("the lease grant for request {sequence} arrived after {age:?}, when the lease had already expired")]
+    #[error("the lease grant for request {sequence} arrived after {age:.1?}, when the lease had already expired")]
     TooLate { sequence: u64, age: Duration },
 }
 

@@ -2,6 +2,7 @@ use twinrail_proto::domain::{AdminState, DirectorRole, Name};
 
 use super::view::{AdapterView, DirectorView, Reach};
 use crate::Health;
+use crate::vlan_probes::Probe;
 
 /// Why a director cannot serve an adapter.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -16,6 +17,8 @@ pub enum Unfit {
     NoUplink { director: Name, network: Name },
     #[error("the port of director {director} on {network} does not work; see `twinrail director show {director}`")]
     UplinkDown { director: Name, network: Name },
+    #[error("the port of director {director} on {network} does not pass {probe}; see `twinrail problem list`")]
+    ProbeFailed { director: Name, network: Name, probe: Probe },
     #[error("server {server} has no path to director {director}")]
     OutOfReach { server: Name, director: Name },
 }
@@ -43,6 +46,9 @@ pub(super) fn may_get(director: &DirectorView, adapter: &AdapterView, reach: &Re
     let (down, in_doubt) = (&director.uplinks_down, &director.uplinks_in_doubt);
     if adapter.needs_uplink && (down.contains(&adapter.network) || in_doubt.contains(&adapter.network)) {
         return Err(Unfit::UplinkDown { director: director.name.clone(), network: adapter.network.1.clone() });
+    }
+    if let Some(&probe) = director.failed_probes.get(&adapter.id) {
+        return Err(Unfit::ProbeFailed { director: director.name.clone(), network: adapter.network.1.clone(), probe });
     }
     match adapter.server() {
         Some(server) if !reach.allows(server, director.name) => {

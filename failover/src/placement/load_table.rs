@@ -115,7 +115,8 @@ impl<'v> LoadTable<'v> {
     pub fn piece(&mut self, adapter: &'v AdapterView<'v>) -> Option<Piece<'v>> {
         let server = self.number_of(adapter.server()?);
         let network = self.network(adapter);
-        let able = self.keeping & network.working & self.reached[server];
+        let passing = pick(&self.directors, |director| !director.failed_probes.contains_key(&adapter.id));
+        let able = self.keeping & network.working & passing & self.reached[server];
         let home = adapter.home.director.as_ref().and_then(|it| self.place_of(it));
         let ready = self.fit & able & network.reliable;
         let candidates = self.with_spares_last(ready, network.meant);

@@ -108,6 +108,15 @@ pub fn on_uplink_lost(view: &View, director: &Name, network: NetworkKey<'_>) -> 
     leave(view, director, |piece| piece.adapter.needs_uplink && piece.adapter.network == network)
 }
 
+/// Like [`on_uplink_lost`], but only for the vNICs whose VLAN probes the director fails.
+pub fn on_probes_failed(view: &View, director: &Name, network: NetworkKey<'_>) -> Plan {
+    let Some(found) = view.directors.iter().find(|candidate| candidate.name == director) else {
+        return Plan::default();
+    };
+    let is_affected = |piece: &Piece| found.failed_probes.contains_key(&piece.adapter.id);
+    leave(view, director, |piece| piece.adapter.network == network && is_affected(piece))
+}
+
 /// Moves a server's adapters from a director that it cannot reach to directors that it can. Nothing moves if the server
 /// reaches no director or its paths are unknown, since no other home would be better. Nor does anything move if the
 /// path is back: a new leader may learn of a loss that has already healed.

@@ -5,6 +5,7 @@ use twinrail_proto::domain::{
 };
 
 use crate::Health;
+use crate::vlan_probes::Probe;
 
 /// Identifies a LAN or a SAN. The adapter kind distinguishes them, because a LAN and a SAN may have the same name.
 pub type NetworkKey<'a> = (AdapterKind, &'a Name);
@@ -34,6 +35,8 @@ pub struct DirectorView<'a> {
     pub uplinks_down: BTreeSet<NetworkKey<'a>>,
     /// The networks in `uplinks` whose port may be down. The director keeps its adapters on them, but gets no new ones.
     pub uplinks_in_doubt: BTreeSet<NetworkKey<'a>>,
+    /// The vNICs whose frames the director's port does not pass, each with a probe that shows this.
+    pub failed_probes: BTreeMap<AdapterId, Probe>,
     pub reservable: Reservable<'a>,
 }
 

@@ -11,6 +11,7 @@ use twinrail_raft_store::state::{Operation, State};
 
 use crate::World;
 use crate::receipt::{Loss, receipt, receipt_moves};
+use crate::world::VlanFault;
 
 /// The losses that may require new homes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -49,6 +50,12 @@ impl Change {
                 let plan = placement::on_uplink_lost(view, director, (kind, &network.name));
                 Self::of(state, cause, Some(Loss { last_seen: since, detected: since }), plan)
             };
+            let probes_failed = |fault: &VlanFault| {
+                let (director, _) = state.directors().iter().find(|(_, stored)| stored.value.id == fault.director)?;
+                let plan = placement::on_probes_failed(view, director, (AdapterKind::Vnic, &fault.lan));
+                let cause = FailoverCause::UplinkLost { director: director.clone(), lan: fault.lan.clone() };
+                Self::of(state, cause, Some(Loss { last_seen: fault.changed, detected: fault.changed }), plan)
+            };
             let drain = |Director { name, .. }: &Director| {
                 Self::of(state, FailoverCause::Drain(name.clone()), None, placement::drain(view, name))
             };
@@ -60,6 +67,7 @@ impl Change {
             let change = losses.directors.iter().find_map(director_lost);
             change
                 .or_else(|| lost_ports(state, world).into_iter().find_map(port_lost))
+                .or_else(|| world.vlan_faults.iter().find_map(probes_failed))
                 .or_else(|| directors.filter(|it| it.admin_state == AdminState::Drained).find_map(drain))
                 .or_else(|| std::iter::from_fn(|| losses.paths.pop_first()).find_map(paths_lost))
                 .or_else(|| Self::of(state, FailoverCause::Homeless, None, placement::refresh(view)))

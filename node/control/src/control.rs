@@ -143,6 +143,10 @@ impl Control {
             }
             Event::Traffic(counters) => self.spares.on_traffic(&counters, now.moment),
             Event::Ports(kind, seen) => self.on_ports(kind, seen, now, effects),
+            Event::VlanFaults(faults) => {
+                self.uplinks.set_vlan_faults(faults, now.wall);
+                self.reconciler.wake();
+            }
             Event::Agent { server, session, event } => self.on_agent(&server, session, event, now.moment),
             Event::Applied { revision, changes } => {
                 self.moves.on_applied(changes.as_deref(), state);
@@ -407,6 +411,7 @@ impl Control {
             health: self.members.iter().map(|(name, it)| (name.clone(), self.usable_health(name, it))).collect(),
             reach: self.liveness.detector.reach(now),
             troubles: self.troubles().clone(),
+            vlan_faults: self.uplinks.vlan_faults().to_vec(),
         }
     }
 

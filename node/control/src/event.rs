@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use twinrail_failover::Moment;
+use twinrail_failover::vlan_probes::Faults;
 use twinrail_proto::domain::{AdapterId, Epoch, Name, Rail, ResourceKind, Revision};
 use twinrail_raft_store::state;
 
@@ -20,6 +21,8 @@ pub enum Event<'a> {
     Paths(Vec<Path>),
     /// All ports of this director on LANs, or on SANs.
     Ports(ResourceKind, Seen),
+    /// All faults that the VLAN probes show, of any director.
+    VlanFaults(Faults),
     /// The number of frames or SCSI commands that this director has forwarded from the server of each adapter.
     Traffic(BTreeMap<AdapterId, u64>),
     /// A message from a server's agent. Later sessions have higher numbers.

@@ -9,7 +9,7 @@
 //!   Paths, Members ───────────────▶ liveness ───────────────▶ Verdicts
 //!   Agent ────────────────────────▶ agents ──────┐
 //!   Paths, Traffic ───────────────▶ spares ──────┼──────────▶ CountTraffic
-//!   Ports ────────────────────────▶ uplinks ─────┼──────────▶ Port
+//!   Ports, VlanFaults ────────────▶ uplinks ─────┼──────────▶ Port
 //!                                                ▼
 //!   Leadership, JobDone ──────────▶ reconciler ─────────────▶ Job: place, hand over, replace, recover, end releases
 //!                                                ▲

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use twinrail_failover::lease::LEASE;
+use twinrail_failover::vlan_probes::Probe;
 use twinrail_failover::{Moment, detector};
 use twinrail_proto::domain::{
     AdapterId, AdminState, Director, DirectorId, DirectorRole, Lan, MacSource, Name, QosPolicy, Rail, RailAddresses,
@@ -67,6 +68,7 @@ pub fn founded(directors: u8) -> State {
             api_address: format!("d{number}:7400"),
             store_id: None,
             rail_mbps: None,
+            description: Default::default(),
         };
         apply(&mut state, Operation::CreateDirector(director));
     }
@@ -85,7 +87,10 @@ impl Bench {
     fn new() -> Self {
         let mut state = founded(3);
         let uplinks = ["d1", "d2", "d3"].map(|it| (name(it), "lan0".to_owned())).into();
-        apply(&mut state, Operation::CreateLan(Lan { name: name("prod"), uplinks, port_mbps: None }));
+        apply(
+            &mut state,
+            Operation::CreateLan(Lan { name: name("prod"), uplinks, port_mbps: None, description: Default::default() }),
+        );
         let (machine_id, rails, forgotten_machines) =
             (Some("machine".to_owned()), Some(rails(101)), Default::default());
         let (name_, renamed_from) = (name("s1"), None);
@@ -100,6 +105,7 @@ impl Bench {
             key: None,
             labels: Default::default(),
             rail_mbps: None,
+            description: Default::default(),
         };
         apply(&mut state, Operation::CreateServer(server));
         let vnic =
@@ -265,8 +271,15 @@ fn a_drained_leader_hands_over_to_a_director_whose_store_is_current() {
 #[test]
 fn all_agents_are_notified_when_qos_begins_changes_or_ends() {
     let mut bench = Bench::new();
-    let policy =
-        |min_mbps| QosPolicy { name: name("db"), min_mbps, max_mbps: 0, burst_kib: 0, priority: 0, enforced: true };
+    let policy = |min_mbps| QosPolicy {
+        name: name("db"),
+        min_mbps,
+        max_mbps: 0,
+        burst_kib: 0,
+        priority: 0,
+        enforced: true,
+        description: Default::default(),
+    };
     let assign = |qos| {
         let settings = VnicSettings { qos, ..VnicSettings::on(name("prod")) };
         let spec = VnicSpec::new(settings, MacSource::Fixed("02:00:00:00:00:01".parse().unwrap()));
@@ -281,4 +294,20 @@ fn all_agents_are_notified_when_qos_begins_changes_or_ends() {
         assert!(bench.applied(&changes).contains(&Effect::Publish(table)), "{table}");
         assert!(bench.publish(table, true).contains(&Effect::NotifyAgents(None)), "{table}");
     }
+}
+
+#[test]
+fn a_vnic_avoids_the_directors_that_fail_its_probes() {
+    let mut bench = Bench::new();
+    let mut plan = |directors: &[u64], vlan| {
+        let failed = |id: &u64| ((name("prod"), DirectorId(*id)), [Probe { vlan, size: Probe::SMALL }].into());
+        bench.send(Event::VlanFaults(directors.iter().map(failed).collect()));
+        Change::next(&bench.state, &bench.control.world(at(bench.ms).moment), &mut Losses::default())
+    };
+    assert!(plan(&[1], 20).is_none(), "the vNIC does not use this VLAN");
+    assert_eq!(plan(&[1, 2, 3], 0).unwrap().moves, [], "no other director can serve the vNIC");
+    let change = plan(&[1, 2], 0).unwrap();
+    assert_eq!(note(&change.cause), "uplink lost: director d1 to LAN prod");
+    assert_eq!(change.moves[0].to, Some(name("d3")));
+    assert!(change.moves[0].successors.is_empty());
 }

@@ -6,10 +6,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use twinrail_failover::vlan_probes::Faults;
 use twinrail_proto::domain::{Name, ResourceKey, ResourceKind, UnixMillis, UplinkState};
 use twinrail_raft_store::state::State;
 
 use crate::ports::{Observed, Ports};
+use crate::world::VlanFault;
 use crate::{Now, Seen, Trouble, Troubles};
 
 #[derive(Debug)]
@@ -19,6 +21,7 @@ pub struct Uplinks {
     sans: Ports,
     /// Always has an entry for this director.
     troubles: BTreeMap<Name, Troubles>,
+    vlan_faults: Vec<VlanFault>,
 }
 
 impl Uplinks {
@@ -29,7 +32,7 @@ impl Uplinks {
         let keys = arrays.map(|it| ResourceKey { kind: ResourceKind::San, name: it.name.clone() });
         let in_doubt = keys.map(|it| (it, Trouble { state: UplinkState::Settling, since })).collect();
         let (lans, sans) = (Ports::new(ResourceKind::Lan), Ports::new(ResourceKind::San));
-        Self { troubles: [(own.clone(), in_doubt)].into(), own, lans, sans }
+        Self { troubles: [(own.clone(), in_doubt)].into(), own, lans, sans, vlan_faults: Vec::new() }
     }
 
     pub fn set_san_lost_after(&mut self, lost_after: Duration) {
@@ -47,6 +50,15 @@ impl Uplinks {
     pub fn observe(&mut self, kind: ResourceKind, seen: Seen, now: Now) -> Observed {
         let ports = if kind == ResourceKind::San { &mut self.sans } else { &mut self.lans };
         ports.observe(seen, self.troubles.entry(self.own.clone()).or_default(), now)
+    }
+
+    pub fn vlan_faults(&self) -> &[VlanFault] {
+        &self.vlan_faults
+    }
+
+    pub fn set_vlan_faults(&mut self, faults: Faults, changed: UnixMillis) {
+        let faults = faults.into_iter().map(|((lan, director), failed)| VlanFault { lan, director, failed, changed });
+        self.vlan_faults = faults.collect();
     }
 
     /// On the leader: stores another director's report. Returns whether it has changed.

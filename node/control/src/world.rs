@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use twinrail_failover::Health;
 use twinrail_failover::placement::{self, AdapterView, DirectorView, NetworkKey, Reach, Reservable, View};
 use twinrail_failover::uplinks::{Port, avoided};
+use twinrail_failover::vlan_probes::Probe;
 use twinrail_proto::domain::{
-    AdapterKind, AdminState, Director, DirectorRole, HomeMove, Name, Profile, ResourceKey, ResourceKind, San,
-    TrafficState, UnixMillis, UplinkState,
+    AdapterId, AdapterKind, AdminState, Director, DirectorId, DirectorRole, HomeMove, Name, Profile, ResourceKey,
+    ResourceKind, San, TrafficState, UnixMillis, UplinkState,
 };
 use twinrail_raft_store::state::{Link, State, reservable};
 
@@ -28,12 +29,23 @@ impl Trouble {
 /// A director's ports that are in trouble, by LAN or SAN. A port without an entry is assumed to work.
 pub type Troubles = BTreeMap<ResourceKey, Trouble>;
 
+/// The VLAN probes that a director's port on a LAN fails.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct VlanFault {
+    pub lan: Name,
+    pub director: DirectorId,
+    pub failed: BTreeSet<Probe>,
+    /// When the faults last changed.
+    pub changed: UnixMillis,
+}
+
 /// What a director knows about the other machines in addition to the replicated state.
 #[derive(Debug, PartialEq)]
 pub struct World {
     pub(crate) health: BTreeMap<Name, Health>,
     pub(crate) reach: Reach,
     pub(crate) troubles: BTreeMap<Name, Troubles>,
+    pub(crate) vlan_faults: Vec<VlanFault>,
 }
 
 impl World {
@@ -64,6 +76,7 @@ impl World {
             uplinks: uplinks.remove(&it.name).unwrap_or_default(),
             uplinks_down: down(&it.name),
             uplinks_in_doubt: in_trouble(&it.name, false).collect(),
+            failed_probes: self.failed_probes(state, it.id),
             reservable: reservable_at(state, &it.name),
         });
         let directors = directors.collect();
@@ -77,6 +90,17 @@ impl World {
         let Some(found) = state.profiles().get(profile) else { return Vec::new() };
         let adapters: Vec<AdapterView<'_>> = adapters_of(state, &found.value, TrafficState::Carry(server)).collect();
         self.view(state, |view| placement::keep_or_place(view, &adapters))
+    }
+
+    /// Includes the vNICs that are not deployed, because a plan may be about to deploy them.
+    fn failed_probes(&self, state: &State, director: DirectorId) -> BTreeMap<AdapterId, Probe> {
+        let mut affected = BTreeMap::new();
+        for VlanFault { lan, failed, .. } in self.vlan_faults.iter().filter(|fault| fault.director == director) {
+            let vnics = state.profiles().values().flat_map(|profile| profile.value.vnics.values());
+            let on_lan = vnics.filter(|vnic| vnic.settings.lan == *lan);
+            affected.extend(on_lan.filter_map(|vnic| Some((vnic.id, Probe::affecting(failed, &vnic.settings)?))));
+        }
+        affected
     }
 
     /// The SANs to which the director's port is lost (if `lost`) or settling (otherwise).
@@ -171,7 +195,7 @@ mod tests {
         let off = |directors: &[&str]| {
             let troubles = directors.iter().map(|it| (name(it), Troubles::from([(key.clone(), trouble)]))).collect();
             let health = ["d1", "d2"].map(|it| (name(it), Health::Alive)).into();
-            let world = World { health, reach: Reach::default(), troubles };
+            let world = World { health, reach: Reach::default(), troubles, vlan_faults: Vec::new() };
             world.sans_off(&state).contains(&array)
         };
         assert_eq!((off(&["d2"]), off(&["d1", "d2"])), (false, true));

@@ -91,6 +91,7 @@ impl World {
             uplinks: it.uplinks.iter().map(lan).collect(),
             uplinks_down: it.uplinks_down.iter().map(lan).collect(),
             uplinks_in_doubt: BTreeSet::new(),
+            failed_probes: Default::default(),
             reservable: Reservable {
                 rail: it.rail,
                 ports: it.uplinks.iter().filter_map(|lan| Some((lan, ("eno1", it.port?)))).collect(),
