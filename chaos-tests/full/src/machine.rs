@@ -244,6 +244,7 @@ impl Machine {
             security: None,
             timing: self.own.lock().timing,
             telemetry: Default::default(),
+            webhook: None,
             trial: Default::default(),
             vhba: Default::default(),
             name_in_file: None,

@@ -66,6 +66,7 @@ impl Cluster {
     pub fn why_homeless(&self, network: &ResourceKey) -> String {
         let core = self.core();
         let troubles = core.control.troubles();
+        let findings = core.peers.vlan_findings.lock().clone();
         let state = core.state.read();
         let directors = state.directors().values().map(|it| &it.value).filter(|it| it.role != DirectorRole::Witness);
         let reasons = directors.map(|it| {
@@ -77,7 +78,11 @@ impl Cluster {
                 true => NO_LEASE.to_owned(),
                 false => obstacle(&state, it, lost, troubles.get(&it.name), network),
             };
-            format!("director {} {reason}", it.name)
+            let failed = findings.faults.get(&(network.name.clone(), it.id)).and_then(|probes| probes.first());
+            match failed.filter(|_| network.kind == ResourceKind::Lan && !lost) {
+                Some(probe) => format!("director {} {reason} and fails the probes on {probe}", it.name),
+                None => format!("director {} {reason}", it.name),
+            }
         });
         format!("no director serves it: {}{}", reasons.collect::<Vec<_>>().join(", "), way_out(&state, network))
     }

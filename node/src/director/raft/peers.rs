@@ -10,8 +10,9 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use twinrail_failover::Moment;
-use twinrail_proto::domain::{Name, UnixMillis};
-use twinrail_proto::grpc::internal::v1::{NetworkReport, StoredChange};
+use twinrail_failover::vlan_probes::Findings;
+use twinrail_proto::domain::{DirectorId, Name, UnixMillis};
+use twinrail_proto::grpc::internal::v1::{LanProbes, NetworkReport, StoredChange};
 use twinrail_proto::grpc::v1::Carrier;
 use twinrail_raft_store::state::{Branch, Vocabulary};
 
@@ -40,6 +41,9 @@ pub struct Peers {
     /// What this director tells the others of its frames.
     pub own_datapath: Mutex<Option<Carrier>>,
     pub own_network: Mutex<Arc<NetworkReport>>,
+    pub own_probes: Mutex<BTreeMap<String, LanProbes>>,
+    /// What this director concludes from the VLAN probes of all directors.
+    pub vlan_findings: Mutex<Arc<Findings>>,
     pub(super) told: Mutex<BTreeMap<u64, Told>>,
     /// What time it was for the cluster when its clocks were last compared. This machine's may be set at any moment.
     pub(super) compared: Mutex<Option<(UnixMillis, Moment)>>,
@@ -108,6 +112,20 @@ pub(super) enum Answer {
 }
 
 impl Peers {
+    /// This director's report for the others.
+    pub(super) fn network_report(&self) -> NetworkReport {
+        let probes = self.own_probes.lock().clone();
+        NetworkReport { probes, ..NetworkReport::clone(&self.own_network.lock()) }
+    }
+
+    /// The other directors' reports that are younger than `max_age`.
+    pub fn recent_networks(&self, max_age: Duration, now: Moment) -> Vec<(DirectorId, Arc<NetworkReport>)> {
+        let is_recent = |told: &Told| matches!(told.last, Some((at, Answer::At { .. })) if now.since(at) < max_age);
+        let all = self.told.lock();
+        let recent = all.iter().filter(|(_, told)| is_recent(told));
+        recent.map(|(id, told)| (DirectorId(*id), told.network.clone())).collect()
+    }
+
     /// Whether that director's vote is rejected, according to its last response.
     pub fn is_refused(&self, id: u64) -> bool {
         self.told.lock().get(&id).is_some_and(|told| matches!(told.vote(0, clock::now()), Vote::Refused(_)))

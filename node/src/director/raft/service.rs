@@ -228,7 +228,7 @@ impl RaftService for RaftEndpoint {
             clock: unix_millis(),
             disk_used,
             version: crate::VERSION.to_owned(),
-            network: Some(peers.own_network.lock().as_ref().clone()),
+            network: Some(peers.network_report()),
             carrier: peers.own_datapath.lock().clone(),
             security: self.core.security.shown().into(),
             vocabulary: Vocabulary::NEWEST.0,

@@ -1,0 +1,117 @@
+//! A switch port that lacks a VLAN, or drops full-size frames, is reported and avoided by the vNICs that it affects.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use serde_json::Value;
+use twinrail_chaos_tests::lab::scenario::{network_lines, wait_until};
+use twinrail_chaos_tests::lab::{Cli, Lab, Layout};
+use twinrail_proto::domain::DirectorRole::Active;
+
+use crate::harness::in_lab;
+
+const PATIENCE: Duration = Duration::from_secs(30);
+
+#[test]
+fn vnics_avoid_a_port_without_their_vlan_also_after_the_leader_dies() -> Result<()> {
+    in_lab(Layout::with_servers(2).calm(), |lab| {
+        let cli = deploy(lab, "d3", "vlan=10")?;
+        remove_vlan_20(lab, "d3")?;
+        ensure!(!pings(lab)?, "the switch still passes VLAN 20");
+        only_d3_is_avoided(lab, &cli, "REASON_VLAN_UNREACHABLE", "VLAN 20")?;
+
+        if cli.leader()? != "d1" {
+            cli.run("director transfer-leadership d1")?;
+        }
+        lab.power_cut("d1")?;
+        let cli = lab.cli("d2")?;
+        let is_on_d2 = |profile| cli.vnic(profile, "eth0").is_ok_and(|vnic| vnic.home() == "d2");
+        wait_until(PATIENCE, "both vNICs on d2", || Ok(is_on_d2("near") && is_on_d2("far")))?;
+        wait_until(PATIENCE, "a ping after the failover", || pings(lab))?;
+        cli.must_fail("vnic move near/eth0 --to d3", "VLAN 20")?;
+
+        lab.fabric.script("nft delete table bridge vlans")?;
+        cli.run_past_refusal("vnic move near/eth0 --to d3", "VLAN 20", PATIENCE)?;
+        wait_until(PATIENCE, "a ping through the repaired port", || pings(lab))
+    })
+}
+
+#[test]
+fn only_vnics_with_a_higher_mtu_avoid_a_port_that_drops_long_frames() -> Result<()> {
+    in_lab(Layout::with_servers(2).calm().in_user_space(), |lab| {
+        let cli = deploy(lab, "d3", "vlan=20,mtu=1400")?;
+        lab.fabric.script("ip link set d3-lan mtu 1400")?;
+        ensure!(!pings(lab)?, "the switch still passes full-size frames");
+        only_d3_is_avoided(lab, &cli, "REASON_VLAN_MTU_TOO_LOW", "VLAN 20 at MTU 1500")
+    })
+}
+
+#[test]
+fn a_pair_reports_a_missing_vlan_and_moves_nothing() -> Result<()> {
+    in_lab(Layout::of(&[("d1", Active), ("d2", Active)], 2).calm(), |lab| {
+        let cli = deploy(lab, "d2", "vlan=10")?;
+        let home = cli.vnic("near", "eth0")?.home;
+        remove_vlan_20(lab, "d2")?;
+        is_reported(&cli, "REASON_VLAN_PROBE_FAILED", "d1, d2 are lost on LAN prod: VLAN 20.")?;
+        ensure!(cli.vnic("near", "eth0")?.home == home, "the vNIC's home or successors changed");
+        Ok(())
+    })
+}
+
+/// Deploys two vNICs on VLAN 20: far/eth0 on d1, and near/eth0 on `home`. near/eth1 is on `home` too, with `settings`.
+fn deploy(lab: &mut Lab, home: &str, settings: &str) -> Result<Cli> {
+    let cli = lab.start_cluster()?;
+    cli.run_all(network_lines())?;
+    let common = "lan=prod,mac-pool=macs";
+    cli.run(&format!("profile create near --vnic eth0,{common},vlan=20 --vnic eth1,{common},{settings}"))?;
+    cli.run(&format!("profile create far --vnic eth0,{common},vlan=20"))?;
+    for (profile, server, address) in [("near", "s1", "10.80.0.1"), ("far", "s2", "10.80.0.2")] {
+        cli.run(&format!("profile deploy {profile} --server {server}"))?;
+        lab.wait_for_device(server, "eth0")?;
+        lab.namespace(server)?.script(&format!("ip address add {address}/24 dev eth0"))?;
+    }
+    for (vnic, director) in [("near/eth0", home), ("near/eth1", home), ("far/eth0", "d1")] {
+        cli.run(&format!("vnic move {vnic} --to {director}"))?;
+    }
+    wait_until(PATIENCE, "a ping on VLAN 20", || pings(lab))?;
+    Ok(cli)
+}
+
+fn remove_vlan_20(lab: &Lab, director: &str) -> Result<()> {
+    let rules = ["iifname", "oifname"].map(|side| format!("{side} \"{director}-lan\" vlan id 20 drop;")).join(" ");
+    let chain = format!("add chain bridge vlans ports {{ type filter hook forward priority 0; {rules} }}");
+    lab.fabric.script(&format!("nft add table bridge vlans; nft '{chain}'")).map(drop)
+}
+
+/// Whether a full-size ping from near/eth0 to far/eth0 is answered.
+fn pings(lab: &Lab) -> Result<bool> {
+    Ok(lab.namespace("s1")?.script("ping -c 1 -W 1 -M do -s 1472 10.80.0.2").is_ok())
+}
+
+fn only_d3_is_avoided(lab: &Lab, cli: &Cli, reason: &str, vlan: &str) -> Result<()> {
+    let arguments = ["-i", "eth0", "-n", "-l", "--immediate-mode", "icmp or (rarp and greater 70)"];
+    let tcpdump = lab.spawn("s2", "tcpdump", Path::new("tcpdump"), &arguments)?;
+    wait_until(PATIENCE, "a ping through another director", || pings(lab))?;
+    is_reported(cli, reason, vlan)?;
+    cli.must_fail("vnic move near/eth0 --to d3", vlan)?;
+    for vnic in ["near/eth0", "far/eth0"] {
+        cli.wait_until(&format!("vnic show {vnic}"), PATIENCE, |shown| !shown["home"].to_string().contains("d3"))?;
+    }
+    ensure!(cli.vnic("near", "eth1")?.home() == "d3", "an unaffected vNIC moved");
+    let receipts = cli.run("failover list")?;
+    ensure!(receipts.contains("uplink lost: d3 to prod"), "no receipt has the cause: {receipts}");
+    let captured = std::fs::read_to_string(tcpdump.log())?;
+    ensure!(captured.contains("ICMP") && !captured.contains("Reverse"), "expected pings and no probes: {captured}");
+    Ok(())
+}
+
+/// Waits until this is the only problem with VLANs.
+fn is_reported(cli: &Cli, reason: &str, words: &str) -> Result<()> {
+    let is_listed = |list: &Value| {
+        let problems = list["problems"].as_array().into_iter().flatten().map(Value::to_string);
+        let problems: Vec<String> = problems.filter(|problem| problem.contains("REASON_VLAN")).collect();
+        matches!(&problems[..], [problem] if problem.contains(reason) && problem.contains(words))
+    };
+    cli.wait_until("problem list", PATIENCE, is_listed).map(drop)
+}
