@@ -53,6 +53,16 @@ standard_service! {
             Ok(Response::new(response))
         }
 
+        async fn list_director_ports(
+            &self,
+            request: Request<v1::ListDirectorPortsRequest>,
+        ) -> Reply<v1::ListDirectorPortsResponse> {
+            let (head, v1::ListDirectorPortsRequest { name }) = Head::split(request);
+            let (director, _) = addressed(ResourceKind::Director, &name, "")?;
+            self.get::<Director>(&head, &name, true).await?;
+            self.cluster.director_ports(&director).await.map(Response::new).map_err(status::of_call)
+        }
+
         async fn transfer_leadership(
             &self,
             request: Request<v1::TransferLeadershipRequest>,

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::join_all;
 use tokio::time::{Instant, timeout_at};
-use twinrail_proto::domain::{AdapterId, AdapterKind, Name, ResourceKey, ResourceKind, UplinkState};
+use twinrail_proto::domain::{AdapterId, AdapterKind, Name, ResourceKey, ResourceKind};
 use twinrail_proto::grpc::convert::{adapter_name, resource_name};
 use twinrail_proto::grpc::internal::v1::inspect_server_response::Contact;
 use twinrail_proto::grpc::internal::v1::{Finding, InspectServerResponse, Inspection};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
 
 use super::impact::{Impact, Move, OnServer, Stop, deployed};
+use super::ports::describe_fault;
 use crate::director::calls::cluster::Cluster;
 use crate::director::servers::recovery::not_apart;
 
@@ -154,12 +155,7 @@ impl Cluster {
         let states = join_all(ports.iter().map(|(director, port)| self.inspect_port(director, port))).await;
         let (mut all, mut unusable) = (Vec::new(), BTreeSet::new());
         for ((director, port), state) in ports.iter().zip(states) {
-            let problem = match state {
-                None | Some(UplinkState::Up | UplinkState::Settling) => continue,
-                Some(UplinkState::Missing) => "does not exist",
-                Some(UplinkState::Down) => "is down",
-                Some(UplinkState::NoCarrier) => "has no carrier",
-            };
+            let Some(problem) = state.and_then(describe_fault) else { continue };
             let text = format!("director {director} loses LAN {lan}: its port {port} {problem}");
             let resource = resource_name(ResourceKind::Director, director);
             all.push(Disruption { resource, reason: Reason::LanPortUnusable.into(), text, blocking: false });

@@ -2,12 +2,13 @@
 
 use tokio::time::Instant;
 use twinrail_control::moves;
-use twinrail_proto::domain::{PendingRelease, TemplateMode};
+use twinrail_proto::domain::{PendingRelease, Revision, TemplateMode};
 use twinrail_proto::grpc::v1::{Disruption, Reason};
 use twinrail_raft_store::state::{Applied, MoveStep, Operation};
 
 use super::assess::Mode;
 use super::impact::Impact;
+use super::warnings::Check;
 use crate::director::calls::cluster::Cluster;
 use crate::director::calls::leader::digest_of_intent;
 use crate::director::calls::message::{CallError, Intent, LeaderRequest};
@@ -18,6 +19,9 @@ pub struct Checked {
     pub applied: Applied,
     pub disruptions: Vec<Disruption>,
     pub pending: bool,
+    /// See `Outcome.warnings`.
+    pub warnings: Vec<Disruption>,
+    pub task: Option<Revision>,
 }
 
 #[derive(Debug, derive_more::From)]
@@ -34,12 +38,33 @@ impl Cluster {
         force: bool,
         deadline: Instant,
     ) -> Result<Checked, GuardError> {
+        let check = Check::of(self.core(), &request);
+        let preview = request.validate_only;
+        let mut checked = self.call_guarded(request, force, deadline).await?;
+        if let Some(check) = check {
+            checked.warnings = Box::pin(check.run(self, &checked.applied, preview, deadline)).await;
+            // The unusable port of a LAN in use is already listed as a disruption.
+            for listed in &checked.disruptions {
+                checked
+                    .warnings
+                    .retain(|warning| warning.reason != listed.reason || warning.resource != listed.resource);
+            }
+        }
+        Ok(checked)
+    }
+
+    async fn call_guarded(
+        &self,
+        request: LeaderRequest,
+        force: bool,
+        deadline: Instant,
+    ) -> Result<Checked, GuardError> {
         if let Some(disruption) = self.check_drain(&request.intent, deadline).await? {
             if !force {
                 return Err(vec![disruption].into());
             }
             let disruptions = vec![Disruption { blocking: false, ..disruption }];
-            return Ok(Checked { applied: self.call(request, deadline).await?, disruptions, pending: false });
+            return Ok(Checked { applied: self.call(request, deadline).await?, disruptions, ..Checked::default() });
         }
         if !matches!(&request.intent, Intent::Apply(operation) if can_disrupt(operation)) {
             return Ok(Checked { applied: self.call(request, deadline).await?, ..Checked::default() });
@@ -71,7 +96,7 @@ impl Cluster {
             None if is_blocked => return Err(blocking.into()),
             None => self.call(request, deadline).await?,
         };
-        Ok(Checked { applied, disruptions, pending: is_blocked })
+        Ok(Checked { applied, disruptions, pending: is_blocked, ..Checked::default() })
     }
 
     /// For a release: the request with which its move begins. It has the digest of the original request, so that a
@@ -133,6 +158,7 @@ fn can_disrupt(operation: &Operation) -> bool {
         Finalize { .. } | SetTiming { .. } | TransferLeadership { .. } | Rename { .. } | RenameAdapter { .. } => false,
         UpdatePool { .. } | UpdateQosPolicy { .. } | EnforceQosPolicies => false,
         UpdateUser { .. } | SetUserKey { .. } | JoinServer { .. } | NoteToken { .. } | NoteRefusal { .. } => false,
+        RecordProblems(_) | AcknowledgeProblem { .. } | ChangeTask(_) => false,
         // Directors propose these themselves, or derive them from an operation that was checked.
         RepeatAnswer | TakeBack { .. } | Found { .. } | CorrectTime | Outrun { .. } | Rest { .. } => false,
         ClaimDirector { .. } | AttachServer { .. } | RecordLinkSpeeds(_) | Claim { .. } => false,

@@ -392,6 +392,7 @@ mod tests {
                 prepared: None,
                 claims: Default::default(),
             }),
+            description: Default::default(),
         }
     }
 

@@ -28,7 +28,7 @@ const _: () = assert!(HEARS_ALL_WITHIN.as_millis() >= 2 * LONGEST_RETRY.as_milli
 /// Longer than an agent takes for the slowest inspection.
 const AGENT_TIMEOUT: Duration = Duration::from_secs(4);
 /// For a busy director to answer from what it has in memory. A call to a dead one ends with its paths.
-const DIRECTOR_TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const DIRECTOR_TIMEOUT: Duration = Duration::from_secs(2);
 const CHECK_SILENCE_EVERY: Duration = Duration::from_millis(100);
 
 impl Cluster {

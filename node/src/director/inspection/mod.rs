@@ -16,7 +16,11 @@ mod guard;
 mod impact;
 mod inspect;
 mod moves;
+mod ports;
+mod warnings;
 
 pub use guard::{Checked, GuardError};
 pub use inspect::InspectionEndpoint;
 pub(crate) use moves::run_move_task;
+pub(in crate::director) use ports::own_ports;
+pub(in crate::director) use warnings::staying_adapters;
