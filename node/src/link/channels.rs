@@ -62,7 +62,7 @@ pub enum LinkError {
     Unknown(Name),
     #[error("no path to director {0} is up")]
     NoPath(Name),
-    #[error("director {peer} did not answer within {after:?}")]
+    #[error("director {peer} did not answer within {after:.1?}")]
     Timeout { peer: Name, after: Duration },
     #[error("director {peer} refused: {status}")]
     Refused { peer: Name, status: Box<Status> },
