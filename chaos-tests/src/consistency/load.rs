@@ -196,8 +196,10 @@ impl<D: Disk> Load<D> {
     fn on_reply(&mut self, Reply { cookie, result }: Reply) -> Result<()> {
         let what = self.in_flight.remove(&cookie);
         let now = clock::now();
-        self.tally.errors += u64::from(result.is_err());
-        self.tally.gaps.on_answer(now);
+        match result {
+            Ok(_) => self.tally.gaps.on_answer(now),
+            Err(_) => self.tally.errors += 1,
+        }
         self.shared.answers.fetch_add(1, Ordering::Relaxed);
         match what {
             None => bail!("reply with unknown cookie {cookie}"),

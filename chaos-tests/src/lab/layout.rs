@@ -139,6 +139,8 @@ pub struct Layout {
     pub plain: bool,
     /// One of this number of probes fills a frame; 0: none does.
     pub full_size_probes: u64,
+    /// A TCP transfer without progress for this number of seconds counts as dead.
+    pub tcp_timeout_s: u64,
     pub rail_family: RailFamily,
     /// The rails that are RDMA ([`super::rdma`]); the others are UDP.
     pub verbs: Vec<Rail>,
@@ -196,6 +198,7 @@ impl Layout {
             lan_mtu: LAN_MTU,
             plain: false,
             full_size_probes: 0,
+            tcp_timeout_s: crate::measure::tcp_stream::DEFAULT_TIMEOUT_S,
             rail_family: RailFamily::default(),
             verbs: setting().verbs.clone(),
             san: false,

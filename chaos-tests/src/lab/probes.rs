@@ -130,12 +130,13 @@ fn window(events: &[ProbeEvent], from: Nanos, to: Nanos) -> Window {
 /// A TCP transfer that runs.
 pub struct RunningTransfer {
     process: Process,
+    timeout: Duration,
 }
 
 impl RunningTransfer {
     /// Ends it and asks how it went.
     pub fn finish(mut self) -> Result<TcpReport> {
-        self.process.terminate(LAST_WORD + Duration::from_secs(20))?;
+        self.process.terminate(LAST_WORD + self.timeout)?;
         let path = self.process.log();
         let text = fs::read_to_string(path).with_context(|| format!("could not read {}", path.display()))?;
         let last = text.lines().last().unwrap_or_default();
@@ -177,8 +178,10 @@ impl Lab {
         target: SocketAddr,
     ) -> Result<RunningTransfer> {
         let rate = setting::measures().transfer_mbit;
-        let process = self.measure(&format!("tcp-stream --rate-mbit {rate}"), machine, label, source, target)?;
-        Ok(RunningTransfer { process })
+        let timeout_s = self.layout.tcp_timeout_s;
+        let line = format!("tcp-stream --rate-mbit {rate} --timeout-s {timeout_s}");
+        let process = self.measure(&line, machine, label, source, target)?;
+        Ok(RunningTransfer { process, timeout: Duration::from_secs(timeout_s) })
     }
 
     fn measure(&self, line: &str, machine: &str, label: &str, source: Ipv4Addr, target: SocketAddr) -> Result<Process> {

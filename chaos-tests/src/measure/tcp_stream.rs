@@ -13,8 +13,7 @@ use super::pattern::{BLOCK, Checker, Writer};
 use super::report::TcpReport;
 use super::responder::{StopFlag, stop_flag};
 
-/// A connection without any progress for so long is dead, whatever TCP still hopes for.
-const DEAD_AFTER: Duration = Duration::from_secs(20);
+pub const DEFAULT_TIMEOUT_S: u64 = 20;
 const CONNECT_WITHIN: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Args)]
@@ -31,6 +30,9 @@ pub struct TcpStreamOptions {
     /// Stop after this number of seconds. By default, run until SIGTERM.
     #[arg(long)]
     seconds: Option<u64>,
+    /// Consider the connection dead after this number of seconds without progress.
+    #[arg(long, default_value_t = DEFAULT_TIMEOUT_S)]
+    timeout_s: u64,
 }
 
 struct Transfer {
@@ -61,8 +63,9 @@ impl Transfer {
         let stream = connect_from(options.source, options.target)
             .with_context(|| format!("could not connect to {} from {}", options.target, options.source))?;
         stream.set_nodelay(true).context("could not set TCP_NODELAY")?;
-        stream.set_read_timeout(Some(DEAD_AFTER)).context("could not set a timeout")?;
-        stream.set_write_timeout(Some(DEAD_AFTER)).context("could not set a timeout")?;
+        let timeout = Duration::from_secs(options.timeout_s);
+        stream.set_read_timeout(Some(timeout)).context("could not set a timeout")?;
+        stream.set_write_timeout(Some(timeout)).context("could not set a timeout")?;
         let (writer, checker) = (Writer::default(), Checker::default());
         Ok(Self { stream, writer, checker, last_progress: clock::now(), longest_stall: (0, 0) })
     }
@@ -92,7 +95,7 @@ impl Transfer {
                 Ok(length) => length,
                 // The signal that asks us to end.
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                Err(error) if error.kind() == ErrorKind::WouldBlock => bail!("no progress for {DEAD_AFTER:?}"),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => bail!("no progress within the timeout"),
                 Err(error) => return Err(error).context("the connection broke"),
             };
             self.checker.check(&block[..length])?;

@@ -9,6 +9,7 @@ use super::database::DatabaseSeen;
 use super::faults::Struck;
 use super::history::Operation;
 use super::observation::Observed;
+use super::problems::Listing;
 use super::resources::Resources;
 use super::schedule::Step;
 use crate::consistency::load::Tally;
@@ -67,6 +68,8 @@ pub struct Evidence {
     pub directors: Vec<String>,
     pub rounds: Vec<Round>,
     pub observed: Observed,
+    /// The directors' lists of problems, in the order of the requests.
+    pub listings: Vec<Listing>,
     pub history: Vec<Operation>,
     pub cards: Vec<CardSeen>,
     pub blocks: Tally,

@@ -27,6 +27,7 @@ pub mod invariants;
 pub mod linear;
 pub mod observation;
 pub mod options;
+pub mod problems;
 mod quiet;
 pub mod report;
 pub mod resources;

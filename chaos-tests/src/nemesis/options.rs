@@ -135,8 +135,8 @@ impl Options {
 
     fn faults(&self) -> Result<Vec<Fault>> {
         if self.faults.is_empty() || self.faults.iter().any(|it| it == "all") {
-            let all = faults::ALL.into_iter().chain(faults::database::ALL);
-            return Ok(all.filter(|it| self.check(*it).is_ok()).collect());
+            let all = if self.postgresql { &faults::database::ALL[..] } else { &faults::ALL };
+            return Ok(all.iter().copied().filter(|it| self.check(*it).is_ok()).collect());
         }
         self.faults.iter().map(|name| self.check(faults::named(name)?)).collect()
     }
@@ -158,9 +158,9 @@ impl Options {
 
     /// Refuses a fault that cannot be inflicted with these options.
     fn check(&self, fault: Fault) -> Result<Fault> {
-        if faults::database::ALL.contains(&fault) {
+        if !faults::ALL.contains(&fault) {
             ensure!(self.postgresql, "the fault '{}' needs --postgresql", fault.name);
-        } else {
+        } else if !faults::database::ALL.contains(&fault) {
             ensure!(!self.postgresql, "the fault '{}' cannot be combined with --postgresql", fault.name);
         }
         let able = fault != faults::OLD_VERSION || self.old_binary.is_some();

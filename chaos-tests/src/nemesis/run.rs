@@ -8,8 +8,9 @@ use anyhow::{Context, Result};
 use super::database::Database;
 use super::evidence::{Evidence, Round};
 use super::faults::Struck;
-use super::invariants::{Finding, Invariant, STOPS_WITHIN, Verdict};
+use super::invariants::{Finding, Invariant, STOPS_WITHIN, Verdict, honest_status};
 use super::options::{Length, Plan};
+use super::problems::ProblemPollers;
 use super::quiet::Service;
 use super::schedule::{self, Step};
 use super::stage::{Stage, layout};
@@ -55,7 +56,10 @@ pub fn run(plan: &Plan) -> Result<Outcome> {
 
 fn run_on(mut stage: impl Workload, plan: &Plan) -> Result<Outcome> {
     let mut evidence = Evidence::default();
-    let broken_off = perform(plan, &mut stage, &mut evidence).err();
+    let pollers = ProblemPollers::start(&stage.world().lab)?;
+    let performed = perform(plan, &mut stage, &mut evidence);
+    let polled = pollers.finish().map(|listings| evidence.listings = listings);
+    let broken_off = performed.and(polled).err();
     println!("all faults injected; reading back data and checking invariants");
     let cleared = stage.clear(&mut evidence);
     let errors = broken_off.iter().chain(cleared.as_ref().err()).map(|it| format!("{it:#}")).collect::<Vec<_>>();
@@ -95,6 +99,12 @@ fn perform(plan: &Plan, stage: &mut impl Workload, evidence: &mut Evidence) -> R
         stage.observe(evidence)?;
         wait(QUIET);
         resources::sample(&stage.world().lab, &mut evidence.resources);
+    }
+    if plan.invariants.iter().any(|invariant| invariant.name == honest_status::INVARIANT.name)
+        && let Some(end) = evidence.rounds.last().and_then(honest_status::observe_until)
+    {
+        println!("waiting for the problems to clear");
+        wait(Duration::from_nanos(end.saturating_sub(clock::now())));
     }
     Ok(())
 }

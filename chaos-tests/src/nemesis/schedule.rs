@@ -61,7 +61,7 @@ fn draw(random: &mut SmallRng, fault: Fault) -> Step {
     let target = Target::ALL.choose(random).copied().unwrap_or(Target::Any);
     let mut time = |range| Duration::from_millis(random.random_range(range));
     let (rest, hold) = (time(REST_MS), time(HOLD_MS));
-    let hold = hold + faults::database::minimum_hold(fault);
+    let hold = hold + faults::minimum_hold(fault);
     Step { fault, target, rest, hold, draw: random.random_range(0..DRAWS) }
 }
 

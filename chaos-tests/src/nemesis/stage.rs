@@ -11,7 +11,7 @@ use super::clients::api::ApiClients;
 use super::clients::spoof::Spoofer;
 use super::database;
 use super::evidence::{CardSeen, Evidence};
-use super::faults::{SERVER_LOSS, servers};
+use super::faults::{SERVER_LOSS, outages, servers};
 use super::observation::Observers;
 use super::options::{Length, Plan};
 use super::quiet::{self, Service};
@@ -21,7 +21,7 @@ use crate::consistency::running::RunningLoad;
 use crate::lab::array::Slowness;
 use crate::lab::card::Watched;
 use crate::lab::cluster::ClusterView;
-use crate::lab::layout::{IPOIB_MTU, RailFamily};
+use crate::lab::layout::{IPOIB_MTU, LAN_HOST_NAME, RailFamily};
 use crate::lab::scenario::{DEVICES, Scenario, eventually};
 use crate::lab::storage::{PROFILE, VHBA, add_array};
 use crate::lab::{Lab, Layout, sick};
@@ -38,6 +38,10 @@ const BLOCK_REST: Duration = Duration::from_millis(60);
 const CONVERGE_WITHIN: Duration = Duration::from_secs(15);
 /// How long a step takes about, where so many of them are to be done.
 const STEP: Duration = Duration::from_secs(6);
+/// TCP doubles its retransmission timeout, so a connection stalls for up to twice as long as an outage.
+const LONG_TCP_TIMEOUT_S: u64 = 90;
+/// Where the lab can limit that timeout to a second, the default of 15 retries would end a connection after 15 s.
+const MORE_TCP_RETRIES: &str = "echo 90 > /proc/sys/net/ipv4/tcp_retries2";
 
 /// Everything that runs.
 pub struct Stage {
@@ -77,6 +81,11 @@ impl Stage {
         let cli = lab.any_cli()?;
         if plan.includes(SERVER_LOSS) {
             servers::prepare(lab, &cli)?;
+        }
+        if plan.includes(outages::MAJORITY_DOWN) {
+            for machine in CARD_SERVERS.into_iter().chain([LAN_HOST_NAME]) {
+                lab.script(machine, MORE_TCP_RETRIES)?;
+            }
         }
         let array = add_array(lab, &cli, Some(Slowness::usual(plan.seed)), &[(LUN, MEBIBYTES)])?;
         cli.run(&format!("profile deploy {PROFILE} --server {DISK_SERVER}"))?;
@@ -167,7 +176,10 @@ pub(super) fn layout(plan: &Plan) -> Layout {
     let directors = (1..=plan.directors).map(|number| (format!("d{number}"), DirectorRole::Active)).collect();
     let pair = servers::PAIR.into_iter().filter(|_| plan.includes(SERVER_LOSS));
     let servers = CARD_SERVERS.into_iter().chain([DISK_SERVER, SPARE_SERVER]).chain(pair).map(str::to_owned).collect();
-    let jumbo = Layout { directors, servers, full_size_probes: 4, ..Layout::default() };
+    let mut jumbo = Layout { directors, servers, full_size_probes: 4, ..Layout::default() };
+    if plan.includes(outages::MAJORITY_DOWN) {
+        jumbo.tcp_timeout_s = LONG_TCP_TIMEOUT_S;
+    }
     let layout = match plan.seed % 3 {
         1 => jumbo.plain(),
         2 => jumbo,

@@ -1,4 +1,4 @@
-//! A short nemesis run against real processes: a fixed schedule with one fault of each family, all invariants, and the
+//! A short nemesis run against real processes: a fixed schedule with one fault of each family, the invariants, and the
 //! report. Also the refusal of bad input.
 
 use std::io::{BufRead, BufReader};
@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use twinrail_chaos_tests::lab::remnants;
-use twinrail_chaos_tests::nemesis::invariants::{self, Verdict};
+use twinrail_chaos_tests::nemesis::invariants::{self, Verdict, honest_status};
 use twinrail_chaos_tests::nemesis::options::Options;
 use twinrail_chaos_tests::nemesis::run::run;
 
@@ -30,7 +30,11 @@ fn the_invariants_hold_through_a_short_schedule_and_the_report_says_so() -> Resu
     let options =
         Options { seed: Some(1), schedule: Some(schedule), report: Some(report.clone()), ..Options::default() };
     let _place = remnants::place()?;
-    let outcome = run(&options.plan()?)?;
+    let mut plan = options.plan()?;
+    // It needs long outages, and waits 30 s after the last fault.
+    plan.invariants.retain(|invariant| invariant.name != honest_status::INVARIANT.name);
+    let outcome = run(&plan)?;
+    ensure!(!outcome.evidence.listings.is_empty(), "no director returned its problems");
     ensure!(outcome.evidence.broken_off.is_none(), "{:?}", outcome.evidence.broken_off);
     let mut all_held = true;
     for (invariant, finding) in &outcome.findings {
@@ -49,6 +53,28 @@ fn the_invariants_hold_through_a_short_schedule_and_the_report_says_so() -> Resu
     }
     ensure!(page.contains("none was broken") == all_held, "the report says something else of the invariants");
     ensure!(!page.contains("<script") && !page.contains("href="), "the report needs something else");
+    Ok(())
+}
+
+#[test]
+#[ignore = "takes three minutes: `make test-long` runs it"]
+fn long_outages_are_listed_as_problems() -> Result<()> {
+    let folder = tempfile::tempdir()?;
+    let options = Options {
+        seed: Some(2),
+        rounds: Some(4),
+        faults: ["majority-down", "array-down", "array-freeze", "target-deleted"].map(str::to_owned).into(),
+        invariants: vec![honest_status::INVARIANT.name.to_owned(), "serves-again".to_owned()],
+        report: Some(folder.path().join("report.html")),
+        ..Options::default()
+    };
+    let _place = remnants::place()?;
+    let outcome = run(&options.plan()?)?;
+    ensure!(outcome.is_clean(), "{:?}: {:?}", outcome.evidence.broken_off, outcome.findings);
+    for round in &outcome.evidence.rounds {
+        let outage = outcome.evidence.blocks.gaps.longest(round.from, round.to());
+        ensure!(outage > honest_status::LISTED_WITHIN, "{} caused no long outage", round.step);
+    }
     Ok(())
 }
 

@@ -98,6 +98,21 @@ impl Array {
         Ok(())
     }
 
+    /// Deletes a target and ends its sessions. The portal still answers, and the disks keep their contents.
+    pub fn withdraw_target(&mut self, target: &str) -> Result<()> {
+        let Target { number, initiators, .. } = self.target(target)?.clone();
+        for initiator in initiators {
+            self.admin(&format!("--op unbind --mode target --tid {number} --initiator-name {initiator}"))?;
+        }
+        self.admin(&format!("--op delete --mode target --tid {number} --force"))
+    }
+
+    /// Undoes [`Self::withdraw_target`].
+    pub fn restore_target(&mut self, target: &str) -> Result<()> {
+        let entry = self.target(target)?.clone();
+        self.show(target, &entry)
+    }
+
     /// Enlarges a LUN to this number of bytes. tgt reads the size only when it creates a LUN, so the LUN is created again.
     pub fn grow(&mut self, target: &str, lun: u16, size: u64) -> Result<()> {
         let (path, number) = (self.medium(target, lun), self.target(target)?.number);

@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::Result;
 use rustix::process::{Signal, kill_process};
 
+use super::outages::{ARRAY_FREEZE, TARGET_DELETED};
 use super::{Fault, Interruption, Struck};
 use crate::lab::layout::ARRAY_NAME;
 use crate::lab::postgresql::{self, DatabaseProcess, ProcessFinder};
@@ -13,8 +14,17 @@ use crate::nemesis::schedule::Step;
 use crate::nemesis::world::{OBEYS_WITHIN, World};
 
 /// The schedule of a seed depends on this order.
-pub const ALL: [Fault; 7] =
-    [SERVER_POWER_CUT, SERVER_CUT_OFF, SERVER_HANG, SERVICE_CRASH, SERVICE_HANG, ARRAY_OUTAGE, QUORUM_LOSS];
+pub const ALL: [Fault; 9] = [
+    SERVER_POWER_CUT,
+    SERVER_CUT_OFF,
+    SERVER_HANG,
+    SERVICE_CRASH,
+    SERVICE_HANG,
+    ARRAY_OUTAGE,
+    QUORUM_LOSS,
+    ARRAY_FREEZE,
+    TARGET_DELETED,
+];
 
 /// Added to the random duration of a generated step. A spare gets 35 s after the server counts as lost.
 pub fn minimum_hold(fault: Fault) -> Duration {
@@ -62,7 +72,7 @@ const SERVICE_HANG: Fault = Fault {
     heal: |_, _, _| Ok(()),
 };
 
-const ARRAY_OUTAGE: Fault = Fault {
+pub const ARRAY_OUTAGE: Fault = Fault {
     name: "array-outage",
     means: "the array crashes or is unreachable for 90 s",
     inflict: |world, step| {
@@ -76,7 +86,7 @@ const ARRAY_OUTAGE: Fault = Fault {
     heal: |world, step, _| if crashes(step) { world.array.power_on() } else { world.lab.reconnect(ARRAY_NAME) },
 };
 
-const QUORUM_LOSS: Fault = Fault {
+pub const QUORUM_LOSS: Fault = Fault {
     name: "quorum-loss",
     means: "all directors but one lose power or are cut off for 90 s",
     inflict: |world, step| {

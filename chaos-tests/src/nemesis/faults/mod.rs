@@ -9,12 +9,14 @@ mod cables;
 pub mod database;
 mod machines;
 mod operator;
+pub(super) mod outages;
 mod partitions;
 mod processes;
 pub(super) mod servers;
 mod stores;
 
 use std::fmt;
+use std::time::Duration;
 
 use anyhow::Result;
 
@@ -77,7 +79,7 @@ impl fmt::Debug for Fault {
 }
 
 /// The schedule of a seed depends on this order.
-pub const ALL: [Fault; 34] = [
+pub const ALL: [Fault; 38] = [
     processes::KILL,
     processes::POWER_CUT,
     processes::POWER_CUT_ALL,
@@ -112,10 +114,21 @@ pub const ALL: [Fault; 34] = [
     machines::AGENT_KILL,
     processes::OLD_VERSION,
     servers::SERVER_LOSS,
+    outages::MAJORITY_DOWN,
+    outages::ARRAY_DOWN,
+    outages::ARRAY_FREEZE,
+    outages::TARGET_DELETED,
 ];
 
+/// Added to the random duration of a generated step.
+pub fn minimum_hold(fault: Fault) -> Duration {
+    if outages::ALL.contains(&fault) { outages::MINIMUM_HOLD } else { database::minimum_hold(fault) }
+}
+
 pub fn named(name: &str) -> Result<Fault> {
-    harness::find("fault", name, &[&ALL[..], &database::ALL].concat(), |it| it.name)
+    let database_only = database::ALL.into_iter().filter(|fault| !ALL.contains(fault));
+    let known: Vec<Fault> = ALL.into_iter().chain(database_only).collect();
+    harness::find("fault", name, &known, |fault| fault.name)
 }
 
 impl Struck {

@@ -10,6 +10,7 @@ mod failed_disk_stops;
 mod failover_time;
 mod flat_resources;
 mod founded_once;
+pub mod honest_status;
 mod isolation;
 mod linearizable;
 mod old_epochs;
@@ -88,7 +89,7 @@ pub enum Verdict {
     NotSeen,
 }
 
-pub const ALL: [Invariant; 17] = [
+pub const ALL: [Invariant; 18] = [
     unique::INVARIANT,
     one_home::INVARIANT,
     epochs::INVARIANT,
@@ -106,6 +107,7 @@ pub const ALL: [Invariant; 17] = [
     connections::INVARIANT,
     converged::INVARIANT,
     failed_disk_stops::INVARIANT,
+    honest_status::INVARIANT,
 ];
 
 pub fn named(name: &str, among: &[Invariant]) -> Result<Invariant> {

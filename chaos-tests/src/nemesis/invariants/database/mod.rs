@@ -7,7 +7,12 @@ mod spare_takes_over;
 #[cfg(test)]
 mod tests;
 
-use super::Invariant;
+use super::{Invariant, honest_status};
 
-pub const ALL: [Invariant; 4] =
-    [acknowledged_rows::INVARIANT, one_instance::INVARIANT, answers_again::INVARIANT, spare_takes_over::INVARIANT];
+pub const ALL: [Invariant; 5] = [
+    acknowledged_rows::INVARIANT,
+    one_instance::INVARIANT,
+    answers_again::INVARIANT,
+    spare_takes_over::INVARIANT,
+    honest_status::INVARIANT,
+];

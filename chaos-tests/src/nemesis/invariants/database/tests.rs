@@ -4,7 +4,7 @@ use crate::nemesis::database::{Commit, DatabaseSeen, Instance, Table};
 use crate::nemesis::evidence::{Evidence, Round};
 use crate::nemesis::faults::database::SERVER_CUT_OFF;
 use crate::nemesis::faults::{Interruption, Struck};
-use crate::nemesis::invariants::Verdict;
+use crate::nemesis::invariants::{Invariant, Verdict, honest_status};
 use crate::nemesis::schedule;
 
 /// s1 hangs from second 10 to 110, and s2 takes over at 80. Row `n` is committed in second `n`.
@@ -33,16 +33,21 @@ fn takeover() -> Evidence {
     Evidence { database, rounds: vec![round], ..Evidence::default() }
 }
 
+/// `honest-status` has its own tests.
+fn invariants() -> impl Iterator<Item = Invariant> {
+    ALL.into_iter().filter(|invariant| invariant.name != honest_status::INVARIANT.name)
+}
+
 fn broken_by(change: fn(&mut Evidence)) -> Vec<&'static str> {
     let mut seen = takeover();
     change(&mut seen);
-    let broken = ALL.iter().filter(|invariant| (invariant.judge)(&seen).verdict() == Verdict::Broken);
+    let broken = invariants().filter(|invariant| (invariant.judge)(&seen).verdict() == Verdict::Broken);
     broken.map(|invariant| invariant.name).collect()
 }
 
 #[test]
 fn a_takeover_passes_and_an_empty_run_proves_nothing() {
-    for invariant in ALL {
+    for invariant in invariants() {
         assert_eq!((invariant.judge)(&takeover()).verdict(), Verdict::Held, "{}", invariant.name);
         assert_eq!((invariant.judge)(&Evidence::default()).verdict(), Verdict::NotSeen, "{}", invariant.name);
     }
