@@ -18,7 +18,6 @@ fn vnics_avoid_a_port_without_their_vlan_also_after_the_leader_dies() -> Result<
     in_lab(Layout::with_servers(2).calm(), |lab| {
         let cli = deploy(lab, "d3", "vlan=10")?;
         remove_vlan_20(lab, "d3")?;
-        ensure!(!pings(lab)?, "the switch still passes VLAN 20");
         only_d3_is_avoided(lab, &cli, "REASON_VLAN_UNREACHABLE", "VLAN 20")?;
 
         if cli.leader()? != "d1" {
@@ -42,7 +41,6 @@ fn only_vnics_with_a_higher_mtu_avoid_a_port_that_drops_long_frames() -> Result<
     in_lab(Layout::with_servers(2).calm().in_user_space(), |lab| {
         let cli = deploy(lab, "d3", "vlan=20,mtu=1400")?;
         lab.fabric.script("ip link set d3-lan mtu 1400")?;
-        ensure!(!pings(lab)?, "the switch still passes full-size frames");
         only_d3_is_avoided(lab, &cli, "REASON_VLAN_MTU_TOO_LOW", "VLAN 20 at MTU 1500")
     })
 }
@@ -90,9 +88,10 @@ fn pings(lab: &Lab) -> Result<bool> {
 }
 
 fn only_d3_is_avoided(lab: &Lab, cli: &Cli, reason: &str, vlan: &str) -> Result<()> {
+    // On a busy machine, a server may briefly use a successor, and bypass the faulty port.
+    wait_until(PATIENCE, "a lost ping", || Ok(!pings(lab)?))?;
     let arguments = ["-i", "eth0", "-n", "-l", "--immediate-mode", "icmp or (rarp and greater 70)"];
     let tcpdump = lab.spawn("s2", "tcpdump", Path::new("tcpdump"), &arguments)?;
-    wait_until(PATIENCE, "a ping through another director", || pings(lab))?;
     is_reported(cli, reason, vlan)?;
     cli.must_fail("vnic move near/eth0 --to d3", vlan)?;
     for vnic in ["near/eth0", "far/eth0"] {
@@ -101,8 +100,9 @@ fn only_d3_is_avoided(lab: &Lab, cli: &Cli, reason: &str, vlan: &str) -> Result<
     ensure!(cli.vnic("near", "eth1")?.home() == "d3", "an unaffected vNIC moved");
     let receipts = cli.run("failover list")?;
     ensure!(receipts.contains("uplink lost: d3 to prod"), "no receipt has the cause: {receipts}");
-    let captured = std::fs::read_to_string(tcpdump.log())?;
-    ensure!(captured.contains("ICMP") && !captured.contains("Reverse"), "expected pings and no probes: {captured}");
+    let captured = || std::fs::read_to_string(tcpdump.log());
+    wait_until(PATIENCE, "a ping through another director", || Ok(pings(lab)? && captured()?.contains("ICMP")))?;
+    ensure!(!captured()?.contains("Reverse"), "a vNIC received probes: {}", captured()?);
     Ok(())
 }
 
