@@ -2,13 +2,20 @@
 
 use anyhow::Result;
 use twinrail_chaos_tests::lab::Layout;
+use twinrail_chaos_tests::lab::array::Array;
 
 use crate::harness::in_lab;
 
+const DISK_BYTES: u64 = 32 << 20;
+
 #[test]
 fn the_browser_tests_pass() -> Result<()> {
-    in_lab(Layout::default(), |lab| {
+    in_lab(Layout { san: true, applications: true, ..Layout::default() }, |lab| {
         lab.start_directors()?;
+        // For `4-status.spec.ts`.
+        let mut array = Array::start(lab, None)?;
+        array.add_target("shop", &[(1, DISK_BYTES)])?;
+        array.admit("shop", "5001438000000011")?;
         println!("{}", lab.run_playwright("s4", "tests/lab/")?);
         Ok(())
     })

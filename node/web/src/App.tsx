@@ -2,25 +2,23 @@
 
 import { computed, useSignalEffect } from "@preact/signals";
 import type { JSX } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect } from "preact/hooks";
 import { logOut } from "./api/session";
 import { ChangeDialog } from "./changes/ChangeDialog";
-import { current, notice } from "./changes/change";
+import { current, followed, NOTICE_MS, notice } from "./changes/change";
 import { Details } from "./details/Details";
 import { Activity } from "./fabric/Activity";
-import { capital, count, short } from "./model/format";
-import { findings } from "./model/health";
+import { capital, short } from "./model/format";
+import { doubt, faults } from "./model/problems";
 import { page, selected } from "./model/route";
-import { caller, cluster, loaded, loggedOut, offline } from "./model/store";
+import { caller, cluster, loaded, loggedOut } from "./model/store";
 import { GROUPS, HOME } from "./pages/pages";
+import { Badges, Outage } from "./status/Badges";
+import { FollowedTask } from "./status/tasks";
 import { Icon } from "./ui/Icon";
 import { Callout, Prose } from "./ui/parts";
 import { Search } from "./ui/Search";
 import { toggleTheme } from "./ui/theme";
-
-/** A switch to another director takes less, and needs no warning. */
-const OUTAGE_MS = 1000;
-const NOTICE_MS = 5000;
 
 const shown = computed(
   () =>
@@ -28,13 +26,13 @@ const shown = computed(
       .flat()
       .find((it) => it.path === page.value) ?? HOME,
 );
-const problems = computed(() => findings.value.length);
+const problems = computed(() => faults.value.length);
 
 export function App(): JSX.Element {
   const { View, path } = shown.value;
   if (loggedOut.value) return <Login />;
   return (
-    <div class="app">
+    <div class={doubt.value ? "app in-doubt" : "app"}>
       <Header />
       <Navigation />
       <main key={path} tabIndex={-1}>
@@ -53,7 +51,7 @@ export function App(): JSX.Element {
 }
 
 function Header(): JSX.Element {
-  const { name = "", answeredBy = "" } = cluster.value ?? {};
+  const name = cluster.value?.name ?? "";
   const title = `${problems.value ? `(${problems.value}) ` : ""}${shown.value.title} · ${name} · Twinrail`;
   useEffect(() => {
     document.title = title;
@@ -69,15 +67,8 @@ function Header(): JSX.Element {
         <span class="muted clip">{name}</span>
       </a>
       <Search />
+      <Badges />
       <div class="inline">
-        {problems.value > 0 && (
-          <a class="badge warn" href="#/fabric">
-            {count(problems.value, "problem")}
-          </a>
-        )}
-        <span class={`badge ${offline.value || !answeredBy ? "warn" : "good optional"}`}>
-          {offline.value || !answeredBy ? "connecting" : `live via ${short(answeredBy)}`}
-        </span>
         <span class="muted optional">{caller.value?.caCertificate && short(caller.value.user || "root")}</span>
         <button type="button" class="quiet" aria-label="Switch theme" title="Switch theme" onClick={toggleTheme}>
           <Icon name="theme" />
@@ -86,22 +77,9 @@ function Header(): JSX.Element {
           <Icon name="exit" />
         </button>
       </div>
-      {offline.value && <Outage />}
+      <Outage />
     </header>
   );
-}
-
-function Outage(): JSX.Element | null {
-  const [lasting, setLasting] = useState(false);
-  useEffect(() => {
-    const timer = setTimeout(() => setLasting(true), OUTAGE_MS);
-    return () => clearTimeout(timer);
-  }, []);
-  return lasting ? (
-    <div class="outage" role="alert">
-      <Callout tone="bad" text={`This view is out of date: ${offline.value}.`} />
-    </div>
-  ) : null;
 }
 
 function Navigation(): JSX.Element {
@@ -130,7 +108,12 @@ function Notice(): JSX.Element {
       : undefined;
     return () => clearTimeout(timer);
   });
-  return <output class="notice">{notice.value && <span>{notice.value}</span>}</output>;
+  return (
+    <div class="notice" role="status">
+      {notice.value && <span>{notice.value}</span>}
+      {followed.value && <FollowedTask key={followed.value} name={followed.value} />}
+    </div>
+  );
 }
 
 function Login(): JSX.Element {
@@ -146,6 +129,12 @@ function Login(): JSX.Element {
       <p>
         <Prose text={advice} />
       </p>
+      {current.value && (
+        <Callout
+          tone="busy"
+          text={`Keep this tab open: your form “${current.value.title}” returns when you have logged in.`}
+        />
+      )}
     </main>
   );
 }

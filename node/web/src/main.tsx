@@ -10,6 +10,7 @@ import "./styles/frame.css";
 import "./styles/parts.css";
 import "./styles/fabric.css";
 import "./styles/dialog.css";
+import "./styles/status.css";
 
 let disconnect: (() => void) | undefined;
 

@@ -44,6 +44,9 @@ const LISTS: Record<Collection, DescMethodUnary> = {
 
 export const COLLECTIONS = Object.keys(LISTS) as Collection[];
 
+/** The API returns no more items at once. */
+export const MAX_PAGE_SIZE = 1000;
+
 export interface Page {
   items: Resource[];
   revision: bigint;

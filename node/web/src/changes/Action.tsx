@@ -5,14 +5,14 @@ import { hasRole } from "../model/store";
 import { begin, type Change } from "./change";
 import type { Kind } from "./kinds";
 
-interface Props {
-  kind: Kind;
+export interface ActionProps {
+  kind: Pick<Kind, "roles">;
   label: string;
   change(): Change;
   look?: "primary" | "danger";
 }
 
-export function Action({ kind, label, change, look }: Props): JSX.Element | null {
+export function Action({ kind, label, change, look }: ActionProps): JSX.Element | null {
   if (!hasRole(kind.roles)) return null;
   return (
     <button type="button" class={look} onClick={() => begin(change())}>

@@ -3,17 +3,21 @@
 import { useSignal } from "@preact/signals";
 import type { Token } from "@v1/token";
 import type { JSX } from "preact";
-import { useEffect, useLayoutEffect, useMemo, useRef } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { Checkbox, Form } from "../forms/Form";
 import { fromDraft } from "../forms/fields";
 import { count, time } from "../model/format";
+import { cached } from "../model/health";
 import { select } from "../model/route";
 import { Badge, Callout, Prose } from "../ui/parts";
-import { type Change, current, notice } from "./change";
+import { type Change, current, followed, notice } from "./change";
 import { Plan } from "./Plan";
 import { Submission } from "./submission";
 
 const TYPING_PAUSE_MS = 400;
+
+/** Outlives the dialog, which gives way to the login page when the session expires. */
+const submissionOf = cached((change: Change) => new Submission(change));
 
 export function ChangeDialog({ change }: { change: Change }): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null);
@@ -22,9 +26,19 @@ export function ChangeDialog({ change }: { change: Change }): JSX.Element {
     dialog.current?.close();
     current.value = undefined;
   };
-  useLayoutEffect(() => dialog.current?.showModal(), []);
+  const wasKept = useSignal(false);
+  function onEscape(event: Event): void {
+    event.preventDefault();
+    if (token.value || !submissionOf(change).isEdited) close();
+    else wasKept.value = true;
+  }
+  // Browsers close a dialog at the second Escape, even if the page objects.
+  const show = (): void => {
+    if (current.value === change) dialog.current?.showModal();
+  };
+  useLayoutEffect(show, []);
   return (
-    <dialog ref={dialog} aria-labelledby="dialog-title" onCancel={close}>
+    <dialog ref={dialog} aria-labelledby="dialog-title" onCancel={onEscape} onClose={show}>
       <h2 id="dialog-title">{change.title}</h2>
       {token.value ? (
         <Secret change={change} token={token.value} close={close} />
@@ -32,6 +46,7 @@ export function ChangeDialog({ change }: { change: Change }): JSX.Element {
         <Editor
           change={change}
           close={close}
+          wasKept={wasKept.value}
           onToken={(it) => {
             token.value = it;
           }}
@@ -44,22 +59,25 @@ export function ChangeDialog({ change }: { change: Change }): JSX.Element {
 function Editor({
   change,
   close,
+  wasKept,
   onToken,
 }: {
   change: Change;
   close(): void;
+  /** Escape was pressed, and did not close the form. */
+  wasKept: boolean;
   onToken(token: Token): void;
 }): JSX.Element {
-  const submission = useMemo(() => new Submission(change), [change]);
+  const submission = submissionOf(change);
   const { fields, draft, errors, plan, force, offersForce, busy } = submission;
   const disruptions = plan.value?.disruptions.length ?? 0;
-  const initial = useRef(draft.value);
+  const warnings = plan.value?.warnings.length ?? 0;
+  const showsPlan = !change.token && !change.hidesPlan;
+  const typedName = useSignal("");
+  const isConfirmed = typedName.value.trim() === (change.confirmation ?? "");
   const timer = useRef(0);
   useLayoutEffect(() => {
-    timer.current = window.setTimeout(
-      () => submission.preview(),
-      draft.value === initial.current ? 0 : TYPING_PAUSE_MS,
-    );
+    timer.current = window.setTimeout(() => submission.preview(), submission.isEdited ? TYPING_PAUSE_MS : 0);
     return () => clearTimeout(timer.current);
   }, [draft.value, force.value]);
 
@@ -70,7 +88,8 @@ function Editor({
     if (!result)
       return void requestAnimationFrame(() => form.querySelector<HTMLElement>("[aria-invalid=true]")?.focus());
     if (result.token) return onToken(result.token);
-    notice.value = `${change.title}: ${result.pending ? "pending until it is safe" : "committed"}`;
+    if (result.task) followed.value = result.task;
+    else notice.value = `${change.title}: ${result.pending ? "pending until it is safe" : "committed"}`;
     if (current.value !== change) return;
     close();
     if (change.shows) select(change.shows(fromDraft(fields, draft.value, {})));
@@ -98,23 +117,40 @@ function Editor({
             onChange={(it) => submission.edit(it, false)}
           />
         )}
-        {plan.value && !change.token && (
+        {change.confirmation && (
+          <div class="field">
+            <label for="confirmation">Type {change.confirmation} to confirm</label>
+            <input
+              id="confirmation"
+              type="text"
+              autocomplete="off"
+              autocapitalize="off"
+              value={typedName.value}
+              onInput={(event) => {
+                typedName.value = event.currentTarget.value;
+              }}
+            />
+          </div>
+        )}
+        {plan.value && showsPlan && (
           <Plan plan={plan.value} outdated={submission.isOutdated.value} hasSecret={submission.hasSecret} />
         )}
-        {submission.isWaiting.value && !plan.value && !change.token && (
-          <p class="muted">Waiting for the cluster's plan…</p>
-        )}
+        {submission.isWaiting.value && !plan.value && showsPlan && <p class="muted">Waiting for the cluster's plan…</p>}
         {offersForce.value && (
           <Checkbox
-            label="Force the change. Applications that use its disks may lose data."
+            label={`Force the change. ${change.forceRisk ?? "Applications that use its disks may lose data."}`}
             checked={force.value}
             onChange={(it) => submission.edit(draft.value, it)}
           />
         )}
       </div>
       <div class="dialog-foot">
-        <div role="alert">{errors.value[""] && <Callout tone="bad" text={errors.value[""]} />}</div>
+        <div role="alert">
+          {wasKept && <Callout tone="idle" text="Your input is kept. Select Cancel to discard it." />}
+          {errors.value[""] && <Callout tone="bad" text={errors.value[""]} />}
+        </div>
         {disruptions > 0 && <Badge is={["warn", `${count(disruptions, "disruption")} in the plan`]} />}
+        {warnings > 0 && <Badge is={["warn", `${count(warnings, "warning")} in the plan`]} />}
         <button type="button" onClick={close}>
           Cancel
         </button>
@@ -122,6 +158,7 @@ function Editor({
           type="submit"
           class={change.danger || force.value ? "primary danger" : "primary"}
           aria-disabled={busy.value}
+          disabled={!isConfirmed}
         >
           {plan.value?.pending ? `${change.verb} when safe` : change.verb}
         </button>

@@ -2,8 +2,9 @@
 
 import { ChangeType, type Effect } from "@v1/common";
 import type { JSX } from "preact";
-import { count, short, words } from "../model/format";
+import { count, mbps, sentence, short } from "../model/format";
 import type { Condition } from "../model/health";
+import { term } from "../model/wording";
 import { Badge, Callout, Limited } from "../ui/parts";
 import type { Result } from "./change";
 import { kindOf } from "./kinds";
@@ -36,6 +37,9 @@ export function Plan({
       <Limited items={disruptions} step={8}>
         {(it) => <Callout tone={it.blocking ? "bad" : "warn"} text={`${it.blocking ? "Blocked: " : ""}${it.text}`} />}
       </Limited>
+      <Limited items={plan.warnings} step={8}>
+        {(warning) => <Callout tone="warn" text={sentence(warning.text)} />}
+      </Limited>
       {plan.pending && <p>The profile keeps running, and leaves its server as soon as nothing blocks it.</p>}
       <Limited items={groups} step={8}>
         {([resource, effects]) => <Group resource={resource} effects={effects} />}
@@ -49,14 +53,9 @@ const BADGES: Partial<Record<ChangeType, Condition>> = {
   [ChangeType.DELETED]: ["bad", "delete"],
 };
 
-function label(field: string): string {
-  return words(field)
-    .replace(/\b(mac|mtu|v?lan|san|ww[pn]?n|ip|lun|chap)(?=s?\b)/g, (it) => it.toUpperCase())
-    .replace("qos", "QoS");
-}
-
 /** Drops the details of the protocol: epochs, and the intermediate state of a move. */
-function value(text = ""): string {
+function value(field: string, text = ""): string {
+  if (field.endsWith("_mbps") && /^\d+$/.test(text)) return mbps(Number(text)) || "none";
   return text.replace(/ \(epoch \d+\)|^\S+ \(releasing(?:, then (\S+))?\)$/, "$1") || "none";
 }
 
@@ -71,11 +70,11 @@ function Group({ resource, effects }: { resource: string; effects: Effect[] }): 
             .filter((it) => it.field)
             .map(({ field, change, before, after }) => (
               <span key={field}>
-                {label(field)}: {before && value(before)}
+                {term(field)}: {before && value(field, before)}
                 {change !== ChangeType.DELETED && (
                   <>
                     {before && " → "}
-                    <ins>{value(after)}</ins>
+                    <ins>{value(field, after)}</ins>
                   </>
                 )}
               </span>

@@ -14,6 +14,14 @@ export interface Change {
   intro?: string;
   warning?: string;
   danger?: boolean;
+  /** A name that the user must type before the change is committed. */
+  confirmation?: string;
+  /** The dialog opens with "Force" selected. */
+  forced?: boolean;
+  /** What forcing can cost, if that is not the data on disks. */
+  forceRisk?: string;
+  /** The change affects no resource, so its plan is empty. */
+  hidesPlan?: boolean;
   method: DescMethodUnary;
   request: JsonObject;
   fields?: Field[];
@@ -28,7 +36,10 @@ export interface Change {
 export interface Result {
   effects: Effect[];
   disruptions: Disruption[];
+  warnings: Disruption[];
   pending: boolean;
+  /** The task that follows the change, or "". */
+  task: string;
   token?: Token;
 }
 
@@ -38,6 +49,9 @@ const INTERNAL_FIELDS = /^(home\.)?(epoch|successors)$|^adapter_id$|^last_move/;
 /** The change whose dialog is open. */
 export const current = signal<Change>();
 export const notice = signal("");
+/** The task of the latest change that had one. */
+export const followed = signal("");
+export const NOTICE_MS = 5000;
 
 export function begin(change: Change): void {
   current.value = change;
@@ -47,6 +61,7 @@ export async function send(method: DescMethodUnary, request: JsonObject): Promis
   const response = (await call(method, fromJson(method.input, request))) as {
     outcome?: Outcome;
     moves?: { outcome?: Outcome }[];
+    task?: string;
     token?: Token;
   };
   const outcomes = (response.moves ?? [response]).flatMap((it) => it.outcome ?? []);
@@ -55,6 +70,8 @@ export async function send(method: DescMethodUnary, request: JsonObject): Promis
       .flatMap((it) => it.effects)
       .filter((it) => !INTERNAL_FIELDS.test(it.field) && !it.resource.startsWith("failovers/")),
     disruptions: outcomes.flatMap((it) => it.disruptions),
+    warnings: outcomes.flatMap((outcome) => outcome.warnings),
+    task: response.task ?? response.outcome?.task ?? "",
     pending: outcomes.some((it) => it.pending),
     token: response.token,
   };

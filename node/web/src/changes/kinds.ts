@@ -15,6 +15,7 @@ import { VnicService } from "@v1/vnic";
 import { type Field, under } from "../forms/fields";
 import { last, short } from "../model/format";
 import { caller, find } from "../model/store";
+import { term } from "../model/wording";
 import type { Change } from "./change";
 import * as settings from "./settings";
 
@@ -60,6 +61,12 @@ function subject(kind: Kind): { name: string; message: DescMessage } {
   return method(kind, "Update").input.fields[0] as { name: string; message: DescMessage };
 }
 
+function fieldsOf(kind: Kind, resource: JsonObject): Field[] {
+  const { name, message } = subject(kind);
+  const description = "description" in message.field ? settings.description("description") : [];
+  return under(name, [...kind.fields(resource), ...description]);
+}
+
 function ownUser(name: string): string | undefined {
   return name === caller.value?.user ? "You are logged in as this user, and may lock yourself out." : undefined;
 }
@@ -71,7 +78,7 @@ export function create(kind: Kind, initial: JsonObject = {}, request: JsonObject
     verb: "Create",
     method: method(kind, "Create"),
     request: { ...request, [key]: initial },
-    fields: [settings.name(`${key}_id`), ...under(key, kind.fields(initial))],
+    fields: [settings.name(`${key}_id`), ...fieldsOf(kind, initial)],
     prepare: (typed) => ({ [key]: {}, ...typed }),
   };
 }
@@ -93,14 +100,14 @@ export function edit(kind: Kind, name: string): Change {
     method: method(kind, "Update"),
     request: { [key]: original },
     warning: ownUser(name),
-    fields: under(key, kind.fields(original)),
+    fields: fieldsOf(kind, original),
     prepare(request) {
       const [typed, latest] = [request[key] as JsonObject, read()];
       const edited = message.fields.filter((it) => differs(typed, it.name));
       const conflict = edited.find((it) => differs(latest, it.name));
       if (conflict)
         throw new Error(
-          `\`${conflict.name}\` was changed while you were editing. Reopen this dialog to see its new value.`,
+          `The setting “${term(conflict.name)}” was changed while you were editing. Reopen this dialog to see its new value.`,
         );
       for (const it of edited) latest[it.name] = typed[it.name] ?? null;
       // With the mask `vnics`, the API keeps the settings that are empty in a template's vNIC.
@@ -131,5 +138,9 @@ export function remove(kind: Kind, name: string): Change {
     method: method(kind, "Delete"),
     request: { name },
     shows: () => "",
+    ...(kind === KINDS.directors && {
+      warning: "This cannot be undone. The director loses its vote and its uplinks. For maintenance, drain it instead.",
+      confirmation: short(name),
+    }),
   };
 }

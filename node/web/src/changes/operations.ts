@@ -15,7 +15,7 @@ import { serverCondition } from "../model/health";
 import { type Adapter, all, isVnic } from "../model/store";
 import type { Change } from "./change";
 import { create, KINDS } from "./kinds";
-import { choice, every, freeName, gateways, name, pools, text } from "./settings";
+import { choice, description, every, freeName, gateways, name, pools, text } from "./settings";
 
 const required = true;
 
@@ -36,6 +36,7 @@ export function newProfile(): Change {
       name("profile_id"),
       choice("profile.template", "Template", every("templates")),
       choice("server", "Server", servers(), { none: "Do not deploy yet" }),
+      ...description("profile.description"),
     ],
     shows: (request) => `profiles/${request.profile_id}`,
   };
@@ -51,7 +52,11 @@ export function deployTemplate(template: string, server?: string): Change {
     ...create(KINDS.profiles, { template }, { profile_id: id, ...(server && { server }) }),
     title: `Deploy template ${short(template)}`,
     verb: "Deploy",
-    fields: [text("profile_id", "Profile name", { required }), choice("server", "Server", servers(), { required })],
+    fields: [
+      text("profile_id", "Profile name", { required }),
+      choice("server", "Server", servers(), { required }),
+      ...description("profile.description"),
+    ],
   };
 }
 
@@ -139,20 +144,21 @@ export function moveHome(adapter: Adapter): Change {
   };
 }
 
-export function evacuate(name: string): Change {
+export function evacuate(name: string, target = ""): Change {
   return {
     title: `Evacuate server ${short(name)}`,
     verb: "Evacuate",
     method: ServerService.method.evacuateServer,
-    request: { name },
+    request: { name, target },
     fields: [choice("target", "Move all profiles to", servers(name), { none: "A spare server" })],
   };
 }
 
 export function drain(name: string): Change {
-  const intro = "Its adapters and the leadership move to other directors. Traffic continues.";
+  const intro = "The leadership moves, and so does each adapter that another director can serve.";
+  const forceRisk = "Adapters may lose their guaranteed bandwidth.";
   const method = DirectorService.method.drainDirector;
-  return { title: `Drain director ${short(name)}`, verb: "Drain", intro, method, request: { name } };
+  return { title: `Drain director ${short(name)}`, verb: "Drain", intro, forceRisk, method, request: { name } };
 }
 
 export function resume(name: string): Change {

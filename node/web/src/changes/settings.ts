@@ -28,7 +28,9 @@ import {
 } from "../forms/notations";
 import { DEFAULT_RESTARTS } from "../model/application";
 import { short } from "../model/format";
+import { isOldDirector } from "../model/problems";
 import { all } from "../model/store";
+import { DevicePicker, LunPicker, LunsPicker, TargetPicker } from "./pickers";
 
 const [required, advanced, wide] = [true, true, true];
 
@@ -66,6 +68,11 @@ export function gateways(): Option[] {
 
 export function name(key: string): Field {
   return text(key, "Name", { required });
+}
+
+/** An old director would silently drop a description. */
+export function description(key: string): Field[] {
+  return isOldDirector.value ? [] : [text(key, "Description", { wide, placeholder: "Optional" })];
 }
 
 /** The first name of `eth0`, `eth1`, … that is not taken. */
@@ -108,8 +115,8 @@ const vnicSettings: Field[] = [
 const vhbaSettings: Field[] = [
   choice("san", "SAN", every("sans"), { required }),
   qos,
-  text("lun_mask", "LUNs", { notation: integers, placeholder: "All", advanced }),
-  text("boot_lun", "Boot LUN", { notation: integer, advanced }),
+  text("lun_mask", "LUNs", { notation: integers, placeholder: "All", advanced, Picker: LunsPicker }),
+  text("boot_lun", "Boot LUN", { notation: integer, advanced, Picker: LunPicker }),
 ];
 
 export const vnic: Field[] = [
@@ -162,7 +169,7 @@ export const application: Field[] = [
   rows("mounts", "Mounts", "mount", [
     text(MAP_KEY, "Name", { required, hint: "Mounted as /mnt/twinrail/PROFILE/NAME" }),
     text("vhba", "vHBA", { required, hint: "For example: hba0" }),
-    text("lun", "LUN", { notation: integer, placeholder: "0" }),
+    text("lun", "LUN", { notation: integer, placeholder: "0", Picker: LunPicker }),
     text("partition", "Partition", { notation: integer, placeholder: "Whole LUN" }),
     text("options", "Options", { notation: keywords, hint: "For example: noatime, discard" }),
     flag("read_only", "Read-only"),
@@ -211,7 +218,10 @@ function uplinks(port: Field, hint: string): Field {
 
 export const lan: Field[] = [
   text("port_mbps", "Port speed", { notation: bandwidth, placeholder: "Detected" }),
-  uplinks(text("port", "Device", { required }), "Each director's network device on this LAN, such as eno1"),
+  uplinks(
+    text("port", "Device", { required, Picker: DevicePicker }),
+    "Each director's network device on this LAN, such as eno1",
+  ),
 ];
 
 function chap(prefix: string, label: string): Field[] {
@@ -221,7 +231,7 @@ function chap(prefix: string, label: string): Field[] {
 
 export const san: Field[] = [
   uplinks(
-    text("port", "Target", { required, wide }),
+    text("port", "Target", { required, wide, Picker: TargetPicker }),
     "iscsi://ADDRESS/TARGET-NAME, fc:HBA-WWPN, or file:/DIRECTORY on a single director",
   ),
   ...[

@@ -6,6 +6,7 @@ import { type Signal, signal } from "@preact/signals";
 import { describe, sleep } from "../api/client";
 import { type Draft, type Errors, type Field, fromDraft, locate, REQUIRED, toDraft } from "../forms/fields";
 import { BadRequestSchema, ErrorInfoSchema } from "../gen/error_details_pb";
+import { plain, term } from "../model/wording";
 import { type Change, current, type Result, send } from "./change";
 
 const RETRY_MS = 500;
@@ -16,14 +17,16 @@ const UNCERTAIN = [Code.Unavailable, Code.DeadlineExceeded, Code.Unknown, Code.I
 const VOLATILE_FIELDS = /^(home|leader|mac|wwpn|wwnn|addresses|start_requested_at_revision)$/;
 
 /** Omits the texts of disruptions too, because they contain counters. */
-function essence({ effects, disruptions, pending }: Result): string {
+function essence({ effects, disruptions, warnings, pending }: Result): string {
   const fixed = effects.filter((it) => !VOLATILE_FIELDS.test(it.field));
-  return JSON.stringify([fixed, disruptions.map((it) => [it.resource, it.reason, it.blocking]), pending]);
+  const risks = [...disruptions, ...warnings].map((risk) => [risk.resource, risk.reason, risk.blocking]);
+  return JSON.stringify([fixed, risks, pending]);
 }
 
 export class Submission {
   readonly fields: Field[];
   readonly draft: Signal<Draft>;
+  private readonly initial: Draft;
   readonly errors = signal<Errors>({});
   readonly plan = signal<Result>();
   /** The plan is for earlier values. */
@@ -43,7 +46,14 @@ export class Submission {
 
   constructor(readonly change: Change) {
     this.fields = change.fields ?? [];
-    this.draft = signal(toDraft(this.fields, change.request));
+    this.initial = toDraft(this.fields, change.request);
+    this.draft = signal(this.initial);
+    if (change.forced) this.offerForce();
+    this.force.value = this.offersForce.value;
+  }
+
+  get isEdited(): boolean {
+    return this.draft.value !== this.initial;
   }
 
   edit(draft: Draft, force: boolean): void {
@@ -96,12 +106,12 @@ export class Submission {
     }
   }
 
-  /** Previews once more. Stops if the plan is not the one shown, or if none was shown yet and it disrupts something. */
+  /** Previews once more. Stops if the plan is not the one shown, or if none was shown yet and it has a risk. */
   private async confirmed(): Promise<JsonObject | undefined> {
     const shown = this.isOutdated.value ? undefined : this.plan.value;
     const [request, plan] = [await this.preview(), this.plan.value];
     if (!request || !plan || current.value !== this.change) return undefined;
-    if (shown ? essence(shown) === essence(plan) : plan.disruptions.length === 0)
+    if (shown ? essence(shown) === essence(plan) : plan.disruptions.length + plan.warnings.length === 0)
       return { ...request, request_id: crypto.randomUUID() };
     this.errors.value = { "": "The plan has been updated. Review it, and confirm again." };
     return undefined;
@@ -127,7 +137,8 @@ export class Submission {
     const errors: Errors = {};
     for (const { field, description } of error.findDetails(BadRequestSchema).flatMap((it) => it.fieldViolations)) {
       const path = locate(this.fields, this.draft.value, field);
-      errors[path] = [errors[path], path ? description : `${field}: ${description}`].filter(Boolean).join("; ");
+      const subject = path ? "" : `${term(field.slice(field.lastIndexOf(".") + 1))}: `;
+      errors[path] = [errors[path], subject + plain(description)].filter(Boolean).join("; ");
     }
     const reason = error.findDetails(ErrorInfoSchema)[0]?.reason;
     const name = reason?.endsWith("_EXISTS") ? this.fields.find((it) => it.key.endsWith("_id")) : undefined;

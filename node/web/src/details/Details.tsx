@@ -26,14 +26,18 @@ import {
   stop,
   undeploy,
 } from "../changes/operations";
+import { History } from "../charts/History";
 import { capital, short } from "../model/format";
 import { uplinkCondition } from "../model/health";
 import { href, select } from "../model/route";
-import { type Adapter, find, profilesOn, usedBy } from "../model/store";
+import { type Adapter, find, openTasks, profilesOn, usedBy } from "../model/store";
 import { POOL_COLUMNS, QOS_COLUMNS, USER_COLUMNS } from "../pages/columns";
+import { ProblemsOf } from "../status/problems";
+import { TaskCards } from "../status/tasks";
 import { Icon } from "../ui/Icon";
 import { Badge, Facts, Refs, Section } from "../ui/parts";
 import type { Columns } from "../ui/Table";
+import { cell } from "../ui/Table";
 import { FailoverDetails } from "./FailoverDetails";
 import { DirectorDetails, reserved, ServerDetails } from "./machines";
 import { AdapterDetails, ProfileDetails, TemplateDetails } from "./profiles";
@@ -65,6 +69,7 @@ export function Details({ name }: { name: string }): JSX.Element {
           <Icon name="close" />
         </a>
       </div>
+      {resource && "description" in resource && resource.description && <p>{resource.description}</p>}
       {resource && kind && (
         <div class="inline">
           {Object.entries(operations).map(
@@ -77,6 +82,8 @@ export function Details({ name }: { name: string }): JSX.Element {
           )}
         </div>
       )}
+      <ProblemsOf name={name} />
+      <TaskCards tasks={openTasks.value.filter((task) => task.subject === name)} step={2} />
       {body}
     </aside>
   );
@@ -147,7 +154,7 @@ function UsedBy({ name }: { name: string }): JSX.Element | null {
 }
 
 function Plain<T extends Resource>({ resource, columns }: { resource: T; columns: Columns<T> }): JSX.Element {
-  const facts = Object.entries(columns).map(([label, cell]) => [label, cell(resource)]);
+  const facts = Object.entries(columns).map(([label, column]) => [label, cell(column, resource)]);
   return (
     <>
       <Facts of={Object.fromEntries(facts)} />
@@ -162,6 +169,7 @@ function NetworkDetails({ network }: { network: Lan | San }): JSX.Element {
       {"fence" in network && (
         <Facts of={{ "CHAP user": network.chap?.user ?? "none", Disks: Object.keys(network.disks).join(", ") }} />
       )}
+      <History resource={network.name} directors={network.uplinks.map((uplink) => uplink.director)} />
       {network.uplinks.map(({ director, port }) => (
         <Section key={director} title={`Uplink of ${short(director)}`}>
           <Facts

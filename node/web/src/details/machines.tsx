@@ -4,6 +4,7 @@ import { CarrierKind, type LinkBandwidth, Rail } from "@v1/common";
 import type { Director } from "@v1/director";
 import type { Server } from "@v1/server";
 import type { JSX } from "preact";
+import { History } from "../charts/History";
 import { ProfileCard } from "../fabric/ProfileCard";
 import { labels, mbps, rate, words } from "../model/format";
 import { directorCondition, serverCondition, uplinkCondition } from "../model/health";
@@ -49,6 +50,7 @@ export function ServerDetails({ server }: { server: Server }): JSX.Element {
           Applications: server.applications.join(", "),
         }}
       />
+      <History resource={server.name} />
       <Section title="Paths">
         {Array.from(
           Map.groupBy(server.paths, (it) => it.director),

@@ -11,6 +11,7 @@ import { call } from "../api/client";
 import { Action } from "../changes/Action";
 import { KINDS } from "../changes/kinds";
 import { addVhba, addVnic } from "../changes/operations";
+import { History } from "../charts/History";
 import { AdapterList } from "../fabric/ProfileCard";
 import { mountText, onFailureText } from "../model/application";
 import { labels, rate, short, size, words } from "../model/format";
@@ -43,12 +44,15 @@ function applicationFacts(settings: Profile | Template): FactList {
   };
 }
 
+export function vlanText(vlan: Vnic["vlan"]): string {
+  if (vlan?.mode.case === "trunk") return `trunk ${vlan.mode.value.vlans.join(", ")}`;
+  return vlan?.mode.case === "access" ? String(vlan.mode.value) : "native";
+}
+
 function vnicFacts({ lan, vlan, mtu, qosPolicy, routes, ipPools, allowedMacs }: Vnic | VnicTemplate): FactList {
-  const mode = vlan?.mode;
-  const tag = mode?.case === "trunk" ? `trunk ${mode.value.vlans.join(", ")}` : mode?.case === "access" && mode.value;
   return {
     LAN: ref(lan),
-    VLAN: tag,
+    VLAN: vlanText(vlan),
     MTU: mtu,
     "QoS policy": ref(qosPolicy),
     "IP pools": ipPools.length > 0 && <Refs to={ipPools} />,
@@ -114,7 +118,7 @@ export function AdapterDetails({ adapter }: { adapter: Adapter }): JSX.Element {
   const load = (): Promise<Adapter> =>
     isVnic(adapter) ? call(VnicService.method.getVnic, request) : call(VhbaService.method.getVhba, request);
   const live = useLoad(load, [adapter.etag]).value ?? adapter;
-  const { problem, warnings = [], guaranteeProblem, traffic } = live.device ?? {};
+  const { problem = "", warnings = [], guaranteeProblem, traffic } = live.device ?? {};
   const settings = isVnic(adapter)
     ? {
         MAC: <code>{adapter.mac}</code>,
@@ -125,8 +129,7 @@ export function AdapterDetails({ adapter }: { adapter: Adapter }): JSX.Element {
     : { WWPN: <code>{adapter.wwpn}</code>, WWNN: <code>{adapter.wwnn}</code>, ...vhbaFacts(adapter) };
   return (
     <>
-      <Callout tone="warn" text={problem} />
-      <Problems of={[...warnings, ...(traffic?.notEnforced ?? [guaranteeProblem])]} />
+      <Problems of={[{ text: problem }, ...warnings, ...(traffic?.notEnforced ?? [guaranteeProblem])]} />
       <Facts
         of={{
           State: <Badge is={adapterCondition(adapter)} />,
@@ -139,6 +142,7 @@ export function AdapterDetails({ adapter }: { adapter: Adapter }): JSX.Element {
           Receives: flowFact(traffic, traffic?.toServer),
         }}
       />
+      <History resource={name} />
       {!isVnic(live) &&
         live.luns.map((it) => (
           <Section key={it.lun} title={`LUN ${it.lun}`}>

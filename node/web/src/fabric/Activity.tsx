@@ -3,45 +3,27 @@
 import type { JSX } from "preact";
 import { Timeline } from "../details/Timeline";
 import { count, short, time } from "../model/format";
-import { findings } from "../model/health";
+import { doubt } from "../model/problems";
 import { causeOf, outcomeOf } from "../model/receipt";
 import { href } from "../model/route";
 import { all, cluster, traffic } from "../model/store";
-import { Callout, Limited, Prose, Ref, Section } from "../ui/parts";
+import { ProblemSummary } from "../status/problems";
+import { mainTasks, TaskCards } from "../status/tasks";
+import { Callout, Ref, Section } from "../ui/parts";
 import { busier, Rate } from "../ui/Rate";
 
 export function Activity(): JSX.Element {
   return (
     <aside class="panel" aria-labelledby="activity">
       <h2 id="activity">Status</h2>
-      <Findings />
+      <ProblemSummary />
+      <Section title="Tasks">
+        <TaskCards tasks={mainTasks.value} step={2} />
+      </Section>
       <LatestFailover />
       <Spares />
       <Busiest />
     </aside>
-  );
-}
-
-function Findings(): JSX.Element {
-  const losses = cluster.value?.lossesTolerated;
-  return (
-    <div class="section" aria-live="polite">
-      {findings.value.length === 0 && (
-        <Callout
-          tone="good"
-          text={`No problems.${losses ? ` The cluster can lose ${count(losses, "director")}.` : ""}`}
-        />
-      )}
-      <Limited items={findings.value} step={4}>
-        {({ tone, resource, text }) => (
-          <p key={resource + text} class={`callout ${tone}`}>
-            <Ref to={resource} />
-            {resource && ": "}
-            <Prose text={text} />
-          </p>
-        )}
-      </Limited>
-    </div>
   );
 }
 
@@ -68,7 +50,7 @@ function LatestFailover(): JSX.Element | null {
 
 function Spares(): JSX.Element | null {
   const coverage = cluster.value?.spareCoverage;
-  if (!coverage) return null;
+  if (!coverage || doubt.value) return null;
   const { availableSpares, protectedProfiles, serverLossesCovered } = coverage;
   return (
     <Section title="Spare servers">

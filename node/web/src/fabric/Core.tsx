@@ -3,11 +3,14 @@
 import { computed } from "@preact/signals";
 import { Rail } from "@v1/common";
 import type { Director } from "@v1/director";
+import type { Lan } from "@v1/lan";
+import type { San } from "@v1/san";
 import type { JSX } from "preact";
 import { count, rate, short } from "../model/format";
-import { directorCondition, directorRail, uplinkCondition } from "../model/health";
+import { directorCondition, directorRail, networkCondition, uplinkCondition } from "../model/health";
 import { href, selected } from "../model/route";
 import { all, statusOf, traffic } from "../model/store";
+import { TONES } from "../model/verdict";
 import { Icon } from "../ui/Icon";
 import { Badge, Home, hue } from "../ui/parts";
 import { Cables } from "./Cables";
@@ -20,7 +23,7 @@ interface Node {
   icon: "lan" | "san";
   label: string;
   link: string;
-  networks: { name: string; uplinks: { director: string }[] }[];
+  networks: (Lan | San)[];
 }
 
 function nodes(icon: Node["icon"]): Node[] {
@@ -28,6 +31,21 @@ function nodes(icon: Node["icon"]): Node[] {
   if (networks.length > MAX_NETWORKS)
     return [{ icon, label: count(networks.length, icon.toUpperCase()), link: `#/${icon}s`, networks }];
   return networks.map((it) => ({ icon, label: short(it.name), link: href(it.name), networks: [it] }));
+}
+
+function Network({ node: { icon, label, link, networks } }: { node: Node }): JSX.Element {
+  const conditions = networks.map(networkCondition);
+  const fault = conditions.find(([tone]) => tone === "bad") ?? conditions.find(([tone]) => tone === "warn");
+  return (
+    <li>
+      <a class={`card machine network ${fault?.[0] ?? ""}`} href={link} title={fault?.[1]}>
+        <Icon name={icon} />
+        <b>{label}</b>
+        <small>{icon.toUpperCase()}</small>
+        {fault && <Badge is={[fault[0], "!"]} />}
+      </a>
+    </li>
+  );
 }
 
 function Uplink({
@@ -46,7 +64,7 @@ function Uplink({
   if (tones.length === 0) return null;
   return (
     <path
-      class={`${tones.includes("bad") ? "bad" : tones[0]} ${hue(director)}`}
+      class={`${TONES.find((tone) => tones.includes(tone))} ${hue(director)}`}
       d={`M${from} 0C${from} 6 ${to} 4 ${to} 10`}
     />
   );
@@ -58,14 +76,8 @@ export function Core(): JSX.Element {
   return (
     <div class="core" style={{ "--columns": directors.length }}>
       <ul class="tier" aria-label="LANs and SANs">
-        {networks.map(({ icon, label, link }) => (
-          <li key={link}>
-            <a class="card network" href={link}>
-              <Icon name={icon} />
-              <b>{label}</b>
-              <small>{icon.toUpperCase()}</small>
-            </a>
-          </li>
+        {networks.map((node) => (
+          <Network key={node.link} node={node} />
         ))}
       </ul>
       <svg class="uplinks" viewBox="0 0 100 10" preserveAspectRatio="none" aria-hidden="true">

@@ -27,7 +27,7 @@ function cablesOf(server: Server): { a: Tone; b: Tone } {
   return cables.value.get(server) ?? { a: "idle", b: "idle" };
 }
 
-/** Red is reserved for a server that is offline. */
+/** Red is reserved for a fault of the server itself. */
 export function toneOf(server: Server): Tone {
   const profiles = profilesOn.value.get(server.name) ?? [];
   const own = serverCondition(server)[0];

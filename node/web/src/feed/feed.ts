@@ -3,10 +3,11 @@
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
 import { ClusterService } from "@v1/cluster";
 import { EventService } from "@v1/event";
+import { TaskService } from "@v1/task";
 import { TrafficService } from "@v1/traffic";
 import { UserService } from "@v1/user";
 import { call, describe, headers, sleep, transport } from "../api/client";
-import { COLLECTIONS, type Collection, collectionOf, list } from "../api/resources";
+import { COLLECTIONS, type Collection, collectionOf, list, MAX_PAGE_SIZE } from "../api/resources";
 import { byName } from "../model/format";
 import type { Status } from "./messages";
 import type { Replica } from "./replica";
@@ -15,6 +16,8 @@ import type { Replica } from "./replica";
 const RECENT_FAILOVERS = 10;
 /** A director sends a message at least every 5 seconds. */
 const SILENCE_MS = 12_000;
+/** The list of problems is out of date if a read takes longer. */
+const OVERDUE_MS = 5000;
 const POLL_MS = 1000;
 const MAX_POLL_MS = 15_000;
 
@@ -33,7 +36,7 @@ export class Feed {
   async run(): Promise<void> {
     void this.poll(0, () => this.readCluster());
     void this.poll(0, () => this.readTraffic());
-    void this.poll(4, () => this.readStatus(["servers", "directors", "lans"]));
+    void this.poll(4, () => this.readStatus(["servers", "directors", "lans", "pools"]));
     void this.poll(10, () => this.readStatus(["profiles"]));
     while (this.running) {
       const pause = sleep(POLL_MS / 2);
@@ -76,8 +79,18 @@ export class Feed {
   }
 
   private async readCluster(): Promise<void> {
-    this.publish({ cluster: await call(ClusterService.method.getCluster, {}) });
-    this.publish({ caller: await call(UserService.method.getCaller, {}) });
+    const overdue = setTimeout(() => this.report("overdue", "the director does not answer"), OVERDUE_MS);
+    try {
+      const cluster = await call(ClusterService.method.getCluster, {});
+      this.publish({ cluster });
+      const request = { openOnly: true, pageSize: MAX_PAGE_SIZE, staleOk: true };
+      // A director without a list of problems is older than 0.4, and has no tasks either.
+      const openTasks = cluster.problemList ? (await call(TaskService.method.listTasks, request)).tasks : [];
+      this.publish({ openTasks, caller: await call(UserService.method.getCaller, {}) });
+      this.report("overdue", "");
+    } finally {
+      clearTimeout(overdue);
+    }
   }
 
   private async readTraffic(): Promise<void> {
@@ -91,7 +104,7 @@ export class Feed {
   /** While the watch runs, small pages keep the decoding of a list from delaying events. */
   private pageSize(collection: Collection): number {
     if (collection === "failovers") return RECENT_FAILOVERS;
-    return this.mustList ? 1000 : collection === "profiles" ? 25 : 250;
+    return this.mustList ? MAX_PAGE_SIZE : collection === "profiles" ? 25 : 250;
   }
 
   /** Returns the revision of each page. */

@@ -51,7 +51,7 @@ export class Replica {
   }
 }
 
-const STATUS_FIELDS = new Set(["state", "paths", "problemDetails", "version", "applications", "bandwidth"]);
+const STATUS_FIELDS = new Set(["state", "paths", "problemDetails", "version", "applications", "bandwidth", "usage"]);
 
 function withStatus(resource: Resource, source: Resource): Resource {
   if (resource.$typeName === "twinrail.v1.Profile") return profileWithStatus(resource, source as Profile);

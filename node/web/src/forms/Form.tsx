@@ -28,6 +28,7 @@ interface FormProps {
 interface Props<F, V> {
   field: F;
   value: V;
+  row: Draft;
   path: string;
   errors: Errors;
   onChange(value: V): void;
@@ -39,6 +40,7 @@ export function Form({ fields, draft, errors, prefix = "", onChange }: FormProps
       key={field.key}
       field={field}
       value={draft.values[field.key] ?? ""}
+      row={draft}
       path={prefix + field.key}
       errors={errors}
       onChange={(value) => onChange({ ...draft, values: { ...draft.values, [field.key]: value } })}
@@ -94,7 +96,7 @@ function Note({ hint, path, errors }: { hint?: string; path: string; errors: Err
   );
 }
 
-function Input({ field, value, path, errors, onChange }: Props<Text | Choice, string>): JSX.Element {
+function Input({ field, value, row, path, errors, onChange }: Props<Text | Choice, string>): JSX.Element {
   const common = {
     id: path,
     value,
@@ -138,6 +140,7 @@ function Input({ field, value, path, errors, onChange }: Props<Text | Choice, st
         path={path}
         errors={errors}
       />
+      {field.kind === "text" && field.Picker && <field.Picker row={row} value={value} onPick={onChange} />}
     </div>
   );
 }

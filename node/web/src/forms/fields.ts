@@ -1,6 +1,7 @@
 // Forms as data. A field's key is its path in the API request, so the API's errors name the field.
 
 import type { JsonObject, JsonValue } from "@bufbuild/protobuf";
+import type { FunctionComponent } from "preact";
 
 export interface Notation {
   /** Throws an error that says what is expected. */
@@ -22,7 +23,21 @@ export interface Common {
   without?: string;
 }
 
-export type Text = Common & { kind: "text"; notation?: Notation; placeholder?: string; secret?: boolean };
+export interface PickerProps {
+  /** The form or row that has the field. */
+  row: Draft;
+  value: string;
+  onPick(value: string): void;
+}
+
+export type Text = Common & {
+  kind: "text";
+  notation?: Notation;
+  placeholder?: string;
+  secret?: boolean;
+  /** Offers known values below the field. */
+  Picker?: FunctionComponent<PickerProps>;
+};
 export type Choice = Common & { kind: "choice"; options(): Option[]; none?: string };
 export type Choices = Common & { kind: "choices"; options(): Option[] };
 /** A repeated field, or a map if one of its fields has the key `MAP_KEY`. */

@@ -1,9 +1,9 @@
 // Names, numbers and times as the UI shows them.
 
-import { type Timestamp, timestampDate } from "@bufbuild/protobuf/wkt";
+import { type Timestamp, timestampDate, timestampMs } from "@bufbuild/protobuf/wkt";
 
-const collator = new Intl.Collator("en", { numeric: true });
-const numbers = new Intl.NumberFormat("en");
+export const collator = new Intl.Collator("en", { numeric: true });
+export const numbers = new Intl.NumberFormat("en");
 const times = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium", hourCycle: "h23" });
 
 export function byName(a: { name: string }, b: { name: string }): number {
@@ -30,6 +30,12 @@ export function count(number: number, noun: string): string {
 
 export function capital(text: string): string {
   return /^v[A-Z]/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1);
+}
+
+/** Adds a full stop, and a capital unless the text begins with a name such as `d1` or `iSCSI`. */
+export function sentence(text: string): string {
+  const start = /^[a-z]+[ ,]/.test(text) ? capital(text) : text;
+  return /[^.?!]$/.test(text) ? `${start}.` : start;
 }
 
 /** `NO_CARRIER` becomes `no carrier`. */
@@ -59,7 +65,16 @@ export function size(bytes: bigint): string {
 }
 
 export function duration(ms: number): string {
-  return scaled(ms, 1000, ["ms", "s"]);
+  const minutes = Math.floor(ms / 60_000);
+  const hours = Math.floor(minutes / 60);
+  if (hours >= 48) return count(Math.floor(hours / 24), "day");
+  if (hours > 0) return `${hours}\u00a0h ${minutes % 60}\u00a0min`;
+  return minutes >= 2 ? `${minutes}\u00a0min` : scaled(ms, 1000, ["ms", "s"]);
+}
+
+/** The time until `end`, or else until now. */
+export function elapsed(start?: Timestamp, end?: Timestamp): string {
+  return start ? duration(Math.max((end ? timestampMs(end) : Date.now()) - timestampMs(start), 0)) : "";
 }
 
 export function time(at?: Timestamp): string {

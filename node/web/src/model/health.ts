@@ -1,23 +1,57 @@
-// The condition of each resource in a word or two, and the list of what needs attention.
+// The condition of each resource in a word or two: its reported state, unless the directors list a problem.
 
-import { computed } from "@preact/signals";
 import { OnServerLoss } from "@v1/application";
-import { type DirectorStatus, UplinkState } from "@v1/cluster";
-import { DeviceState, Rail, ServerState } from "@v1/common";
+import { UplinkState } from "@v1/cluster";
+import { DeviceState, type Rail, ServerState } from "@v1/common";
 import { AdminState, type Director, DirectorRole } from "@v1/director";
+import type { Lan } from "@v1/lan";
 import { BindingState, type Profile } from "@v1/profile";
 import { Reason } from "@v1/reason";
+import type { San } from "@v1/san";
 import type { Server } from "@v1/server";
 import { applicationCondition } from "./application";
-import { count, last, short, words } from "./format";
+import { last, short, words } from "./format";
+import { doubt, noQuorum, problemIndex } from "./problems";
 import { type Adapter, adaptersOf, all, cluster, get, profileOf, statusOf } from "./store";
+import { judge } from "./verdict";
 
 export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
 export type Condition = [tone: Tone, text: string];
 
-export const RAILS = [Rail.A, Rail.B];
+function unlessInDoubt(condition: Condition): Condition {
+  return condition[0] === "good" && doubt.value ? ["idle", "unknown"] : condition;
+}
 
-export function serverCondition({ state }: Server): Condition {
+function judged(name: string, own: Condition, problems = problemIndex.value.of(name)): Condition {
+  return unlessInDoubt(judge(name, own, problems));
+}
+
+export function serverCondition(server: Server): Condition {
+  return judged(server.name, serverState(server));
+}
+
+export function directorCondition(director: Director): Condition {
+  return judged(director.name, directorState(director));
+}
+
+export function uplinkCondition(director: string, network: string): Condition {
+  return judged(network, uplinkState(director, network), problemIndex.value.ofUplink(director, network));
+}
+
+export function networkCondition({ name, uplinks }: Lan | San): Condition {
+  const isUp = uplinks.some(({ director }) => uplinkState(director, name)[0] === "good");
+  return judged(name, isUp ? ["good", "up"] : ["idle", "no uplink is up"]);
+}
+
+export function adapterCondition(adapter: Adapter): Condition {
+  return judged(adapter.name, adapterState(adapter));
+}
+
+export function profileCondition(profile: Profile): Condition {
+  return judged(profile.name, profileState(profile));
+}
+
+function serverState({ state }: Server): Condition {
   if (state === ServerState.ONLINE) return ["good", "online"];
   if (state === ServerState.DEGRADED) return ["warn", "degraded"];
   if (state === ServerState.OFFLINE) return ["bad", "offline"];
@@ -28,7 +62,7 @@ export function serverCondition({ state }: Server): Condition {
 export function serverRail(server: Server, rail: Rail): Tone {
   const paths = server.paths.filter((it) => it.rail === rail && statusOf(it.director)?.alive);
   if (paths.length === 0) return server.state === ServerState.OFFLINE ? "bad" : "idle";
-  if (paths.every((it) => it.up)) return "good";
+  if (paths.every((it) => it.up)) return doubt.value ? "idle" : "good";
   return paths.some((it) => it.up) ? "warn" : "bad";
 }
 
@@ -39,20 +73,22 @@ export function directorRail(director: string, rail: Rail): Tone {
   const own = among.filter((it) => it.rail === rail && (it.director === director || it.peer === director));
   const reaches = ({ paths }: Server): boolean =>
     paths.some((it) => it.up && it.rail === rail && it.director === director);
-  if (own.some((it) => it.up) || all("servers").some(reaches)) return "good";
+  if (own.some((it) => it.up) || all("servers").some(reaches)) return doubt.value ? "idle" : "good";
   return own.length > 0 ? "bad" : "idle";
 }
 
-export function directorCondition({ name, adminState, role }: Director): Condition {
+function directorState({ name, adminState, role }: Director): Condition {
   const status = statusOf(name);
   if (!status) return ["idle", "unknown"];
   if (!status.alive) return ["bad", "down"];
+  if (noQuorum.value && name === cluster.value?.answeredBy) return ["bad", "no quorum"];
   if (status.standsStill) return ["bad", "no lease"];
-  if (adminState === AdminState.DRAINED) return ["warn", "drained"];
+  if (adminState === AdminState.DRAINED)
+    return ["warn", status.adapters > 0 ? `draining, ${status.adapters} left` : "drained"];
   return ["good", words(DirectorRole[role])];
 }
 
-export function uplinkCondition(director: string, network: string): Condition {
+function uplinkState(director: string, network: string): Condition {
   const status = statusOf(director);
   if (!status?.alive) return ["idle", "director down"];
   const state = [...status.uplinks, ...status.sanUplinks].find((it) => (it.lan || it.san) === network)?.state;
@@ -75,7 +111,7 @@ function absence(profile?: Profile): Condition | undefined {
   return get("servers", profile.binding.server)?.state === ServerState.OFFLINE ? ["bad", "server offline"] : undefined;
 }
 
-export function adapterCondition(adapter: Adapter): Condition {
+function adapterState(adapter: Adapter): Condition {
   if (statusOf(adapter.home?.director ?? "")?.alive === false) return ["bad", "home down"];
   return absence(get("profiles", profileOf(adapter.name))) ?? deviceCondition(adapter);
 }
@@ -96,7 +132,7 @@ const deployedCondition = cached((profile: Profile): Condition => {
   return application;
 });
 
-export function profileCondition(profile: Profile): Condition {
+function profileState(profile: Profile): Condition {
   const { binding } = profile;
   if (binding?.state !== BindingState.RELEASING) return absence(profile) ?? deployedCondition(profile);
   if (binding.pending) return ["warn", binding.target ? "move pending" : "removal pending"];
@@ -110,66 +146,5 @@ export function spareCondition(profile: Profile): Condition | undefined {
   const reason = uncovered?.problem?.reason;
   if (reason === Reason.MAINTENANCE) return ["warn", "takeover suspended"];
   if (reason === Reason.REPLACEMENT_WITHHELD) return ["warn", "takeover withheld"];
-  return uncovered ? ["warn", "no spare"] : ["good", "covered by a spare"];
+  return uncovered ? ["warn", "no spare"] : unlessInDoubt(["good", "covered by a spare"]);
 }
-
-export interface Finding {
-  tone: Tone;
-  /** Empty for the whole cluster. */
-  resource: string;
-  text: string;
-}
-
-function* ofDirector(status: DirectorStatus): Generator<Condition> {
-  if (!status.alive) return yield ["bad", "director is down"];
-  if (status.standsStill) yield ["bad", "has no lease, and serves no adapters"];
-  if (status.voteProblem) yield ["bad", status.voteProblem];
-  if (status.diskUsedPercent >= 90) yield ["warn", `disk is ${status.diskUsedPercent} % full`];
-  for (const rail of RAILS)
-    if (directorRail(status.director, rail) === "bad") yield ["warn", `rail ${Rail[rail]} is down`];
-  for (const { lan, san } of [...status.uplinks, ...status.sanUplinks]) {
-    const [tone, text] = uplinkCondition(status.director, lan || san);
-    if (tone === "bad") yield ["warn", `uplink to ${short(lan || san)}: ${text}`];
-  }
-  for (const { text } of status.networkProblems) yield ["warn", text];
-}
-
-function ofServer(server: Server): Condition[] {
-  const [tone, state] = serverCondition(server);
-  if (tone === "bad" || (tone === "warn" && server.problemDetails.length === 0)) return [[tone, `server is ${state}`]];
-  return server.problemDetails.map((it) => ["warn", it.text]);
-}
-
-function* ofCluster(): Generator<Condition> {
-  if (!cluster.value) return;
-  const { leader, waitsFor, lossesTolerated, directors, adaptersWithoutSuccessor, guaranteeProblems } = cluster.value;
-  if (!leader) yield ["bad", waitsFor || "There is no leader: nothing can be changed, and adapters cannot fail over"];
-  else if (lossesTolerated === 0 && directors.length > 1) yield ["warn", "Losing another director stops the cluster"];
-  if (cluster.value.upgradeUnfinalized)
-    yield ["warn", "New features are off until you run `twinrail cluster finalize`"];
-  if (adaptersWithoutSuccessor) yield ["warn", `${count(adaptersWithoutSuccessor, "adapter")} cannot fail over`];
-  for (const { text } of guaranteeProblems) yield ["warn", text];
-}
-
-function about(resource: string, conditions: Iterable<Condition>): Finding[] {
-  return Array.from(conditions, ([tone, text]) => ({ tone, resource, text }));
-}
-
-const ofMachines = computed(() => [
-  ...about("", ofCluster()),
-  ...(cluster.value?.directors ?? []).flatMap((it) => about(it.director, ofDirector(it))),
-  ...all("servers").flatMap((it) => about(it.name, ofServer(it))),
-  ...(cluster.value?.spareCoverage?.uncoveredProfiles ?? []).flatMap((it) =>
-    about(it.profile, [["warn", it.problem?.text ?? ""]]),
-  ),
-]);
-
-/** The most severe first. */
-export const findings = computed(() => {
-  const found = [...ofMachines.value];
-  for (const profile of all("profiles")) {
-    const [tone, text] = profileCondition(profile);
-    if (tone === "bad" || tone === "warn") found.push({ tone, resource: profile.name, text });
-  }
-  return found.sort((a, b) => Number(b.tone === "bad") - Number(a.tone === "bad"));
-});

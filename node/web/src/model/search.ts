@@ -1,4 +1,4 @@
-// Finds resources by name, label, MAC, WWN or IP address.
+// Finds resources by name, description, label, MAC, WWN or IP address.
 
 import { COLLECTIONS, type Resource } from "../api/resources";
 import { labels, short } from "./format";
@@ -19,6 +19,7 @@ export const termsOf = cached((it: Resource | Adapter): string[] => [
   ...("mac" in it ? [it.mac, ...it.addresses, ...it.allowedMacs] : []),
   ...("wwpn" in it ? [it.wwpn, it.wwnn] : []),
   ...("uplinks" in it ? it.uplinks.map((uplink) => uplink.port) : []),
+  ...("description" in it ? [it.description] : []),
 ]);
 
 /** Exact matches come first. */

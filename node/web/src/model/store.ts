@@ -1,8 +1,9 @@
 // The tab's view of the cluster, as signals.
 
-import { batch, computed, type ReadonlySignal, type Signal, signal } from "@preact/signals";
+import { batch, computed, effect, type ReadonlySignal, type Signal, signal } from "@preact/signals";
 import type { Cluster, DirectorStatus } from "@v1/cluster";
 import type { Profile } from "@v1/profile";
+import type { Task } from "@v1/task";
 import type { Traffic } from "@v1/traffic";
 import { type Caller, Role } from "@v1/user";
 import type { Vhba } from "@v1/vhba";
@@ -29,9 +30,23 @@ const tables = new Map<string, Table>(
 export const cluster = signal<Cluster>();
 export const traffic = signal<Traffic>();
 export const caller = signal<Caller>();
+export const openTasks = signal<Task[]>([]);
 export const loaded = signal(false);
 export const offline = signal("");
 export const loggedOut = signal("");
+
+/** A switch to another director takes less, and needs no warning. */
+const STALE_AFTER_MS = 1000;
+const isOffline = computed(() => offline.value !== "");
+export const isStale = signal(false);
+effect(() => {
+  isStale.value = false;
+  if (!isOffline.value) return;
+  const timer = setTimeout(() => {
+    isStale.value = true;
+  }, STALE_AFTER_MS);
+  return () => clearTimeout(timer);
+});
 
 /** In natural order of their names. */
 export function all<C extends Collection>(collection: C): Resources[C][] {
@@ -96,6 +111,7 @@ function apply({ resources = [], ...status }: Update): void {
   cluster.value = status.cluster ?? cluster.value;
   traffic.value = status.traffic ?? traffic.value;
   if (status.caller && JSON.stringify(status.caller) !== JSON.stringify(caller.value)) caller.value = status.caller;
+  if (status.openTasks && status.openTasks.length + openTasks.value.length > 0) openTasks.value = status.openTasks;
   loaded.value = status.loaded ?? loaded.value;
   offline.value = status.offline ?? offline.value;
   loggedOut.value = status.loggedOut ?? loggedOut.value;

@@ -6,13 +6,22 @@ import type { Resource } from "../api/resources";
 import { Action } from "../changes/Action";
 import type { Change } from "../changes/change";
 import type { Kind } from "../changes/kinds";
+import { short } from "../model/format";
 import { matcher } from "../model/matching";
 import { termsOf } from "../model/search";
 import type { Adapter } from "../model/store";
 import { Filter, PageHead, Ref } from "../ui/parts";
-import { type Columns, Table } from "../ui/Table";
+import { type Column, type Columns, SortedTable } from "../ui/Table";
 
-const PAGE_SIZE = 50;
+const NAME: Column<Resource | Adapter> = {
+  show: (resource) => (
+    <>
+      <Ref to={resource.name} />
+      {"description" in resource && <small class="description">{resource.description}</small>}
+    </>
+  ),
+  order: (resource) => short(resource.name),
+};
 
 export interface Listing<T> {
   title: string;
@@ -33,11 +42,8 @@ export function List<T extends Resource | Adapter>({
   actions,
 }: Listing<T>): JSX.Element {
   const filter = useSignal("");
-  const wanted = useSignal(0);
   const matches = matcher(filter.value);
   const rows = filter.value ? items().filter((it) => termsOf(it).some(matches)) : items();
-  const first = wanted.value < rows.length ? wanted.value : 0;
-  const end = Math.min(first + PAGE_SIZE, rows.length);
   return (
     <>
       <PageHead title={title} about={about}>
@@ -52,40 +58,11 @@ export function List<T extends Resource | Adapter>({
           />
         ))}
       </PageHead>
-      {rows.length > 0 ? (
-        <Table<T>
-          rows={rows.slice(first, end)}
-          columns={{ Name: (it) => <Ref to={it.name} />, ...columns }}
-          id={(it) => it.name}
-        />
-      ) : (
-        <p class="card empty">{filter.value ? "Nothing matches the filter." : "There are none yet."}</p>
-      )}
-      {rows.length > PAGE_SIZE && (
-        <div class="inline">
-          <button
-            type="button"
-            disabled={first === 0}
-            onClick={() => {
-              wanted.value = first - PAGE_SIZE;
-            }}
-          >
-            Previous
-          </button>
-          <button
-            type="button"
-            disabled={end === rows.length}
-            onClick={() => {
-              wanted.value = end;
-            }}
-          >
-            Next
-          </button>
-          <small>
-            {first + 1} to {end} of {rows.length}
-          </small>
-        </div>
-      )}
+      <SortedTable<T>
+        rows={rows}
+        columns={{ Name: NAME, ...columns }}
+        empty={filter.value ? "Nothing matches the filter." : "There are none yet."}
+      />
     </>
   );
 }

@@ -63,7 +63,7 @@ function History<T>({
 }
 
 const FAILOVER_COLUMNS: Columns<Failover> = {
-  Cause: (it) => <Ref to={it.name} label={causeOf(it)} />,
+  Cause: { show: (failover) => <Ref to={failover.name} label={causeOf(failover)} /> },
   Time: (it) => time(it.createTime),
   Result: outcomeOf,
   Duration: (it) => (stepsOf(it).every(({ ms }) => ms !== undefined) ? duration(total(stepsOf(it))) : "incomplete"),
@@ -83,10 +83,10 @@ export function Failovers(): JSX.Element {
 }
 
 const AUDIT_COLUMNS: Columns<AuditEntry> = {
-  Change: (it) => (find(it.resource) ? <Ref to={it.resource} label={it.summary} /> : it.summary),
+  Change: { show: ({ resource, summary }) => (find(resource) ? <Ref to={resource} label={summary} /> : summary) },
   Time: (it) => time(it.time),
   By: (it) => it.actor,
-  Result: (it) => (it.outcome === "refused" ? <Badge is={["bad", it.outcome]} /> : it.outcome),
+  Result: { show: ({ outcome }) => (outcome === "refused" ? <Badge is={["bad", outcome]} /> : outcome) },
 };
 
 export function Audit(): JSX.Element {

@@ -6,6 +6,8 @@ import { create, KINDS } from "../changes/kinds";
 import { enforce, joinToken, newLan, newPool, newProfile, newSan, newTemplate, rebalance } from "../changes/operations";
 import { Fabric } from "../fabric/Fabric";
 import { type Adapter, adapters, all } from "../model/store";
+import { ProblemsPage } from "../status/problems";
+import { TasksPage } from "../status/tasks";
 import * as columns from "./columns";
 import { Audit, Failovers } from "./history";
 import { List, type Listing } from "./List";
@@ -25,6 +27,8 @@ export const HOME: Page = { path: "fabric", title: "Fabric", View: Fabric };
 export const GROUPS: Record<string, Page[]> = {
   Overview: [
     HOME,
+    { path: "problems", title: "Problems", View: ProblemsPage },
+    { path: "tasks", title: "Tasks", View: TasksPage },
     { path: "failovers", title: "Failovers", View: Failovers },
     { path: "audit", title: "Audit trail", View: Audit },
   ],

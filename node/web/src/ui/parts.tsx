@@ -4,8 +4,10 @@ import { computed, useSignal } from "@preact/signals";
 import type { ComponentChildren, JSX } from "preact";
 import { capital, short } from "../model/format";
 import type { Condition, Tone } from "../model/health";
-import { href } from "../model/route";
+import { problemIndex } from "../model/problems";
+import { href, selected } from "../model/route";
 import { all } from "../model/store";
+import { plain } from "../model/wording";
 
 export function Badge({ is }: { is?: Condition }): JSX.Element | null {
   return is ? <span class={`badge ${is[0]}`}>{is[1]}</span> : null;
@@ -13,12 +15,15 @@ export function Badge({ is }: { is?: Condition }): JSX.Element | null {
 
 /** A link to the details of a resource. */
 export function Ref({ to, label }: { to?: string; label?: string }): JSX.Element | null {
+  if (to === "cluster") return <span>cluster</span>;
+  if (to?.startsWith("tasks/")) return <a href="#/tasks">task {short(to)}</a>;
   return to ? <a href={href(to)}>{label ?? short(to)}</a> : null;
 }
 
-export function Refs({ to }: { to: string[] }): JSX.Element {
+export function Refs({ to, label }: { to: string[]; label?: string }): JSX.Element {
   return (
     <div class="inline">
+      {label && <span class="muted">{label}</span>}
       <Limited items={to} step={30}>
         {(it) => <Ref key={it} to={it} />}
       </Limited>
@@ -44,7 +49,13 @@ export function Home({ director }: { director?: string }): JSX.Element | null {
 
 /** Text in which backticks mark commands, as in the API's messages. */
 export function Prose({ text }: { text: string }): JSX.Element {
-  return <>{text.split("`").map((part, at) => (at % 2 ? <code key={part}>{part}</code> : part))}</>;
+  return (
+    <>
+      {plain(text)
+        .split("`")
+        .map((part, at) => (at % 2 ? <code key={part}>{part}</code> : part))}
+    </>
+  );
 }
 
 export function Callout({ tone, text }: { tone: Tone; text?: string }): JSX.Element | null {
@@ -55,8 +66,18 @@ export function Callout({ tone, text }: { tone: Tone; text?: string }): JSX.Elem
   ) : null;
 }
 
+/** What the selected resource reports about itself, unless one of its listed problems already has that text. */
 export function Problems({ of }: { of: ({ text: string } | undefined)[] }): JSX.Element {
-  return <>{of.map((it) => it && <Callout key={it.text} tone="warn" text={it.text} />)}</>;
+  const listed = problemIndex.value.of(selected.value);
+  const texts = of.flatMap((detail) => detail?.text || []);
+  const unlisted = texts.filter((text) => !listed.some((problem) => problem.text.includes(text)));
+  return (
+    <>
+      {unlisted.map((text) => (
+        <Callout key={text} tone="warn" text={text} />
+      ))}
+    </>
+  );
 }
 
 /** Omits facts without a value. */

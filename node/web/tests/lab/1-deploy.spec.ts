@@ -15,8 +15,11 @@ test("the first-run view leads from an empty cluster to a deployed profile", asy
   await fill(ui, { Name: "prod", Device: "lan0" });
   await field(ui, "Device").last().fill("far-too-long-for-a-device");
   await expect(field(ui, "Device").last()).toHaveAccessibleDescription(/15/);
+  await field(ui, "Device").last().fill("lan7");
+  await expect(ui.getByRole("region", { name: "Plan" }).locator(".callout")).toContainText(["lan7"]);
   await inspect(ui, "new-lan");
-  await field(ui, "Device").last().fill("lan0");
+  await press(field(ui, "Uplink 3"), "lan0");
+  await expect(field(ui, "Device").last()).toHaveValue("lan0");
   await commit(ui);
 
   await press(ui, "Create a MAC pool");

@@ -1,5 +1,5 @@
 import { type APIRequestContext, expect, type Page } from "@playwright/test";
-import { commit, inspect, LAB_DIR, open, press, run, test, twinrail } from "../support";
+import { commit, field, fill, inspect, LAB_DIR, open, press, run, test, twinrail } from "../support";
 
 const [OK, DENIED, UNAUTHENTICATED] = ["0", "7", "16"];
 
@@ -63,7 +63,7 @@ test("each user of a team acts, and is audited, in their own roles", async ({ pa
   await expect(page.getByRole("banner")).toContainText("anna");
   expect(await page.context().cookies()).toMatchObject([{ httpOnly: true, sameSite: "Strict", secure: true }]);
   await open(page, "qos");
-  await expect(page.getByRole("main").getByRole("button")).toHaveCount(0);
+  await expect(page.locator(".page-head").getByRole("button")).toHaveCount(0);
   for (const method of [
     "QosPolicyService/CreateQosPolicy",
     "TokenService/CreateLoginToken",
@@ -77,8 +77,17 @@ test("each user of a team acts, and is audited, in their own roles", async ({ pa
   await commit(page, { Name: "bronze" });
   expect(await twinrail("cluster audit")).toMatch(/user anna \(web:127\.0\.0\.1\).*create qosPolicies\/bronze/);
 
+  await press(page, "New QoS policy");
+  await fill(page, { Name: "silver" });
+  for (const key of ["Escape", "Escape", "Escape"]) await page.keyboard.press(key);
+  await expect(page.getByRole("dialog")).toContainText("Your input is kept");
   await twinrail(`user certificate anna --dir ${LAB_DIR}/anna`, "user create bert --role cluster-admin");
   await expect(page.getByRole("main")).toContainText("revoked");
+  await inspect(page, "expired");
+  await page.goto(await twinrail(`web login ${url} --user anna`));
+  await expect(field(page, "Name")).toHaveValue("silver");
+  await commit(page);
+
   const other = await serve("--listen", "127.0.0.1:0", "--tls-cert", certificate, "--tls-key", key);
   await acceptCertificate(page, link.replace(url, other));
   await expect(page.getByRole("main")).toContainText("already used");

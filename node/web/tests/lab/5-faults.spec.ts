@@ -24,6 +24,10 @@ test("faults appear in all tabs, and a form outlives the director that answers",
   await commit(form);
   await expect(server(ui, "s2")).toContainText("no spare");
   await inspect(ui, "fabric");
+  await open(ui, "fabric/lans/prod");
+  await expect(ui.getByRole("complementary")).toContainText(`measurements of ${lost} may be missing`);
+  await expect(ui.locator(".failover-mark").first()).toContainText(lost);
+  await inspect(ui, "lan-history");
   await open(ui, "failovers");
   await expect(ui.getByRole("table")).toBeVisible();
   await inspect(ui, "failovers");
@@ -52,4 +56,23 @@ test("many servers are tiles that can be filtered", async ({ ui }) => {
   await inspect(ui, "tiles");
   await fill(ui, { "Server, label or profile": "rack=r1" });
   await expect(ui.locator("[data-server]")).toHaveCount(12);
+});
+
+test("nothing is green while the view is out of date, or without a quorum", async ({ ui, context }) => {
+  const green = ui.locator(".good");
+  await expect(green).not.toHaveCount(0);
+  await context.route("**/GetCluster", (route) => route.abort());
+  await expect(ui.getByRole("alert")).toContainText("out of date");
+  await expect(green).toHaveCount(0);
+  await context.unrouteAll();
+  await expect(green).not.toHaveCount(0);
+
+  for (const director of ["d2", "d3"]) await fault("power-cut", director);
+  await expect(field(ui, "Directors")).toContainText("no quorum");
+  await ui.reload();
+  await expect(ui.getByRole("alert")).toContainText("quorum");
+  await fill(ui, { "Server, label or profile": "web" });
+  await expect(server(ui, "s2")).toContainText("web-1");
+  await expect(green).toHaveCount(0);
+  await inspect(ui, "no-quorum");
 });

@@ -1,0 +1,92 @@
+// The changes with which an operator responds to a problem or a task.
+
+import { ClusterService } from "@v1/cluster";
+import { type ClusterProblem, ProblemService } from "@v1/problem";
+import { type Task, TaskAction, TaskKind, TaskService } from "@v1/task";
+import { sentence } from "../model/format";
+import { get } from "../model/store";
+import type { ActionProps } from "./Action";
+import type { Change } from "./change";
+import { KINDS, kindOf } from "./kinds";
+import { cancelRelease, drain, evacuate, place, resume, undeploy } from "./operations";
+
+export function acknowledge({ name, text, acknowledgedBy }: ClusterProblem): Change {
+  const withdraw = acknowledgedBy !== "";
+  const effect = withdraw
+    ? "The alert rules will report this problem again."
+    : "The problem stays listed until it clears, but the alert rules ignore it.";
+  return {
+    title: withdraw ? "Withdraw acknowledgement" : "Acknowledge problem",
+    verb: withdraw ? "Withdraw" : "Acknowledge",
+    warning: sentence(text),
+    intro: effect,
+    method: ProblemService.method.acknowledgeProblem,
+    request: { name, withdraw },
+    hidesPlan: true,
+  };
+}
+
+/** The buttons for the actions that the directors offer. */
+export function actionsOf(task: Task): ActionProps[] {
+  const kind = kindOf(task.subject) ?? KINDS.directors;
+  const again = repeat(task);
+  const buttons: Partial<Record<TaskAction, ActionProps>> = {
+    [TaskAction.RETRY]: again && { kind, label: "Retry", change: () => ({ ...again }) },
+    [TaskAction.FORCE]: again && { kind, label: "Force", look: "danger", change: () => ({ ...again, forced: true }) },
+    [TaskAction.CANCEL]: { kind, label: "Cancel task", change: () => cancel(task) },
+    [TaskAction.UNDEPLOY]: { kind, label: "Undeploy", change: () => undeploy(task.subject) },
+    [TaskAction.DISMISS]: { kind: KINDS.servers, label: "Dismiss", change: () => dismiss(task) },
+  };
+  return task.actions.flatMap((action) => buttons[action] ?? []);
+}
+
+function repeat({ kind, subject, target }: Task): Change | undefined {
+  const profile = get("profiles", subject);
+  switch (kind) {
+    case TaskKind.DEPLOYMENT:
+    case TaskKind.MOVE:
+      return profile && place(profile, target);
+    case TaskKind.UNDEPLOYMENT:
+      return undeploy(subject);
+    case TaskKind.EVACUATION:
+      return evacuate(subject, target);
+    case TaskKind.DRAIN:
+      return drain(subject);
+    case TaskKind.UPGRADE:
+      return {
+        title: "Upgrade the directors",
+        verb: "Upgrade",
+        intro: "Drains, restarts and resumes each director that does not run its installed version.",
+        forceRisk: "Adapters may be interrupted, or lose their guaranteed bandwidth.",
+        method: ClusterService.method.upgradeCluster,
+        request: {},
+        fields: [{ kind: "flag", key: "restart_all", label: "Restart the other directors too" }],
+      };
+    default:
+      return undefined;
+  }
+}
+
+function cancel({ kind, subject }: Task): Change {
+  if (kind === TaskKind.DRAIN) return resume(subject);
+  if (kind !== TaskKind.UPGRADE) return cancelRelease(subject);
+  return {
+    title: "Cancel the upgrade",
+    verb: "End upgrade",
+    intro: "The director that is being upgraded may stay drained until you resume it.",
+    method: ClusterService.method.cancelUpgrade,
+    request: {},
+    hidesPlan: true,
+  };
+}
+
+function dismiss({ name, summary }: Task): Change {
+  return {
+    title: "Dismiss task",
+    verb: "Dismiss",
+    intro: `Records for all users that the failure to ${summary} needs no further attention.`,
+    method: TaskService.method.dismissTask,
+    request: { name },
+    hidesPlan: true,
+  };
+}

@@ -1,0 +1,92 @@
+// The rates and the disk latency of an adapter, a server or a network in the last hour or day.
+
+import { HistorySpan, TrafficService } from "@v1/traffic";
+import type { JSX } from "preact";
+import { useMemo, useState } from "preact/hooks";
+import { call } from "../api/client";
+import { duration, rate, short, time } from "../model/format";
+import { isOldDirector } from "../model/problems";
+import { Callout, Limited, Ref, Section } from "../ui/parts";
+import { useLoad } from "../ui/useLoad";
+import { Chart } from "./Chart";
+import { toSeries } from "./series";
+
+const HOUR = { label: "Hour", span: HistorySpan.HOUR, seconds: 3600, refreshMs: 10_000 };
+const DAY = { label: "Day", span: HistorySpan.DAY, seconds: 86_400, refreshMs: 60_000 };
+const FLOOR_BITS_PER_SECOND = 1000;
+const FLOOR_LATENCY_MS = 1;
+
+/** For a network, `directors` are those that have an uplink to it. */
+export function History({ resource, directors }: { resource: string; directors?: string[] }): JSX.Element | null {
+  const [period, setPeriod] = useState(HOUR);
+  const [director, setDirector] = useState("");
+  if (isOldDirector.value) return null;
+  return (
+    <Section title="History">
+      <div class="inline">
+        {[HOUR, DAY].map((choice) => (
+          <button key={choice.label} type="button" aria-pressed={choice === period} onClick={() => setPeriod(choice)}>
+            {choice.label}
+          </button>
+        ))}
+        {directors && (
+          <select aria-label="Uplink" value={director} onChange={(event) => setDirector(event.currentTarget.value)}>
+            <option value="">All uplinks</option>
+            {directors.map((name) => (
+              <option key={name} value={name}>
+                Uplink of {short(name)}
+              </option>
+            ))}
+          </select>
+        )}
+      </div>
+      <Charts key={period.label + director} resource={resource} director={director} period={period} />
+    </Section>
+  );
+}
+
+function Charts({ period, ...subject }: { resource: string; director: string; period: typeof HOUR }): JSX.Element {
+  const request = { ...subject, span: period.span };
+  const { value: history, error } = useLoad(
+    () => call(TrafficService.method.getHistory, request),
+    [],
+    period.refreshMs,
+  );
+  const series = useMemo(() => history && toSeries(history, period.seconds, Date.now() / 1000), [history]);
+  if (error) return <Callout tone="warn" text={`Cannot read the history: ${error}`} />;
+  if (!history || !series) return <p class="muted">Loading…</p>;
+  const { times, sent, received, latencyMs } = series;
+  const common = { times, marks: history.marks.map((mark) => Number(mark.time?.seconds)) };
+  return (
+    <>
+      {history.missingDirectors.map(({ director, problem }) => (
+        <Callout
+          key={director}
+          tone="warn"
+          text={`The latest measurements of ${short(director)} may be missing: ${problem}`}
+        />
+      ))}
+      {history.points.length > 0 ? (
+        <Chart {...common} title="Rate" lines={{ sent, received }} floor={FLOOR_BITS_PER_SECOND} format={rate} />
+      ) : (
+        <p class="muted">There are no measurements for this period.</p>
+      )}
+      {latencyMs.some((value) => value !== null) && (
+        <Chart
+          {...common}
+          title="Disk latency"
+          lines={{ "disk latency": latencyMs }}
+          floor={FLOOR_LATENCY_MS}
+          format={duration}
+        />
+      )}
+      <Limited items={history.marks.toReversed()} step={3}>
+        {(mark) => (
+          <small key={mark.failover} class="failover-mark">
+            <Ref to={mark.failover} label={`${time(mark.time)}: ${mark.text}`} />
+          </small>
+        )}
+      </Limited>
+    </>
+  );
+}
