@@ -71,6 +71,8 @@ async fn connect_to(url: String, tls: Option<Connector>, limit: Duration, ping: 
 
 pub fn no_answer_within(time: Duration) -> String {
     let millis = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
+    // The time is what remained of a timeout, such as 9,999 ms.
+    let millis = if millis > 1000 { millis.saturating_add(50) / 100 * 100 } else { millis };
     format!("no answer within {}", humantime::format_duration(Duration::from_millis(millis)))
 }
 
