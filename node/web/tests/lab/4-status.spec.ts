@@ -49,6 +49,8 @@ test("targets and LUNs are picked from lists, and tables are sorted", async ({ u
 });
 
 test("a failed evacuation stays listed with its cause, and can be forced", async ({ ui }) => {
+  // Its devices have the same names as those of web-1 on s2.
+  await twinrail("profile undeploy web-2");
   await writeFile(`${LAB_DIR}/s1/fail-stop`, "");
   await open(ui, "fabric/servers/s1");
   await press(ui, "Evacuate");
@@ -105,7 +107,8 @@ test("an outage is listed, acknowledged and cleared", async ({ ui }) => {
 
 test("a drain names the adapters that stay, and a deletion needs the director's name", async ({ ui }) => {
   await twinrail(
-    "profile create local --vhba hba0,san=files,wwpn=5001438000000001,wwnn=5001438000000002",
+    "san update files --mask 5001438000000021,lun=1,disk=data",
+    "profile create local --vhba hba0,san=files,wwpn=5001438000000021,wwnn=5001438000000022",
     "profile deploy local --server s1",
   );
   await open(ui, "fabric/directors/d1");
