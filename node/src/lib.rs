@@ -16,6 +16,7 @@ mod journal;
 pub mod link;
 mod log_throttle;
 mod metrics;
+mod monitor;
 mod problems;
 mod qos_status;
 mod rail_speed;

@@ -37,6 +37,7 @@ mod tests {
             api_address: String::new(),
             store_id: None,
             rail_mbps: None,
+            description: Default::default(),
         }
     }
 

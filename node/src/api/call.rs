@@ -14,6 +14,7 @@ use twinrail_raft_store::state::{Applied, Change, Effect, RequestId, State};
 use super::gate::Admitted;
 use super::{Api, status};
 use crate::director::{Caller, Checked, GuardError, Intent, LeaderRequest, Permit, StateRef, digest, new_request_id};
+use crate::monitor::tasks::{task_at, task_name};
 
 /// The default deadline of a call, which is longer than an election.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -25,6 +26,8 @@ const MAX_MARGIN: Duration = Duration::from_millis(200);
 const MAX_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 /// The maximum length of an actor in the audit trail, in bytes. Longer values are truncated.
 const MAX_ACTOR: usize = 128;
+/// How long a response waits for this director to apply the change, which it must do to name the task.
+const TASK_LOOKUP: Duration = Duration::from_secs(2);
 
 /// What a method of a service returns.
 pub type Reply<M> = Result<Response<M>, Status>;
@@ -95,12 +98,23 @@ impl Api {
         let ChangeHead { head: Head { actor, permit, deadline }, request_id, validate_only, force, asked } =
             head.clone();
         let request_id = if request_id.is_empty() { new_request_id() } else { RequestId(request_id) };
+        let goal = match &intent {
+            Intent::Apply(operation) if !validate_only => operation.goal(),
+            _ => None,
+        };
         let request = LeaderRequest { intent, request_id, actor, validate_only, asked, permit };
-        let checked = self.cluster.call_checked(request, force, deadline).await.map_err(|error| match error {
+        let mut checked = self.cluster.call_checked(request, force, deadline).await.map_err(|error| match error {
             GuardError::Call(error) => status::of_call(error),
             GuardError::Blocked(blockers) => status::blocked(&blockers),
         })?;
         self.last_change.fetch_max(checked.applied.revision.0, Relaxed);
+        if let Some(goal) = goal {
+            let revision = checked.applied.revision;
+            let within = deadline.saturating_duration_since(Instant::now()).min(TASK_LOOKUP);
+            if tokio::time::timeout(within, self.cluster.applied(revision)).await.is_ok() {
+                checked.task = task_at(&self.cluster.local_state(), revision, goal.subject());
+            }
+        }
         Ok(checked)
     }
 }
@@ -125,7 +139,7 @@ impl ChangeHead {
     }
 
     /// The head for one of several changes that a call makes. Its request ID is derived from the call's.
-    pub fn part(&self, server: &Name, profile: &Name) -> Self {
+    pub fn part(&self, server: &Name, profile: &impl std::fmt::Display) -> Self {
         let derive = |id: &str| format!("{:016x}/{profile}", digest(format!("{server}/{id}").as_bytes()));
         let request_id = if self.request_id.is_empty() { String::new() } else { derive(&self.request_id) };
         Self { request_id, ..self.clone() }
@@ -141,7 +155,7 @@ impl ChangeHead {
     }
 
     /// What the change did, for the answer.
-    pub fn outcome(&self, Checked { applied, disruptions, pending }: Checked) -> v1::Outcome {
+    pub fn outcome(&self, Checked { applied, disruptions, pending, warnings, task }: Checked) -> v1::Outcome {
         let Applied { revision, replayed, events: _, effects } = applied;
         v1::Outcome {
             revision: revision.0,
@@ -150,6 +164,8 @@ impl ChangeHead {
             effects: effects.into_iter().map(effect).collect(),
             disruptions,
             pending,
+            warnings,
+            task: task.map(task_name).unwrap_or_default(),
         }
     }
 }

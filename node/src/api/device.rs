@@ -1,8 +1,8 @@
 //! The devices of adapters on servers: the replicated state, plus the reports that this director has from agents and
 //! from the homes of vHBAs.
 
-use twinrail_proto::domain::{AdapterId, Name, Profile, Rail, ResourceKey, ResourceKind};
-use twinrail_proto::grpc::convert::{Path, Problems, etag, parse_reference};
+use twinrail_proto::domain::{AdapterId, AdapterKind, Name, Profile, Rail, ResourceKey, ResourceKind};
+use twinrail_proto::grpc::convert::{Path, Problems, adapter_name, etag, parse_reference};
 use twinrail_proto::grpc::internal::v1 as internal;
 use twinrail_proto::grpc::v1;
 use twinrail_proto::grpc::v1::Reason;
@@ -11,8 +11,8 @@ use twinrail_raft_store::state::State;
 use super::Api;
 use super::bandwidth::guarantee_problem;
 use super::call::Head;
-use crate::director::{DeviceState, VhbaReport};
-use crate::reason::{problem, reason_if, reason_of};
+use crate::director::{VhbaReport, missing_luns};
+use crate::reason::{reason_if, reason_of};
 
 impl Api {
     /// Of an adapter of this profile.
@@ -27,11 +27,14 @@ impl Api {
         let binding = profile.binding.as_ref()?;
         let name = binding.renamed.adapters.get(&adapter).map(Name::to_string).unwrap_or_default();
         let vnic = profile.vnics.values().find(|it| it.id == adapter);
-        let warnings = vnic.map(|it| self.warnings(home, network, it.settings.mtu.get().into())).unwrap_or_default();
+        let warnings = vnic.map(|vnic| {
+            let name = adapter_name(&profile.name, AdapterKind::Vnic, &vnic.name);
+            self.warnings(&name, home, network, vnic.settings.mtu.get().into())
+        });
         let guarantee_problem = guarantee_problem(state, adapter);
         Some(v1::Device {
             name,
-            warnings,
+            warnings: warnings.unwrap_or_default(),
             guarantee_problem,
             ..self.device_on(&binding.server, adapter, home, network)
         })
@@ -52,12 +55,13 @@ impl Api {
             live.problem = self.cluster.preparation_problem(target);
             live.ready = live.problem.is_none();
         }
+        profile.outage = found.and_then(|found| self.cluster.outage_of(&found.value.name));
         let status = found.and_then(|it| self.cluster.application_status(state, it));
         profile.application = status.map(|it| if is_current { it } else { Default::default() });
         for vnic in profile.vnics.values_mut() {
             let name = vnic.device.take().unwrap_or_default().name;
             let device = self.device_on(&server, AdapterId(vnic.adapter_id), vnic.home.as_ref(), &vnic.lan);
-            let warnings = self.warnings(vnic.home.as_ref(), &vnic.lan, vnic.mtu());
+            let warnings = self.warnings(&vnic.name, vnic.home.as_ref(), &vnic.lan, vnic.mtu());
             let guarantee_problem = guarantee_problem(state, AdapterId(vnic.adapter_id));
             vnic.device = Some(v1::Device { name, warnings, guarantee_problem, ..device });
         }
@@ -170,29 +174,21 @@ impl Api {
         }
     }
 
-    fn warnings(&self, home: Option<&v1::Home>, lan: &str, mtu: u32) -> Vec<v1::Problem> {
+    fn warnings(&self, vnic: &str, home: Option<&v1::Home>, lan: &str, mtu: u32) -> Vec<v1::Problem> {
         let home = home.and_then(|it| parse(ResourceKind::Director, &it.director));
-        home.map(|it| self.cluster.port_problems(&it, lan, mtu)).unwrap_or_default()
+        let of_port = home.map(|home| self.cluster.port_problems(&home, lan, mtu)).unwrap_or_default();
+        [of_port, self.cluster.vlan_problems(vnic)].concat()
     }
 
     fn device_on(&self, server: &Name, adapter: AdapterId, home: Option<&v1::Home>, network: &str) -> v1::Device {
-        if let Some(problem) = self.cluster.contact_problem(server) {
+        if let Some(problem) = self.cluster.quorum_problem().or_else(|| self.cluster.contact_problem(server)) {
             return write_device(v1::DeviceState::Pending, problem);
         }
-        let pending = |reason, text: &str| write_device(v1::DeviceState::Pending, problem(reason, text));
-        let device = match (self.cluster.device(server, adapter), self.cluster.vhba(server, adapter)) {
-            (DeviceState::Failed(problem), _) => write_device(state_for(problem.reason()), problem),
-            _ if is_homeless(home) || self.is_carried_by_nobody(home, network) => {
-                return pending(Reason::NoHome, "no director serves it");
-            }
-            (DeviceState::Unattached | DeviceState::Unheard, _) => pending(Reason::DeviceNotReported, ""),
-            (DeviceState::Up, Some(report)) if report.path.director.is_empty() => {
-                pending(Reason::HomeNotReady, "its home does not accept commands yet")
-            }
-            (DeviceState::Up, report) => match report.as_ref().and_then(useless) {
-                Some(problem) => write_device(v1::DeviceState::Pending, problem),
-                None => write_device(v1::DeviceState::Up, v1::Problem::default()),
-            },
+        let has_home = !is_homeless(home) && !self.is_carried_by_nobody(home, network);
+        let device = match self.cluster.device_fault(server, adapter, has_home) {
+            Some((state, problem)) if problem.reason() == Reason::NoHome => return write_device(state, problem),
+            Some((state, problem)) => write_device(state, problem),
+            None => write_device(v1::DeviceState::Up, v1::Problem::default()),
         };
         v1::Device { carrier: self.cluster.carrier(server, adapter), ..device }
     }
@@ -214,26 +210,12 @@ fn is_homeless(home: Option<&v1::Home>) -> bool {
     home.is_none_or(|it| it.director.is_empty())
 }
 
-/// What is wrong with the disks of a vHBA, if none of them can be used. Arrays show a controller beside them, which has no size.
-fn useless(report: &VhbaReport) -> Option<v1::Problem> {
-    let mut disks = report.luns.iter().filter(|it| it.octets > 0);
-    let first = disks.clone().next()?;
-    let text = format!("LUN {}: {}", first.lun, first.problem);
-    disks.all(|it| !it.problem.is_empty()).then(|| problem(reason_of(first.reason, &text), text))
-}
-
 /// The LUNs that the vHBA's server is to get and the SAN does not show, and what to do.
 fn not_shown(vhba: &v1::Vhba) -> Option<String> {
-    let absent = vhba.lun_mask.iter().filter(|lun| !vhba.luns.iter().any(|it| it.lun == **lun));
-    let absent: Vec<String> = absent.map(u32::to_string).collect();
+    let is_presented = |number| vhba.luns.iter().any(|lun| lun.lun == number);
+    let missing = missing_luns(&vhba.wwpn, vhba.lun_mask.iter().copied(), is_presented)?;
     let name = vhba.name.trim_start_matches("profiles/").replace("/vhbas/", "/");
-    (!absent.is_empty()).then(|| {
-        format!(
-            "WWPN {} sees no LUN {} on the SAN: fix the mapping on the array, then run `twinrail vhba rescan {name}`",
-            vhba.wwpn,
-            absent.join(", ")
-        )
-    })
+    Some(format!("{missing}: fix the mapping on the array, then run `twinrail vhba rescan {name}`"))
 }
 
 /// The device, if it waits for that.
@@ -244,14 +226,6 @@ fn waiting(device: &mut Option<v1::Device>, reason: Reason) -> Option<&mut v1::D
 /// None: nothing is named.
 pub(super) fn parse(kind: ResourceKind, name: &str) -> Option<Name> {
     parse_reference(kind, name, &Path::Root("name"), &mut Problems::default())
-}
-
-/// Of a device for which the agent reports this problem.
-fn state_for(reason: Reason) -> v1::DeviceState {
-    match reason {
-        Reason::LinkDown | Reason::WrongMac => v1::DeviceState::Down,
-        _ => v1::DeviceState::Failed,
-    }
 }
 
 fn write_device(state: v1::DeviceState, v1::Problem { reason, text }: v1::Problem) -> v1::Device {
@@ -345,17 +319,6 @@ fn write_session(session: internal::VhbaSession, director: String) -> v1::VhbaSe
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_vhba_is_useless_when_none_of_its_disks_can_be_used() {
-        let lun =
-            |lun, octets, problem: &str| internal::Lun { lun, octets, problem: problem.into(), ..Default::default() };
-        let said = |luns: &[internal::Lun]| useless(&VhbaReport { luns: luns.to_vec(), path: Default::default() });
-        let controller = || lun(0, 0, "the unit is not a disk");
-        assert_eq!(said(&[controller()]), None);
-        assert_eq!(said(&[controller(), lun(1, 9, "too long"), lun(2, 9, "")]), None);
-        assert_eq!(said(&[controller(), lun(1, 9, "too long")]), Some(problem(Reason::Unknown, "LUN 1: too long")));
-    }
 
     #[test]
     fn a_lun_that_the_san_does_not_show_is_named() {

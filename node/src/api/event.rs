@@ -129,7 +129,12 @@ mod tests {
     }
 
     fn lan(name: &str) -> Event {
-        let lan = Lan { name: Name::new(name).unwrap(), uplinks: Default::default(), port_mbps: None };
+        let lan = Lan {
+            name: Name::new(name).unwrap(),
+            uplinks: Default::default(),
+            port_mbps: None,
+            description: Default::default(),
+        };
         event(ResourceKind::Lan, name, Some(Resource::Lan(lan)))
     }
 

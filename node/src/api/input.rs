@@ -2,8 +2,8 @@
 
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::convert::{
-    self, ApplicationFields, Path, Problems, parse_optional_reference, parse_reference, read_application, read_each,
-    read_luns, read_map, read_wwn_source,
+    self, ApplicationFields, Path, Problems, parse_optional_reference, parse_reference, read_application,
+    read_description, read_each, read_luns, read_map, read_wwn_source,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{ProfileSpec, VhbaSpec, VnicSpec};
@@ -31,7 +31,10 @@ pub fn read_profile(message: v1::Profile, at: &Path<'_>, problems: &mut Problems
         etag: _,
         create_time: _,
         update_time: _,
+        description,
+        outage: _,
     } = message;
+    let description = read_description(&description, at, problems);
     let application = read_application(
         ApplicationFields {
             mounts,
@@ -56,6 +59,7 @@ pub fn read_profile(message: v1::Profile, at: &Path<'_>, problems: &mut Problems
         vnics: vnics?,
         vhbas: vhbas?,
         application: application?,
+        description: description?,
         ..ProfileSpec::default()
     })
 }
@@ -152,6 +156,7 @@ mod tests {
                 pending: None,
                 prepared: None,
             }),
+            description: Default::default(),
         }
     }
 

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use twinrail_proto::domain::ResourceKind;
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::v1;
-use twinrail_raft_store::state::{Link, State};
+use twinrail_raft_store::state::{Link, PoolUsage, State};
 
 use super::Api;
 use super::device::parse;
+use crate::clock;
 use crate::reason::texts;
 
 /// A fault that all servers share must not fill the cluster's status. Each server shows its own.
@@ -34,6 +35,16 @@ impl Api {
             Some((director.clone(), self.bandwidth(&Link::port(&parse(ResourceKind::Director, director)?, port))))
         };
         v1::Lan { bandwidth: lan.uplinks.iter().filter_map(entry).collect(), ..lan }
+    }
+
+    pub fn with_usage(&self, pool: v1::Pool) -> v1::Pool {
+        let state = self.cluster.local_state();
+        let found = parse(ResourceKind::Pool, &pool.name).and_then(|name| state.pools().get(&name));
+        let usage = found.map(|found| {
+            let usage @ PoolUsage { total, used, quarantined } = state.pool_usage(&found.value, clock::unix_millis());
+            v1::PoolUsage { total, used, quarantined, free: usage.free() }
+        });
+        v1::Pool { usage, ..pool }
     }
 
     /// A director knows the problems of its own machine only.
@@ -62,6 +73,7 @@ impl Api {
                 });
             }
         }
+        cluster.problem_list = Some(self.cluster.problem_list(state, false));
         let qos_problems = state.servers().keys().flat_map(|it| self.cluster.server_qos_problems(it));
         cluster.server_qos_problems = qos_problems.take(MOST_QOS_PROBLEMS).collect();
         let count = |(state, servers): (v1::ServerState, u32)| v1::ServerCount { state: state.into(), servers };

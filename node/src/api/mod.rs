@@ -91,6 +91,8 @@ pub fn router(cluster: Cluster) -> (Routes, HealthReporter) {
         .add_service(v1::vhba_service_server::VhbaServiceServer::new(api.clone()))
         .add_service(v1::failover_service_server::FailoverServiceServer::new(api.clone()))
         .add_service(v1::traffic_service_server::TrafficServiceServer::new(api.clone()))
+        .add_service(v1::problem_service_server::ProblemServiceServer::new(api.clone()))
+        .add_service(v1::task_service_server::TaskServiceServer::new(api.clone()))
         .add_service(v1::user_service_server::UserServiceServer::new(api.clone()))
         .add_service(v1::token_service_server::TokenServiceServer::new(api.clone()))
         .add_service(v1::event_service_server::EventServiceServer::new(api))

@@ -46,6 +46,7 @@ pub fn write_cluster(
         unhealthy_servers: Vec::new(),
         server_lost_after: Some(duration(state.server_lost_after())),
         spare_coverage: None,
+        problem_list: None,
         upgrade_unfinalized: state.cluster().is_some() && state.level() < Vocabulary::NEWEST,
         adapters_without_guarantee: state.suspended_guarantees().len() as u32,
         guarantee_problems: guarantee_problems(state),

@@ -15,6 +15,7 @@ pub enum Need {
 }
 
 const READ: Need = Need::Role(&Role::ALL);
+const ANY_ADMIN: Need = Need::Role(&[ServerAdmin, NetworkAdmin, StorageAdmin, ClusterAdmin]);
 const CLUSTER: Need = Need::Role(&[ClusterAdmin]);
 const SERVERS: Need = Need::Role(&[ServerAdmin, ClusterAdmin]);
 const NETWORK: Need = Need::Role(&[NetworkAdmin, ClusterAdmin]);
@@ -29,8 +30,8 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("grpc.reflection.v1.ServerReflection", "ServerReflectionInfo", READ),
     ("grpc.reflection.v1alpha.ServerReflection", "ServerReflectionInfo", READ),
     ("twinrail.v1.ClusterService", "GetCluster ListPaths ListAuditEntries", READ),
-    ("twinrail.v1.ClusterService", "UpdateCluster Rebalance FinalizeUpgrade", CLUSTER),
-    ("twinrail.v1.DirectorService", "ListDirectors GetDirector", READ),
+    ("twinrail.v1.ClusterService", "UpdateCluster Rebalance UpgradeCluster CancelUpgrade FinalizeUpgrade", CLUSTER),
+    ("twinrail.v1.DirectorService", "ListDirectors GetDirector ListDirectorPorts", READ),
     ("twinrail.v1.DirectorService", "CreateDirector UpdateDirector RenameDirector DeleteDirector", CLUSTER),
     ("twinrail.v1.DirectorService", "DrainDirector ResumeDirector RestartDirector TransferLeadership", CLUSTER),
     ("twinrail.v1.EventService", "Watch", READ),
@@ -39,6 +40,8 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("twinrail.v1.LanService", "CreateLan UpdateLan RenameLan DeleteLan", NETWORK),
     ("twinrail.v1.PoolService", "ListPools GetPool", READ),
     ("twinrail.v1.PoolService", "CreatePool UpdatePool RenamePool DeletePool", NETWORK_OR_STORAGE),
+    ("twinrail.v1.ProblemService", "ListProblems WatchProblems", READ),
+    ("twinrail.v1.ProblemService", "AcknowledgeProblem", ANY_ADMIN),
     ("twinrail.v1.ProfileService", "ListProfiles GetProfile", READ),
     ("twinrail.v1.ProfileService", "CreateProfile UpdateProfile RenameProfile DeleteProfile", SERVERS),
     ("twinrail.v1.ProfileService", "DeployProfile UndeployProfile MoveProfile CancelRelease", SERVERS),
@@ -52,6 +55,8 @@ const TABLE: &[(&str, &str, Need)] = &[
     ("twinrail.v1.ServerService", "ListServers GetServer", READ),
     ("twinrail.v1.ServerService", "CreateServer UpdateServer ForgetMachine RenameServer DeleteServer", SERVERS),
     ("twinrail.v1.ServerService", "EvacuateServer", SERVERS),
+    ("twinrail.v1.TaskService", "ListTasks GetTask", READ),
+    ("twinrail.v1.TaskService", "DismissTask", SERVERS),
     ("twinrail.v1.TemplateService", "ListTemplates GetTemplate", READ),
     ("twinrail.v1.TemplateService", "CreateTemplate UpdateTemplate RenameTemplate DeleteTemplate", SERVERS),
     ("twinrail.v1.TokenService", "CreateServerToken", Need::Proved(&[ServerAdmin, ClusterAdmin])),
@@ -59,7 +64,7 @@ const TABLE: &[(&str, &str, Need)] = &[
     // The handler requires more for another user's token.
     ("twinrail.v1.TokenService", "CreateLoginToken", Need::Proved(&Role::ALL)),
     ("twinrail.v1.TokenService", "RedeemLoginToken", Need::Nothing),
-    ("twinrail.v1.TrafficService", "GetTraffic", READ),
+    ("twinrail.v1.TrafficService", "GetTraffic GetHistory", READ),
     ("twinrail.v1.UserService", "ListUsers GetUser GetCaller", READ),
     ("twinrail.v1.UserService", "CreateUser UpdateUser RenameUser DeleteUser", CLUSTER),
     ("twinrail.v1.UserService", "IssueCertificate", Need::Proved(&[ClusterAdmin])),

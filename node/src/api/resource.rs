@@ -5,14 +5,14 @@ use std::collections::BTreeMap;
 use prost_types::FieldMask;
 use tonic::Status;
 use twinrail_proto::domain::{
-    Application, Director, FailoverReceipt, Lan, Name, Pool, Profile, QosPolicy, Resource, ResourceKey, ResourceKind,
-    Revision, San, SanSpec, Server, Template, User,
+    Application, Description, Director, FailoverReceipt, Lan, Name, Pool, Profile, QosPolicy, Resource, ResourceKey,
+    ResourceKind, Revision, San, SanSpec, Server, Template, User,
 };
 use twinrail_proto::grpc::convert::{
-    ApplicationFields, Path, Problems, Stamp, parse_etag, parse_name, parse_reference, read_application, read_director,
-    read_lan, read_pool, read_qos_policy, read_san, read_server, read_template, read_user, resource_name,
-    write_director, write_failover, write_lan, write_pool, write_profile, write_qos_policy, write_san, write_server,
-    write_template, write_user,
+    ApplicationFields, Path, Problems, Stamp, parse_etag, parse_name, parse_reference, read_application,
+    read_description, read_director, read_lan, read_pool, read_qos_policy, read_san, read_server, read_template,
+    read_user, resource_name, write_director, write_failover, write_lan, write_pool, write_profile, write_qos_policy,
+    write_san, write_server, write_template, write_user,
 };
 use twinrail_proto::grpc::v1;
 use twinrail_raft_store::state::{Applied, Operation, State, Versioned};
@@ -131,7 +131,7 @@ writable! {
 
 impl UpdatableResource for Profile {
     const FIELD: &'static str = "profile";
-    type Spec = (Name, Application);
+    type Spec = (Name, Description, Application);
 
     fn read(message: v1::Profile, name: Name, at: &Path<'_>, problems: &mut Problems) -> Option<Self::Spec> {
         let v1::Profile {
@@ -145,10 +145,12 @@ impl UpdatableResource for Profile {
             apart,
             spare_old_server,
             maintenance,
+            description,
             ..
         } = message;
         Some((
             name,
+            read_description(&description, at, problems)?,
             read_application(
                 ApplicationFields {
                     mounts,
@@ -168,8 +170,8 @@ impl UpdatableResource for Profile {
         ))
     }
 
-    fn update((name, application): Self::Spec, if_match: Option<Revision>) -> Operation {
-        Operation::UpdateProfile { name, application, if_match }
+    fn update((name, description, application): Self::Spec, if_match: Option<Revision>) -> Operation {
+        Operation::UpdateProfile { name, application, if_match, description }
     }
 
     fn addressed(message: &v1::Profile) -> (&str, &str) {

@@ -9,12 +9,13 @@ use twinrail_proto::grpc::convert::{
     Path, parse_optional_reference, parse_reference, reference, resource_name, write_move_problem,
 };
 use twinrail_proto::grpc::v1::{self, evacuate_server_response::Move};
-use twinrail_raft_store::state::{Operation, Rejection, State};
+use twinrail_raft_store::state::{Operation, Rejection, State, TaskChange};
 
 use super::call::ChangeHead;
 use super::resource::checked;
 use super::{Api, status};
 use crate::director::{CallError, Checked, Intent};
+use crate::monitor::tasks::{parse_task_name, task_at};
 
 impl Api {
     pub fn spare_coverage(&self, state: &State) -> Option<v1::SpareCoverage> {
@@ -35,13 +36,19 @@ impl Api {
     }
 
     /// The moves run concurrently, because each one may wait for the server to flush its file systems.
-    pub async fn evacuate(&self, head: &ChangeHead, server: &str, target: &str) -> Result<Vec<Move>, Status> {
+    pub async fn evacuate(
+        &self,
+        head: &ChangeHead,
+        server: &str,
+        target: &str,
+    ) -> Result<v1::EvacuateServerResponse, Status> {
         let (server, target) = checked(|problems| {
             let server = parse_reference(ResourceKind::Server, server, &Path::Root("name"), problems);
             let target = parse_optional_reference(ResourceKind::Server, target, &Path::Root("target"), problems);
             Some((server?, target?))
         })?;
-        let Plan { replayed, moves } = self.plan(&*self.read(head.head(), false).await?, head, &server, target)?;
+        let Plan { replayed, moves } =
+            self.plan(&*self.read(head.head(), false).await?, head, &server, target.clone())?;
         let server = &server;
         let start = |(profile, to): (Name, Name)| async move {
             let head = head.part(server, &profile);
@@ -50,7 +57,27 @@ impl Api {
             let checked = self.change(&head, Intent::Apply(operation)).await?;
             Ok(write_move(&head, &profile, Some(&to), checked))
         };
-        replayed.into_iter().map(Ok).chain(join_all(moves.into_iter().map(start)).await).collect()
+        let moves = replayed.into_iter().map(Ok).chain(join_all(moves.into_iter().map(start)).await);
+        let moves: Vec<Move> = moves.collect::<Result<_, Status>>()?;
+        Ok(v1::EvacuateServerResponse { task: self.begin_evacuation(head, server, target, &moves).await?, moves })
+    }
+
+    /// Groups the tasks of the moves. There are none in a preview, or before the upgrade is finalised.
+    async fn begin_evacuation(
+        &self,
+        head: &ChangeHead,
+        server: &Name,
+        to: Option<Name>,
+        moves: &[Move],
+    ) -> Result<String, Status> {
+        let parts: Vec<_> = moves.iter().filter_map(|part| parse_task_name(&part.outcome.as_ref()?.task)).collect();
+        if parts.is_empty() {
+            return Ok(String::new());
+        }
+        // The suffix is no profile's name. The digest is constant, because a retry may find other parts.
+        let head = head.part(server, &"*").asking(0);
+        let change = TaskChange::BeginEvacuation { server: server.clone(), to, parts };
+        Ok(head.outcome(self.change(&head, Intent::Apply(Operation::ChangeTask(change))).await?).task)
     }
 
     fn plan(&self, state: &State, head: &ChangeHead, server: &Name, target: Option<Name>) -> Result<Plan, Status> {
@@ -62,7 +89,8 @@ impl Api {
             let Some(binding) = &profile.binding else { continue };
             if let Some(applied) = head.part(server, &profile.name).replay(state) {
                 earlier_target = binding.target().or(Some(&binding.server).filter(|it| *it != server));
-                let checked = Checked { applied, pending: binding.pending.is_some(), ..Checked::default() };
+                let task = task_at(state, applied.revision, Some((ResourceKind::Profile, &profile.name)));
+                let checked = Checked { applied, task, pending: binding.pending.is_some(), ..Checked::default() };
                 replayed.push(write_move(head, &profile.name, earlier_target, checked));
             } else if let Some(prepared) = binding.prepared.as_ref().filter(|_| binding.server == *server) {
                 let (profile, target) = (profile.name.clone(), prepared.server.clone());

@@ -24,6 +24,7 @@ use twinrail_proto::grpc::internal::v1::home_service_server::HomeServiceServer;
 use twinrail_proto::grpc::internal::v1::inspection_service_server::InspectionServiceServer;
 use twinrail_proto::grpc::internal::v1::join_service_server::JoinServiceServer;
 use twinrail_proto::grpc::internal::v1::leader_service_server::LeaderServiceServer;
+use twinrail_proto::grpc::internal::v1::monitor_service_server::MonitorServiceServer;
 use twinrail_raft_store::store::{StateView, Store};
 use twinrail_security::Kind;
 
@@ -41,6 +42,7 @@ use super::core::{Core, SharedCore};
 use super::error::DirectorError;
 use super::health;
 use super::inspection::InspectionEndpoint;
+use super::monitor::{problems::watch_problems, service::MonitorEndpoint, tasks::follow_tasks};
 use super::placement::bandwidth::record_link_speeds;
 use super::placement::portals::watch_portals;
 use super::placement::ports::watch_ports;
@@ -52,6 +54,7 @@ use super::raft::{self, Network, RaftEndpoint, RaftSettings, watch_leader};
 use super::recovery::backup::BackupEndpoint;
 use super::recovery::look_around::look_around;
 use super::restart;
+use super::rolling_upgrade::follow_upgrade;
 use super::servers::agents::AgentEndpoint;
 use super::servers::claims::ClaimBook;
 use super::servers::hub::AgentHub;
@@ -146,6 +149,7 @@ impl Director {
             frames,
             vhbas,
             rates: Default::default(),
+            monitor: Default::default(),
             ended_leadership: Mutex::default(),
             control,
             peers,
@@ -170,6 +174,9 @@ impl Director {
         director.spawn("SANs", watch_portals(core.clone()));
         director.spawn("timing", store_timing(core.clone()));
         director.spawn("link speeds", record_link_speeds(core.clone()));
+        director.spawn("problems", watch_problems(core.clone()));
+        director.spawn("tasks", follow_tasks(core.clone()));
+        director.spawn("upgrade", follow_upgrade(core.clone()));
         director.spawn("membership", membership::follow_directors(core.clone()));
         director.spawn("election", async move {
             look_around(&core).await;
@@ -204,6 +211,8 @@ impl Director {
                 .max_encoding_message_size(raft::MAX_MESSAGE);
             let homes = HomeServiceServer::new(HomeEndpoint { core: core.clone() });
             let inspections = InspectionServiceServer::new(InspectionEndpoint { core: core.clone() });
+            let monitor = MonitorServiceServer::new(MonitorEndpoint { core: core.clone() })
+                .max_decoding_message_size(raft::MAX_MESSAGE);
             let agents = AgentServiceServer::new(AgentEndpoint { core: core.clone() });
             let backups = BackupServiceServer::new(BackupEndpoint { cluster: Cluster::new(core.clone()) });
             let served = server()
@@ -211,6 +220,7 @@ impl Director {
                 .add_service(InterceptedService::new(leader, peer_check.clone()))
                 .add_service(InterceptedService::new(homes, peer_check.clone()))
                 .add_service(InterceptedService::new(inspections, peer_check.clone()))
+                .add_service(InterceptedService::new(monitor, peer_check.clone()))
                 .add_service(InterceptedService::new(backups, peer_check))
                 .add_service(InterceptedService::new(agents, PeerCheck::new(&core, Kind::Server)))
                 .add_service(JoinServiceServer::new(JoinEndpoint { cluster: Cluster::new(core.clone()) }))

@@ -14,6 +14,7 @@ use super::access::security::Security;
 use super::bootstrap::remembering::Remembering;
 use super::calls::lines::Lines;
 use super::control::shared::SharedControl;
+use super::monitor::shared::Monitor;
 use super::raft::members::Members;
 use super::raft::peers::Peers;
 use super::servers::claims::ClaimBook;
@@ -51,6 +52,7 @@ pub struct Core {
     /// The vHBAs of which this director is the home.
     pub vhbas: Vhbas,
     pub rates: Rates,
+    pub monitor: Monitor,
     pub control: SharedControl,
     /// The newest leadership whose process has ended.
     pub ended_leadership: Mutex<Option<Vote>>,

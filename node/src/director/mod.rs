@@ -13,6 +13,9 @@
 //!   inspection         what a change would disrupt; releases that wait until they are safe
 //!   placement          watches ports, commits plans
 //!   network            problems of rails and LAN ports, for the operator
+//!   monitor            keeps the list of problems, and follows tasks
+//!   webhook            sends notifications
+//!   rolling_upgrade    restarts the directors, one at a time
 //!   serving            tables and leases for the datapath
 //!   servers            the agents' streams
 //!   traffic            current rates and bottlenecks
@@ -29,11 +32,13 @@ mod error;
 mod health;
 mod inspection;
 mod metrics;
+mod monitor;
 mod network;
 mod placement;
 mod raft;
 mod recovery;
 mod restart;
+mod rolling_upgrade;
 mod run;
 mod servers;
 mod serving;
@@ -41,6 +46,7 @@ mod status;
 mod traffic;
 mod upgrade;
 mod vhba;
+mod webhook;
 
 pub use access::caller::{Caller, Certified, Proof};
 pub use access::permit::Permit;
@@ -53,6 +59,7 @@ pub use calls::leader::digest;
 pub use calls::message::{CallError, Intent, LeaderRequest, WatchError, new_request_id};
 pub use error::DirectorError;
 pub use inspection::{Checked, GuardError};
+pub(crate) use monitor::tasks::adapters_at;
 pub use raft::RaftSettings;
 pub use raft::peers::Vote;
 pub use recovery::backup::{TakeError, back_up};
@@ -60,7 +67,9 @@ pub(crate) use recovery::membership::{Membership, membership};
 pub use recovery::recover::{Consent, RecoverError, recover, restore};
 pub use recovery::report::Report;
 pub use run::run;
-pub use servers::hub::{DeviceState, VhbaReport};
+pub use servers::devices::missing_luns;
+pub use servers::hub::VhbaReport;
 pub use serving::frame_path::FramePath;
 pub use status::{AdapterCounts, ClusterStatus, DirectorStatus, PathStatus, UplinkStatus};
+pub(crate) use traffic::history::Subject as HistorySubject;
 pub use vhba::{Vhbas, guard_ports};

@@ -36,6 +36,7 @@ pub fn register(register: usize, value: u32) -> QosPolicy {
         burst_kib: 64,
         priority: 0,
         enforced: false,
+        description: Default::default(),
     }
 }
 

@@ -45,6 +45,7 @@ impl Cluster {
             key,
             labels,
             rail_mbps: None,
+            description: Default::default(),
         };
         let offer = self.agents.entry(name(called)).or_default();
         for (key, value) in options.iter().filter_map(|it| it.split_once('=')) {
@@ -133,6 +134,7 @@ fn profile(called: &str, server: &str, options: &[&str]) -> Profile {
         application,
         last_move,
         service_state,
+        description: Default::default(),
     }
 }
 

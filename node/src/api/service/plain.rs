@@ -25,7 +25,7 @@ standard_service! {
         async fn evacuate_server(&self, request: Request<v1::EvacuateServerRequest>) -> Reply<v1::EvacuateServerResponse> {
             let (head, v1::EvacuateServerRequest { name, target, request_id, validate_only, force }) = Head::split(request);
             let head = head.change(request_id, validate_only).forced(force);
-            Ok(Response::new(v1::EvacuateServerResponse { moves: self.evacuate(&head, &name, &target).await? }))
+            self.evacuate(&head, &name, &target).await.map(Response::new)
         }
 
         async fn forget_machine(&self, request: Request<v1::ForgetMachineRequest>) -> Reply<v1::ForgetMachineResponse> {
@@ -68,7 +68,7 @@ standard_service! {
 standard_service! {
     pool_service_server::PoolService of Pool:
     list_pools, ListPoolsRequest, ListPoolsResponse { pools };
-    get_pool, GetPoolRequest, Pool;
+    get_pool, GetPoolRequest, Pool + with_usage;
     create_pool, CreatePoolRequest { pool_id, pool }, CreatePoolResponse;
     update_pool, UpdatePoolRequest, UpdatePoolResponse;
     delete_pool, DeletePoolRequest, DeletePoolResponse;

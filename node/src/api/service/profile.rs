@@ -203,7 +203,8 @@ impl Api {
             let deploy = Operation::BindProfile { profile: name.clone(), server, homes: Vec::new(), if_match: None };
             self.change_profile(&head, name, deploy).await?
         };
-        Ok((profile, v1::Outcome { effects: [created.effects, deployed.effects].concat(), ..deployed }))
+        let warnings = [created.warnings, deployed.warnings].concat();
+        Ok((profile, v1::Outcome { warnings, effects: [created.effects, deployed.effects].concat(), ..deployed }))
     }
 
     async fn control_service(

@@ -20,7 +20,7 @@ use super::message::{Answer, AskError, CallError, Intent, LeaderRequest, NotLead
 use crate::clock;
 use crate::director::core::Core;
 use crate::director::placement::planning::unreadable;
-use crate::director::servers::hub::{DeviceState, VhbaReport};
+use crate::director::servers::hub::VhbaReport;
 use crate::director::status::ClusterStatus;
 use crate::reason::problem;
 
@@ -125,6 +125,11 @@ impl Cluster {
         self.core.state.read()
     }
 
+    /// Returns when this director has applied the revision.
+    pub(crate) async fn applied(&self, revision: Revision) {
+        self.core.applied(revision).await;
+    }
+
     /// Waits until this director has applied a revision. False if it takes longer, or there is no quorum.
     pub async fn follows_up_to(&self, revision: Revision, within: Duration) -> bool {
         !self.is_cut_off()
@@ -188,11 +193,6 @@ impl Cluster {
     /// What carries a vNIC, as the agent of this server has it.
     pub fn carrier(&self, server: &Name, adapter: AdapterId) -> Option<twinrail_proto::grpc::v1::Carrier> {
         self.core.agents.carrier(server, adapter)
-    }
-
-    /// How an adapter's device is on this server, as this director was told.
-    pub fn device(&self, server: &Name, adapter: AdapterId) -> DeviceState {
-        self.core.agents.device(server, adapter)
     }
 
     /// What is wrong with this director's machine.

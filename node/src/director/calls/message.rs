@@ -53,10 +53,10 @@ pub enum CallError {
     #[error(transparent)]
     Rejected(Rejection),
     #[error(
-        "no leader for {waited:?}: a majority of the voting directors is not available; see `twinrail cluster show`"
+        "no leader for {waited:.1?}: a majority of the voting directors is not available; see `twinrail cluster show`"
     )]
     NoLeader { waited: Duration },
-    #[error("the deadline was exceeded, and the change may or may not have been made: retry with the same request_id")]
+    #[error("the deadline was exceeded, and the change may or may not have been made: retry with the same request ID")]
     DeadlineExceeded,
     #[error(
         "this director's store has changes that the cluster lacks. Use another director, and see this director's log \

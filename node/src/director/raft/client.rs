@@ -351,6 +351,7 @@ mod tests {
             api_address: String::new(),
             store_id: None,
             rail_mbps: None,
+            description: Default::default(),
         };
         members.update([&away].into_iter());
         let mut network = Network {

@@ -125,6 +125,7 @@ fn stranger(address: IpAddr) -> Option<Director> {
         api_address: String::new(),
         store_id: None,
         rail_mbps: None,
+        description: Default::default(),
     })
 }
 

@@ -117,7 +117,7 @@ impl Cluster {
         down.map(|(director, rail, _)| (director, rail)).collect()
     }
 
-    fn paths_of(&self, server: &Name) -> Vec<(Name, Rail, bool)> {
+    pub fn paths_of(&self, server: &Name) -> Vec<(Name, Rail, bool)> {
         let core = self.core();
         let reported = if core.hears(server) { core.agents.paths(server) } else { Vec::new() };
         if !reported.is_empty() {

@@ -17,6 +17,7 @@ pub mod agents;
 pub mod assignment;
 pub mod claims;
 mod condition;
+pub mod devices;
 mod disk_claims;
 pub mod held;
 pub mod hub;

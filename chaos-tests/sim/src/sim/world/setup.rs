@@ -50,7 +50,12 @@ fn operations(params: &Params, names: &Names) -> Vec<Operation> {
         .extend((0u8..).zip(&names.directors).map(|(it, name)| Operation::CreateDirector(director(it, name, params))));
     operations.extend((0u8..).zip(&names.servers).map(|(it, name)| Operation::CreateServer(server(it, name, params))));
     let uplinks: BTreeMap<Name, String> = names.directors.iter().map(|it| (it.clone(), "lan0".to_owned())).collect();
-    operations.push(Operation::CreateLan(Lan { name: name("prod"), uplinks, port_mbps: None }));
+    operations.push(Operation::CreateLan(Lan {
+        name: name("prod"),
+        uplinks,
+        port_mbps: None,
+        description: Default::default(),
+    }));
     let port: SanPort = "iscsi://192.0.2.7:3260/iqn.2026-11.net.example:array".parse().expect("a port");
     let uplinks: BTreeMap<Name, SanPort> = names.directors.iter().map(|it| (it.clone(), port.clone())).collect();
     operations.push(Operation::CreateSan(SanSpec::plain(name("array"), uplinks)));
@@ -89,6 +94,7 @@ fn director(number: u8, name: &Name, params: &Params) -> Director {
         api_address: format!("{name}:7400"),
         store_id: None,
         rail_mbps: None,
+        description: Default::default(),
     }
 }
 
@@ -106,6 +112,7 @@ fn server(number: u8, name: &Name, params: &Params) -> Server {
         key: None,
         labels: Default::default(),
         rail_mbps: None,
+        description: Default::default(),
     }
 }
 
@@ -122,7 +129,12 @@ fn wwn(number: u64) -> Wwn {
 }
 
 fn pool(params: &Params, of: &str, ranges: PoolRanges) -> Operation {
-    Operation::CreatePool(Pool { name: name(of), ranges, quarantine_seconds: params.quarantine_seconds })
+    Operation::CreatePool(Pool {
+        name: name(of),
+        ranges,
+        quarantine_seconds: params.quarantine_seconds,
+        description: Default::default(),
+    })
 }
 
 /// The first two have a disk, too. All but the third ask for a spare, if the world has any.

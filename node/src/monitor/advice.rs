@@ -1,0 +1,56 @@
+//! The next step for each kind of problem. docs/troubleshooting.md has the details.
+
+use twinrail_proto::grpc::v1::Reason::{self, *};
+
+pub fn next_step(reason: Reason, subject: &str) -> String {
+    let (collection, name) = subject.split_once('/').unwrap_or((subject, ""));
+    let name = name.split('/').next().unwrap_or_default();
+    match template(reason) {
+        Some(template) => template.replace("NAME", name),
+        None => {
+            let command = format!("twinrail {} show {name}", collection.trim_end_matches('s'));
+            let code = reason.as_str_name().trim_start_matches("REASON_");
+            format!("Run `{}`, and see {code} in docs/troubleshooting.md.", command.trim_end())
+        }
+    }
+}
+
+/// `NAME` stands for the subject's name.
+fn template(reason: Reason) -> Option<&'static str> {
+    Some(match reason {
+        NoQuorum => "Ask another director. If it agrees, start the missing directors or repair the rails.",
+        QuorumAtRisk => "Bring the missing directors back, or add a director or witness.",
+        DirectorUnreachable => "Check the power, the rails and the twinrail-director service of NAME.",
+        NoLease => "Check that NAME and the leader can reach each other's TCP port 7402.",
+        DirectorBehind => "Wait. If this lasts, check the disk and the log of NAME.",
+        StoreDiskFull => "Free space on the file system of NAME's data_dir.",
+        DirectorDrained => "When the maintenance is over, run `twinrail director resume NAME`.",
+        ClusterOpen => "Unless this is intended, enable security: see docs/how-to/security.md.",
+        UpgradeUnfinalized => "When all directors are upgraded, run `twinrail cluster finalize`.",
+        RailDown => "Check the rail's switch and its power supply.",
+        PathDown => "Check the cables and switch ports of NAME, then run `twinrail cluster paths`.",
+        UplinkDown => "Check the cables, the switch or array, and the port that is configured as the uplink.",
+        NoSuccessor | NoHome => "Start, resume or repair a director that has an uplink to the LAN or SAN.",
+        ServerOffline => "Check the power, the rails and the agent of NAME, or run `twinrail server evacuate NAME`.",
+        AgentNotAttached => "Run `twinrail server status` on NAME, and read the agent's log.",
+        SanSessionFailed => "Compare `twinrail san show NAME` with the array's targets, initiators and CHAP secrets.",
+        LunDiscoveryFailed | LunMissing | LunUnusable => {
+            "Check the LUN and its mapping on the array, then run `twinrail vhba rescan PROFILE/VHBA`."
+        }
+        DiskStalled | DiskErrors => {
+            "Check that the array is healthy, and that it has the target, the LUNs and free space."
+        }
+        ServiceFailed | CheckFailed => {
+            "Read the service's log on the server. If it does not recover, fix it and run `twinrail profile start NAME`."
+        }
+        ProfileUnavailable => "Follow the progress with `twinrail profile show NAME`.",
+        ApplicationStopped => "To start it, run `twinrail profile start NAME`.",
+        Maintenance => "To end it, run `twinrail profile update NAME --no-maintenance`.",
+        NoSpare => "Add or repair a spare server. `twinrail server update SERVER --spare` makes one.",
+        GuaranteeSuspended => "Lower a guarantee, move a profile, or run `twinrail cluster rebalance`.",
+        PoolExhausted => "Before you create more adapters, add a range with `twinrail pool update NAME`.",
+        TaskFailed => "Run `twinrail task show NAME` for the possible actions, or `twinrail task dismiss NAME`.",
+        WebhookFailed => "Check the receiver, and the [webhook] section in the configuration of NAME.",
+        _ => return None,
+    })
+}

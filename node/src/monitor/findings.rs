@@ -1,0 +1,73 @@
+//! Collects what is wrong at one moment, with one entry for each cause.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use twinrail_proto::domain::{Adapter, Name, ProblemKey, Profile, Severity};
+use twinrail_proto::grpc::convert::adapter_name;
+use twinrail_proto::grpc::v1::Reason;
+
+/// The subject of a problem of the whole cluster.
+pub const CLUSTER: &str = "cluster";
+/// The adapters that one problem names. This bounds the size of the list; all profiles are named.
+const MAX_ADAPTERS: usize = 1_000;
+
+#[derive(Clone, Debug, Default)]
+pub struct Finding {
+    pub text: String,
+    /// `None`: the usual advice for the reason.
+    pub next_step: Option<String>,
+    pub profiles: BTreeSet<Name>,
+    pub adapters: BTreeSet<String>,
+}
+
+impl Finding {
+    pub fn affects(&mut self, profile: &Profile) -> &mut Self {
+        self.profiles.insert(profile.name.clone());
+        self
+    }
+
+    pub fn affects_adapter(&mut self, profile: &Profile, adapter: &Adapter<'_>) -> &mut Self {
+        if self.adapters.len() < MAX_ADAPTERS {
+            self.adapters.insert(adapter_name(&profile.name, adapter.kind, adapter.name));
+        }
+        self.affects(profile)
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Findings(BTreeMap<ProblemKey, Finding>);
+
+impl Findings {
+    /// If the cause was already found, its first text is kept.
+    pub fn add(&mut self, severity: Severity, subject: &str, reason: Reason, text: impl Into<String>) -> &mut Finding {
+        self.add_part(severity, subject, "", reason, text)
+    }
+
+    pub fn add_part(
+        &mut self,
+        severity: Severity,
+        subject: &str,
+        part: &str,
+        reason: Reason,
+        text: impl Into<String>,
+    ) -> &mut Finding {
+        let key = ProblemKey { severity, subject: subject.to_owned(), reason: reason.into(), part: part.to_owned() };
+        self.0.entry(key).or_insert_with(|| Finding { text: text.into(), ..Finding::default() })
+    }
+
+    /// A cause that was found with several severities has only the highest.
+    pub fn into_causes(mut self) -> BTreeMap<ProblemKey, Finding> {
+        let mut seen = BTreeSet::new();
+        self.0.retain(|key, _| seen.insert((key.subject.clone(), key.reason, key.part.clone())));
+        self.0
+    }
+}
+
+/// The severity of a problem that has not caused an outage.
+pub fn severity_of(reason: Reason) -> Severity {
+    match reason {
+        Reason::OldNameInConfiguration | Reason::TimingOverridden | Reason::LanPortHasAddress => Severity::Info,
+        Reason::ServiceUnmonitored => Severity::Info,
+        _ => Severity::Warning,
+    }
+}

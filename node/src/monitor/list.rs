@@ -1,0 +1,277 @@
+//! Turns findings into a stable list with a history.
+//!
+//! ```text
+//!   absent ──found──▶ pending ──found for its delay──▶ open ──not found for CLEAR_AFTER──▶ cleared
+//!      ▲                 │                              ▲                                     │
+//!      └──────gone───────┘                              └──────within REOPEN_WITHIN───────────┘
+//! ```
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use twinrail_control::Now;
+use twinrail_failover::Moment;
+use twinrail_proto::domain::{ClusterProblem, Name, ProblemKey, Severity, UnixMillis};
+use twinrail_proto::grpc::v1::Reason;
+use twinrail_raft_store::state::limits::{MAX_CLEARED_PROBLEMS, MAX_OPEN_PROBLEMS};
+
+use super::advice::next_step;
+use super::findings::{Finding, Findings};
+use super::observed::printable;
+
+/// Failovers, elections and restarts of agents are over before this.
+pub const OPEN_AFTER: Duration = Duration::from_secs(3);
+/// The time that a start or a move may take before it counts as an outage.
+const UNAVAILABLE_AFTER: Duration = Duration::from_secs(10);
+/// Bridges the gaps in a fault that comes and goes.
+const CLEAR_AFTER: Duration = Duration::from_secs(5);
+/// A problem that returns within this time reuses its entry, so that it cannot displace the history.
+const REOPEN_WITHIN: UnixMillis = 10 * 60 * 1_000;
+/// The shortest time between two commands that store problems, however many change.
+const STORE_EVERY: Duration = Duration::from_secs(60);
+/// The problems in one such command. The others wait for the next.
+const STORE_AT_ONCE: usize = 100;
+
+/// What clients see. The leader sends it to the other directors.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Problems {
+    /// The most severe first.
+    pub open: Vec<ClusterProblem>,
+    /// The last to clear first.
+    pub cleared: Vec<ClusterProblem>,
+    /// The open problems that were not found in the last check, and are about to clear.
+    pub recovering: BTreeSet<Name>,
+    /// The number of open problems beyond the limit.
+    pub omitted: usize,
+}
+
+impl Problems {
+    /// The critical problems that the last check found.
+    pub fn outages(&self) -> impl Iterator<Item = &ClusterProblem> {
+        let critical = self.open.iter().take_while(|problem| problem.key.severity == Severity::Critical);
+        critical.filter(|problem| !self.recovering.contains(&problem.name))
+    }
+
+    pub fn no_quorum(&self) -> Option<&ClusterProblem> {
+        self.open.iter().find(|problem| reason(&problem.key) == Reason::NoQuorum)
+    }
+}
+
+pub fn reason(key: &ProblemKey) -> Reason {
+    Reason::try_from(key.reason).unwrap_or(Reason::Unknown)
+}
+
+#[derive(Debug)]
+pub struct List {
+    sightings: BTreeMap<ProblemKey, Sighting>,
+    /// Each open problem, with the time at which it was last found.
+    open: BTreeMap<ProblemKey, (ClusterProblem, Now)>,
+    cleared: Vec<ClusterProblem>,
+    last_update: Moment,
+    last_stored: Moment,
+}
+
+/// A recent finding. Gaps shorter than [`CLEAR_AFTER`] do not reset it, so a fault that flaps quickly is listed too.
+#[derive(Clone, Copy, Debug)]
+struct Sighting {
+    first: UnixMillis,
+    last: Moment,
+    /// The time for which it was found, without the gaps.
+    total: Duration,
+}
+
+impl List {
+    /// Continues the list that another director, or an earlier process, has kept.
+    pub fn new(problems: &Problems, now: Now) -> Self {
+        let open = problems.open.iter().map(|problem| (problem.key.clone(), (problem.clone(), now))).collect();
+        Self {
+            sightings: BTreeMap::new(),
+            last_update: now.moment,
+            open,
+            cleared: problems.cleared.clone(),
+            last_stored: now.moment,
+        }
+    }
+
+    /// Adds the problems that this list lacks. An open one is cleared unless it is found again.
+    pub fn merge<'a>(&mut self, problems: impl Iterator<Item = &'a ClusterProblem>, now: Now) {
+        let known: BTreeSet<Name> = self.all().map(|problem| problem.name.clone()).collect();
+        for problem in problems.filter(|problem| !known.contains(&problem.name)) {
+            if problem.cleared.is_some() {
+                self.cleared.push(problem.clone());
+            } else if self.open.get(&problem.key).is_none_or(|(open, _)| open.started > problem.started) {
+                self.open.insert(problem.key.clone(), (problem.clone(), now));
+            }
+        }
+    }
+
+    /// Without a quorum, most things are not checked, so their problems stay open.
+    pub fn update(&mut self, findings: Findings, has_quorum: bool, now: Now) -> Problems {
+        let findings = findings.into_causes();
+        self.note(findings.keys(), now);
+        let (symptoms, causes): (Vec<_>, Vec<_>) =
+            findings.into_iter().partition(|(key, _)| reason(key) == Reason::ProfileUnavailable);
+        for (key, finding) in causes {
+            if self.sightings[&key].total >= delay(&key) || self.open.contains_key(&key) {
+                self.keep_open(key, finding, now);
+            }
+        }
+        self.clear(now, |key| has_quorum || key.subject.starts_with("directors/"));
+        self.add_unexplained(symptoms, now);
+        self.cleared.sort_by_key(|problem| std::cmp::Reverse(problem.cleared));
+        self.cleared.truncate(MAX_CLEARED_PROBLEMS);
+        let recovering = self.open.values().filter(|(_, last_found)| last_found.moment != now.moment);
+        Problems {
+            recovering: recovering.map(|(problem, _)| problem.name.clone()).collect(),
+            open: self.listed().cloned().collect(),
+            cleared: self.cleared.clone(),
+            omitted: self.open.len().saturating_sub(MAX_OPEN_PROBLEMS),
+        }
+    }
+
+    fn note<'a>(&mut self, found: impl Iterator<Item = &'a ProblemKey>, now: Now) {
+        let interval = now.moment.since(std::mem::replace(&mut self.last_update, now.moment));
+        for key in found {
+            let sighting = match self.sightings.get(key) {
+                Some(earlier) => Sighting { last: now.moment, total: earlier.total + interval, ..*earlier },
+                None => Sighting { first: now.wall, last: now.moment, total: Duration::ZERO },
+            };
+            self.sightings.insert(key.clone(), sighting);
+        }
+        self.sightings.retain(|_, sighting| now.moment.since(sighting.last) < CLEAR_AFTER);
+    }
+
+    /// An outage can outlast its cause, or pass through several causes of which none lasts long enough to be listed.
+    fn add_unexplained(&mut self, symptoms: Vec<(ProblemKey, Finding)>, now: Now) {
+        let mut recently_down = BTreeSet::new();
+        let mut explained = BTreeSet::new();
+        for (problem, last_found) in self.open.values().filter(|(open, _)| open.key.severity == Severity::Critical) {
+            let profiles = if last_found.moment == now.moment { &mut explained } else { &mut recently_down };
+            profiles.extend(problem.profiles.iter().cloned());
+        }
+        for (key, finding) in symptoms {
+            let is_due =
+                self.sightings[&key].total >= UNAVAILABLE_AFTER || !finding.profiles.is_disjoint(&recently_down);
+            if is_due && finding.profiles.is_disjoint(&explained) {
+                self.keep_open(key, finding, now);
+            }
+        }
+    }
+
+    fn keep_open(&mut self, key: ProblemKey, finding: Finding, now: Now) {
+        let known = self.open.remove(&key).map(|(problem, _)| problem);
+        let earlier = known.unwrap_or_else(|| self.begin(&key, self.sightings[&key].first));
+        let problem = ClusterProblem {
+            text: printable(&finding.text),
+            next_step: finding.next_step.unwrap_or_else(|| next_step(reason(&key), &key.subject)),
+            profiles: finding.profiles,
+            adapters: finding.adapters,
+            ..earlier
+        };
+        // The cause had another severity until now.
+        for severity in [Severity::Critical, Severity::Warning, Severity::Info] {
+            self.close(&ProblemKey { severity, ..key.clone() });
+        }
+        self.open.insert(key, (problem, now));
+    }
+
+    fn begin(&mut self, key: &ProblemKey, started: UnixMillis) -> ClusterProblem {
+        let is_recent = |problem: &ClusterProblem| problem.cleared.is_some_and(|at| started < at + REOPEN_WITHIN);
+        if let Some(index) = self.cleared.iter().position(|problem| problem.key == *key && is_recent(problem)) {
+            let earlier = self.cleared.remove(index);
+            return ClusterProblem { cleared: None, occurrences: earlier.occurrences.saturating_add(1), ..earlier };
+        }
+        let mut hasher = DefaultHasher::new();
+        (&key.subject, key.reason, &key.part, started).hash(&mut hasher);
+        ClusterProblem {
+            name: Name::new(format!("p-{:08x}", hasher.finish() as u32)).expect("letters and digits are a name"),
+            key: key.clone(),
+            profiles: BTreeSet::new(),
+            adapters: BTreeSet::new(),
+            text: String::new(),
+            next_step: String::new(),
+            started,
+            cleared: None,
+            occurrences: 1,
+        }
+    }
+
+    fn clear(&mut self, now: Now, was_checked: impl Fn(&ProblemKey) -> bool) {
+        let mut gone = Vec::new();
+        for (key, (_, last_found)) in &mut self.open {
+            if !was_checked(key) {
+                *last_found = now;
+            } else if now.moment.since(last_found.moment) >= CLEAR_AFTER
+                || is_recorded(key) && last_found.moment != now.moment
+            {
+                gone.push(key.clone());
+            }
+        }
+        gone.iter().for_each(|key| self.close(key));
+    }
+
+    fn close(&mut self, key: &ProblemKey) {
+        if let Some((problem, last_found)) = self.open.remove(key) {
+            self.cleared.push(ClusterProblem { cleared: Some(last_found.wall), ..problem.abridged() });
+        }
+    }
+
+    /// The problems to store now: those that have opened or cleared. A change of the text alone is not stored.
+    pub fn take_unstored(&mut self, stored: &BTreeMap<Name, ClusterProblem>, now: Now) -> Vec<ClusterProblem> {
+        if now.moment.since(self.last_stored) < STORE_EVERY {
+            return Vec::new();
+        }
+        let is_stored = |problem: &ClusterProblem| match stored.get(&problem.name) {
+            Some(old) => old.cleared == problem.cleared && old.occurrences == problem.occurrences,
+            // The state has dropped it, or would drop it at once.
+            None => problem.cleared.is_some() && is_displaced(problem, stored),
+        };
+        let known: BTreeSet<&Name> = self.all().map(|problem| &problem.name).collect();
+        let forgotten = stored.values().filter(|old| old.cleared.is_none() && !known.contains(&old.name));
+        let forgotten = forgotten.map(|old| ClusterProblem { cleared: Some(now.wall), ..old.clone() });
+        let changed = self.all().filter(|problem| !is_stored(problem)).map(ClusterProblem::abridged);
+        let batch: Vec<ClusterProblem> = forgotten.chain(changed).take(STORE_AT_ONCE).collect();
+        if !batch.is_empty() {
+            self.last_stored = now.moment;
+        }
+        batch
+    }
+
+    fn listed(&self) -> impl Iterator<Item = &ClusterProblem> {
+        self.open.values().map(|(problem, _)| problem).take(MAX_OPEN_PROBLEMS)
+    }
+
+    fn all(&self) -> impl Iterator<Item = &ClusterProblem> {
+        self.listed().chain(&self.cleared)
+    }
+}
+
+fn is_displaced(problem: &ClusterProblem, stored: &BTreeMap<Name, ClusterProblem>) -> bool {
+    stored.values().filter(|other| other.cleared >= problem.cleared).count() >= MAX_CLEARED_PROBLEMS
+}
+
+/// There is no delay for a failed task, or for a fault that took its own timeout to find.
+fn delay(key: &ProblemKey) -> Duration {
+    match reason(key) {
+        Reason::CheckFailed | Reason::DiskStalled | Reason::TaskFailed => Duration::ZERO,
+        _ => OPEN_AFTER,
+    }
+}
+
+/// Whether the problem follows from the replicated state alone. It cannot flap, and clears at once.
+fn is_recorded(key: &ProblemKey) -> bool {
+    use Reason::*;
+    matches!(
+        reason(key),
+        TaskFailed
+            | DirectorDrained
+            | ApplicationStopped
+            | Maintenance
+            | UpgradeUnfinalized
+            | NotBootstrapped
+            | NotJoined
+    )
+}

@@ -1,0 +1,95 @@
+//! The problems of the cluster, its directors and its servers.
+
+use twinrail_proto::domain::{AdminState, Name, ResourceKey, ResourceKind, Severity};
+use twinrail_proto::grpc::convert::resource_name;
+use twinrail_proto::grpc::v1::Reason;
+use twinrail_raft_store::state::{State, Vocabulary};
+
+use super::findings::{CLUSTER, Finding, Findings, severity_of};
+use super::observed::{Cause, Observed};
+
+pub fn check_cluster(state: &State, observed: &Observed, findings: &mut Findings) {
+    add_all(CLUSTER, &observed.cluster, findings);
+    if observed.losses_tolerated == 0 && state.directors().len() > 1 {
+        let text = "the loss of one more director would lose the quorum and stop all traffic";
+        findings.add(Severity::Warning, CLUSTER, Reason::QuorumAtRisk, text);
+    }
+    if let Some(severity) = observed.open_access {
+        findings.add(severity, CLUSTER, Reason::ClusterOpen, "a director accepts unauthenticated clients");
+    }
+    if state.level() < Vocabulary::NEWEST {
+        let text = "the upgrade is not finalised, so new features are off and a rollback is possible";
+        findings.add(Severity::Info, CLUSTER, Reason::UpgradeUnfinalized, text);
+    }
+    for (name, _) in state.pools().iter().filter(|(_, pool)| state.pool_usage(&pool.value, observed.now).free() == 0) {
+        let text = format!("pool {name} has no free address");
+        findings.add(Severity::Info, &resource_name(ResourceKind::Pool, name), Reason::PoolExhausted, text);
+    }
+}
+
+pub fn check_directors(state: &State, observed: &Observed, findings: &mut Findings) {
+    for (name, director) in &observed.directors {
+        let subject = resource_name(ResourceKind::Director, name);
+        add_all(&subject, director.failure.as_slice(), findings);
+        add_all(&subject, &director.problems, findings);
+        for network in director.uplinks.keys() {
+            add_uplink(Severity::Warning, name, network, observed, findings);
+        }
+        if state.directors().get(name).is_some_and(|director| director.value.admin_state == AdminState::Drained) {
+            let text = format!("director {name} is set to be drained, and gets no adapters");
+            findings.add(Severity::Info, &subject, Reason::DirectorDrained, text);
+        }
+    }
+}
+
+/// Adds the fault of this uplink, if it has one. If several directors are running and none reaches the network, the
+/// network is the cause.
+pub fn add_uplink<'f>(
+    severity: Severity,
+    director: &Name,
+    network: &ResourceKey,
+    observed: &Observed,
+    findings: &'f mut Findings,
+) -> Option<&'f mut Finding> {
+    let fault = observed.directors.get(director)?.uplinks.get(network)?.as_ref()?;
+    let uplinks: Vec<_> = observed.directors.values().filter_map(|director| director.uplinks.get(network)).collect();
+    let noun = network.kind.noun();
+    let name = &network.name;
+    if uplinks.len() > 1 && uplinks.iter().all(|fault| fault.is_some()) {
+        let text = format!("no director can reach {noun} {name}: {fault}");
+        return Some(findings.add(severity, &network.to_string(), Reason::UplinkDown, text));
+    }
+    let text = format!("director {director} cannot reach {noun} {name}: {fault}");
+    let subject = resource_name(ResourceKind::Director, director);
+    Some(findings.add_part(severity, &subject, &network.to_string(), Reason::UplinkDown, text))
+}
+
+pub fn check_servers(state: &State, observed: &Observed, findings: &mut Findings) {
+    for (name, server) in state.servers() {
+        let subject = resource_name(ResourceKind::Server, name);
+        if let Some(report) = observed.servers.get(name) {
+            add_all(&subject, &report.problems, findings);
+            continue;
+        }
+        let cause = if observed.unattached.contains(name) {
+            Cause::new(Reason::AgentNotAttached, format!("the agent of server {name} is not attached to any director"))
+        } else {
+            Cause::new(Reason::ServerOffline, format!("server {name} does not answer on either rail"))
+        };
+        if server.value.machine_id.is_some() {
+            findings.add(Severity::Warning, &subject, cause.reason(), &cause.text);
+        }
+        for profile in state.profiles_on(name) {
+            findings.add(Severity::Critical, &subject, cause.reason(), &cause.text).affects(profile);
+        }
+    }
+}
+
+/// A machine can have one reason several times, such as for both rails. The texts are then joined.
+fn add_all(subject: &str, causes: &[Cause], findings: &mut Findings) {
+    for reason in causes.iter().map(Cause::reason) {
+        let alike = causes.iter().filter(|cause| cause.reason() == reason);
+        let texts: Vec<&str> = alike.map(|cause| cause.text.as_str()).collect();
+        findings.add(severity_of(reason), subject, reason, texts.join("; "));
+    }
+}

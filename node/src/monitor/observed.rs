@@ -1,0 +1,172 @@
+//! What the directors observe, as plain data. The reports are sent between directors, so a new field needs a default.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::{Deserialize, Serialize};
+use twinrail_proto::domain::{
+    AdapterId, MoveProblem, Name, Profile, Rail, ResourceKey, Revision, Severity, UnixMillis,
+};
+use twinrail_proto::grpc::v1::{Problem, Reason};
+use twinrail_raft_store::state::Versioned;
+
+/// Texts come from servers, and are stored.
+const MAX_TEXT: usize = twinrail_raft_store::state::limits::MAX_PROBLEM_TEXT;
+
+#[derive(Clone, Debug, Default)]
+pub struct Observed {
+    pub now: UnixMillis,
+    /// Why the observing director has no quorum.
+    pub no_quorum: Option<Cause>,
+    pub losses_tolerated: usize,
+    /// Set if a director accepts unauthenticated clients. The severity is low if all such directors do so on purpose.
+    pub open_access: Option<Severity>,
+    /// Problems of the cluster as a whole.
+    pub cluster: Vec<Cause>,
+    pub directors: BTreeMap<Name, DirectorView>,
+    /// The paths between running machines.
+    pub paths: Vec<Path>,
+    /// The servers that are attached to some director.
+    pub servers: BTreeMap<Name, ServerReport>,
+    /// The other servers that answer on a rail.
+    pub unattached: BTreeSet<Name>,
+    /// The sessions that have a problem or outstanding commands.
+    pub sessions: BTreeMap<AdapterId, Session>,
+    /// The vHBAs whose commands fail or do not complete.
+    pub failing_disks: BTreeMap<AdapterId, Cause>,
+    pub lan_faults: Vec<LanFault>,
+    /// For each network that has an adapter without a home: the obstacle at each director.
+    pub homeless: BTreeMap<ResourceKey, String>,
+    /// The profiles that ask for a spare, and would not get one.
+    pub uncovered: BTreeMap<Name, Cause>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct DirectorView {
+    /// Why it cannot serve any adapter.
+    pub failure: Option<Cause>,
+    pub problems: Vec<Cause>,
+    /// Each uplink, with a description of its fault if it has one.
+    pub uplinks: BTreeMap<ResourceKey, Option<String>>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Path {
+    /// A server or director.
+    pub machine: ResourceKey,
+    pub director: ResourceKey,
+    pub rail: Rail,
+    pub up: bool,
+}
+
+/// A LAN port that is up, but drops frames.
+#[derive(Clone, Debug)]
+pub struct LanFault {
+    pub lan: Name,
+    /// `None` if it is not known whose port it is.
+    pub director: Option<Name>,
+    pub cause: Cause,
+    pub next_step: Option<String>,
+    /// The vNICs that would lose frames there.
+    pub vnics: Vec<AdapterId>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ServerReport {
+    pub problems: Vec<Cause>,
+    /// Each path's director and rail, and whether it is up.
+    pub paths: Vec<(Name, Rail, bool)>,
+    pub profiles: BTreeMap<Name, ProfileReport>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ProfileReport {
+    /// The revision of the profile that was observed.
+    pub revision: Revision,
+    /// The adapters that are not up.
+    pub faults: BTreeMap<AdapterId, Cause>,
+    pub disks: BTreeMap<AdapterId, DiskCounters>,
+    pub application: Application,
+    pub warnings: Vec<Cause>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub enum Application {
+    /// It is running, it is stopped as requested, or the profile has none.
+    #[default]
+    Ready,
+    Unreported,
+    Busy {
+        step: String,
+        waits_for: Option<Cause>,
+    },
+    Failed {
+        cause: Cause,
+        gave_up: Option<Cause>,
+    },
+}
+
+/// The numbers of SCSI commands that have completed, and of requests that have failed, on the server.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct DiskCounters {
+    pub completed: u64,
+    pub errors: u64,
+}
+
+/// A vHBA's session at its home.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Session {
+    pub problem: Option<String>,
+    pub outstanding: u64,
+}
+
+/// A [`Problem`] that can be serialised.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Cause {
+    reason: i32,
+    pub text: String,
+}
+
+impl Cause {
+    pub fn new(reason: Reason, text: impl Into<String>) -> Self {
+        Self { reason: reason.into(), text: text.into() }
+    }
+
+    pub fn reason(&self) -> Reason {
+        Reason::try_from(self.reason).unwrap_or(Reason::Unknown)
+    }
+}
+
+impl From<Problem> for Cause {
+    fn from(Problem { reason, text }: Problem) -> Self {
+        Self { reason, text }
+    }
+}
+
+impl From<Cause> for Problem {
+    fn from(Cause { reason, text }: Cause) -> Self {
+        Self { reason, text: printable(&text) }
+    }
+}
+
+impl From<Cause> for MoveProblem {
+    fn from(cause: Cause) -> Self {
+        Self { reason: cause.reason().as_str_name().to_owned(), text: printable(&cause.text) }
+    }
+}
+
+/// The report on this revision of the profile, from its current server.
+pub fn report_of<'a>(
+    servers: &'a BTreeMap<Name, ServerReport>,
+    profile: &Versioned<Profile>,
+) -> Option<&'a ProfileReport> {
+    let server = servers.get(&profile.value.binding.as_ref()?.server)?;
+    server.profiles.get(&profile.value.name).filter(|report| report.revision == profile.modified)
+}
+
+/// Truncates a text, and makes it safe for a terminal.
+pub fn printable(text: &str) -> String {
+    text.chars().take(MAX_TEXT).map(|character| if character.is_control() { ' ' } else { character }).collect()
+}
