@@ -71,12 +71,14 @@ fn grpcurl_calls_every_method_and_gets_real_answers() -> Result<()> {
             Grpcurl::on(lab, asked, program)?.with_credentials(&lab.create_user(asked, "anna", "cluster-admin")?);
         let mut words = Placeholders::new(&names);
         words.set("asked", asked);
-        let mut called = BTreeSet::from(["EventService/Watch".to_owned()]);
+        let mut called = BTreeSet::from(["EventService/Watch", "ProblemService/WatchProblems"].map(String::from));
         for call in CALLS {
             grpcurl.check(call, &mut words).with_context(|| format!("{} {}", call.method, call.request))?;
             called.insert(call.method.to_owned());
         }
         grpcurl.watch_and_resume()?;
+        let has_history = |lists: &[Value]| lists.iter().any(|list| list.to_string().contains("acknowledgedBy"));
+        grpcurl.stream_until("ProblemService/WatchProblems", r#"{"withCleared": true}"#, has_history)?;
         let listed: BTreeSet<String> = grpcurl.methods()?.into_iter().map(|it| it.replace('.', "/")).collect();
         ensure!(called == listed, "not called: {:?}", listed.difference(&called).collect::<Vec<_>>());
         Ok(())
@@ -197,8 +199,11 @@ impl Grpcurl {
     fn watch_until(&self, after: u64, is_whole: impl Fn(&[Value]) -> bool) -> Result<Vec<Value>> {
         let request =
             format!(r#"{{"afterRevision": "{after}", "resourcePrefixes": ["lans/", "pools/", "profiles/"]}}"#);
-        let mut watch =
-            self.command(&["-max-time", WATCH_SECONDS, "-d", &request], &["twinrail.v1.EventService/Watch"]);
+        self.stream_until("EventService/Watch", &request, is_whole)
+    }
+
+    fn stream_until(&self, method: &str, request: &str, is_whole: impl Fn(&[Value]) -> bool) -> Result<Vec<Value>> {
+        let mut watch = self.command(&["-max-time", WATCH_SECONDS, "-d", request], &[&format!("twinrail.v1.{method}")]);
         let mut watch = watch.stdout(Stdio::piped()).spawn().context("could not start grpcurl")?;
         let stream = BufReader::new(watch.stdout.take().context("grpcurl has no output")?);
         let mut messages = serde_json::Deserializer::from_reader(stream).into_iter::<Value>();
@@ -210,7 +215,7 @@ impl Grpcurl {
         }
         watch.kill()?;
         let end = watch.wait()?;
-        ensure!(is_whole(&said), "something was not told by a watch from revision {after} on ({end}): {said:#?}");
+        ensure!(is_whole(&said), "{method} {request} is incomplete ({end}): {said:#?}");
         ensure!(end.code().is_none(), "the stream ended by itself ({end})");
         Ok(said)
     }

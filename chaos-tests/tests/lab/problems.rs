@@ -1,0 +1,89 @@
+//! Outages appear in the list of problems, on every director, and leave it when they end.
+
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use twinrail_chaos_tests::lab::web::Site;
+use twinrail_chaos_tests::lab::{Cli, Layout};
+
+use super::harness::{for_sites_in, with_cards};
+use super::recovery::{WITHIN, monitored};
+
+#[test]
+fn a_deleted_target_and_a_failed_service_are_outages() -> Result<()> {
+    for_sites_in(monitored(1), |lab, cli, array| {
+        let site = Site::create(cli, array, "shop")?.format()?;
+        cli.run("profile deploy shop --server s1")?;
+        let write = format!("while sleep 0.5; do date > {0}/now; sync {0}/now; done", site.directory(lab, "s1"));
+        let writer = lab.spawn("s1", "writer", Path::new("sh"), &["-c", &write])?;
+        array.withdraw_target("shop")?;
+        let outage = only_outage(cli, "SAN_SESSION_FAILED")?;
+        ensure!(outage["subject"] == "sans/shop" && outage["profiles"] == json!(["profiles/shop"]), "{outage}");
+        ensure!(cli.json("profile show shop")?["outage"]["reason"] == outage["reason"], "the profile has no outage");
+        ensure!(cli.run("cluster show")?.contains("shop"), "`cluster show` does not name the profile");
+
+        array.restore_target("shop")?;
+        drop(writer);
+        lab.script("s1", &format!("kill $(cat {}/s1/disks/shop.pid)", lab.run_dir().display()))?;
+        only_outage(cli, "SERVICE_FAILED")?;
+        cli.run("profile start shop")?;
+        let history = cli.wait_until("problem list --all --profile shop", WITHIN, |list| outages(list).is_empty())?;
+        ensure!(problems(&history).any(|problem| problem["name"] == outage["name"]), "{history}");
+        cli.must_fail("problem list --profile shpo", "shpo").map(drop)
+    })
+}
+
+#[test]
+fn the_list_outlasts_the_leader_and_the_quorum() -> Result<()> {
+    with_cards(Layout::with_servers(2), &["s1", "s2"], |lab, _| {
+        let leader = lab.any_cli()?.leader()?;
+        let mut others = lab.layout.director_names();
+        others.retain(|name| *name != leader);
+        let cli = lab.cli(&others[0])?;
+        // A server that only the leader cannot reach has no outage.
+        lab.partition(&[&leader], &["s1"])?;
+        lab.power_cut("s2")?;
+        let offline = only_outage(&cli, "SERVER_OFFLINE")?;
+        ensure!(offline["subject"] == "servers/s2", "{offline}");
+        cli.run(&format!("problem acknowledge {}", offline["name"].as_str().context("no name")?))?;
+
+        lab.power_cut(&leader)?;
+        lab.heal()?;
+        cli.wait_until("problem list", WITHIN, |list| has(list, "DIRECTOR_UNREACHABLE"))?;
+        let continued = only_outage(&cli, "SERVER_OFFLINE")?;
+        ensure!(continued["name"] == offline["name"] && continued["acknowledgedBy"].is_string(), "{continued}");
+
+        lab.power_cut(&others[1])?;
+        let alone = cli.wait_until("problem list", WITHIN, |list| has(list, "NO_QUORUM"))?;
+        ensure!(alone["incomplete"].is_string() && has(&alone, "SERVER_OFFLINE"), "{alone}");
+        let vnics = cli.json("vnic list --stale")?.to_string();
+        ensure!(vnics.contains("REASON_NO_QUORUM") && !vnics.contains("DEVICE_STATE_UP"), "{vnics}");
+
+        lab.power_on(&leader)?;
+        lab.power_on("s2")?;
+        let is_history = |list: &Value| outages(list).is_empty() && has(list, "NO_QUORUM");
+        cli.wait_until("problem list --all", WITHIN, is_history).map(drop)
+    })
+}
+
+fn problems(list: &Value) -> impl Iterator<Item = &Value> {
+    list["problems"].as_array().into_iter().flatten()
+}
+
+pub fn has(list: &Value, reason: &str) -> bool {
+    problems(list).any(|problem| problem["reason"] == format!("REASON_{reason}"))
+}
+
+fn outages(list: &Value) -> Vec<&Value> {
+    problems(list)
+        .filter(|problem| problem["severity"] == "SEVERITY_CRITICAL" && problem["clearTime"].is_null())
+        .collect()
+}
+
+/// Waits until this is the reason of the only critical problem.
+fn only_outage(cli: &Cli, reason: &str) -> Result<Value> {
+    let is_only =
+        |list: &Value| matches!(outages(list)[..], [outage] if outage["reason"] == format!("REASON_{reason}"));
+    Ok(outages(&cli.wait_until("problem list", WITHIN, is_only)?)[0].clone())
+}
