@@ -33,7 +33,7 @@ fn template(reason: Reason) -> Option<&'static str> {
         NoSuccessor | NoHome => "Start, resume or repair a director that has an uplink to the LAN or SAN.",
         ServerOffline => "Check the power, the rails and the agent of NAME, or run `twinrail server evacuate NAME`.",
         AgentNotAttached => "Run `twinrail server status` on NAME, and read the agent's log.",
-        SanSessionFailed => "Compare `twinrail san show NAME` with the array's targets, initiators and CHAP secrets.",
+        SanSessionFailed => "Check that the array is running, and compare its settings with `twinrail san show NAME`.",
         LunDiscoveryFailed | LunMissing | LunUnusable => {
             "Check the LUN and its mapping on the array, then run `twinrail vhba rescan PROFILE/VHBA`."
         }

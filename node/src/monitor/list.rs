@@ -44,6 +44,9 @@ pub struct Problems {
     pub cleared: Vec<ClusterProblem>,
     /// The open problems that were not found in the last check, and are about to clear.
     pub recovering: BTreeSet<Name>,
+    /// The outages that are not listed yet, each with its start and duration so far. Otherwise frequent elections would
+    /// restart their delays for ever.
+    pub pending: Vec<(ProblemKey, UnixMillis, Duration)>,
     /// The number of open problems beyond the limit.
     pub omitted: usize,
 }
@@ -86,9 +89,10 @@ struct Sighting {
 impl List {
     /// Continues the list that another director, or an earlier process, has kept.
     pub fn new(problems: &Problems, now: Now) -> Self {
+        let sighting = |(key, first, total)| (key, Sighting { first, last: now.moment, total });
         let open = problems.open.iter().map(|problem| (problem.key.clone(), (problem.clone(), now))).collect();
         Self {
-            sightings: BTreeMap::new(),
+            sightings: problems.pending.iter().cloned().map(sighting).collect(),
             last_update: now.moment,
             open,
             cleared: problems.cleared.clone(),
@@ -96,10 +100,14 @@ impl List {
         }
     }
 
-    /// Adds the problems that this list lacks. An open one is cleared unless it is found again.
+    /// Adds the problems and occurrences that this list lacks. An open one is cleared unless it is found again.
     pub fn merge<'a>(&mut self, problems: impl Iterator<Item = &'a ClusterProblem>, now: Now) {
-        let known: BTreeSet<Name> = self.all().map(|problem| problem.name.clone()).collect();
-        for problem in problems.filter(|problem| !known.contains(&problem.name)) {
+        let known: BTreeMap<Name, _> = self.all().map(|problem| (problem.name.clone(), problem.cleared)).collect();
+        let is_new = |problem: &&ClusterProblem| {
+            known.get(&problem.name).is_none_or(|cleared| cleared.is_some_and(|at| at < problem.started))
+        };
+        for problem in problems.filter(is_new) {
+            self.cleared.retain(|earlier| earlier.name != problem.name);
             if problem.cleared.is_some() {
                 self.cleared.push(problem.clone());
             } else if self.open.get(&problem.key).is_none_or(|(open, _)| open.started > problem.started) {
@@ -119,8 +127,8 @@ impl List {
                 self.keep_open(key, finding, now);
             }
         }
-        self.clear(now, |key| has_quorum || key.subject.starts_with("directors/"));
         self.add_unexplained(symptoms, now);
+        self.clear(now, |key| has_quorum || key.subject.starts_with("directors/"));
         self.cleared.sort_by_key(|problem| std::cmp::Reverse(problem.cleared));
         self.cleared.truncate(MAX_CLEARED_PROBLEMS);
         let recovering = self.open.values().filter(|(_, last_found)| last_found.moment != now.moment);
@@ -128,6 +136,7 @@ impl List {
             recovering: recovering.map(|(problem, _)| problem.name.clone()).collect(),
             open: self.listed().cloned().collect(),
             cleared: self.cleared.clone(),
+            pending: self.pending().take(MAX_OPEN_PROBLEMS).collect(),
             omitted: self.open.len().saturating_sub(MAX_OPEN_PROBLEMS),
         }
     }
@@ -149,7 +158,9 @@ impl List {
         let mut recently_down = BTreeSet::new();
         let mut explained = BTreeSet::new();
         for (problem, last_found) in self.open.values().filter(|(open, _)| open.key.severity == Severity::Critical) {
-            let profiles = if last_found.moment == now.moment { &mut explained } else { &mut recently_down };
+            let is_cause = reason(&problem.key) != Reason::ProfileUnavailable;
+            let stays_open = now.moment.since(last_found.moment) < CLEAR_AFTER;
+            let profiles = if is_cause && stays_open { &mut explained } else { &mut recently_down };
             profiles.extend(problem.profiles.iter().cloned());
         }
         for (key, finding) in symptoms {
@@ -182,7 +193,12 @@ impl List {
         let is_recent = |problem: &ClusterProblem| problem.cleared.is_some_and(|at| started < at + REOPEN_WITHIN);
         if let Some(index) = self.cleared.iter().position(|problem| problem.key == *key && is_recent(problem)) {
             let earlier = self.cleared.remove(index);
-            return ClusterProblem { cleared: None, occurrences: earlier.occurrences.saturating_add(1), ..earlier };
+            return ClusterProblem {
+                started,
+                cleared: None,
+                occurrences: earlier.occurrences.saturating_add(1),
+                ..earlier
+            };
         }
         let mut hasher = DefaultHasher::new();
         (&key.subject, key.reason, &key.part, started).hash(&mut hasher);
@@ -238,6 +254,13 @@ impl List {
             self.last_stored = now.moment;
         }
         batch
+    }
+
+    fn pending(&self) -> impl Iterator<Item = (ProblemKey, UnixMillis, Duration)> {
+        let is_pending = |key: &ProblemKey| key.severity == Severity::Critical && !self.open.contains_key(key);
+        let pending = self.sightings.iter().filter(move |(key, _)| is_pending(key));
+        // With the limit, a lasting outage does not change the list every second.
+        pending.map(|(key, sighting)| (key.clone(), sighting.first, sighting.total.min(UNAVAILABLE_AFTER)))
     }
 
     fn listed(&self) -> impl Iterator<Item = &ClusterProblem> {

@@ -36,7 +36,11 @@ pub fn check_directors(state: &State, observed: &Observed, findings: &mut Findin
             add_uplink(Severity::Warning, name, network, observed, findings);
         }
         if state.directors().get(name).is_some_and(|director| director.value.admin_state == AdminState::Drained) {
-            let text = format!("director {name} is set to be drained, and gets no adapters");
+            let adapters = state.profiles().values().flat_map(|profile| profile.value.adapters());
+            let text = match adapters.filter(|adapter| adapter.home.director.as_ref() == Some(name)).count() {
+                0 => format!("director {name} is drained"),
+                left => format!("director {name} is draining, {left} left: do not stop it yet"),
+            };
             findings.add(Severity::Info, &subject, Reason::DirectorDrained, text);
         }
     }

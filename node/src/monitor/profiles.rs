@@ -192,12 +192,12 @@ impl Deployed<'_> {
     }
 }
 
-/// The fault is an outage for the vNICs whose home has it, and a risk for the others.
+/// The fault is an outage for the vNICs whose home has it or may have it, and a risk for the others.
 fn add_lan_fault(state: &State, fault: &LanFault, findings: &mut Findings) {
     let LanFault { lan, director, cause, next_step, vnics } = fault;
     let lan = resource_name(ResourceKind::Lan, lan);
     let subject = director.as_ref().map_or(lan.clone(), |name| resource_name(ResourceKind::Director, name));
-    let is_down = |adapter: &Adapter<'_>| director.is_some() && adapter.home.director == *director;
+    let is_down = |adapter: &Adapter<'_>| director.is_none() || adapter.home.director == *director;
     let vnics = vnics.iter().filter_map(|id| state.adapter(*id));
     let is_outage = vnics.clone().any(|(_, adapter)| is_down(&adapter));
     let severity = if is_outage { Critical } else { severity_of(cause.reason()) };

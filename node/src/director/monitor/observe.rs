@@ -13,6 +13,7 @@ use super::reports::Answer;
 use crate::director::calls::cluster::Cluster;
 use crate::director::core::Core;
 use crate::director::network::{VlanFault, needed_mtus, vlan_faults};
+use crate::director::placement::vlan_probes::deployed_vnics;
 use crate::director::raft::peers::Vote;
 use crate::director::status::{ClusterStatus, DirectorStatus, UplinkStatus};
 use crate::monitor::observed::{Cause, DirectorView, LanFault, Observed, Path};
@@ -146,8 +147,6 @@ fn lan_faults(core: &Core, state: &State, status: &ClusterStatus) -> Vec<LanFaul
 fn port_faults(core: &Core, state: &State, director: &Name) -> Vec<LanFault> {
     let needed = needed_mtus(state);
     let network = core.network_of(director);
-    let deployed = state.profiles().values().filter(|profile| profile.value.binding.is_some());
-    let vnics = deployed.flat_map(|profile| profile.value.vnics.values());
     let mut faults = Vec::new();
     for lan in state.lans().keys() {
         let resource = resource_name(ResourceKind::Lan, lan);
@@ -158,7 +157,7 @@ fn port_faults(core: &Core, state: &State, director: &Name) -> Vec<LanFault> {
                 Reason::LanMtuTooLow => u32::from(vnic.settings.mtu.get()) > port.mtu,
                 other => other == Reason::LanPortFiltersMacs,
             };
-            let vnics = vnics.clone().filter(is_affected).map(|vnic| vnic.id).collect();
+            let vnics = deployed_vnics(state).filter(is_affected).map(|vnic| vnic.id).collect();
             let director = Some(director.clone());
             faults.push(LanFault { lan: lan.clone(), director, cause: problem.into(), next_step: None, vnics });
         }

@@ -56,8 +56,9 @@ struct Keeper {
 
 impl Keeper {
     fn new(core: &Core) -> Self {
-        let mut list = List::new(&core.monitor.snapshot().problems, now(core));
-        list.merge(core.state.read().stored_problems().values(), now(core));
+        let now = now(core);
+        let mut list = List::new(&core.monitor.snapshot().problems, now);
+        list.merge(core.state.read().stored_problems().values(), now);
         Self { list, disks: DiskWatch::default() }
     }
 

@@ -1,6 +1,6 @@
 //! The API's view of the list of problems. The caller may hold the state.
 
-use twinrail_proto::domain::{ClusterProblem, Name, Severity};
+use twinrail_proto::domain::{ClusterProblem, Name};
 use twinrail_proto::grpc::v1::{Problem, ProblemList, Reason};
 use twinrail_raft_store::state::State;
 
@@ -33,12 +33,10 @@ impl Cluster {
 
     /// The failed probes that concern, or may concern, the home of this vNIC.
     pub fn vlan_problems(&self, vnic: &str) -> Vec<Problem> {
-        let concerns_home = |problem: &&ClusterProblem| match reason(&problem.key) {
-            Reason::VlanUnreachable | Reason::VlanMtuTooLow => problem.key.severity == Severity::Critical,
-            other => other == Reason::VlanProbeFailed,
-        };
-        let open = &self.core().monitor.snapshot().problems.open;
-        open.iter().filter(concerns_home).filter(|problem| problem.adapters.contains(vnic)).map(brief).collect()
+        let reasons = [Reason::VlanUnreachable, Reason::VlanMtuTooLow, Reason::VlanProbeFailed];
+        let snapshot = self.core().monitor.snapshot();
+        let of_probes = snapshot.problems.outages().filter(|problem| reasons.contains(&reason(&problem.key)));
+        of_probes.filter(|problem| problem.adapters.contains(vnic)).map(brief).collect()
     }
 }
 

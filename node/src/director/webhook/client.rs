@@ -112,6 +112,7 @@ fn read_header(path: &Path) -> io::Result<HeaderValue> {
     Ok(value)
 }
 
+#[expect(deprecated, reason = "it has no post-quantum key exchange; the provider that has one takes minutes to build")]
 fn read_cas(path: &Path) -> io::Result<TlsConnector> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(CertificateDer::pem_slice_iter(&std::fs::read(path)?).flatten());

@@ -58,7 +58,8 @@ impl Outbox {
         // The leader's list shows a loss of the quorum for a few seconds after it has ended.
         let is_open = |problem: &&ClusterProblem| problem.clear_time.is_none() && is_local(problem) != is_from_leader;
         for problem in list.problems.iter().filter(is_open) {
-            let occurrence = format!("{}/{}", problem.name, problem.occurrences);
+            // The number of the occurrence would repeat if all directors restarted before it was stored.
+            let occurrence = format!("{}/{}", problem.name, problem.start_time.unwrap_or_default().seconds);
             if ended.remove(&occurrence).is_none() {
                 opened.push(Event::of_problem(&occurrence, problem));
             }
@@ -128,7 +129,7 @@ mod tests {
         let problem = |reason: &Reason| ClusterProblem {
             name: format!("{reason:?}"),
             reason: *reason as i32,
-            occurrences: 1,
+            start_time: Some(timestamp(1000)),
             ..ClusterProblem::default()
         };
         let incomplete = if role == Isolated { "no quorum" } else { "" }.to_owned();

@@ -89,7 +89,7 @@ fn a_missing_vlan_is_an_outage_at_the_home_and_a_risk_elsewhere() {
     };
     assert_eq!(at(Some("d2")), ["Critical directors/d2 VlanUnreachable b"]);
     assert_eq!(at(Some("d3")), ["Warning directors/d3 VlanUnreachable a b"]);
-    assert_eq!(at(None), ["Warning lans/prod VlanUnreachable a b"]);
+    assert_eq!(at(None), ["Critical lans/prod VlanUnreachable a b"]);
 }
 
 #[test]

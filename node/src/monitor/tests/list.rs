@@ -44,7 +44,7 @@ fn offline(severity: Severity, servers: usize) -> Findings {
 fn a_problem_has_the_times_at_which_it_was_observed() {
     let mut list = empty();
     let fault = offline(Severity::Critical, 1);
-    assert_eq!(run(&mut list, 0..=2, &fault), Problems::default());
+    assert_eq!(run(&mut list, 0..=2, &fault).open, []);
     assert_eq!(run(&mut list, 3..10, &Findings::default()), Problems::default());
     assert_eq!(run(&mut list, 10..=13, &fault).open[0].text, "off ");
     let recovering = run(&mut list, 14..=17, &Findings::default());
@@ -70,8 +70,15 @@ fn an_outage_that_outlasts_its_cause_stays_listed() {
     let mut list = empty();
     run(&mut list, 0..5, &outage(Reason::NoQuorum));
     for second in 5..20 {
-        assert_eq!(run(&mut list, [second], &outage(Reason::ProfileUnavailable)).outages().count(), 1, "{second}");
+        assert_eq!(run(&mut list, [second], &outage(Reason::ProfileUnavailable)).open.len(), 1, "{second}");
     }
+}
+
+#[test]
+fn an_outage_is_listed_although_the_leader_changes_every_second() {
+    let fault = offline(Severity::Critical, 1);
+    let hand_over = |problems, second| run(&mut List::new(&problems, at(second - 1)), [second], &fault);
+    assert_eq!((1..=4).fold(Problems::default(), hand_over).open[0].started, 1000);
 }
 
 #[test]
@@ -113,6 +120,7 @@ fn flapping_problems_cost_one_command_a_minute_and_one_entry_each() {
     restarted.merge(state.stored_problems().values(), at(1200));
     let history = run(&mut restarted, [1200], &Findings::default()).cleared;
     assert_eq!(history.iter().map(|problem| problem.occurrences).collect::<Vec<_>>(), [50; 3]);
+    assert_eq!(history[0].started, 588_000, "the start of the last occurrence");
 }
 
 #[test]
