@@ -68,7 +68,7 @@ fn long_outages_are_listed_as_problems() -> Result<()> {
         report: Some(folder.path().join("report.html")),
         ..Options::default()
     };
-    let _place = remnants::place()?;
+    let _turn = alone()?;
     let outcome = run(&options.plan()?)?;
     ensure!(outcome.is_clean(), "{:?}: {:?}", outcome.evidence.broken_off, outcome.findings);
     for round in &outcome.evidence.rounds {
@@ -86,7 +86,7 @@ fn postgresql_recovers_from_a_crash_a_hang_and_the_loss_of_its_server() -> Resul
     std::fs::write(&schedule, "service-crash; service-hang; server-cut-off hold=45000ms")?;
     let report = Some(folder.path().join("report.html"));
     let options = Options { postgresql: true, seed: Some(2), schedule: Some(schedule), report, ..Options::default() };
-    let _place = remnants::place()?;
+    let _turn = alone()?;
     let outcome = run(&options.plan()?)?;
     ensure!(outcome.evidence.broken_off.is_none(), "{:?}", outcome.evidence.broken_off);
     for (invariant, finding) in &outcome.findings {
@@ -162,4 +162,11 @@ fn what_there_is_is_listed() -> Result<()> {
     let said = String::from_utf8(output.stdout)?;
     ensure!(output.status.success() && said.contains("partition-bridge") && said.contains("linearizable"), "{said}");
     Ok(())
+}
+
+/// The time limits of `honest-status` do not hold on a machine that other labs overload. An unoptimised cluster still
+/// needs the longer timeouts.
+fn alone() -> Result<std::fs::File> {
+    twinrail_chaos_tests::lab::setting::share();
+    remnants::turn()
 }

@@ -5,11 +5,10 @@ use std::time::Duration;
 
 use twinrail_proto::grpc::v1;
 
+pub use crate::commands::STEP_TIMEOUT;
 use crate::commands::would_stay;
 use crate::text::short;
 
-/// The default time for each step. A director with a large store needs a while to start.
-pub const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 /// Uplinks count as working until a restarted director has probed and reported them.
 pub const FIRST_REPORTS: Duration = Duration::from_secs(3);
 /// Maximum number of components that an error names.

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use twinrail_datapath::{DirectorDatapath, PortCondition, link_speed};
 use twinrail_failover::vlan_probes::Probe;
-use twinrail_proto::domain::{AdapterId, DirectorId, Name, ResourceKind, Vnic};
+use twinrail_proto::domain::{AdapterId, DirectorId, Name, ResourceKind};
 use twinrail_proto::grpc::convert::resource_name;
 use twinrail_proto::grpc::internal::v1::{NetworkReport, network_report::Port};
 use twinrail_proto::grpc::v1::{Problem, Reason};
 use twinrail_raft_store::state::State;
 
 use super::core::{Core, SharedCore};
-use super::placement::vlan_probes::probe_vlans;
+use super::placement::vlan_probes::{deployed_vnics, probe_vlans};
 use crate::datapath_kind::write_datapath_kind;
 use crate::problems::Problems;
 use crate::qos_status::{is_fault, write_problem};
@@ -79,11 +79,6 @@ fn write_port(
         resource_name(ResourceKind::Lan, &lan),
         Port { mbps: link_speed(&device), device, mtu, problems: filter.into_iter().chain(address).collect() },
     )
-}
-
-pub(super) fn deployed_vnics(state: &State) -> impl Iterator<Item = &Vnic> {
-    let deployed = state.profiles().values().filter(|profile| profile.value.binding.is_some());
-    deployed.flat_map(|profile| profile.value.vnics.values())
 }
 
 /// The highest MTU of a deployed vNIC, by the resource name of its LAN.
@@ -191,7 +186,7 @@ impl VlanFault {
             reason: Reason::VlanProbeFailed,
             text: format!(
                 "probes between directors {directors} are lost on LAN {lan}: {}. They do not show which director is at \
-                 fault, so no vNIC is moved",
+                 fault, so no vNIC is moved, and any of these vNICs may be cut off",
                 list_probes(failed)
             ),
             next_step:

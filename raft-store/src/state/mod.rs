@@ -38,6 +38,7 @@ mod record;
 mod rejection;
 mod restored;
 mod stored_resource;
+mod task_change;
 mod tasks;
 mod time;
 mod vocabulary;
@@ -59,7 +60,7 @@ pub use outcome::{Applied, Audience, Change, Effect, Event, Outcome};
 pub use pool_usage::PoolUsage;
 pub use record::{AuditEntry, Branch, Former, RequestId, Versioned};
 pub use rejection::{Rejection, RejectionKind, Unfitness};
-pub use tasks::TaskChange;
+pub use task_change::TaskChange;
 
 use index::Index;
 use record::Record;

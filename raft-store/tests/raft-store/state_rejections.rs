@@ -34,6 +34,7 @@ const VALUES: &[Case] = &[
     case!("lan x request=r intent=1", "lan y request=r intent=2" => InvalidArgument, "REQUEST_ID_REUSED",
         Some("request_id"), None, "another operation"),
     case!("", "recall request=r" => Aborted, "REQUEST_NOT_REMEMBERED", Some("request_id"), None, "'r'"),
+    case!("", "cancel-upgrade" => FailedPrecondition, "TASK_REFUSED", None, None, "no upgrade is running"),
     case!("", "found other" => FailedPrecondition, "OTHER_CLUSTER", Some("cluster"), None, "'demo', not 'other'"),
     case!("", "qos bad priority=8" => InvalidArgument, "INVALID_VALUE", Some("qos_policy.priority"), None, "0 to 7"),
     case!("", "qos bad min=2 max=1" => InvalidArgument, "INVALID_VALUE", Some("qos_policy.min_mbps"), None, "above"),

@@ -195,7 +195,7 @@ pub enum SessionEnd {
     #[error("could not {operation}: {reason}")]
     Connection { operation: &'static str, reason: String },
     /// No sign of life for this time.
-    #[error("the target did not answer for {0:?}")]
+    #[error("the target did not answer for {0:.1?}")]
     Silent(std::time::Duration),
     #[error("the target closed the session")]
     Closed,

@@ -53,6 +53,7 @@ pub use qos::QosCommand;
 pub use san::{SanCommand, mask};
 pub use server::ServerCommand;
 pub(crate) use settle::follow_all;
+pub use task::STEP_TIMEOUT;
 pub use task::TaskCommand;
 pub use template::template_changes;
 pub use token::TokenCommand;

@@ -10,9 +10,10 @@ use twinrail_proto::grpc::v1::{self, TaskAction, TaskKind, TaskState};
 use crate::failure::Failure;
 use crate::output::Readable;
 use crate::session::{Session, act, list_all};
-use crate::survey::STEP_TIMEOUT;
 use crate::text::{age, in_collection, or_nothing, short, some_names, time, word};
 
+/// The default time for each step of an upgrade. A director with a large store needs a while to start.
+pub const STEP_TIMEOUT: Duration = Duration::from_secs(120);
 const POLL: Duration = Duration::from_millis(200);
 
 #[derive(Subcommand, Debug)]

@@ -10,13 +10,12 @@ use twinrail_datapath::port_state;
 use twinrail_failover::vlan_probes::{
     Findings, LanReport, MAX_REPORT_AGE, Outgoing, PortInput, Probe, ProbeReport, Prober, ROUND, Report,
 };
-use twinrail_proto::domain::{DirectorId, Name, Revision, UplinkState};
+use twinrail_proto::domain::{DirectorId, Name, Revision, UplinkState, Vnic};
 use twinrail_proto::grpc::internal::v1::{LanProbes, NetworkReport, lan_probes};
 use twinrail_raft_store::state::State;
 
 use crate::clock;
 use crate::director::core::{Core, SharedCore};
-use crate::director::network::deployed_vnics;
 
 /// Probes are sent in bursts of this size, with a pause between them. A longer burst could overflow a switch's queue at
 /// the same probes in every round.
@@ -143,4 +142,9 @@ fn read_probe(message: &lan_probes::Probe) -> Option<(Probe, ProbeReport)> {
     let ids = |directors: &[u64]| directors.iter().copied().map(DirectorId).collect();
     let probe = Probe { vlan: u16::try_from(*vlan).ok()?, size: u16::try_from(*size).ok()? };
     Some((probe, ProbeReport { sent: *sent, received: ids(received), lost: ids(lost), at_fault: ids(at_fault) }))
+}
+
+pub fn deployed_vnics(state: &State) -> impl Iterator<Item = &Vnic> {
+    let deployed = state.profiles().values().filter(|profile| profile.value.binding.is_some());
+    deployed.flat_map(|profile| profile.value.vnics.values())
 }

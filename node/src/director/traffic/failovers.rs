@@ -28,6 +28,9 @@ impl NewReceipts {
 }
 
 pub fn describe(cause: &FailoverCause) -> String {
+    if *cause == FailoverCause::Operator {
+        return "moved by an operator".to_owned();
+    }
     let FailoverCause::ProfileMove { profile, record } = cause else { return note(cause) };
     let from = &record.from;
     let trigger = match (record.server_lost, &record.failure) {

@@ -8,7 +8,7 @@ use twinrail_datapath::Nanos;
 use twinrail_proto::domain::AdapterId;
 use twinrail_proto::grpc::v1::PortTraffic;
 
-use super::history::History;
+use super::history::memory::History;
 
 /// This director's latest measurements.
 #[derive(Default)]

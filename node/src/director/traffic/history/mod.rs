@@ -8,16 +8,15 @@
 //! the time before its director started or while it was isolated, so a query takes each point from the fullest table.
 
 mod marks;
+pub(super) mod memory;
 mod recorder;
 mod table;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
 use futures::future::join_all;
-use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
 use tonic::{Code, Status};
 use twinrail_proto::domain::{Name, ResourceKind};
 use twinrail_proto::grpc::convert::{duration, resource_name};
@@ -25,64 +24,20 @@ use twinrail_proto::grpc::internal::v1::Payload;
 use twinrail_proto::grpc::internal::v1::monitor_service_client::MonitorServiceClient;
 use twinrail_proto::grpc::v1;
 
+use self::memory::{Answer, Query};
 pub use self::recorder::{Reading, Recorder};
 pub use self::table::Subject;
-use self::table::{Batch, Point, Span, Table, fullest};
+use self::table::{Span, fullest};
 use super::sample::until_next;
 use crate::director::calls::cluster::Cluster;
 use crate::director::core::{Core, SharedCore, unix_millis};
 use crate::director::raft::{MAX_MESSAGE, decode, encode};
 use crate::link::LinkError;
 
-/// A batch can be fetched for a minute, which bridges failed calls and differences between clocks.
-const KEPT_BATCHES: usize = 6;
 /// The time after the end of a step by which all directors usually have its batch.
 const FETCH_DELAY: Duration = Duration::from_millis(500);
 /// A director answers from memory.
 const TIMEOUT: Duration = Duration::from_secs(2);
-
-#[derive(Default)]
-pub struct History {
-    /// This director's own measurements, oldest first.
-    batches: Mutex<VecDeque<Batch>>,
-    table: Mutex<Table>,
-}
-
-#[derive(Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum Query {
-    Batches(Range<u32>),
-    Points(Subject, Span),
-}
-
-#[derive(Default, Serialize, Deserialize)]
-struct Answer {
-    batches: Vec<Batch>,
-    points: Vec<Point>,
-}
-
-impl History {
-    pub(super) fn publish(&self, batch: Batch) {
-        let mut batches = self.batches.lock();
-        // The clock may have been set back.
-        batches.retain(|kept| kept.index < batch.index);
-        if batches.len() == KEPT_BATCHES {
-            batches.pop_front();
-        }
-        batches.push_back(batch);
-    }
-
-    fn answer(&self, query: &Query) -> Answer {
-        let mut answer = Answer::default();
-        match query {
-            Query::Batches(steps) => {
-                answer.batches.extend(self.batches.lock().iter().filter(|batch| steps.contains(&batch.index)).cloned());
-            }
-            Query::Points(subject, span) => answer.points = self.table.lock().points(subject, *span),
-        }
-        answer
-    }
-}
 
 /// Answers another director.
 pub fn read_own(core: &Core, request: &Payload) -> Result<Payload, Status> {

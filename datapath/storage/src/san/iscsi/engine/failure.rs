@@ -13,7 +13,7 @@ pub enum Failure {
     Login(#[from] LoginError),
     #[error("{0}")]
     Violation(#[from] Violation),
-    #[error("the target did not answer for {0:?}")]
+    #[error("the target did not answer for {0:.1?}")]
     Silent(Duration),
     #[error("the target closed the connection")]
     Closed,
