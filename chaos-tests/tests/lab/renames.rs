@@ -105,9 +105,11 @@ fn a_renamed_lan_keeps_its_ports() -> Result<()> {
     with_traffic(Layout::with_servers(1).calm(), &["s1"], |scenario| {
         let cli = scenario.cli()?;
         let home = scenario.first_home()?;
-        let sockets = |scenario: &Scenario| {
-            scenario.lab.namespace(&home)?.script("awk 'NR > 1 {print $5, $9}' /proc/net/packet | sort")
-        };
+        // The socket for VLAN probes forwards nothing, and may be reopened. Its filter has the probes' signature.
+        let signature = u32::from_be_bytes(*b"vlan");
+        let list =
+            format!("ss --packet --bpf --extended --oneline | grep -v {signature} | grep -o 'ino:[0-9]*' | sort");
+        let sockets = |scenario: &Scenario| scenario.lab.namespace(&home)?.script(&list);
         let (vnic, before) = (cli.json("vnic show web-1/eth0")?, sockets(scenario)?);
         ensure!(!before.trim().is_empty(), "{home} has no port");
         cli.run("lan rename prod production")?;

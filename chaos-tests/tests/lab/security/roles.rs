@@ -19,9 +19,9 @@ const ENDS_WITHIN: Duration = Duration::from_secs(10);
 fn may(role: &str, service: &str, method: &str) -> bool {
     let reads = ["Get", "List", "Watch"].iter().any(|it| method.starts_with(it)) && method != "ListTargets";
     let changes: &[&str] = match role {
-        "server-admin" => &["Server", "Profile", "Template", "Vnic", "Vhba"],
-        "network-admin" => &["Lan", "Vnic", "Pool", "QosPolicy"],
-        "storage-admin" => &["San", "Vhba", "Pool", "QosPolicy"],
+        "server-admin" => &["Server", "Profile", "Template", "Vnic", "Vhba", "Problem", "Task"],
+        "network-admin" => &["Lan", "Vnic", "Pool", "QosPolicy", "Problem"],
+        "storage-admin" => &["San", "Vhba", "Pool", "QosPolicy", "Problem"],
         _ => &[],
     };
     let makes_token = role == "server-admin" && method == "CreateServerToken" || method == "CreateLoginToken";
