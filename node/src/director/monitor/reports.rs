@@ -42,7 +42,7 @@ pub struct Answer {
     pub problems: Vec<Cause>,
     /// The version of the list that the director has now.
     pub version: u64,
-    /// The loss of the quorum in the director's own list, which the leader's list has just replaced.
+    /// The loss of the quorum in the director's own list, if the leader has just sent its list.
     pub no_quorum: Option<ClusterProblem>,
 }
 

@@ -8,7 +8,7 @@ use twinrail_proto::grpc::internal::v1::monitor_service_server::MonitorService;
 use twinrail_proto::grpc::v1::{ListDirectorPortsRequest, ListDirectorPortsResponse};
 
 use super::reports::{Answer, Question, answer};
-use super::shared::Current;
+use super::shared::{Current, STARTING};
 use crate::clock;
 use crate::director::calls::cluster::Cluster;
 use crate::director::core::SharedCore;
@@ -31,7 +31,11 @@ impl MonitorService for MonitorEndpoint {
             let snapshot = snapshot.map_or_else(|| current.snapshot.clone(), Arc::new);
             if version == Some(snapshot.version) && snapshot.computed_by == leader {
                 no_quorum = current.snapshot.problems.no_quorum().filter(|_| current.received.is_none()).cloned();
-                *current = Current { snapshot, received: Some(clock::now()), profile_states: None };
+                // A leader that has just started learns of the outage from this answer, and sends its list again.
+                let is_uninformed = snapshot.incomplete == STARTING && snapshot.problems.no_quorum().is_none();
+                if no_quorum.is_none() || !is_uninformed {
+                    *current = Current { snapshot, received: Some(clock::now()), profile_states: None };
+                }
             }
         }
         let answer = Answer { no_quorum, ..answer(&Cluster::new(self.core.clone()), &servers) };
