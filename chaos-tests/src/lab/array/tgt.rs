@@ -104,7 +104,14 @@ impl Array {
         for initiator in initiators {
             self.admin(&format!("--op unbind --mode target --tid {number} --initiator-name {initiator}"))?;
         }
-        self.admin(&format!("--op delete --mode target --tid {number} --force"))
+        // tgt refuses to delete a LUN while it executes a command, so the connections must end first.
+        let connections = self.admin_output(&format!("--op show --mode conn --tid {number}"))?;
+        let values = |label| connections.lines().filter_map(move |line| line.trim().strip_prefix(label));
+        for (session, connection) in values("Session: ").zip(values("Connection: ")) {
+            self.admin(&format!("--op delete --mode conn --tid {number} --sid {session} --cid {connection}"))?;
+        }
+        let delete = format!("--op delete --mode target --tid {number} --force");
+        wait_until(STARTS_WITHIN, "the end of the target's commands", || Ok(self.admin(&delete).is_ok()))
     }
 
     /// Undoes [`Self::withdraw_target`].
@@ -194,9 +201,13 @@ impl Array {
     }
 
     fn admin(&self, line: &str) -> Result<()> {
+        self.admin_output(line).map(drop)
+    }
+
+    fn admin_output(&self, line: &str) -> Result<String> {
         let words: Vec<&str> = ["--lld", "iscsi"].into_iter().chain(line.split_whitespace()).collect();
         let mut command = self.namespace.command(Path::new("tgtadm"), &words);
-        shell::run(command.env("TGT_IPC_SOCKET", self.socket())).map(drop)
+        shell::run(command.env("TGT_IPC_SOCKET", self.socket()))
     }
 
     fn daemon(&self) -> Command {
