@@ -16,7 +16,7 @@ import { Submission } from "./submission";
 
 const TYPING_PAUSE_MS = 400;
 
-/** Outlives the dialog, which gives way to the login page when the session expires. */
+/** Outlives the dialog, which the login page replaces when the session expires. */
 const submissionOf = cached((change: Change) => new Submission(change));
 
 export function ChangeDialog({ change }: { change: Change }): JSX.Element {
