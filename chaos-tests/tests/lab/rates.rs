@@ -63,7 +63,8 @@ fn a_disk_with_a_deep_queue_keeps_its_limit_and_foreign_qdiscs_are_reported() ->
             cli.wait_until(line, PATIENCE, |it| it.to_string().contains("REASON_QOS_FOREIGN_QDISC"))?;
         }
         wait_until(PATIENCE, "both qdiscs in `cluster show`", || {
-            Ok(cli.run("cluster show")?.matches("QOS_FOREIGN_QDISC").count() == 2)
+            let shown = cli.run("cluster show")?;
+            Ok(["servers/s1", "directors/d1"].iter().all(|it| shown.contains(&format!("QOS_FOREIGN_QDISC  {it}"))))
         })?;
         let disk = nbd(&lab.export(&cli, 1)?);
         for (way, counter, option) in [("toServer", "readOctets", "-q"), ("fromServer", "writtenOctets", "-w")] {
